@@ -28,6 +28,14 @@ groups:
       # Somebody has removed records, or put an earlier copy of the disk in place.
       - alert: AuditLogShorter
         expr: ecdsa_mpc_audit_records < max_over_time(ecdsa_mpc_audit_records[7d])
+      # A peer has another approval policy, and neither party can catch up. `ecdsa-mpc status` names the peer.
+      - alert: ApprovalPolicyDiffers
+        expr: ecdsa_mpc_approval_policy_differences > 0
+        for: 15m
+      # The holders of a key disagree on its name, message types or state. `ecdsa-mpc status` has the remedy.
+      - alert: KeyAttributesDiffer
+        expr: ecdsa_mpc_key_attribute_differences > 0
+        for: 15m
       - alert: DamagedKey
         expr: ecdsa_mpc_keys{state="damaged"} > 0
       # The share of this party has changed since its newest backup.

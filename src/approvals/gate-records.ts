@@ -5,7 +5,8 @@
 import { type ClusterConfig, partiesOf } from '../config/cluster.js';
 import type { PartyName } from '../core/errors.js';
 import { hash } from '../core/transcript.js';
-import type { PartyIdentity, PartySignature } from '../network/party-signature.js';
+import { type PartyIdentity, type PartySignature, signingCertificate } from '../network/party-signature.js';
+import type { AuditRecord } from '../storage/audit/record.js';
 
 export { gateRecords as gateRecordsSchema } from '../storage/audit/fields.js';
 
@@ -32,4 +33,28 @@ export function isCommittedByMajority(
     return record !== undefined && identity.verify(record, gateDigest(id)) === 'current';
   });
   return committed.includes(from) && 2 * committed.length > all.length;
+}
+
+/** The records to keep of those that a peer has sent: one for each party, and no forged ones. */
+export const genuineRecords = (
+  identity: PartyIdentity,
+  id: string,
+  records: readonly PartySignature[],
+): PartySignature[] =>
+  records.filter(
+    (record, i) =>
+      records.findIndex(({ party }) => party === record.party) === i &&
+      identity.verify(record, gateDigest(id)) !== 'invalid',
+  );
+
+/** Checks the gate records in a record of an audit log. A log names neither the CA nor all parties, so issuers and the majority stay unchecked. */
+export function faultOfGateRecords(record: AuditRecord): string | undefined {
+  if (record.event !== 'approval-policy' && record.event !== 'unfreeze') return undefined;
+  const { gateRecords, request = '', from = '', parties: senders = [] } = record;
+  if (gateRecords === undefined) return undefined;
+  const forged = gateRecords.find((each) => signingCertificate(each, gateDigest(request)) === undefined);
+  if (forged !== undefined) return `has a gate record that ${forged.party} has not signed`;
+  const committed = new Set([...gateRecords.map(({ party }) => party), ...senders]);
+  if (senders.length > 1 || (committed.has(from) && committed.size > 1)) return undefined;
+  return 'lacks the gate records of the initiator and of another party';
 }

@@ -286,6 +286,10 @@ export class RecordedApprovals {
     if (request === undefined || before === undefined) return undefined;
     if (policy.previous !== before.hash)
       return 'has an approval policy that does not follow the one before it';
+    // The report lists such a policy as installed.
+    const isByOperator =
+      this.#settings.approval === 'manual' || (!this.#decidesByPolicy() && before.people.size === 0);
+    if (isByOperator && approvals.length === 0) return undefined;
     const given = approvals
       .filter(({ decision }) => decision === 'approved')
       .map((approval) => ({

@@ -5,7 +5,8 @@ import type { Status } from '../service/schemas.js';
 type Line = readonly [name: string, text: string];
 type Stale = NonNullable<Status['staleShares']>[number];
 
-export function shareLines({ staleShares = [], moreStaleShares, recovery = [], refresh }: Status): Line[] {
+export function shareLines(status: Status): Line[] {
+  const { staleShares = [], moreStaleShares, differentAttributes = [], recovery = [], refresh } = status;
   const groups = new Map<string, Stale[]>();
   for (const stale of staleShares) {
     const group = `${stale.party} ${stale.epoch === undefined}`;
@@ -14,6 +15,7 @@ export function shareLines({ staleShares = [], moreStaleShares, recovery = [], r
   return [
     ...[...groups.values()].map(staleLine),
     ...(moreStaleShares === undefined ? [] : [['Stale share', `and ${moreStaleShares} more`] as const]),
+    ...differentAttributes.map(({ message, hint }): Line => ['Attributes', `${message}: ${hint}`]),
     ...recovery.map((text): Line => ['Recovery', text]),
     ...(refresh === undefined ? [] : [refreshText(refresh), ...refresh.problems]).map(
       (text): Line => ['Refresh', text],

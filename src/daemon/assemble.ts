@@ -95,7 +95,8 @@ export function assemble(parts: DaemonParts): Assembled {
         return peers.cluster;
       },
       approvalMode: () => (assembled?.context.settings ?? settings).approval?.by,
-      isBehind: () => false,
+      identity: peers.identity,
+      isBehind: (peer) => assembled?.daemon.exchange.isBehind(peer) ?? false,
       statements: (): Statements => statements,
     },
     parts.folder,

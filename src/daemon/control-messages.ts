@@ -5,6 +5,7 @@
 
 import { z } from 'zod';
 import { receivedApprovalSchema } from '../approvals/assertion.js';
+import { gateRecordsSchema } from '../approvals/gate-records.js';
 import { firstUse } from '../approvals/people.js';
 import { bytesField, compiled, decodeAs, encodeAs, encodePlain, UndecodableError } from '../core/codec.js';
 import { asMpcError, MpcError, type PartyName } from '../core/errors.js';
@@ -21,6 +22,7 @@ import { confirmationSchema } from '../protocol/share-proof.js';
 import { MAX_ITEMS } from '../protocol/sign.js';
 import { epochField, recordField } from '../protocol/stored-sharing.js';
 import { FINAL_ENDS } from '../storage/audit/begun-requests.js';
+import { termsSchema } from '../storage/keystore/terms.js';
 import { refusalSchema } from './approvals/why-not.js';
 import { RECOVERY_SCHEMAS } from './keys/recovery-messages.js';
 import { SURVEY_SCHEMAS } from './lots/survey-messages.js';
@@ -137,7 +139,13 @@ export const CONTROL_SCHEMAS = {
       'is not a request',
     ),
     approvals: z.array(receivedApprovalSchema).max(MAX_APPROVALS),
+    /** Empty for a change that version 0.2 or 0.3 has made. */
+    gateRecords: gateRecordsSchema,
+    /** When the approvals were counted, for rules with hours. Default: when the request was made. */
+    at: timeField.exactOptional(),
   }),
+  /** The sender has no change that follows this policy, which the receiver's greeting has named. */
+  'no-policy-change': z.strictObject({ after: bytesField(32) }),
   /** A first approval policy, which the receiver's operator may adopt. `null` takes the offer back. */
   'policy-offer': z.strictObject({
     text: z
@@ -196,6 +204,13 @@ export const CONTROL_SCHEMAS = {
           name: keyNameField.exactOptional(),
         }),
       )
+      .max(MAX_EPOCHS),
+  }),
+  /** The hash and the number of the sender's attributes of each key. An answer is not answered. */
+  attributes: z.strictObject({
+    isAnswer: z.boolean(),
+    keys: z
+      .array(z.strictObject({ key: keyIdField, hash: bytesField(32), number: termsSchema.shape.number }))
       .max(MAX_EPOCHS),
   }),
   /** The sender asks who can prove that a sharing of this key has been confirmed, of the epoch `above` or a higher one. */

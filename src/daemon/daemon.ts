@@ -15,6 +15,7 @@ import type { Approval } from './approvals/approval-request.js';
 import { ApprovalExchange } from './approvals/exchange.js';
 import type { DaemonContext } from './context.js';
 import { type ControlBody, type ControlMessage, decodeControl, type Subject } from './control-messages.js';
+import { AttributeDifferences } from './keys/attribute-differences.js';
 import { BackupCoverage } from './keys/backup-coverage.js';
 import { BackupKeeper, type KeeperOptions } from './keys/backup-keeper.js';
 import { Confirmations } from './keys/confirmations.js';
@@ -52,6 +53,7 @@ export class Daemon implements Disposable {
   readonly coverage: BackupCoverage;
   readonly backups: BackupKeeper;
   readonly epochs: Epochs;
+  readonly attributes: AttributeDifferences;
   readonly confirmations: Confirmations;
   readonly holdings: Holdings;
   readonly refreshPreviews: RefreshPreviews;
@@ -64,6 +66,7 @@ export class Daemon implements Disposable {
     const { context, approval, logger, version, console } = options;
     this.#options = options;
     this.epochs = new Epochs(context);
+    this.attributes = new AttributeDifferences(context);
     this.initiator = new Initiator(context, (peer) => this.epochs.differsInAny(peer), {
       used: (kind, count) => this.#refiller.used(kind, count),
       deferred: (own) => this.reviews.review(own.request.id),
@@ -90,7 +93,13 @@ export class Daemon implements Disposable {
     this.reviews = new Reviews(context, [initiator, participant], options.fatal);
     for (const { watchers } of [context.policyApprovals, context.statements])
       watchers.add(() => this.reviews.reviewAll());
-    this.exchange = new ApprovalExchange({ context, version, console, logger });
+    this.exchange = new ApprovalExchange({
+      context,
+      version,
+      console,
+      logger,
+      caughtUp: (peer) => this.reviews.reviewAll(({ from }) => from === peer),
+    });
     this.confirmations = new Confirmations(context, logger);
     this.holdings = new Holdings(context, this);
     this.refreshPreviews = new RefreshPreviews(context);
@@ -152,6 +161,7 @@ export class Daemon implements Disposable {
     this.coverage.changed(keyId);
     this.backups.changed(keyId);
     this.epochs.changed(keyId);
+    this.attributes.changed(keyId);
     this.confirmations.changed(keyId);
     this.deletions.changed(keyId);
     statements.keyChanged(toHex(keyId));
@@ -167,6 +177,7 @@ export class Daemon implements Disposable {
     this.recovery.linkUp(peer);
     this.coverage.linkUp(peer);
     this.epochs.linkUp(peer);
+    this.attributes.linkUp(peer);
     this.confirmations.linkUp(peer);
     this.deletions.linkUp(peer);
     this.initiator.answers.linkUp(peer);
@@ -264,8 +275,10 @@ export class Daemon implements Disposable {
     pending: (from, body) => this.initiator.answers.pending(from, body),
     enrolment: (from, body) => this.exchange.enrolled(from, body),
     'policy-offer': (from, body) => this.exchange.offers.received(from, body.text),
+    'no-policy-change': (from, body) => this.exchange.noChangeAfter(from, toHex(body.after)),
     'policy-change': (from, body) => this.exchange.missed(from, body),
     'backed-up': (from, body) => this.coverage.told(from, body),
+    attributes: (from, body) => this.attributes.told(from, body),
     epochs: (from, body) => this.epochs.told(from, body),
     recovering: (from, body) => this.recovery.asked(from, body),
     'terms-held': (from, body) => this.recovery.told(from, body),

@@ -11,7 +11,10 @@ import type { Journal } from '../storage/journal/journal.js';
 /** The audit log, as the parts of a daemon use it. */
 export interface Recording {
   /** The log, to read. */
-  readonly audit: Pick<AuditLog, 'head' | 'newest' | 'begun' | 'unfinished' | 'approvalPolicy'>;
+  readonly audit: Pick<
+    AuditLog,
+    'head' | 'newest' | 'begun' | 'unfinished' | 'approvalPolicy' | 'policyRequest'
+  >;
   /**
    * Writes to the log. The record is on the disk before a control message leaves. If the record cannot be written, this throws
    * and ends the daemon: what is not recorded must not be done.

@@ -132,6 +132,15 @@ export class Metrics {
       [],
       ({ backups }, set) => set(backups.problems?.length ?? 0, {}),
     );
+    gauge(
+      'approval_policy_differences',
+      'Peers with another approval policy',
+      [],
+      ({ approvalPolicy }, set) => set(approvalPolicy.otherAt.length, {}),
+    );
+    gauge('key_attribute_differences', 'Keys with other attributes at a peer', [], (status, set) =>
+      set(status.differentAttributes?.length ?? 0, {}),
+    );
     gauge('keys_frozen', 'Stored keys that are frozen at this party', [], ({ frozen }, set) =>
       set(frozen, {}),
     );

@@ -295,6 +295,7 @@ export function describeStatus({
   const { self, cluster, store, audit, running, pool, settings, locks } = context;
   const { n, hash } = audit.head;
   const listed = store.list();
+  const different = daemon.attributes.list();
   const stale = daemon.epochs.stale(Number.POSITIVE_INFINITY);
   const recovery = daemon.recovery.problems();
   return {
@@ -326,6 +327,7 @@ export function describeStatus({
       store,
       listed.filter(({ terms }) => terms.state !== 'archived'),
     ),
+    differentAttributes: different.length > 0 ? different.slice(0, MAX_STALE) : undefined,
     staleShares: stale.length > 0 ? stale.slice(0, MAX_STALE) : undefined,
     moreStaleShares: stale.length > MAX_STALE ? stale.length - MAX_STALE : undefined,
     recovery: recovery.length > 0 ? recovery : undefined,

@@ -18,6 +18,17 @@ export const sharesStatus = {
     )
     .optional(),
   moreStaleShares: z.int().optional(),
+  /** The first keys whose name, kinds or state differ at other holders, as those report. Missing when there are none. */
+  differentAttributes: z
+    .array(
+      z.strictObject({
+        key: z.string(),
+        parties: z.array(z.string()),
+        message: z.string(),
+        hint: z.string(),
+      }),
+    )
+    .optional(),
   /** What this party has not got back after a recovery, and what to do. Missing when there is nothing. */
   recovery: z.array(z.string()).optional(),
   /** With the setting `refreshEvery`. */

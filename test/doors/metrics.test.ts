@@ -70,6 +70,8 @@ const TYPES = {
   keys: 'gauge',
   keys_backed_up: 'gauge',
   backup_problems: 'gauge',
+  approval_policy_differences: 'gauge',
+  key_attribute_differences: 'gauge',
   keys_frozen: 'gauge',
   key_epoch: 'gauge',
   key_backup_timestamp_seconds: 'gauge',

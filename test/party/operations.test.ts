@@ -369,7 +369,20 @@ test('approval policy: in force only when all participants have the same file', 
   const change = (atBob: string) =>
     at(PARTIES, null, (context, self) =>
       approvals.run(
-        { ...context, changePolicy: () => changed.push(self) },
+        {
+          ...context,
+          majority: () => ({
+            initiator: 'alice',
+            isRecordOf: () => true,
+            async commit(gate) {
+              await gate();
+              return {
+                record: { party: self, certificate: 'A', signature: 'A' },
+                apply: () => changed.push(self),
+              };
+            },
+          }),
+        },
         { ...changing, text: self === 'bob' ? atBob : 'sound' },
       ),
     );

@@ -9,7 +9,7 @@ import { bytesField, UndecodableError } from '#src/core/codec.js';
 import { dateField, MAX_TIME, timeField } from '#src/core/time-fields.js';
 import { isPartyName } from '#src/crypto/access/policy.js';
 import { MAX_PATH_LENGTH } from '#src/crypto/curve/derivation.js';
-import { storedChange } from '#src/daemon/approvals/policy-file.js';
+import { storedChange } from '#src/daemon/approvals/stored-changes.js';
 import { CONTROL_SCHEMAS, decodeControl, encodeControl } from '#src/daemon/control-messages.js';
 import { relayedRejection } from '#src/daemon/statements/decisions.js';
 import { helloSchema } from '#src/network/hello.js';
@@ -158,7 +158,7 @@ test('a signed time after the year 9999 is refused from a peer, while a stored o
   });
   assert.throws(() => decodeControl('statements', relayed), UndecodableError);
   relayedRejection.parse({ message, peers: ['bob'] });
-  storedChange.parse({ ...BODIES['policy-change'], approvals: [approval], version: 1 });
+  storedChange.parse({ ...BODIES['policy-change'], approvals: [approval], applied: [], version: 2 });
   liftingSchema.parse({ ...STATEMENTS.unfreeze.lifting, approvals: [approval] });
   firstUse.parse({ ...BODIES.enrolment, proof: approval });
 });

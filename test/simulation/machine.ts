@@ -271,6 +271,7 @@ export class Machine {
       begun: (from: PartyName) => requests.begun(from),
       unfinished: () => requests.unfinished,
       approvalPolicy: requests.approvalPolicy,
+      policyRequest: requests.policyRequest,
       isVoid: (setup: string) => requests.isVoid(setup),
     };
     const { daemon, context } = assemble({

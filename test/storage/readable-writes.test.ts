@@ -119,6 +119,11 @@ test('the largest policy change is read again, and a larger one is neither recor
     from: 'bob',
     request: encodeRequest({ ...REQUESTS.approvals, text: character.repeat(MAX_POLICY_BYTES) }),
     approvals: Array(MAX_APPROVALS).fill(approval),
+    gateRecords: Array(64).fill({
+      party: 'bob',
+      certificate: 'A'.repeat(16_384),
+      signature: 'A'.repeat(6_827),
+    }),
   });
   assert.throws(() => file.change(policy, HASH, changeOf('é')), /is not a request/);
   assert.deepEqual([records, folder.list()], [[], []]);

@@ -9,7 +9,7 @@ import { approvalPolicySchema } from '#src/approvals/policy.js';
 import { spendingSchema } from '#src/approvals/spending.js';
 import { bundleSchema } from '#src/certificates/bundle.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
-import { storedChange } from '#src/daemon/approvals/policy-file.js';
+import { storedChange } from '#src/daemon/approvals/stored-changes.js';
 import { lossesSchema } from '#src/party/backups/losses.js';
 import { backupManifestSchema } from '#src/party/backups/manifest-file.js';
 import { freezesSchema } from '#src/party/freezes/freezes.js';

@@ -1,5 +1,6 @@
 /** `ecdsa-mpc audit`: reads and verifies the logs of what parties were asked, decided and signed. */
 
+import { faultOfGateRecords } from '../../approvals/gate-records.js';
 import { RecordedApprovals } from '../../approvals/recorded-approvals.js';
 import { clusterParty, loadCluster } from '../../config/cluster.js';
 import { MpcError } from '../../core/errors.js';
@@ -11,6 +12,7 @@ import {
   type Approved,
   type Fault,
   type LogReport,
+  type PeopleChecker,
   type Verdict,
   verifyLogs,
 } from '../../storage/audit/verify.js';
@@ -45,7 +47,10 @@ export async function verify(
   { signal }: CommandContext,
 ): Promise<void> {
   const { contains: heads, lost } = options;
-  const peopleChecker = () => new RecordedApprovals();
+  const peopleChecker = (): PeopleChecker => {
+    const approvals = new RecordedApprovals();
+    return { faultOf: (record) => approvals.faultOf(record) ?? faultOfGateRecords(record) };
+  };
   const paths = logFiles(files, options);
   if (paths.length === 0)
     throw new MpcError('FILE', 'the state folder has no audit log', {
@@ -70,7 +75,7 @@ export async function verify(
   });
 }
 
-function tellVerdict({ logs, faults, missing, signatures }: Verdict): void {
+function tellVerdict({ logs, faults, missing, signatures, policyDifferences = [] }: Verdict): void {
   for (const log of logs) {
     printLine(displayPath(log.file));
     for (const [name, value] of factsOf(log)) printLine(`  ${`${name}:`.padEnd(12)} ${value}`);
@@ -85,8 +90,11 @@ function tellVerdict({ logs, faults, missing, signatures }: Verdict): void {
       printLine(`! Undecided: shares were given out for ${id}, and no log has its signature`);
     printLine(`${confirmed} of ${made} signatures are confirmed by the logs of all their signers`);
   }
-  if (faults.length + missing.length === 0)
-    printLine(logs.length > 1 ? '✓ The logs are sound, and agree' : '✓ The log is sound');
+  for (const { party, policy = 'none', other, otherPolicy = 'none' } of policyDifferences)
+    printLine(`! Different approval policies: ${party} has ${policy}, and ${other} has ${otherPolicy}`);
+  if (faults.length + missing.length > 0) return;
+  if (policyDifferences.length > 0) printLine('! The logs are sound, but their approval policies differ');
+  else printLine(logs.length > 1 ? '✓ The logs are sound, and agree' : '✓ The log is sound');
 }
 
 const DECIDERS = {
@@ -188,6 +196,7 @@ async function eachRecord(
 const LONG: ReadonlySet<string> = new Set([
   'text',
   'approvals',
+  'gateRecords',
   'rejections',
   'credential',
   'authenticatorData',

@@ -6,7 +6,7 @@ import { asMpcError } from '../../core/errors.js';
 import { hash } from '../../core/transcript.js';
 import type { Request } from '../../party/operations/table.js';
 import { describeRequest } from '../requests/validate-request.js';
-import type { PolicyChange } from './policy-file.js';
+import type { PolicyChange } from './stored-changes.js';
 
 /**
  * `content` is the decoded request of `change`. A party may have missed a change that version 0.2 has made and stored. The id of

@@ -13,7 +13,7 @@ import type { TransportLogger } from '../../network/log.js';
 import type { DaemonContext } from '../context.js';
 import type { ControlBody } from '../control-messages.js';
 import { PolicyOffers } from './offers.js';
-import type { PolicyChange } from './policy-file.js';
+import type { PolicyChange } from './stored-changes.js';
 
 /** A change reaches all parties within such a time. Only then a difference is worth telling. */
 const DIFFERENCE_MILLIS = 10_000;
@@ -39,6 +39,8 @@ export interface ExchangeOptions {
   readonly version: string;
   readonly console?: string | undefined;
   readonly logger: TransportLogger;
+  /** Called when `isBehind(peer)` has become false while this party's policy has stayed the same. */
+  readonly caughtUp: (peer: PartyName) => void;
 }
 
 export class ApprovalExchange {
@@ -51,6 +53,8 @@ export class ApprovalExchange {
   readonly #turns = new Map<PartyName, Semaphore>();
   /** Peers with another file, of which the user is to be told. */
   readonly #differing = new Set<PartyName>();
+  /** By peer: the hash of this party's policy, if no successor of it can come from that peer under its present greeting. */
+  readonly #exhausted = new Map<PartyName, string | undefined>();
 
   constructor(options: ExchangeOptions) {
     this.#options = options;
@@ -76,6 +80,25 @@ export class ApprovalExchange {
   otherAt(): readonly PartyName[] {
     const { policy } = this.#options.context.policyApprovals.file;
     return [...this.#greetings].filter(([, told]) => told.policy !== policy?.hash).map(([peer]) => peer);
+  }
+
+  /** Whether `peer` has another policy, and may still send a successor of this party's. */
+  isBehind(peer: PartyName): boolean {
+    const own = this.#options.context.policyApprovals.file.policy;
+    const theirs = this.#greetings.get(peer)?.policy;
+    if (own === undefined || theirs === undefined) return false;
+    return theirs !== own.hash && theirs !== own.previous && this.#exhausted.get(peer) !== own.hash;
+  }
+
+  /** `peer` has no change to give that follows the policy with this hash. */
+  noChangeAfter(peer: PartyName, hash: string | undefined): void {
+    if (hash !== this.#ownHash || !this.isBehind(peer)) return;
+    this.#exhausted.set(peer, hash);
+    this.#options.caughtUp(peer);
+  }
+
+  get #ownHash(): string | undefined {
+    return this.#options.context.policyApprovals.file.policy?.hash;
   }
 
   /** Parties whose consoles have another address than the approval policy says: no approval that is given there counts. */
@@ -113,7 +136,10 @@ export class ApprovalExchange {
     const isNews = before?.policy !== policy;
     const { version } = told;
     this.rulesNumber += 1;
+    const wasBehind = this.isBehind(peer);
+    if (isNews) this.#exhausted.delete(peer);
     this.#greetings.set(peer, { version, policy, console: told.console ?? undefined });
+    if (wasBehind && !this.isBehind(peer)) this.#options.caughtUp(peer);
     await this.#inTurn(peer, () => {
       // Without a file the peer could not check enrolments.
       if (isNews && before !== undefined && before.policy === undefined) this.#tellEnrolments(peer);
@@ -129,7 +155,14 @@ export class ApprovalExchange {
 
   missed(peer: PartyName, change: PolicyChange): Promise<void> {
     const { policyApprovals } = this.#options.context;
-    return this.#inTurn(peer, () => policyApprovals.takeMissed(peer, change));
+    return this.#inTurn(peer, () => {
+      try {
+        policyApprovals.takeMissed(peer, change);
+      } catch (error) {
+        this.noChangeAfter(peer, this.#ownHash);
+        throw error;
+      }
+    });
   }
 
   /** Tells `peer` of this daemon. */
@@ -161,6 +194,9 @@ export class ApprovalExchange {
     const { post, clock } = this.#options.context;
     const missed = policy && this.#changeFor(peer, policy);
     if (missed) post(peer, 'policy-change', missed);
+    else if (policy !== undefined) post(peer, 'no-policy-change', { after: fromHex(policy)! });
+    // A peer that is catching up names a new policy after each change, and need not be asked back each time.
+    if (missed && policy === this.#greetings.get(peer)?.policy) this.noChangeAfter(peer, this.#ownHash);
     else if (isNews) this.#greet(peer);
     if (this.#differing.has(peer)) return;
     this.#differing.add(peer);

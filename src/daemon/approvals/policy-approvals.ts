@@ -13,18 +13,17 @@ import { type Counted, Spending } from '../../approvals/spending.js';
 import { isForPeopleOnly } from '../../config/operations.js';
 import { type Catalog, catalogOf } from '../../content/catalog.js';
 import { fromHex } from '../../core/bytes.js';
-import { invariant, MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
+import { MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
 import { refused } from '../../party/operations/fields.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
-import { encodeRequest } from '../control-messages.js';
 import { BusyError } from '../requests/key-lock.js';
-import type { ValidRequest } from '../requests/validate-request.js';
 import { type ApprovalRequest, type Decision, rejecting } from './approval-request.js';
 import type { ManualApprovals } from './manual-approvals.js';
 import { PolicyChanges } from './policy-changes.js';
-import { INSTALL, type PolicyChange, PolicyFile } from './policy-file.js';
+import { INSTALL, PolicyFile } from './policy-file.js';
 import type { PolicyContext, PolicyState } from './policy-state.js';
+import type { PolicyChange } from './stored-changes.js';
 import { type Verdict, verdictOf } from './verdict.js';
 
 export type StateFolder = Pick<SecretFolder, 'path' | 'read' | 'replace'>;
@@ -60,7 +59,12 @@ export class PolicyApprovals {
     if (this.file.policy !== undefined) this.people.begin(this.file.policy);
     this.#spending = new Spending(folder, (id) => context.audit.unfinished().get(id)?.hasBegun === false);
     this.#waiting = waiting;
-    const state: PolicyState = { file: this.file, people: this.people, policy: () => this.#policy() };
+    const state: PolicyState = {
+      file: this.file,
+      people: this.people,
+      policy: () => this.#policy(),
+      decides: (operation) => this.decides(operation),
+    };
     this.#changes = new PolicyChanges(context, state);
   }
 
@@ -167,12 +171,9 @@ export class PolicyApprovals {
   }
 
   /** Puts in force what an approved request wants. A peer that was faster may have sent it already. */
-  change({ id, from, content }: ValidRequest): void {
-    invariant(content.operation === 'approvals', 'another operation changes the approval policy');
-    const policy = this.file.next(content.text);
-    if (policy === this.file.policy) return;
-    const approvals = this.#context.statements().decisions.proofOf(id);
-    this.file.change(policy, id, { from, request: encodeRequest(content), approvals });
+  change(id: string, text: string, change: PolicyChange): void {
+    if (text === this.file.policy?.text || this.file.hasApplied(id, text)) return;
+    this.file.change(this.file.next(text), id, change);
     this.#begin();
   }
 

@@ -2,49 +2,38 @@
  * The approval policy in force at this daemon: `approvals.json` in its state folder. Every file that comes into force is in
  * the audit log as a whole, so that the approvals given under it can be checked for ever.
  *
- * Each change by a request is kept beside it, as `approvals-HASH.change` after the file that it has replaced, with the
- * approvals that prove it: for daemons that were away.
- *
  * A new file must have no flaws (see `flawsOf`). A file that is in force, here or at the others, only causes warnings by them:
  * an earlier version may have accepted it, and no upgrade may stop a daemon.
  */
-import { z } from 'zod';
-import { personalApprovalSchema } from '../../approvals/assertion.js';
 import { checkFlawless, flawsOf, readApprovalPolicy } from '../../approvals/flaws.js';
 import { parseAcceptedPolicy } from '../../approvals/parse.js';
 import { APPROVALS_FILE, type ApprovalPolicy, MAX_POLICY_BYTES } from '../../approvals/policy.js';
-import { decodeAs, encodeAs, UndecodableError } from '../../core/codec.js';
+import { encodeAs } from '../../core/codec.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { savedText } from '../../core/saved-text.js';
 import { printable } from '../../core/untrusted.js';
 import type { EventSink } from '../../party/events.js';
 import { refused } from '../../party/operations/fields.js';
-import { requestSchema } from '../../party/operations/table.js';
 import type { AuditEventOf } from '../../storage/audit/record.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
-import { CONTROL_SCHEMAS, type ControlBody, MAX_APPROVALS } from '../control-messages.js';
 import type { Recording } from '../recorder.js';
 import { describeRequest, identityOf } from '../requests/validate-request.js';
-
-const MAX_CHANGE_BYTES = 1024 * 1024;
-
-/** A change of the file by a request: who has asked for it, the encoded request, and the approvals. */
-export type PolicyChange = ControlBody<'policy-change'>;
-/** A file `approvals-HASH.change`. */
-export const storedChange = CONTROL_SCHEMAS['policy-change'].extend({
-  approvals: z.array(personalApprovalSchema).max(MAX_APPROVALS),
-  version: z.literal(1),
-});
+import {
+  changeFile,
+  contentOf,
+  MAX_APPLIED,
+  type PolicyChange,
+  previousOf,
+  readChange,
+  type StoredChange,
+  storedChange,
+} from './stored-changes.js';
 
 /** Most warnings about one file, and their length. */
 const MAX_WARNINGS = 10;
 const MAX_WARNING = 500;
 
-const REMOVE = 'remove the file: the other parties have a copy';
-
 const NEW = 'the new approval policy';
-
-const changeFile = (previous: string): string => `approvals-${previous}.change`;
 
 export interface PolicyFileContext extends Pick<Recording, 'audit' | 'record' | 'sync'> {
   readonly self: PartyName;
@@ -57,8 +46,6 @@ export class PolicyFile {
   /** Hash of the last file that is in the audit log. */
   #recorded: string | undefined;
   #policy: ApprovalPolicy | undefined;
-  /** Ids of the requests whose changes this daemon has put in force. */
-  readonly #made = new Set<string>();
   #warnings: readonly string[] = [];
   #isByRequest = false;
   /** The last file that was proposed. One request needs it several times, and its tests can take a second. */
@@ -70,14 +57,18 @@ export class PolicyFile {
     this.#folder = folder;
     this.#recorded = context.audit.approvalPolicy;
     const text = this.#stored();
-    if (text !== undefined) this.#take(parseAcceptedPolicy(text, APPROVALS_FILE));
+    if (text === undefined) return;
+    const policy = this.#finishChange(parseAcceptedPolicy(text, APPROVALS_FILE));
+    const request = policy.hash === this.#recorded ? context.audit.policyRequest : undefined;
+    this.#record(policy);
+    this.#use(policy, request);
   }
 
   get policy(): ApprovalPolicy | undefined {
     return this.#policy;
   }
 
-  /** Whether a request has brought the file in force since this daemon has started. */
+  /** Whether a request has brought the file in force. */
   get isByRequest(): boolean {
     return this.#isByRequest;
   }
@@ -96,7 +87,9 @@ export class PolicyFile {
     // If it was removed, the last one stays in force until this daemon ends.
     if (text === undefined) return false;
     if (text !== this.#policy?.text) {
-      this.#take(readApprovalPolicy(text, APPROVALS_FILE));
+      const policy = readApprovalPolicy(text, APPROVALS_FILE);
+      this.#record(policy);
+      this.#use(policy);
       return true;
     }
     this.#warn(this.#policy);
@@ -140,12 +133,11 @@ export class PolicyFile {
     throw refused(`${NEW} does not follow ${hash}, which is in force at ${this.#context.self}`);
   }
 
-  /** Puts a file in force that the request `id` has brought, and that was found to be approved. */
-  change(policy: ApprovalPolicy, id: string, change: PolicyChange): void {
+  /** Puts a proven change in force. `parties` have sent it, if it was missed. Its record in the log is the point of no return. */
+  change(policy: ApprovalPolicy, id: string, change: PolicyChange, parties?: PartyName[]): void {
     const { hash, text, previous } = policy;
-    const { from } = change;
-    const approvals = [...change.approvals];
-    const bytes = encodeAs(storedChange, { ...change, version: 1 });
+    const { from, approvals, gateRecords } = change;
+    this.#store(previous!, change, this.#readable(previous)?.applied ?? []);
     this.#context.record({
       event: 'approval-policy',
       policy: hash,
@@ -153,38 +145,62 @@ export class PolicyFile {
       request: id,
       from,
       approvals,
+      gateRecords,
+      parties,
       ...proofOf(id, change),
     });
     this.#recorded = hash;
-    this.#write(policy, { name: changeFile(previous!), bytes });
-    this.#made.add(id);
+    this.#write(policy);
+    this.#markApplied(policy);
     this.#use(policy, id);
   }
 
-  /** Whether this daemon has made the change of the request `id`. Its operator may have gone back to the earlier file since. */
-  hasMade(id: string): boolean {
-    return this.#made.has(id);
+  /** Whether the request `id` has ever put `text` in force here. The operator may have gone back to the earlier file since. */
+  hasApplied(id: string, text: string): boolean {
+    const stored = this.#readable(previousOf(text));
+    return (
+      stored !== undefined &&
+      (stored.applied.includes(id) || (stored.id === id && text === this.#policy?.text))
+    );
   }
 
   /** The change of the file with this hash, if this party knows it. Throws `FILE` when it cannot be read. */
   changeAfter(hash: string): PolicyChange | undefined {
-    const name = changeFile(hash);
-    const bytes = this.#folder.read(name, MAX_CHANGE_BYTES, REMOVE);
-    if (bytes === undefined) return undefined;
-    try {
-      const { version: _version, ...change } = decodeAs(storedChange, bytes, MAX_CHANGE_BYTES);
-      return change;
-    } catch (error) {
-      if (!(error instanceof UndecodableError)) throw error;
-      throw new MpcError('FILE', `${name} in the state folder is damaged`, { hint: REMOVE });
-    }
+    return readChange(this.#folder, hash)?.change;
   }
 
-  /** Writes a file that the log has as the one in force, after the change that has brought it. */
-  #write({ text }: ApprovalPolicy, by?: { readonly name: string; readonly bytes: Uint8Array }): void {
+  /** A damaged proof must not stop the daemon. It is reported when a peer needs it. */
+  #readable(previous: string | null | undefined): StoredChange | undefined {
+    return previous ? unlessFileFails(() => readChange(this.#folder, previous)) : undefined;
+  }
+
+  #store(previous: string, change: PolicyChange, applied: readonly string[]): void {
+    const bytes = encodeAs(storedChange, { ...change, applied: applied.slice(-MAX_APPLIED), version: 2 });
+    this.#folder.replace(changeFile(previous), bytes);
+  }
+
+  /** The mark tells a crash from an operator who went back. If it cannot be written, the next start tries again. */
+  #markApplied({ previous, text }: ApprovalPolicy): void {
+    const stored = this.#readable(previous);
+    if (stored?.text !== text || stored.applied.includes(stored.id)) return;
+    unlessFileFails(() => this.#store(previous!, stored.change, [...stored.applied, stored.id]));
+  }
+
+  /** Finishes a change that a crash has cut off after its record. Returns the policy in force. */
+  #finishChange(onDisk: ApprovalPolicy): ApprovalPolicy {
+    const next = this.#readable(onDisk.hash);
+    const isCutOff =
+      next !== undefined && next.id === this.#context.audit.policyRequest && !next.applied.includes(next.id);
+    const policy = isCutOff ? parseAcceptedPolicy(next.text, NEW) : onDisk;
+    if (isCutOff) this.#write(policy);
+    this.#markApplied(policy);
+    return policy;
+  }
+
+  /** Writes a file that the log has as the one in force. */
+  #write({ text }: ApprovalPolicy): void {
     this.#context.sync();
     try {
-      if (by) this.#folder.replace(by.name, by.bytes);
       this.#folder.replace(APPROVALS_FILE, new TextEncoder().encode(text));
     } catch (error) {
       // The earlier one stays in force.
@@ -197,12 +213,6 @@ export class PolicyFile {
     // In UTF-16 with CRLF a character takes up to four bytes.
     const bytes = this.#folder.read(APPROVALS_FILE, 4 * MAX_POLICY_BYTES, 'see docs/approvals.md');
     return bytes && savedText(bytes);
-  }
-
-  /** Puts the file of the state folder in force. */
-  #take(policy: ApprovalPolicy): void {
-    this.#record(policy);
-    this.#use(policy);
   }
 
   #use(policy: ApprovalPolicy, request?: string): void {
@@ -229,12 +239,21 @@ export class PolicyFile {
   }
 }
 
+function unlessFileFails<T>(act: () => T): T | undefined {
+  try {
+    return act();
+  } catch (error) {
+    if (error instanceof MpcError && error.code === 'FILE') return undefined;
+    throw error;
+  }
+}
+
 /** The fields by which `audit verify` computes the id of a change from its text. None for a change that version 0.2 has made. */
 function proofOf(
   id: string,
-  { from, request }: PolicyChange,
+  change: PolicyChange,
 ): Pick<AuditEventOf<'approval-policy'>, 'nonce' | 'client' | 'noteHash'> {
-  const asked = describeRequest(from, decodeAs(requestSchema, request, request.length));
+  const asked = describeRequest(change.from, contentOf(change));
   if (asked.id !== id) return {};
   const { nonce, client, noteHash } = identityOf(asked);
   return { nonce, client, noteHash };

@@ -6,6 +6,7 @@ import type { ClusterConfig } from '../../config/cluster.js';
 import type { Settings } from '../../config/settings.js';
 import type { Clock } from '../../core/clock.js';
 import type { PartyName } from '../../core/errors.js';
+import type { PartyIdentity } from '../../network/party-signature.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
 import type { Statements } from '../statements/statements.js';
 import type { PolicyFile, PolicyFileContext } from './policy-file.js';
@@ -13,6 +14,7 @@ import type { PolicyFile, PolicyFileContext } from './policy-file.js';
 export interface PolicyContext extends PolicyFileContext {
   readonly cluster: ClusterConfig;
   readonly store: Keystore;
+  readonly identity: PartyIdentity;
   readonly clock: Clock;
   readonly approvalMode: () => Settings['approval']['by'] | undefined;
   /** Whether this party may still get a policy change from `peer` that it has missed. */
@@ -23,6 +25,7 @@ export interface PolicyContext extends PolicyFileContext {
 export interface PolicyState {
   readonly file: PolicyFile;
   readonly people: People;
+  readonly decides: (operation: string) => boolean;
   /** The file in force. Throws `CONFIG` when there is none. */
   readonly policy: () => ApprovalPolicy;
 }

@@ -60,7 +60,19 @@ export type Mode = 'prepared' | 'shared' | 'exclusive';
 /** The part of the daemon that the initiator and its scheduler use. */
 export type InitiatorContext = Pick<
   DaemonContext,
-  | ('self' | 'cluster' | 'store' | 'keys' | 'settings' | 'locks' | 'pool' | 'running' | 'clock' | 'random')
+  | (
+      | 'self'
+      | 'cluster'
+      | 'identity'
+      | 'store'
+      | 'keys'
+      | 'settings'
+      | 'locks'
+      | 'pool'
+      | 'running'
+      | 'clock'
+      | 'random'
+    )
   | ('record' | 'synced' | 'isUp' | 'post' | 'during' | 'backups' | 'policyApprovals' | 'emit' | 'signal')
   | ('audit' | 'fingerprintOf' | 'shares' | 'statements' | 'sync' | 'flights')
 >;

@@ -9,7 +9,19 @@ import type { AnyRequest, ValidRequest } from './validate-request.js';
 /** The part of the daemon that serves the requests of peers. */
 export type ParticipantContext = Pick<
   DaemonContext,
-  | ('self' | 'cluster' | 'store' | 'keys' | 'settings' | 'locks' | 'pool' | 'running' | 'clock' | 'audit')
+  | (
+      | 'self'
+      | 'cluster'
+      | 'identity'
+      | 'store'
+      | 'keys'
+      | 'settings'
+      | 'locks'
+      | 'pool'
+      | 'running'
+      | 'clock'
+      | 'audit'
+    )
   | ('record' | 'synced' | 'post' | 'during' | 'backups' | 'policyApprovals' | 'emit' | 'signal')
   | ('shares' | 'statements' | 'sync' | 'journal')
 >;

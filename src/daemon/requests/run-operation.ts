@@ -8,8 +8,8 @@ import { tellsOfShares } from '../../party/operations/table.js';
 import { printId } from '../../protocol/key-share.js';
 import type { Presignature } from '../../protocol/presign.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
+import { majorityInputs } from '../approvals/majority-inputs.js';
 import type { DaemonContext } from '../context.js';
-import { liftFreeze } from '../keys/lift-freeze.js';
 import type { AttemptGate } from './gate.js';
 import { partsOf, type ValidRequest } from './validate-request.js';
 
@@ -52,7 +52,7 @@ export async function runOperation(
   context: Pick<
     DaemonContext,
     | ('record' | 'synced' | 'running' | 'self' | 'during' | 'keys' | 'backups' | 'policyApprovals')
-    | ('cluster' | 'store' | 'clock' | 'emit' | 'shares' | 'statements' | 'sync')
+    | ('identity' | 'cluster' | 'store' | 'clock' | 'emit' | 'shares' | 'statements' | 'sync')
   >,
   requests: readonly ValidRequest[],
   {
@@ -70,7 +70,7 @@ export async function runOperation(
     maker,
   }: Attempt,
 ): Promise<readonly Outcome[]> {
-  const { record, running, self, keys, policyApprovals } = context;
+  const { record, running, self, keys } = context;
   const [first] = requests;
   invariant(first !== undefined, 'there is nothing to run');
   const { id, operation, participants, facts } = first;
@@ -121,8 +121,7 @@ export async function runOperation(
         maker,
         autoBackup: context.backups.auto,
         beforeBackup: context.backups.before,
-        changePolicy: () => policyApprovals.change(first),
-        liftFreeze: () => liftFreeze(context, first),
+        majority: () => majorityInputs(context, first),
       },
       requests.length === 1 ? first.content : operation.together!(requests.map(({ content }) => content)),
     );

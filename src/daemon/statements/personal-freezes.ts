@@ -7,7 +7,7 @@ import {
   requestIdOf,
   textOfName,
 } from '../../approvals/freeze.js';
-import { gateDigest, isCommittedByMajority } from '../../approvals/gate-records.js';
+import { genuineRecords, isCommittedByMajority } from '../../approvals/gate-records.js';
 import { judge } from '../../approvals/rules.js';
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex } from '../../core/bytes.js';
@@ -71,9 +71,7 @@ export class PersonalFreezes {
     const then = { now: new Date(madeOf(lifting.nonce)), spent: () => '0' };
     if (judge(policy, request, approvalsOf(policy, lifting), then).decision !== 'approved')
       throw new MpcError('FORBIDDEN', 'the lifting of the freeze is not approved');
-    const gateRecords = [...new Map(lifting.gateRecords?.map((each) => [each.party, each])).values()].filter(
-      (each) => identity.verify(each, gateDigest(id)) !== 'invalid',
-    );
+    const gateRecords = genuineRecords(identity, id, lifting.gateRecords ?? []);
     const senders = new Set([...this.#sendersOf(statement), sender]);
     if (!isCommittedByMajority(this.#context, { id, from }, gateRecords, senders))
       throw new MpcError(

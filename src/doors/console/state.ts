@@ -155,7 +155,9 @@ function show(service: Service, listed: ListedRequest): ShownRequest {
 
 /** The text of an approval policy is long. What is in force is shown elsewhere. */
 const withoutText = (record: AuditRecord): AuditRecord =>
-  record.event === 'approval-policy' ? { ...record, text: '', approvals: undefined } : record;
+  record.event === 'approval-policy'
+    ? { ...record, text: '', approvals: undefined, gateRecords: undefined }
+    : record;
 
 function explanationOf(service: Service, { id, operation }: RequestDescription): ShownRequest['explanation'] {
   if (!service.context.policyApprovals.decides(operation)) return undefined;

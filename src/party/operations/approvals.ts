@@ -1,17 +1,21 @@
 /**
- * Replaces the approval policy: docs/approvals.md. Each participant judges the change by the rules in force, and puts it in
- * force by itself once all are there. The change proves itself by the approvals of people: parties that take no part, or are
- * cut off, get it from the others.
+ * Replaces the approval policy: docs/approvals.md. Each participant judges the change by the rules in force.
+ * The approvals and the gate records prove the change to parties that take no part, or are cut off.
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { MpcError } from '../../core/errors.js';
 import { allOf } from '../../crypto/access/policy.js';
 import { curveByName } from '../../crypto/curve/curve.js';
-import { openSession } from '../session.js';
 import { askedBy, askedFields, partiesField } from './fields.js';
 import { gated } from './gate.js';
-import { anyMajority, checkMajority, reachableMajority } from './majority.js';
+import {
+  anyMajority,
+  BEFORE_GATE_RECORD,
+  checkMajority,
+  commitByMajority,
+  reachableMajority,
+} from './majority.js';
 import type { ChangeablePolicy, KeyHolder, OrderedOperation, PolicyInputs } from './operation.js';
 import { resultOf } from './results.js';
 
@@ -76,16 +80,10 @@ export const approvals: OrderedOperation<
     return [{ kind: 'approvals', path: [], message, summary, fields, marks, facts: {}, digests: [] }];
   },
 
-  run: gated(
-    'before the change is applied',
-    async ({ session, name, gate, changePolicy }, { parties, text }) => {
-      const plan = { id: name, operation: 'approvals', parties, rounds: [], terms: { file: digestOf(text) } };
-      await openSession(session, plan, async () => {});
-      await gate();
-      changePolicy?.();
-      return {};
-    },
-  ),
+  run: gated(BEFORE_GATE_RECORD, async (context, { parties, text }) => {
+    await commitByMajority(context, { operation: 'approvals', parties, terms: { file: digestOf(text) } });
+    return {};
+  }),
 };
 
 const digestOf = (text: string): string => createHash('sha256').update(text).digest('hex');

@@ -1,8 +1,14 @@
 /** For operations that any majority of all parties can carry out. */
+
+import { z } from 'zod';
+import { gateRecordsSchema } from '../../approvals/gate-records.js';
 import { partiesOf } from '../../config/cluster.js';
-import { MpcError, type PartyName } from '../../core/errors.js';
+import { invariant, MpcError, type PartyName } from '../../core/errors.js';
+import { partySignatureSchema } from '../../network/party-signature.js';
+import { directRound, toEach } from '../../protocol/session/run.js';
+import { openSession, type SessionPlan } from '../session.js';
 import { refused } from './fields.js';
-import type { Choice, KeyHolder } from './operation.js';
+import type { Choice, KeyContext, KeyHolder, PolicyInputs } from './operation.js';
 
 const isMajority = (parties: readonly PartyName[], all: readonly PartyName[]): boolean =>
   2 * parties.length > all.length;
@@ -34,3 +40,53 @@ export const anyMajority = <Request extends { readonly parties: PartyName[] }>()
   choose: (_request, party, { isUp }) => reachableMajority(party, isUp),
   with: (request, parties) => ({ ...request, parties: [...parties] }),
 });
+
+const step = 'commit';
+const recordRound = directRound({ step, name: 'record', direct: partySignatureSchema, maxBytes: 24 * 1024 });
+const recordsRound = directRound({ step, name: 'records', direct: gateRecordsSchema, maxBytes: 640 * 1024 });
+const appliedRound = directRound({ step, name: 'applied', direct: z.literal(true), maxBytes: 16 });
+
+export const BEFORE_GATE_RECORD = 'before this party signs its gate record';
+
+/**
+ * Collects the gate records of all participants, and applies the request. The initiator passes its gate last, so a rejection or
+ * cancellation that it accepts leaves nobody with a proof.
+ */
+export async function commitByMajority(
+  { session, name, gate, majority }: KeyContext & PolicyInputs,
+  plan: Pick<SessionPlan, 'operation' | 'parties' | 'terms'>,
+): Promise<void> {
+  invariant(majority !== undefined, 'only daemons sign gate records');
+  const { initiator, isRecordOf, commit } = majority();
+  const rounds = [recordRound, recordsRound, appliedRound];
+  const nothing = new Map<PartyName, never>();
+  let isApplied = false;
+  try {
+    await openSession(session, { ...plan, id: name, rounds }, async (run) => {
+      if (run.self === initiator) {
+        const received = await run.exchange(recordRound, nothing);
+        await run.check('gate record', (peer) => isRecordOf(peer, received.get(peer)));
+        const { record, apply } = await commit(gate);
+        const all = run.parties.map((party) => received.get(party) ?? record);
+        apply(all);
+        isApplied = true;
+        await run.exchange(recordsRound, toEach(run.peers, all), []);
+        // The caller's next command may go to a peer.
+        await run.exchange(appliedRound, nothing);
+      } else {
+        const { record, apply } = await commit(gate);
+        await run.exchange(recordRound, toEach([initiator], record), []);
+        const all = (await run.exchange(recordsRound, nothing, [initiator])).get(initiator)!;
+        const isComplete =
+          all.length === run.parties.length && run.parties.every((party, i) => isRecordOf(party, all[i]));
+        await run.check('gate records', (peer) => peer !== initiator || isComplete);
+        apply(all);
+        isApplied = true;
+        await run.exchange(appliedRound, toEach([initiator], true as const), []);
+      }
+    });
+  } catch (error) {
+    // Parties that were cut off get the proof from any party that has it.
+    if (!isApplied) throw error;
+  }
+}

@@ -13,6 +13,7 @@ import type { Random, Secret } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
 import type { PartyName } from '../../core/errors.js';
 import type { Signature } from '../../crypto/curve/ecdsa.js';
+import type { PartySignature } from '../../network/party-signature.js';
 import type { ShareKeeper } from '../../protocol/deliver-shares.js';
 import type { KeyShare, Sharing } from '../../protocol/key-share.js';
 import type { Presignature } from '../../protocol/presign.js';
@@ -215,10 +216,18 @@ export interface KeygenInputs extends BackupInputs {
 }
 
 export interface PolicyInputs {
-  /** Puts the approval policy of the request in force. Only daemons have this function. */
-  readonly changePolicy?: (() => void) | undefined;
-  /** Lifts the freeze that the request names. Only daemons have this function. */
-  readonly liftFreeze?: (() => void) | undefined;
+  /** Only daemons have this function. */
+  readonly majority?: (() => MajorityInputs) | undefined;
+}
+
+export interface MajorityInputs {
+  readonly initiator: PartyName;
+  /** Whether `record` is the gate record of `party` for this request. */
+  readonly isRecordOf: (party: PartyName, record: PartySignature | undefined) => boolean;
+  /** Passes the gate. Returns this party's gate record, and the function that applies the request without judging it again. */
+  readonly commit: (
+    gate: Gate,
+  ) => Promise<{ readonly record: PartySignature; readonly apply: (records: PartySignature[]) => void }>;
 }
 
 /** The context that code for any operation passes. Each operation sees only its own inputs. */

@@ -1,6 +1,6 @@
 /**
  * Lifts a person's freeze of a key: docs/freeze.md. People decide by the rules for `approvals`, whatever the approval mode of a
- * party is. The lifting proves itself by their approvals: parties that take no part, or are cut off, get it from the others.
+ * party is. Their approvals and the gate records prove the lifting to parties that take no part, or are cut off.
  */
 
 import { z } from 'zod';
@@ -13,10 +13,15 @@ import type { Keystore, StoredKey } from '../../storage/keystore/keystore.js';
 import { nameOf } from '../../storage/keystore/terms.js';
 import { chooseKey } from '../choose-key.js';
 import { freezesOf } from '../freezes/freezes.js';
-import { openSession } from '../session.js';
 import { askedBy, askedFields, keyField, keyIdField, needsDaemon, partiesField } from './fields.js';
 import { gated } from './gate.js';
-import { anyMajority, checkMajority, reachableMajority } from './majority.js';
+import {
+  anyMajority,
+  BEFORE_GATE_RECORD,
+  checkMajority,
+  commitByMajority,
+  reachableMajority,
+} from './majority.js';
 import type { OrderedOperation, PolicyInputs } from './operation.js';
 import { resultOf } from './results.js';
 
@@ -107,12 +112,9 @@ export const unfreeze: OrderedOperation<
     return [{ kind: 'unfreeze', path: [], message, summary, fields, facts: {}, digests: [] }];
   },
 
-  run: gated('before the freeze is lifted', async ({ session, name, gate, liftFreeze }, asked) => {
+  run: gated(BEFORE_GATE_RECORD, async (context, asked) => {
     const terms = { freeze: textOfName(freezeOf(asked)) };
-    const plan = { id: name, operation: 'unfreeze', parties: asked.parties, rounds: [], terms };
-    await openSession(session, plan, async () => {});
-    await gate();
-    liftFreeze?.();
+    await commitByMajority(context, { operation: 'unfreeze', parties: asked.parties, terms });
     return {};
   }),
 };

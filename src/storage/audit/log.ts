@@ -138,6 +138,10 @@ export class AuditLog implements Disposable {
     return this.#requests.approvalPolicy;
   }
 
+  get policyRequest(): string | undefined {
+    return this.#requests.policyRequest;
+  }
+
   /** Whether a failed check has voided the set-up with this identifier, hex, and it could not be erased. */
   isVoid(setup: string): boolean {
     return this.#requests.isVoid(setup);

@@ -151,6 +151,9 @@ export const recordSchema = z.discriminatedUnion('event', [
     /** Who has asked for it. */
     from: party.optional(),
     approvals: z.array(z.strictObject(personalApproval)).max(MAX_ITEMS).optional(),
+    gateRecords: gateRecords.optional(),
+    /** The peers that have sent the change, if this party had missed it. */
+    parties: parties.optional(),
     // With these, `request` can be computed from the text. A change that version 0.2 has made lacks them.
     nonce: request.nonce,
     client: request.client,

@@ -138,6 +138,11 @@ export class RequestTracker {
     return this.#approvalPolicy?.policy;
   }
 
+  /** The request that has brought that policy, if any. */
+  get policyRequest(): string | undefined {
+    return this.#approvalPolicy?.request;
+  }
+
   /** Whether a failed check has voided this set-up, and it may still be on the disk. */
   isVoid(setup: string): boolean {
     return this.#void.has(setup);

@@ -5,6 +5,7 @@
 import type { PartyName } from '../../core/errors.js';
 import { Agreement, type Fault, type Missing, type SignatureCounts } from './agreement.js';
 import { Chain, type LogLine, readLog } from './chain.js';
+import { type PolicyDifference, PolicyHistory } from './policy-history.js';
 import type { AuditEventOf, AuditRecord, Head } from './record.js';
 import { FORMAT_WITH_IDS } from './recorded-ids.js';
 import { RequestTracker } from './request-tracker.js';
@@ -48,6 +49,8 @@ export interface Verdict {
   /** What was changed, or contradicts itself. At most {@link MAX_FAULTS} of one file. */
   readonly faults: readonly Fault[];
   readonly missing: readonly Missing[];
+  /** Missing when there are none. They are no faults: operators may install different policies. */
+  readonly policyDifferences?: readonly PolicyDifference[] | undefined;
   /** Where there are several files. */
   readonly signatures?: SignatureCounts | undefined;
 }
@@ -77,6 +80,7 @@ export async function verifyLogs(
   { heads = [], lost = new Map(), signal, peopleChecker }: VerifyOptions = {},
 ): Promise<Verdict> {
   const agreement = paths.length > 1 ? new Agreement() : undefined;
+  const policies = new PolicyHistory();
   const unseen = new Set(heads);
   const logs: FileReader[] = [];
   const checkers = new Map<PartyName, PeopleChecker | undefined>();
@@ -85,7 +89,7 @@ export async function verifyLogs(
     return checkers.get(party);
   };
   for (const path of paths) {
-    const log = new FileReader(path, unseen, agreement, checkerOf);
+    const log = new FileReader(path, unseen, agreement, policies, checkerOf);
     for await (const line of readLog(path, log.chain, signal)) if (!log.read(line)) break;
     logs.push(log);
   }
@@ -97,6 +101,7 @@ export async function verifyLogs(
   const ends = new Map(logs.map((log) => [log.chain.head?.hash, log]));
   for (const log of logs) log.follows(log.before && ends.get(log.before.hash));
   const gaps = logs.flatMap(({ before }) => (before === undefined || ends.has(before.hash) ? [] : [before]));
+  const differences = policies.differences();
   return {
     logs: logs.map((log) => log.report()),
     faults: [...logs.flatMap(({ faults }) => faults), ...unknown, ...(agreement?.faults() ?? [])],
@@ -104,6 +109,7 @@ export async function verifyLogs(
       ...gaps.filter(({ party, until }) => until > (lost.get(party) ?? '')),
       ...(agreement?.missing(parties, lost) ?? []),
     ].map(({ party, what, until }) => ({ party, what, until })),
+    policyDifferences: differences.length > 0 ? differences : undefined,
     signatures: agreement?.signatures(),
   };
 }
@@ -135,6 +141,7 @@ class FileReader {
   #format = 1;
   /** Whether an approval policy is in force whose people can prove a change. */
   #hasPolicy = false;
+  #approvalMode: string | undefined;
   /** What the file claims to take over from the one before. */
   #carriedPolicy: string | undefined;
   readonly #carried: Carried[] = [];
@@ -144,6 +151,7 @@ class FileReader {
     /** Heads that no log has contained so far. */
     private readonly unseen: Set<string>,
     private readonly agreement: Agreement | undefined,
+    private readonly policies: PolicyHistory,
     private readonly checkerOf: (party: PartyName) => PeopleChecker | undefined,
   ) {}
 
@@ -178,12 +186,14 @@ class FileReader {
     if (isInPlace) this.#add(line, fault);
     const { party } = this.chain;
     if (party === undefined || fault !== undefined) return;
+    this.policies.take(party, record);
     this.#add(line, this.checkerOf(party)?.faultOf(record));
     this.#add(line, this.agreement?.take(record, party, { file: this.file, line }));
   }
 
   /** Notes what the report or {@link follows} needs of a record that the requests have not taken yet. */
   #note(line: number, record: AuditRecord): void {
+    if (record.event === 'opened' || record.event === 'settings') this.#approvalMode = record.approval;
     switch (record.event) {
       case 'opened':
       case 'continued': {
@@ -214,7 +224,8 @@ class FileReader {
       case 'approval-policy': {
         const { policy, request, nonce } = record;
         const isTied = nonce !== undefined || this.#format < FORMAT_WITH_IDS;
-        const isProved = this.#hasPolicy && request !== undefined && isTied;
+        const isByOperator = (this.#approvalMode ?? 'policy') !== 'policy' && !record.approvals?.length;
+        const isProved = this.#hasPolicy && request !== undefined && isTied && !isByOperator;
         if (this.before !== undefined && this.#records === 2) this.#carriedPolicy = policy;
         else if (!isProved && policy !== this.#requests.approvalPolicy) this.#installed.push(policy);
         this.#hasPolicy = true;

@@ -23,6 +23,7 @@ import {
   recordsOf,
   type TestDaemon,
 } from '../../support/daemons/daemons.js';
+import { gateRecordsOf } from '../../support/daemons/identity.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob'], 2);
 after(() => shared[Symbol.dispose]());
@@ -95,7 +96,12 @@ test('a flawed file is refused as a new one, and taken as a change that was miss
       );
       const id = describeRequest('alice', decodeAs(requestSchema, request, request.length)).id;
       const given = [decisionAt(bob, 'ann', id), decisionAt({ ...bob, self: 'alice' }, 'bea', id)];
-      policyApprovals.takeMissed('alice', { from: 'alice', request, approvals: given });
+      policyApprovals.takeMissed('alice', {
+        from: 'alice',
+        request,
+        approvals: given,
+        gateRecords: gateRecordsOf(id, 'alice', 'charlie'),
+      });
     };
     assert.throws(() => take(textOf(fields, '00'.repeat(32))), /does not follow/);
     take(text);

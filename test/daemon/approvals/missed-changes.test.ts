@@ -1,11 +1,12 @@
-// Changes of the approval policy in which a party has taken no part: one peer alone brings only what is as good as a request.
+// Changes of the approval policy in which a party has taken no part.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
-import { writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import type { PersonalApproval } from '#src/approvals/assertion.js';
 import { decodeAs } from '#src/core/codec.js';
+import { readChange } from '#src/daemon/approvals/stored-changes.js';
 import { encodeControl, encodeRequest } from '#src/daemon/control-messages.js';
 import { describeRequest } from '#src/daemon/requests/validate-request.js';
 import { approvals } from '#src/party/operations/approvals.js';
@@ -13,6 +14,9 @@ import { requestSchema } from '#src/party/operations/table.js';
 import { Authenticator, policyFile } from '../../support/approvals/approvals.js';
 import { decisionAt, firstUseAt, policyWith, waitingAt } from '../../support/approvals/people.js';
 import { DaemonsWithKey, recordsOf } from '../../support/daemons/daemons.js';
+import { gateRecordsOf } from '../../support/daemons/identity.js';
+import { REPOSITORY } from '../../support/processes/command.js';
+import { onFaultyDisk } from '../../support/storage/faulty-disk.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
 after(() => shared[Symbol.dispose]());
@@ -20,9 +24,9 @@ after(() => shared[Symbol.dispose]());
 const FIRST = policyWith({ name: 'changes', operation: 'approvals', approvals: 2, consoles: 2 });
 
 /** bob, and a change by alice on which ann and bea have decided. */
-async function missed(fields: object = {}, decided: Partial<PersonalApproval> = {}) {
+async function missed(fields: object = {}, decided: Partial<PersonalApproval> = {}, policy = FIRST) {
   const { daemons } = await shared.make();
-  const bob = await daemons.start('bob', { policy: FIRST });
+  const bob = await daemons.start('bob', { policy });
   const { policyApprovals } = bob.context;
   const previous = policyApprovals.file.policy!.hash;
   const text = JSON.stringify({ ...JSON.parse(FIRST), previous, ...fields });
@@ -34,22 +38,95 @@ async function missed(fields: object = {}, decided: Partial<PersonalApproval> = 
     decisionAt({ ...bob, self: 'alice' }, 'bea', id, decided),
   ];
   /** Whether the change is in force after `peer` has brought it. */
-  const bring = (peer: string): boolean => {
-    policyApprovals.takeMissed(peer, { from: 'alice', request, approvals: given });
+  const bring = (peer: string, signers = ['alice', 'charlie'], more: object = {}): boolean => {
+    const { policyApprovals } = daemons.at('bob').context;
+    policyApprovals.takeMissed(peer, {
+      from: 'alice',
+      request,
+      approvals: given,
+      gateRecords: gateRecordsOf(id, ...signers),
+      ...more,
+    });
     return policyApprovals.file.policy!.text === text;
   };
   return { daemons, bob, content, text, bring };
 }
 
-test('one peer brings a change whose approvals still count', async () => {
-  assert.equal((await missed()).bring('alice'), true);
+test('one peer brings a change with the gate records of a majority that includes the initiator', async () => {
+  const { bring } = await missed();
+  assert.equal(bring('charlie', ['bob', 'charlie', 'eve']), false);
+  assert.equal(bring('charlie'), true);
+});
+
+test('without gate records, a majority must send the change', async () => {
+  const { bring } = await missed();
+  assert.deepEqual(
+    [bring('alice', ['alice', 'alice', 'eve']), bring('alice', []), bring('charlie', [])],
+    [false, false, true],
+  );
+});
+
+test('the record of a replaced certificate counts only if its party sends the change', async () => {
+  for (const peer of ['alice', 'charlie']) {
+    const { daemons, bring } = await missed();
+    daemons.certificates.set('alice', 'second');
+    assert.equal(bring(peer), peer === 'alice');
+  }
+});
+
+test('forged gate records stay out of the log', async () => {
+  const { daemons, bring } = await missed();
+  for (const peer of ['alice', 'charlie']) bring(peer, [], { gateRecords: gateRecordsOf('other', 'alice') });
+  assert.match(
+    recordsOf(daemons, 'bob', 'approval-policy')[1]!,
+    /"gateRecords":\[\],"parties":\["alice","charlie"\]/,
+  );
+});
+
+test('a rule with hours is judged at the time of the gate', async () => {
+  const hours = { days: ['mon'], from: '08:00', to: '09:00', zone: 'UTC' };
+  const { bring } = await missed({}, {}, policyWith({ ...JSON.parse(FIRST).rules[0], hours }));
+  const at = (time: string) => bring('alice', undefined, { at: Date.parse(`2026-03-02T${time}Z`) });
+  assert.throws(() => at('07:30'), /is not approved/);
+  assert.ok(at('08:30'));
 });
 
 test('no peer brings a change again that the operator has undone by hand', async () => {
-  const { bob, bring } = await missed();
-  bring('alice');
-  bob.context.policyApprovals.install(FIRST);
-  assert.deepEqual(['alice', 'charlie'].map(bring), [false, false]);
+  for (const isRunning of [true, false]) {
+    const { daemons, bob, bring } = await missed();
+    bring('alice');
+    if (isRunning) bob.context.policyApprovals.install(FIRST);
+    else writeFileSync(join(daemons.homes.folderOf('bob'), 'approvals.json'), FIRST);
+    await daemons.restart('bob');
+    assert.throws(() => bring('alice'), /has undone this change/);
+  }
+});
+
+test('a crash at any step of a change does not look like an operator who went back', async () => {
+  for (let at = 0, isDone = false; !isDone; at += 1) {
+    const { daemons, text, bring } = await missed();
+    daemons.linesOf('bob');
+    isDone = onFaultyDisk(() => bring('alice'), { at, kind: 'dies' }).error === undefined;
+    await daemons.restart('bob');
+    assert.ok(bring('alice'));
+    assert.deepEqual(
+      recordsOf(daemons, 'bob', 'approval-policy').map((line) => JSON.parse(line).text),
+      [FIRST, text],
+    );
+  }
+});
+
+test('the stored changes of earlier releases open, as applied and without gate records', () => {
+  for (const release of ['0.2.0', '0.2.1', '0.3.0']) {
+    const folder = join(REPOSITORY, `test/fixtures/release-${release}/alice`);
+    const [, previous] = /approvals-(\w+)\.change/.exec(readdirSync(folder).join())!;
+    const { id, applied, change } = readChange(
+      { read: (name) => readFileSync(join(folder, name)) },
+      previous!,
+    )!;
+    assert.deepEqual([applied, change.gateRecords], [[id], []]);
+    encodeControl('policy-change', change);
+  }
 });
 
 test('rejections approve no change', async () => {
@@ -59,10 +136,10 @@ test('rejections approve no change', async () => {
   });
 });
 
-test('most parties must hold a change with an unknown passkey', async () => {
+test('a missed change may bring an unknown passkey', async () => {
   const people = { ...policyFile().people, dora: { passkeys: [new Authenticator().passkey] } };
   const { bring } = await missed({ people });
-  assert.deepEqual(['alice', 'charlie'].map(bring), [false, true]);
+  assert.ok(bring('charlie'));
 });
 
 test('a passkey is unknown until it was used at two consoles', async () => {
@@ -78,18 +155,18 @@ test('a passkey is unknown until it was used at two consoles', async () => {
   policyApprovals.checkNext(text);
 });
 
-test('most parties must hold a change that a suspended person has approved', async () => {
+test('gate records outrank a suspension', async () => {
   const { bob, bring } = await missed();
   bob.context.statements.prohibitions.suspend('ann', true);
-  assert.deepEqual(['alice', 'alice', 'charlie'].map(bring), [false, false, true]);
+  assert.ok(bring('charlie'));
 });
 
-test('most parties must hold a change that a person has rejected', async () => {
+test('gate records outrank a rejection', async () => {
   const { bob, content, bring } = await missed();
   void bob.daemon.receive('alice', 'request', encodeControl('request', { content }));
   const id = await waitingAt(bob);
   bob.context.statements.decide(id, decisionAt(bob, 'cleo', id, { decision: 'rejected' }));
-  assert.deepEqual(['alice', 'charlie'].map(bring), [false, true]);
+  assert.ok(bring('charlie'));
 });
 
 test('a file that was changed on the disk is in the audit log when it comes into force', async () => {

@@ -178,7 +178,7 @@ test('a daemon whose record of a change is damaged says so, and goes on', async 
   assert.deepEqual(alice.faults, []);
 });
 
-test('once the approvals of a change are too old, more than half of all parties must hold it', async () => {
+test('one peer brings a change whose approvals have expired', async () => {
   const { daemons } = await shared.make();
   await daemons.startAll({ policy: FIRST });
   daemons.kill('charlie');
@@ -191,11 +191,7 @@ test('once the approvals of a change are too old, more than half of all parties 
   daemons.kill('bob');
   const later = { ...systemClock, now: () => new Date(Date.now() + 40 * 86_400_000) };
   const charlie = await daemons.start('charlie', { clock: later });
-  await until(() => charlie.daemon.exchange.greetingOf('alice'), 'alice has greeted');
-  await settled();
-  assert.equal(policyOf(charlie).text, FIRST);
-  await daemons.start('bob');
-  await inForce(daemons, text);
+  await until(() => policyOf(charlie).text === text, 'the change at charlie');
 });
 
 test('approvals of a suspended person count nowhere', async () => {
@@ -266,7 +262,12 @@ test('a peer cannot change the approval policy by a rule for another party, whos
   const request = encodeRequest(approvals.requestOf({ text }, { ...bob.context, isUp: () => true }));
   const id = describeRequest('alice', decodeAs(requestSchema, request, request.length)).id;
   const enough = [decisionAt(bob, 'ann', id), decisionAt({ ...bob, self: 'alice' }, 'bea', id)];
-  const change = encodeControl('policy-change', { from: 'alice', request, approvals: enough });
+  const change = encodeControl('policy-change', {
+    from: 'alice',
+    request,
+    approvals: enough,
+    gateRecords: [],
+  });
   await bob.daemon.receive('charlie', 'policy-change', change);
   assert.equal(policyOf(bob).text, first);
   await bob.daemon.receive('alice', 'policy-change', change);
@@ -279,7 +280,7 @@ test('changes that prove nothing are dropped, and told in the log', async () => 
   const bob = await daemons.start('bob', { policy: FIRST, warned: (reason) => warnings.push(reason) });
   const send = async (content: Request, approvals: readonly PersonalApproval[] = []): Promise<string> => {
     const request = encodeRequest(content);
-    const change = { from: 'alice', request, approvals: [...approvals] };
+    const change = { from: 'alice', request, approvals: [...approvals], gateRecords: [] };
     await bob.daemon.receive('alice', 'policy-change', encodeControl('policy-change', change));
     return warnings.pop() ?? '';
   };
@@ -296,7 +297,7 @@ test('changes that prove nothing are dropped, and told in the log', async () => 
   const other = { ...content, text: policyWith(TWO_PEOPLE) };
   const otherId = describeRequest('alice', other).id;
   const enough = [decisionAt(bob, 'ann', otherId), decisionAt({ ...bob, self: 'alice' }, 'bea', otherId)];
-  assert.match(await send(other, enough), /does not follow/);
+  assert.equal(await send(other, enough), '', 'a slower peer may send the change of an earlier file');
   assert.match(await send(REQUESTS.refresh), /this request changes no approval policy/);
   const rubbish = encodeControl('policy-change', { ...BODIES['policy-change'] });
   await bob.daemon.receive('alice', 'policy-change', rubbish);

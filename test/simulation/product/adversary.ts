@@ -3,7 +3,10 @@
  * lies together, withhold their messages, or garble them as ../liar.ts does.
  */
 
-import type { ControlMessage } from '#src/daemon/control-messages.js';
+import { gateDigest } from '#src/approvals/gate-records.js';
+import { toHex } from '#src/core/bytes.js';
+import { type ControlMessage, encodeRequest } from '#src/daemon/control-messages.js';
+import { describeRequest } from '#src/daemon/requests/validate-request.js';
 import type { Statement } from '#src/daemon/statements/statement.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
 import { signedBy } from '../../support/approvals/statements.js';
@@ -26,6 +29,8 @@ export class Adversary implements Distortion {
   readonly #claims = new Set<keyof typeof CLAIMS>();
   /** All statements that it has heard, to replay them. */
   readonly #heard: Statement[] = [];
+  /** Proposed policy changes, by the id that they have with each possible initiator. */
+  readonly #changes = new Map<string, { readonly from: string; readonly request: Uint8Array }>();
   #party = '';
   garblesUntil = 0;
   #silentUntil = 0;
@@ -85,6 +90,13 @@ export class Adversary implements Distortion {
   hears(bytes: Uint8Array): Uint8Array {
     try {
       const message = controlIn(bytes);
+      if (message?.subject === 'request' && message.body.content.operation === 'approvals')
+        for (const from of this.#cluster.plan.parties)
+          this.#changes.set(describeRequest(from, message.body.content).id, {
+            from,
+            request: encodeRequest(message.body.content),
+          });
+      if (message?.subject === 'end' && message.body.state !== 'done') this.#handOn(toHex(message.body.id));
       if (message?.subject === 'statements') {
         this.#heard.push(...message.body.statements);
         const statements = message.body.statements.filter(({ type }) => !IGNORED.has(type));
@@ -94,6 +106,28 @@ export class Adversary implements Distortion {
     } catch {
       // Another dishonest party has garbled the frame.
       return bytes;
+    }
+  }
+
+  /** A minority claims that a policy change is in force which has ended otherwise, with its approvals and a forged record. */
+  #handOn(id: string): void {
+    const change = this.#changes.get(id);
+    const { parties, dishonest } = this.#cluster.plan;
+    if (change === undefined) return;
+    const approvals = this.#heard.flatMap((each) =>
+      each.type === 'approval' && each.id === id ? [each.approval] : [],
+    );
+    for (const liar of dishonest.slice(0, Math.floor(parties.length / 2))) {
+      const context = this.#cluster.at(liar).running?.context;
+      if (context === undefined) continue;
+      const own = context.identity.sign(gateDigest(id));
+      const given = context.statements.decisions.approvalsOf(id).map(({ approval }) => approval);
+      const body = {
+        ...change,
+        approvals: [...given, ...approvals],
+        gateRecords: [own, { ...own, party: change.from }],
+      };
+      for (const peer of parties) if (peer !== liar) context.post(peer, 'policy-change', body);
     }
   }
 

@@ -53,10 +53,10 @@ async function stopFaults(cluster: Cluster): Promise<void> {
 
 async function noteStatus(cluster: Cluster): Promise<void> {
   for (const site of cluster.sites) {
-    const { keys, approvalPolicy, staleShares = [] } = await site.command('status');
+    const { keys, approvalPolicy, staleShares = [], differentAttributes = [] } = await site.command('status');
     const { people } = await site.command('approval-policy');
     const flagged = [
-      ...staleShares.map(({ key }) => key),
+      ...[...staleShares, ...differentAttributes].map(({ key }) => key),
       ...keys.flatMap(({ keyId, awaitsTerms }) => (awaitsTerms ? [keyId] : [])),
     ];
     cluster.note({

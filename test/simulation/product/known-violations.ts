@@ -4,7 +4,7 @@
  */
 import type { Violation } from './model/guarantees.js';
 import type { Fact, Trace } from './model/trace.js';
-import { type Action, FAULTS, type Plan } from './plan.js';
+import type { Action, Plan } from './plan.js';
 
 export type Cause = Action | 'loss with backups' | 'loss without backups';
 
@@ -19,38 +19,9 @@ export interface KnownViolation {
   readonly seed: number | undefined;
 }
 
-const RESTORE: readonly Cause[] = ['loss with backups'];
-const REPLACE: readonly Cause[] = ['loss without backups'];
-const DISTURBANCE: readonly Cause[] = [...FAULTS, ...RESTORE, ...REPLACE];
-
 /** The first entry that fits a violation names it. */
 export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {
   // Requests and approvals
-
-  /** A policy change or a lifting that was rejected or cancelled while it ran is in force. */
-  'rejected-change-comes-into-force': {
-    symptoms: { 'G4 failure': /^(approvals|unfreeze) .*(has rejected|was cancelled)/ },
-    after: [['reject', 'cancel']],
-    seed: 1036,
-  },
-  /** The same after a failure: peers complete the change, and the initiator reports an error. */
-  'failed-change-comes-into-force': {
-    symptoms: { 'G4 failure': /^(approvals|unfreeze) (?!.*(has rejected|was cancelled))/ },
-    after: [[...DISTURBANCE, 'suspend', 'reject', 'unfreeze']],
-    seed: 357,
-  },
-  /** Such an operation can leave holders with different attributes, which `status` does not mention. */
-  'different-attributes-go-unreported': {
-    symptoms: { 'G8 agreement': /different attributes/ },
-    after: [['change-attributes', 'delete']],
-    seed: 2208,
-  },
-  /** A party that has missed a policy change refuses a payment before it has caught up. */
-  'returning-party-judges-by-old-file': {
-    symptoms: { 'G8 early end': /does not take part.*is not @payees/ },
-    after: [['change-policy']],
-    seed: 228955,
-  },
 
   // Disks and clocks
 

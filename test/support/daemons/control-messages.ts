@@ -9,6 +9,7 @@ import type { Statement, StatementOf } from '#src/daemon/statements/statement.js
 import type { OperationName, Request } from '#src/party/operations/table.js';
 import { DEFAULT_TERMS } from '#src/storage/keystore/terms.js';
 import { testKey } from '../storage/stored-keys.js';
+import { gateRecordsOf } from './identity.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 const id = randomBytes(32);
@@ -152,7 +153,15 @@ export const BODIES: { readonly [S in Subject]: ControlBody<S> } = {
   answer: { id, approved: true, reason: '' },
   enrolment: { person: 'ann', passkey, proof: approval },
   'policy-offer': { text: '{}' },
-  'policy-change': { from: 'alice', request: randomBytes(20), approvals: [approval] },
+  'policy-change': {
+    from: 'alice',
+    request: randomBytes(20),
+    approvals: [approval],
+    gateRecords: gateRecordsOf('00', 'alice'),
+    at: 1,
+  },
+  'no-policy-change': { after: randomBytes(32) },
+  attributes: { isAnswer: false, keys: [{ key: randomBytes(16), hash: randomBytes(32), number: 1 }] },
   begin: { requests: [{ id, attempt: 1 }], exclusive: false, presignatures: [randomBytes(32)] },
   failed: { id, attempt: 0, code: 'BUSY', reason: 'busy' },
   reserve: { id, turn: 1, on: true },

@@ -31,6 +31,8 @@ export interface LeafOptions {
   readonly usages?: readonly ('client' | 'server')[];
   /** For an RSA key of that size instead of a P-256 key. */
   readonly rsaBits?: number;
+  /** Certifies this key, whose private key the caller has. */
+  readonly publicKey?: KeyObject;
 }
 
 export const daysFromNow = (days: number): Date => new Date(Date.now() + days * DAY);
@@ -127,7 +129,7 @@ export class TestAuthority {
     const certificate = await X509CertificateGenerator.create({
       subject: `CN=${options.commonName ?? names[0] ?? 'nobody'}`,
       issuer: this.#certificate.subject,
-      publicKey: keys.publicKey,
+      publicKey: options.publicKey?.export({ type: 'spki', format: 'der' }) ?? keys.publicKey,
       signingKey: this.#privateKey,
       signingAlgorithm: ALGORITHM,
       notBefore: options.notBefore ?? daysFromNow(-1),

@@ -103,7 +103,9 @@ function faultsOf(status: Status): Part {
     ...damagedKeys,
     ...(status.backups.problems ?? []),
     ...(refresh?.problems ?? []),
-    ...staleShares.map(({ message, hint }) => `${message}: ${hint}`),
+    ...[...staleShares, ...(status.differentAttributes ?? [])].map(
+      ({ message, hint }) => `${message}: ${hint}`,
+    ),
   ].map((text) => notice('bad', text));
   const rest = notices.splice(FIRST_FAULTS);
   const summary = element('summary', {}, `${rest.length + (moreStaleShares ?? 0)} more`);

@@ -1,0 +1,79 @@
+/** The daemon's side of the operations that a majority commits to: a policy change, and `unfreeze`. */
+import { requestIdOf } from '../../approvals/freeze.js';
+import { gateDigest } from '../../approvals/gate-records.js';
+import { toHex } from '../../core/bytes.js';
+import { invariant } from '../../core/errors.js';
+import { freezesOf } from '../../party/freezes/freezes.js';
+import type { MajorityInputs } from '../../party/operations/operation.js';
+import type { Request } from '../../party/operations/table.js';
+import { freezeOf } from '../../party/operations/unfreeze.js';
+import { hashOfContent } from '../../storage/audit/request-id.js';
+import type { DaemonContext } from '../context.js';
+import { encodeRequest } from '../control-messages.js';
+import { approvalRequest, type ValidRequest } from '../requests/validate-request.js';
+
+export function majorityInputs(
+  {
+    identity,
+    policyApprovals,
+    statements,
+    keys,
+    clock,
+  }: Pick<DaemonContext, 'identity' | 'policyApprovals' | 'statements' | 'keys' | 'clock'>,
+  request: ValidRequest,
+): MajorityInputs {
+  const { id, from, content } = request;
+  const digest = gateDigest(id);
+  return {
+    initiator: from,
+    isRecordOf: (party, record) => record?.party === party && identity.verify(record, digest) === 'current',
+    async commit(gate) {
+      // The gate judges in this same tick. An approval that expires or is suspended later still belongs to the proof.
+      const at = clock.now().getTime();
+      const { approvers } = policyApprovals.judge(approvalRequest(request));
+      const approvals = statements.decisions
+        .approvalsOf(id)
+        .map(({ approval }) => approval)
+        .filter(({ person }) => approvers.includes(person));
+      await gate();
+      return {
+        record: identity.sign(digest),
+        apply(gateRecords) {
+          if (content.operation === 'approvals')
+            return policyApprovals.change(id, content.text, {
+              from,
+              request: encodeRequest(content),
+              approvals,
+              gateRecords,
+              at,
+            });
+          invariant(content.operation === 'unfreeze', 'this operation has no gate records');
+          const { nonce, client, note } = content;
+          const noteHash = note === undefined ? null : hashOfContent(note);
+          keys.freezer.lift({
+            ...freezeOf(content),
+            from,
+            nonce: toHex(nonce),
+            client,
+            noteHash,
+            approvals,
+            gateRecords,
+          });
+        },
+      };
+    },
+  };
+}
+
+/** Whether exactly this request was applied here, by its session or through a peer. Restarts and later changes do not matter. */
+export function hasTakenEffect(
+  { policyApprovals, store }: Pick<DaemonContext, 'policyApprovals' | 'store'>,
+  id: string,
+  content: Request,
+): boolean {
+  if (content.operation === 'approvals') return policyApprovals.file.hasApplied(id, content.text);
+  return (
+    content.operation === 'unfreeze' &&
+    freezesOf(store).proofs.some((proof) => proof.id === content.id && requestIdOf(proof) === id)
+  );
+}

@@ -1,0 +1,100 @@
+/** Finds holders with different attributes of a key, as after a change that was cut off. A peer's claim only causes a report. */
+import { equalBytes, fromHex } from '../../core/bytes.js';
+import type { PartyName } from '../../core/errors.js';
+import { hash } from '../../core/transcript.js';
+import { inForce } from '../../party/sharings.js';
+import { printId } from '../../protocol/key-share.js';
+import type { ListedKey } from '../../storage/keystore/keystore.js';
+import { nameOf } from '../../storage/keystore/terms.js';
+import type { DaemonContext } from '../context.js';
+import { type ControlBody, MAX_EPOCHS } from '../control-messages.js';
+
+type Context = Pick<DaemonContext, 'self' | 'store' | 'isUp' | 'post'>;
+type Claim = ControlBody<'attributes'>['keys'][number];
+
+export interface AttributeDifference {
+  readonly key: string;
+  readonly parties: PartyName[];
+  readonly message: string;
+  readonly hint: string;
+}
+
+const holdersOf = (key: ListedKey): readonly PartyName[] => inForce(key).sharing.parties;
+
+const claimOf = ({ keyId, terms: { name, kinds, state, number } }: ListedKey): Claim => ({
+  key: keyId,
+  number,
+  hash: hash('key attributes', [name ?? '', kinds.toSorted(), state]),
+});
+
+const differs = (key: ListedKey, peer: PartyName, claim: Claim): boolean =>
+  holdersOf(key).includes(peer) && !equalBytes(claimOf(key).hash, claim.hash);
+
+export class AttributeDifferences {
+  readonly #context: Context;
+  /** By key id and peer: the claims that differed when they came. */
+  readonly #claims = new Map<string, Map<PartyName, Claim>>();
+  /** By key id: the attributes and holders at the last announcement. */
+  readonly #announced = new Map<string, string>();
+
+  constructor(context: Context) {
+    this.#context = context;
+  }
+
+  linkUp(peer: PartyName): void {
+    const { store, post } = this.#context;
+    for (const claims of this.#claims.values()) claims.delete(peer);
+    const keys = store.list().filter((key) => holdersOf(key).includes(peer));
+    for (let at = 0; at < keys.length; at += MAX_EPOCHS)
+      post(peer, 'attributes', { isAnswer: false, keys: keys.slice(at, at + MAX_EPOCHS).map(claimOf) });
+  }
+
+  changed(keyId: Uint8Array): void {
+    const { self, store, isUp, post } = this.#context;
+    const [key] = store.list([keyId]);
+    if (key === undefined) return;
+    const text = JSON.stringify([key.terms, holdersOf(key)]);
+    if (this.#announced.get(printId(keyId)) === text) return;
+    this.#announced.set(printId(keyId), text);
+    for (const peer of holdersOf(key))
+      if (peer !== self && isUp(peer)) post(peer, 'attributes', { isAnswer: false, keys: [claimOf(key)] });
+  }
+
+  /** A claim that differs is answered, so that both holders report it. */
+  told(peer: PartyName, { isAnswer, keys }: ControlBody<'attributes'>): void {
+    const { store, post } = this.#context;
+    const answers = keys.flatMap((claim) => {
+      const [key] = store.list([claim.key]);
+      const id = printId(claim.key);
+      this.#claims.get(id)?.delete(peer);
+      if (key === undefined || !differs(key, peer, claim)) return [];
+      this.#claims.set(id, (this.#claims.get(id) ?? new Map()).set(peer, claim));
+      return [claimOf(key)];
+    });
+    if (!isAnswer && answers.length > 0) post(peer, 'attributes', { isAnswer: true, keys: answers });
+  }
+
+  list(): AttributeDifference[] {
+    const { self, store } = this.#context;
+    return [...this.#claims].flatMap(([id, claims]) => {
+      const [key] = store.list([fromHex(id)!]);
+      const others = [...claims].filter(([peer, claim]) => key !== undefined && differs(key, peer, claim));
+      if (key === undefined || others.length === 0) return [];
+      const parties = others.map(([peer]) => peer).toSorted();
+      const newer = others.find(([, { number }]) => number > key.terms.number)?.[0];
+      // Each of these commands gives all holders the initiator's attributes.
+      const command = {
+        enabled: 'enable',
+        disabled: 'disable',
+        archived: 'archive',
+        'pending-deletion': 'delete',
+      }[key.terms.state];
+      const hint =
+        newer === undefined
+          ? `to give all holders those of ${self}, run at ${self}: ecdsa-mpc keys ${command} ${id}`
+          : `${newer} has newer ones; for the command that gives them to all holders, run at ${newer}: ecdsa-mpc status`;
+      const message = `the name, message types or state of the key ${nameOf(key)} differ at ${parties.join(', ')}`;
+      return [{ key: id, parties, message, hint }];
+    });
+  }
+}

@@ -1,0 +1,44 @@
+/** Compares the approval policies in the logs of several parties. */
+import type { PartyName } from '../../core/errors.js';
+import type { AuditRecord } from './record.js';
+
+/** The log of `party` ends under a policy that `other` did not have then or later. A missing hash means no policy. */
+export interface PolicyDifference {
+  readonly party: PartyName;
+  readonly policy?: string | undefined;
+  readonly other: PartyName;
+  readonly otherPolicy?: string | undefined;
+}
+
+interface Log {
+  readonly begins: string;
+  ends: string;
+  policy?: string;
+  /** When each earlier policy was last in force. */
+  readonly until: Map<string | undefined, string>;
+}
+
+export class PolicyHistory {
+  readonly #logs = new Map<PartyName, Log>();
+
+  take(party: PartyName, record: AuditRecord): void {
+    const { time } = record;
+    const log: Log = this.#logs.get(party) ?? { begins: time, ends: time, until: new Map() };
+    this.#logs.set(party, log);
+    log.ends = time;
+    if (record.event !== 'approval-policy') return;
+    log.until.set(log.policy, time);
+    log.policy = record.policy;
+  }
+
+  /** A log that merely ends before a change is no difference. */
+  differences(): PolicyDifference[] {
+    const logs = [...this.#logs].toSorted(([, a], [, b]) => Date.parse(a.ends) - Date.parse(b.ends));
+    return logs.flatMap(([party, { policy, ends }], i) =>
+      logs
+        .slice(i + 1)
+        .filter(([, log]) => log.policy !== policy && (log.until.get(policy) ?? log.begins) < ends)
+        .map(([other, log]) => ({ party, policy, other, otherPolicy: log.policy })),
+    );
+  }
+}

@@ -1,0 +1,94 @@
+// Signatures with TLS keys, and the check of gate records in an audit log.
+import assert from 'node:assert/strict';
+import { createPrivateKey, generateKeyPairSync, X509Certificate } from 'node:crypto';
+import { test } from 'node:test';
+import { faultOfGateRecords, gateDigest } from '#src/approvals/gate-records.js';
+import {
+  type PartySignature,
+  partySignatureSchema,
+  partySigner,
+  type Trust,
+  verifyPartySignature,
+} from '#src/network/party-signature.js';
+import { daysFromNow, type LeafOptions, TestAuthority } from '../support/network/certs.js';
+
+const authority = await TestAuthority.create();
+const ID = 'ab'.repeat(32);
+const parties = [{ name: 'alice' }, { name: 'bob' }];
+
+async function signed(party: string, names = [party], options: LeafOptions = {}, issuer = authority) {
+  const { cert, key } = await issuer.issue(names, options);
+  return partySigner(party, new X509Certificate(cert), createPrivateKey(key))(gateDigest(ID));
+}
+const statusOf = (signature: PartySignature, trust: Partial<Trust> = {}, id = ID) =>
+  verifyPartySignature(partySignatureSchema.parse(signature), gateDigest(id), {
+    authority: new X509Certificate(authority.cert),
+    parties,
+    inUse: undefined,
+    now: new Date(),
+    ...trust,
+  });
+
+test('every key type of TLS 1.3 signs, and only the given digest', async () => {
+  for (const { publicKey, privateKey } of [
+    ...['P-256', 'P-384', 'P-521'].map((namedCurve) => generateKeyPairSync('ec', { namedCurve })),
+    generateKeyPairSync('ed25519'),
+    generateKeyPairSync('ed448'),
+    generateKeyPairSync('rsa', { modulusLength: 2048 }),
+    generateKeyPairSync('rsa-pss', { modulusLength: 2048, hashAlgorithm: 'sha384' }),
+  ]) {
+    const { cert } = await authority.issue(['alice'], { publicKey });
+    const signature = partySigner('alice', new X509Certificate(cert), privateKey)(gateDigest(ID));
+    assert.deepEqual([statusOf(signature), statusOf(signature, {}, '00')], ['current', 'invalid']);
+  }
+});
+
+test('a certificate is replaced when it has expired, or another is pinned or in use', async () => {
+  const signature = await signed('alice');
+  for (const trust of [
+    { now: daysFromNow(8) },
+    { parties: [{ name: 'alice', fingerprint: ID }] },
+    { inUse: ID },
+  ])
+    assert.equal(statusOf(signature, trust), 'replaced');
+});
+
+test('a certificate that was never valid for the party proves nothing', async () => {
+  for (const signature of [
+    await signed('alice', ['bob']),
+    await signed('alice', ['alice', 'bob']),
+    await signed('eve'),
+    await signed('eve', ['eve', 'bob']),
+    await signed('alice', ['alice'], { usages: ['server'], notAfter: daysFromNow(-0.5) }),
+    await signed('alice', ['alice'], {}, await TestAuthority.create()),
+    { ...(await signed('alice')), certificate: 'AAAA' },
+  ])
+    assert.equal(statusOf(signature), 'invalid');
+});
+
+test('an audit log must have genuine gate records, with that of the initiator', async () => {
+  const [alice, bob, carol] = await Promise.all([signed('alice'), signed('bob'), signed('carol')]);
+  const faultOf = (gateRecords: PartySignature[], fields: object = {}) =>
+    faultOfGateRecords({
+      n: 2,
+      time: '',
+      previous: ID,
+      hash: ID,
+      event: 'approval-policy',
+      policy: ID,
+      text: '',
+      request: ID,
+      from: 'alice',
+      gateRecords,
+      ...fields,
+    }) ?? 'valid';
+  assert.equal(faultOf([alice, bob]), 'valid');
+  assert.equal(faultOf([], { parties: ['bob', 'carol'] }), 'valid');
+  assert.match(faultOf([alice, bob], { request: '00' }), /alice has not signed/);
+  assert.match(faultOf([await signed('alice', ['bob']), bob]), /alice has not signed/);
+  for (const records of [
+    [bob, carol],
+    [alice, alice],
+  ])
+    assert.match(faultOf(records), /lacks the gate records/);
+});
