@@ -100,8 +100,8 @@ export class Participant implements Disposable {
     const open = known ?? this.#open(this.#requests.lots.adopt(asked), toAll);
     if (open === undefined) return;
     if (lasts) this.#requests.keep(open);
-    if (known === undefined) this.#consider(open);
-    else this.#askedAgain(known, asked);
+    if (known !== undefined) return this.#askedAgain(known, asked);
+    this.#consider(open);
     this.#context.statements.retry(asked.id);
   }
 

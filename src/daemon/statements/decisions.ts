@@ -82,7 +82,7 @@ export class Decisions {
 
   readonly rejection: StatementRules<StatementOf<'rejection'>> = {
     subject: ({ id }) => id,
-    slot: ({ approval }) => approval.signature,
+    slot: ({ approval }) => approval.person,
     take: (statement, sender) => this.#takeRejection(statement, sender),
     audience: ({ id }, sender) =>
       [...new Set([...this.#requests.peersOf(id), ...(this.#relayed.get(id)?.peers ?? [])])].filter(

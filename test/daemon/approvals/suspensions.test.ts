@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { MAX_LIFTINGS } from '#src/approvals/assertion.js';
 import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
 import { MAX_UNKNOWN, type Unsigned } from '#src/daemon/statements/prohibitions.js';
 import { challengeFor } from '#src/doors/console/challenge.js';
@@ -437,4 +438,31 @@ test('an author signs its own lifting again under a new certificate, and none by
   const again = await daemons.start('bob');
   await until(() => !isSuspended(again), 'the lifting');
   assert.deepEqual([...again.context.statements.suspended], ['ann', 'bea']);
+});
+
+test('with more liftings than a challenge holds, the second attempt of an approver counts', async () => {
+  const { daemons, sharing, alice } = await started();
+  const { statements, policyApprovals } = alice.context;
+  const many = Array.from({ length: MAX_LIFTINGS }, (_, n) => [
+    `a${n}`,
+    { passkeys: [new Authenticator().passkey] },
+  ]);
+  const people = { ...Object.fromEntries(many), ...policyFile().people };
+  policyApprovals.install(nextAt(alice, { people }));
+  for (const person of Object.keys(people)) for (const on of [true, false]) suspend(alice, { person, on });
+  ask(daemons, 'alice', sharing).catch(() => {});
+  const id = await waitingAt(alice);
+  const approve = (): void => {
+    const { challenge, decision, until, policy } = challengeFor(alice.context, { id, decision: 'approved' });
+    statements.decide(id, {
+      person: 'cleo',
+      decision,
+      until,
+      policy,
+      ...PEOPLE.cleo.sign(challenge, { origin: originOf(alice) }),
+    });
+  };
+  assert.throws(approve, /approve again/);
+  approve();
+  assert.equal(recordsOf(daemons, 'alice', 'approval').length, 1);
 });

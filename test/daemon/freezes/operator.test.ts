@@ -156,7 +156,20 @@ test("a peer's word freezes nothing here, and is kept only for stored keys", asy
         alice,
         signedBy(bob.context.identity, { type: 'operator-freeze', author, subject, number: 1 }),
       );
-  assert.equal(isFrozen(alice, key), false);
+  for (const subject of ['ann', 'ab'])
+    relay(
+      'bob',
+      alice,
+      signedBy(bob.context.identity, {
+        type: 'lifting',
+        of: 'operator-freeze',
+        author: 'bob',
+        subject,
+        number: 1,
+        nonce: key,
+      }),
+    );
+  assert.deepEqual([isFrozen(alice, key), alice.faults], [false, []]);
   assert.deepEqual(
     keys.map((each) => freezesOf(alice.keystore).isFrozenAt('bob', each)),
     [true, false],

@@ -82,3 +82,17 @@ test('signing out ends that session, and a session is of one console', async () 
   for (const path of ['/history.csv', `/history-story/${'0'.repeat(64)}`])
     assert.equal((await team.call('bob', path)).status, 403);
 });
+
+test('without a passkey, the freeze on the sign-in page tells nothing of keys or names', async () => {
+  for (const person of ['ann', 'nobody']) {
+    const asked = await team.call('bob', '/sign-in-challenge', '', { person });
+    const { ticket, challenge } = (await asked.json()) as { ticket: string; challenge: string };
+    const proof = { person, ...new Authenticator().sign(challenge, { origin: team.origins.bob }) };
+    const freeze = { key: 'ab'.repeat(16), id: 'ab'.repeat(16), policy: 'ab'.repeat(32), ...proof };
+    for (const [path, order] of Object.entries({ keys: { ticket, ...proof }, freeze: { freeze } }))
+      assert.match(
+        await (await team.call('bob', `/sign-in/${path}`, '', order)).text(),
+        /that passkey does not sign in/,
+      );
+  }
+});

@@ -232,3 +232,16 @@ test('signing out, and a suspension, take everything off the screen', BROWSER, a
   await page.keyboard.press('Enter');
   await page.getByRole('alert').getByText('is suspended').waitFor();
 });
+
+test('a suspended person freezes a key from the sign-in page', BROWSER, async () => {
+  const { page, name } = await Approver.arrive('person9', faults, team.people.get('person9'));
+  await team.daemons.order('alice', 'suspend', { person: name, on: true });
+  await page.goto(team.origins.alice);
+  await page.getByLabel('Your name').fill(name);
+  await page.getByRole('button', { name: 'Freeze a key…' }).click();
+  await page.getByRole('dialog').waitFor();
+  await assertUsable(page);
+  await page.getByRole('button', { name: 'Freeze with passkey' }).click();
+  await page.getByText('The key treasury is frozen.').waitFor();
+  assert.equal(await team.pay(1n, PAYEE), 'REJECTED');
+});

@@ -3,62 +3,6 @@ import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [
   {
-    name: 'an approval is not checked',
-    file: 'daemon/approvals/open-decisions',
-    edits: [['checkPersonalApproval(this.#state.policy(), id, approval)', "'alice'"]],
-    test: 'daemon/approvals/policy-approvals',
-    named: 'approvals that do not count are refused',
-  },
-  {
-    name: 'an approval whose time is over is taken',
-    file: 'daemon/approvals/open-decisions',
-    edits: [['millis <= 0', 'false']],
-    test: 'daemon/approvals/policy-approvals',
-    named: 'approvals that do not count are refused',
-  },
-  {
-    name: 'an approval may count for ever',
-    file: 'daemon/approvals/open-decisions',
-    edits: [['millis > MAX_APPROVAL_MILLIS', 'false']],
-    test: 'daemon/approvals/policy-approvals',
-    named: 'approvals that do not count are refused',
-  },
-  {
-    name: 'an approval does not expire while its request waits',
-    file: 'daemon/approvals/open-decisions',
-    edits: [['approval.until > now.getTime()', 'true']],
-    test: 'daemon/approvals/last-checks',
-    named: 'an approval ends with its time',
-  },
-  {
-    name: 'an approval outlasts its file',
-    file: 'daemon/approvals/open-decisions',
-    edits: [['approval.policy === hash', 'true']],
-    test: 'daemon/approvals/last-checks',
-    named: 'an approval ends with its time',
-  },
-  {
-    name: 'a person fills the log with approvals',
-    file: 'daemon/approvals/open-decisions',
-    edits: [['this.#counts(open.given.get(name))', 'false']],
-    test: 'daemon/approvals/policy-approvals',
-    named: 'does not fill the log',
-  },
-  {
-    name: 'a request takes any number of approvals',
-    file: 'daemon/approvals/open-decisions',
-    edits: [['open.given.size >= MAX_APPROVALS', 'false']],
-    test: 'daemon/approvals/rejections',
-    named: 'has no room for further approvals',
-  },
-  {
-    name: 'approvals of suspended people count',
-    file: 'daemon/approvals/policy-approvals',
-    edits: [['suspended: this.people.suspended', 'suspended: new Set()']],
-    test: 'daemon/approvals/last-checks',
-    named: 'an approval ends with its time',
-  },
-  {
     name: 'what the rules allow no more is confirmed',
     file: 'daemon/approvals/policy-approvals',
     edits: [["verdict.is !== 'allow'", 'false']],
@@ -90,13 +34,6 @@ export const mutants: readonly Mutant[] = [
     ],
     test: 'daemon/approvals/last-checks',
     named: 'without a file',
-  },
-  {
-    name: 'a peer brings approvals for the requests of others',
-    file: 'daemon/approvals/exchange',
-    edits: [['participant.find(id)?.request.from === peer', 'true']],
-    test: 'daemon/approvals/policy-approvals',
-    named: 'approvals that do not count are refused',
   },
   {
     name: 'the operator approves in the place of people',

@@ -17,7 +17,7 @@ const FRESH = 'a suspension needs a fresh signature';
 
 export const mutants: readonly Mutant[] = [
   proposal('a proposal is taken where no people decide', "|| !policyApprovals.decides('approvals')", '', WHO),
-  proposal('a suspended person proposes', '|| policyApprovals.people.suspended.has(person)', '', WHO),
+  proposal('a suspended person proposes', '|| statements.suspended.has(person)', '', WHO),
   proposal(
     'an operator approves their own proposal',
     'known.asks.length > 0',

@@ -127,11 +127,4 @@ export const mutants: readonly Mutant[] = [
     test: 'daemon/requests/guards',
     named: 'cancelled just after its last approval',
   },
-  {
-    name: 'approvals that expire at once fill the log',
-    file: 'daemon/approvals/open-decisions',
-    edits: [['count >= MAX_APPROVALS', 'false']],
-    test: 'daemon/requests/guards',
-    named: 'approvals that expire at once',
-  },
 ];

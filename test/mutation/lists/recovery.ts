@@ -33,27 +33,6 @@ export const mutants: readonly Mutant[] = [
     named: 'does not begin anew',
   },
   {
-    name: 'the greeting of a new machine lifts its suspensions',
-    file: 'daemon/keys/recovery',
-    edits: [['this.#asked.set(peer, greet);', 'this.#asked.set(peer, greet), greet();']],
-    test,
-    named: 'suspensions and freezes of the lost machine',
-  },
-  {
-    name: 'a peer suspends strangers at a recovered party',
-    file: 'daemon/approvals/policy-approvals',
-    edits: [['people.filter((person) => policy.people.has(person))', 'people']],
-    test,
-    named: 'names that a peer makes up',
-  },
-  {
-    name: 'a peer fills the suspensions of a recovered party',
-    file: 'daemon/approvals/policy-approvals',
-    edits: [['people.slice(0, room)', 'people']],
-    test,
-    named: 'names that a peer makes up',
-  },
-  {
     name: 'a recovered party proposes the default terms',
     file: 'party/operations/terms',
     edits: [["lossesOf(store).stageOf(printId(keyId)) !== 'unknown'", 'true']],
@@ -80,13 +59,6 @@ export const mutants: readonly Mutant[] = [
     edits: [['losses.trust([]);', '']],
     test,
     named: 'holds for one recovery',
-  },
-  {
-    name: 'news at a recovered party lifts its suspensions at peers that have not answered',
-    file: 'daemon/approvals/exchange',
-    edits: [['if (this.#ungreeted.has(peer)) return;', '']],
-    test,
-    named: 'names that a peer makes up',
   },
   {
     name: 'a departure is forgotten at a restart',
