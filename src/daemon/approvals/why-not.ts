@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import type { PersonalApproval } from '../../approvals/assertion.js';
-import { personName, title } from '../../approvals/fields.js';
+import { personField } from '../../approvals/people.js';
 import type { Failure } from '../../approvals/refusals.js';
 import type { Judgement } from '../../approvals/rules.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -39,7 +39,7 @@ const REMEDIES: Readonly<Record<Failure['field'], string>> = {
 
 const reason = z.string().max(MAX_TEXT);
 /** These two become words of a command. */
-const payee = z.strictObject({ address: z.string().regex(/^[0-9A-Za-z]{1,100}$/), list: personName });
+const payee = z.strictObject({ address: z.string().regex(/^[0-9A-Za-z]{1,100}$/), list: personField });
 const failure = z.strictObject({
   field: z.enum(Object.keys(REMEDIES) as Failure['field'][]),
   reason,
@@ -53,10 +53,15 @@ export const refusalSchema = z.discriminatedUnion('type', [
     /** Which key of a lot. */
     key: reason.exactOptional(),
     rules: z
-      .array(z.strictObject({ rule: title, failures: z.array(failure).max(MAX_FAILURES) }))
+      .array(
+        z.strictObject({
+          rule: z.string().regex(/^[ -~]{1,80}$/),
+          failures: z.array(failure).max(MAX_FAILURES),
+        }),
+      )
       .max(MAX_RULES),
   }),
-  z.strictObject({ type: z.literal('person'), person: personName, reason }),
+  z.strictObject({ type: z.literal('person'), person: personField, reason }),
   /**
    * `not-holder`: the party does not know the key, or the requester as a holder of it. `check`: the request fails another check of
    * settings, keys or content. `not-admitted`: the request is too old or has ended before, or too many are open.

@@ -14,6 +14,7 @@ import type { Request } from '../../party/operations/table.js';
 import { toldOf } from '../../protocol/session/blame.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import { type Decision, recorded, refusalOf, rejecting } from '../approvals/approval-request.js';
+import { hasTakenEffect } from '../approvals/majority-inputs.js';
 import { isByRules, personRefusal, refusalError } from '../approvals/why-not.js';
 import { MAX_REASON, MAX_REQUEST_BYTES } from '../control-messages.js';
 import { Announcer } from './announcer.js';
@@ -23,10 +24,10 @@ import { at, expiryOf, tooLateTo } from './open-request.js';
 import { type Caller, type InitiatorContext, OwnRequest, type RequestEnd } from './own-request.js';
 import { PeerAnswers } from './peer-answers.js';
 import { cancelled, expired, tooLong, unfinished } from './request-errors.js';
-import { recordFacts, recordRequested } from './request-records.js';
+import { effectRecord, recordFacts, recordRequested } from './request-records.js';
 import type { Reviewed } from './reviews.js';
 import { Scheduler, type SchedulerListeners } from './scheduler.js';
-import { byCaller, mayHaveTakenEffect, stateAfter } from './states.js';
+import { alreadyDone, byCaller, mayHaveTakenEffect, stateAfter } from './states.js';
 import {
   approvalRequest,
   describeRequest,
@@ -167,7 +168,16 @@ export class Initiator {
       this.#tellEnd(own);
       return outcome;
     } catch (cause) {
-      throw this.#fail(own, asMpcError(cause));
+      const { id, content, participants } = own.request;
+      if (own.hasEnded || this.#context.signal.aborted || !hasTakenEffect(this.#context, id, content))
+        throw this.#fail(own, asMpcError(cause));
+      this.#record(
+        own,
+        { state: 'done', outcome: {}, parties: participants.parties },
+        effectRecord(id, own.isCommitted),
+      );
+      this.#tellEnd(own);
+      return {};
     } finally {
       own[Symbol.dispose]();
       this.#own.delete(own.request.id);
@@ -228,6 +238,7 @@ export class Initiator {
       request: own.request,
       isApproved: own.canvass.approvals.has(own.self),
       redecode: (valid) => this.#redecode(own, valid),
+      finish: () => own.end(alreadyDone()),
       reopen: () => {
         this.#revoke(own);
         void this.#waitForPeople(own);
@@ -263,6 +274,10 @@ export class Initiator {
     // The peers of an earlier daemon have had sessions of this request, and no name of a session may come twice.
     own.continueAfter(Math.max(0, clock.now().getTime() - made));
     own.restoreCommitment(logged);
+    if (hasTakenEffect(this.#context, id, own.request.content)) {
+      own.end(alreadyDone());
+      return;
+    }
     if (logged.hasBegun && !own.isReleased) throw cutOffAfterShare();
     if (logged.isApproved && !logged.hasBegun)
       record({ event: 'proposed', id, quorum: facts.quorum, receivers: facts.receivers });

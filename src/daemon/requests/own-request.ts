@@ -58,24 +58,7 @@ export interface Caller {
 export type Mode = 'prepared' | 'shared' | 'exclusive';
 
 /** The part of the daemon that the initiator and its scheduler use. */
-export type InitiatorContext = Pick<
-  DaemonContext,
-  | (
-      | 'self'
-      | 'cluster'
-      | 'identity'
-      | 'store'
-      | 'keys'
-      | 'settings'
-      | 'locks'
-      | 'pool'
-      | 'running'
-      | 'clock'
-      | 'random'
-    )
-  | ('record' | 'synced' | 'isUp' | 'post' | 'during' | 'backups' | 'policyApprovals' | 'emit' | 'signal')
-  | ('audit' | 'fingerprintOf' | 'shares' | 'statements' | 'sync' | 'flights')
->;
+export type InitiatorContext = Omit<DaemonContext, 'compute' | 'kept' | 'earlierRejections'>;
 
 /** Requests that one session can serve. */
 export type Queue = RequestQueue<OwnRequest, Outcome>;

@@ -30,6 +30,7 @@ import { PeerRequests, toldEnding } from './peer-requests.js';
 import { Readings } from './readings.js';
 import { recordFacts } from './request-records.js';
 import { failedCheck, type Reviewed } from './reviews.js';
+import { alreadyDone } from './states.js';
 import { UnloggedCancellations } from './unlogged-cancellations.js';
 import {
   type AnyRequest,
@@ -209,6 +210,7 @@ export class Participant implements Disposable {
       request: open.valid,
       isApproved: open.isApproved,
       redecode: (valid) => open.decoded(valid),
+      finish: () => this.#requests.end(open, alreadyDone()),
       reopen: () => {
         open.reopen();
         this.attempts.release(open);

@@ -7,24 +7,7 @@ import { OpenRequest } from './open-request.js';
 import type { AnyRequest, ValidRequest } from './validate-request.js';
 
 /** The part of the daemon that serves the requests of peers. */
-export type ParticipantContext = Pick<
-  DaemonContext,
-  | (
-      | 'self'
-      | 'cluster'
-      | 'identity'
-      | 'store'
-      | 'keys'
-      | 'settings'
-      | 'locks'
-      | 'pool'
-      | 'running'
-      | 'clock'
-      | 'audit'
-    )
-  | ('record' | 'synced' | 'post' | 'during' | 'backups' | 'policyApprovals' | 'emit' | 'signal')
-  | ('shares' | 'statements' | 'sync' | 'journal')
->;
+export type ParticipantContext = Omit<DaemonContext, 'compute' | 'kept' | 'earlierRejections'>;
 
 export class PeerRequest extends OpenRequest implements Disposable {
   #request: AnyRequest;

@@ -5,13 +5,14 @@ import { formatDuration } from '../../core/duration.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
+import { hasTakenEffect } from '../approvals/majority-inputs.js';
 import { type ControlBody, hasRoom, type Load, MAX_REASON } from '../control-messages.js';
 import { PeerLots } from '../lots/peer-lots.js';
 import { at, expiryOf } from './open-request.js';
 import { PeerPacing } from './peer-pacing.js';
 import { type ParticipantContext, PeerRequest } from './peer-request.js';
 import { unfinished } from './request-errors.js';
-import { recordRequested } from './request-records.js';
+import { effectRecord, recordRequested } from './request-records.js';
 import { type Ending, type EndState, stateAfter } from './states.js';
 import { type AnyRequest, failureRecord, requestEvent } from './validate-request.js';
 
@@ -117,6 +118,8 @@ export class PeerRequests {
     if (!isLogged || (open.lasts && ending.state === undefined)) this.remove(open);
     else if (told?.state === 'done' && open.isApproved && isLot(request.operation.name))
       this.close(open, 'done', { event: 'done', id: request.id });
+    else if (hasTakenEffect(this.#context, request.id, request.content))
+      this.close(open, 'done', effectRecord(request.id, open.isCommitted));
     else if (open.partialSignature === 'given') this.#closeGiven(open, ending.error);
     else if (told !== undefined && !open.isReleased && this.#wasNotNeeded(open, told))
       this.close(open, told.state, unneededRecord(request.id, told));

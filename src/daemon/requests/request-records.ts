@@ -64,6 +64,13 @@ export function recordFacts(
   if (isNew) record(read);
 }
 
+/** The last record of a policy change or lifting that has taken effect here outside of an attempt. */
+export const effectRecord = (id: string, isCommitted: boolean): AuditEventOf<'done'> => ({
+  event: 'done',
+  id,
+  unneeded: !isCommitted || undefined,
+});
+
 const textOf = ({ facts, readings, factsHash }: AuditEventOf<'facts'>): string =>
   factsHash ?? JSON.stringify([facts, readings]);
 

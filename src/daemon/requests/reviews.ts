@@ -3,9 +3,10 @@
  * wait, so a review of all of them runs in slices. Safety never depends on a review: the gate computes the verdict itself.
  */
 import { asMpcError, type MpcError } from '../../core/errors.js';
-import { NotHolderError } from '../../party/operations/fields.js';
+import { NotHolderError, refused } from '../../party/operations/fields.js';
 import { toldOf } from '../../protocol/session/blame.js';
 import { type Decision, rejecting } from '../approvals/approval-request.js';
+import { hasTakenEffect } from '../approvals/majority-inputs.js';
 import type { DaemonContext } from '../context.js';
 import { MAX_REASON } from '../control-messages.js';
 import { recordFacts } from './request-records.js';
@@ -34,6 +35,8 @@ export interface Reviewed {
   readonly isApproved: boolean;
   readonly redecode: (request: ValidRequest) => void;
   readonly reopen: () => void;
+  /** The request has taken effect here without an attempt: through a peer, or before a restart. */
+  readonly finish: () => void;
   readonly refuse: (decision: Decision) => void;
 }
 
@@ -97,7 +100,8 @@ export class Reviews implements Disposable {
     if (reviewed === undefined) return 1;
     const { request, isApproved } = reviewed;
     try {
-      if (isOutdated(this.#context, request))
+      if (hasTakenEffect(this.#context, id, request.content)) reviewed.finish();
+      else if (isOutdated(this.#context, request))
         this.#decode(request).catch((cause: unknown) => this.#failed(cause));
       else if (!isApproved) policyApprovals.settle(approvalRequest(request));
       else if (
@@ -134,6 +138,12 @@ export class Reviews implements Disposable {
     // A new holder would refuse the request until the resharing has finished there.
     if (hasOtherHolders(context, request) && locks.takenBy(key, id)) return this.keyChanged(key!);
     const { policy } = policyApprovals.file;
+    if (
+      request.content.operation === 'approvals' &&
+      request.content.text === policy?.text &&
+      policyApprovals.file.isByRequest
+    )
+      return this.#find(id)?.refuse(failedCheck(refused('another request has made the same change')));
     this.#decoding.add(id);
     try {
       const decoded = await decodeAgain(context, request).finally(() => this.#decoding.delete(id));

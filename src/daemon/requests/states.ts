@@ -73,3 +73,9 @@ export function mayHaveTakenEffect(failure: MpcError): MpcError {
     },
   );
 }
+
+/** Stops what still waits for a request that has taken effect. */
+export const alreadyDone = (): Ending => ({
+  error: new MpcError('UNDECIDED', 'the request has already taken effect'),
+  state: 'done',
+});

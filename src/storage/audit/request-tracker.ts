@@ -240,6 +240,8 @@ export class RequestTracker {
     // An initiator whose folder is an old image may learn from a peer that its share has left.
     if (event.event === 'undecided' && (open.lasts || open.isCommitted)) return undefined;
     if (event.event === 'committed' && operation === SIGN) return `is committed, and ${id} asks for ${SIGN}`;
+    if (event.event === 'done' && open.isCommitted && operation !== SIGN && event.signatures === undefined)
+      return undefined;
     if (!open.isApproved) return `is ${event.event}, and ${id} is not approved`;
     if (event.event === 'signing') return this.#faultOfSigning(event, open);
     if (operation === SIGN)

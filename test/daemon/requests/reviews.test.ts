@@ -87,6 +87,28 @@ test('a waiting request ends when no rule allows it any more, and so does a prop
   await assertAgreement(daemons);
 });
 
+test('a second proposal of the same text ends when the first has taken effect', async () => {
+  const { alice, bob } = await start();
+  const second = failure((await propose(alice, {})).ended);
+  await change(alice, bob, {});
+  assert.match((await second).message, /another request has made the same change/);
+});
+
+test('a change that a crash has cut off after it took effect is resumed as done', async () => {
+  const { daemons, alice, bob } = await start();
+  const { id, ended } = await propose(alice, {});
+  const { content } = alice.daemon.initiator.find(id)!.request;
+  alice.daemon.initiator.keep(id);
+  alice.context.policyApprovals.watchers.add(() => queueMicrotask(() => daemons.kill('alice')));
+  await Promise.all([failure(ended), approve(id, alice, bob)]);
+  const { daemon } = await daemons.start('alice');
+  const own = daemon.open(await daemon.read(content), { ...nobody(), isResumed: true });
+  await daemon.run(own);
+  assert.equal(own.state, 'done');
+  await hasRequests(bob, 0);
+  await assertAgreement(daemons);
+});
+
 test('a request waits while too many approvers are suspended', async () => {
   const { daemons, sharing, alice } = await start();
   const { policyApprovals } = alice.context;

@@ -80,16 +80,16 @@ export function proposerOf({ service, person }: Pick<Asked, 'service' | 'person'
   const known = policy.people.get(person);
   if (known === undefined || statements.suspended.has(person))
     throw forbidden(`${person} is suspended or removed`, askOperator);
-  const judged = policyApprovals.judge({
+  const verdict = policyApprovals.verdictOn({
     id: '',
     from: self,
     operation: 'approvals',
     summary: '',
     messages: [],
   });
-  if (judged.decision !== 'waiting')
+  if (verdict.is !== 'wait' || verdict.until !== 'approved')
     throw forbidden(
-      `no rule lets people approve a change that ${self} asks for: ${whyNot(judged)}`,
+      `no rule lets people approve a change that ${self} asks for: ${whyNot(verdict.judgement)}`,
       'ask an operator',
     );
   if (known.asks.includes(self)) return { person, policy };
