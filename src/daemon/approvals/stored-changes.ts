@@ -48,7 +48,7 @@ export function contentOf({ request }: Pick<PolicyChange, 'request'>): Approvals
 /** The hash of the policy that `text` claims to follow. Parsing the whole policy takes much longer. */
 export function previousOf(text: string): string | undefined {
   try {
-    return z.object({ previous: digest }).parse(parseJson(text, 'the policy')).previous;
+    return digest.parse((parseJson(text, 'the policy') as { previous?: unknown }).previous);
   } catch {
     return undefined;
   }

@@ -141,7 +141,8 @@ class FileReader {
   #format = 1;
   /** Whether an approval policy is in force whose people can prove a change. */
   #hasPolicy = false;
-  #approvalMode: string | undefined;
+  /** Whether the approval mode may leave a policy change to the operator. */
+  #mayOperatorDecide = false;
   /** What the file claims to take over from the one before. */
   #carriedPolicy: string | undefined;
   readonly #carried: Carried[] = [];
@@ -193,7 +194,9 @@ class FileReader {
 
   /** Notes what the report or {@link follows} needs of a record that the requests have not taken yet. */
   #note(line: number, record: AuditRecord): void {
-    if (record.event === 'opened' || record.event === 'settings') this.#approvalMode = record.approval;
+    if (record.event === 'opened' || record.event === 'settings')
+      this.#mayOperatorDecide = (record.approval ?? 'policy') !== 'policy';
+    else if (record.event === 'continued') this.#mayOperatorDecide = true;
     switch (record.event) {
       case 'opened':
       case 'continued': {
@@ -224,7 +227,7 @@ class FileReader {
       case 'approval-policy': {
         const { policy, request, nonce } = record;
         const isTied = nonce !== undefined || this.#format < FORMAT_WITH_IDS;
-        const isByOperator = (this.#approvalMode ?? 'policy') !== 'policy' && !record.approvals?.length;
+        const isByOperator = this.#mayOperatorDecide && !record.approvals?.length;
         const isProved = this.#hasPolicy && request !== undefined && isTied && !isByOperator;
         if (this.before !== undefined && this.#records === 2) this.#carriedPolicy = policy;
         else if (!isProved && policy !== this.#requests.approvalPolicy) this.#installed.push(policy);

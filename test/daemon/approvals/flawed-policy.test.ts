@@ -103,7 +103,7 @@ test('a flawed file is refused as a new one, and taken as a change that was miss
         gateRecords: gateRecordsOf(id, 'alice', 'charlie'),
       });
     };
-    assert.throws(() => take(textOf(fields, '00'.repeat(32))), /does not follow/);
+    assert.throws(() => policyApprovals.file.missed(textOf(fields, '00'.repeat(32))), /does not follow/);
     take(text);
     assert.equal(policyApprovals.file.policy?.text, text);
     assert.match(warnings(bob).join(), flaw);

@@ -6,6 +6,7 @@ import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { freezeRecord, type Lifting, liftingRecord, requestIdOf } from '#src/approvals/freeze.js';
 import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
 import { randomBytes, toHex } from '#src/core/bytes.js';
+import { hasTakenEffect } from '#src/daemon/approvals/majority-inputs.js';
 import { freezesOf, latestOf, MAX_KEPT_APPROVALS, MOST } from '#src/party/freezes/freezes.js';
 import { unfreeze } from '#src/party/operations/unfreeze.js';
 import { printId } from '#src/protocol/key-share.js';
@@ -66,11 +67,19 @@ test('a freeze and its lifting reach a party that was away, and the freeze canno
   assert.match(error.message, /is frozen at bob by ann/);
 
   const [bob, charlie] = [daemons.at('bob'), daemons.at('charlie')];
-  await Promise.all([askToLift(bob), approve(bob, charlie)]);
+  const lifted = askToLift(bob);
+  const { id, content } = bob.daemon.initiator.find(await waitingAt(bob))!.request;
+  assert.ok(!hasTakenEffect(bob.context, id, content));
+  await Promise.all([lifted, approve(bob, charlie)]);
   await frozenAt(charlie, key, false);
+  daemons.kill('bob');
   await frozenAt(await daemons.start('alice'), key, false);
 
   const again = await daemons.restart('alice');
+  assert.deepEqual(
+    [id, 'another'].map((each) => hasTakenEffect(again.context, each, content)),
+    [true, false],
+  );
   assert.throws(() => giveFreeze(again, freeze), { code: 'FORBIDDEN', message: /it was lifted/ });
   tellFrozen(again, 'charlie', freeze);
   assertSigned(sharing, await ask(daemons, 'alice', sharing));

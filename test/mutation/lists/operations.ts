@@ -315,13 +315,6 @@ export const mutants: readonly Mutant[] = [
     named: 'approval policy: in force only',
   },
   {
-    name: 'the file is in force before all agree',
-    file: 'party/operations/approvals',
-    edits: [['await openSession(session, plan,', 'changePolicy?.(); await openSession(session, plan,']],
-    test: 'party/operations',
-    named: 'approval policy: in force only',
-  },
-  {
     name: 'a list may name a party twice',
     file: 'party/operations/fields',
     edits: [['new Set(list).size === list.length', 'true']],

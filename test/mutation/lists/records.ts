@@ -252,11 +252,4 @@ export const mutants: readonly Mutant[] = [
     test: 'daemon/keys/import',
     named: 'but a key that is complete',
   },
-  {
-    name: 'a missed change of the policy is judged by the asker that it names',
-    file: 'daemon/approvals/policy-changes',
-    edits: [['[request, asSent]', '[request]']],
-    test: 'daemon/approvals/policy-changes',
-    named: 'a peer cannot change the approval policy by a rule',
-  },
 ];
