@@ -290,7 +290,7 @@ export function failureAt(
   { code, reason }: Pick<ControlBody<'failed'>, 'code' | 'reason'>,
 ): MpcError {
   const what = `${peer} could not take part: ${printable(reason, MAX_REASON)}`;
-  if (code === 'BUSY') return new BusyError(what);
+  if (code === 'BUSY') return new BusyError(what, [peer]);
   const isKnown = code === 'NOT_ALONE' || code === 'PEER_LEFT';
   return new MpcError(isKnown ? code : 'PEER_ABORTED', what, { culprits: [peer] });
 }

@@ -13,9 +13,13 @@ const MAX_REASON = 200;
 
 const OVER = new MpcError('INTERRUPTED', 'the request does not wait any more');
 
+/** Ends a wait when the settings name another decider, whom the caller must then ask. */
+export const OTHER_DECIDER = new MpcError('INTERRUPTED', 'the approval mode has changed');
+
 interface Waiting {
   readonly by: 'user' | 'policy';
   readonly decide: (decision: Decision) => void;
+  readonly end: (reason: MpcError) => void;
 }
 
 /** Called when a request begins to wait. `over.signal` is aborted when it has stopped waiting; a signal that nobody reads takes no memory. */
@@ -54,17 +58,22 @@ export class ManualApprovals {
         this.#waiting.delete(id);
         over.abort(OVER);
       };
-      const stopListening = whenAborted(signal, (reason) => {
+      const end = (reason: MpcError): void => {
         leave();
         reject(reason);
-      });
+      };
+      const stopListening = whenAborted(signal, end);
       const decide = (decision: Decision): void => {
         leave();
         resolve(decision);
       };
-      this.#waiting.set(id, { by, decide });
+      this.#waiting.set(id, { by, decide, end });
       this.#begins(request, over);
     });
+  }
+
+  handOver(id: string): void {
+    this.#waiting.get(id)?.end(OTHER_DECIDER);
   }
 
   /** Throws `USAGE` when no request of that id waits for the user. `client` decides in the place of the user. */

@@ -123,14 +123,8 @@ export class PolicyApprovals {
   }
 
   /** Whether people at the consoles have to decide on the request, and not the operator. */
-  waitsForPeople({
-    id,
-    operation,
-  }: {
-    readonly id: string;
-    readonly operation: { readonly name: string };
-  }): boolean {
-    return this.decides(operation.name) && this.isWaiting(id);
+  waitsForPeople({ id }: { readonly id: string }): boolean {
+    return this.#waiting.waitsForPolicy(id);
   }
 
   /** Decides on an open request; see `Approval`. */
@@ -140,8 +134,10 @@ export class PolicyApprovals {
     return this.decisionOn(request) ?? this.#waiting.wait(request, signal, 'policy');
   }
 
-  /** Ends the waiting of a request, unless the verdict is still to wait. */
+  /** Ends the waiting of a request, unless the verdict is still to wait. After a reload, the policy takes over from the operator. */
   settle(request: ApprovalRequest): void {
+    if (this.decides(request.operation) && !this.#waiting.waitsForPolicy(request.id))
+      this.#waiting.handOver(request.id);
     const decision = this.#waiting.waitsForPolicy(request.id) ? this.decisionOn(request) : undefined;
     if (decision !== undefined) this.#waiting.decide(request.id, decision);
   }
@@ -224,6 +220,17 @@ export class PolicyApprovals {
     if (rules.length > 1) return { decision, by, rule, rules: [...rules] };
     const { names } = this.#namesOf(request);
     return names.length === 0 ? { decision, by, rule } : { decision, by, rule, names: [...names] };
+  }
+
+  /** Whether this party's approval of the request still stands. One by the policy lapses when the policy no longer decides. */
+  upholds(request: ApprovalRequest): boolean {
+    return this.decides(request.operation)
+      ? this.decisionOn(request)?.decision === 'approved'
+      : !this.hasApproved(request.id);
+  }
+
+  hasApproved(id: string): boolean {
+    return this.#context.audit.unfinished().get(id)?.by === 'policy';
   }
 
   /** Throws {@link BusyError} unless each request is allowed now, and `DISAGREEMENT` if they exceed a limit only together. */

@@ -66,6 +66,11 @@ export class PeerLots {
     return isSeen ? { decision: 'approved', by } : undefined;
   }
 
+  /** Whether the request is a lot that has served a request. */
+  hasBegun({ from, content }: AnyRequest): boolean {
+    return entriesOf(content)?.some(({ id }) => this.#covered.get(nameOf(from, toHex(id)))?.isUsed) ?? false;
+  }
+
   /** The request has ended, and may be a lot. Returns the ids of the requests that it has served. */
   ended({ id: lot, from, content }: AnyRequest): readonly string[] {
     return (entriesOf(content) ?? []).flatMap((entry) => {

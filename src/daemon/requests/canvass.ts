@@ -33,6 +33,7 @@ export class Canvass {
   readonly #withheld = new Map<PartyName, Withheld>();
   #lackingApprovals: readonly PartyName[] = [];
   #isToAll = false;
+  #lapses = 0;
   readonly #context: CanvassContext;
 
   constructor(context: CanvassContext, request: ValidRequest) {
@@ -64,6 +65,11 @@ export class Canvass {
     return this.#lackingApprovals;
   }
 
+  /** How often a peer has gone back from its approval to waiting. */
+  get lapses(): number {
+    return this.#lapses;
+  }
+
   /** Whether every holder is asked. */
   get isToAll(): boolean {
     return this.#isToAll;
@@ -86,6 +92,7 @@ export class Canvass {
   }
 
   lacksApprovals(peer: PartyName): void {
+    if (this.#approvals.has(peer)) this.#lapses += 1;
     this.forgetAnswer(peer);
     this.#lackingApprovals = this.#lackingApprovals.concat(peer);
   }

@@ -18,6 +18,9 @@ const PROPOSED_MILLIS = 1_000;
 /** A peer whose shares do not fit counts as one with so many failures, and so is chosen after all others. */
 const STALE_FAILURES = 1_000_000;
 
+/** So many attempts take about half a minute. */
+const BUSY_ATTEMPTS = 12;
+
 export class Chooser {
   readonly #context: InitiatorContext;
   readonly #canvassContext: CanvassContext;
@@ -87,6 +90,20 @@ export class Chooser {
     this.#failed(peer);
     this.#propose(own, other);
     this.consider(own);
+  }
+
+  /** A peer keeps deferring a signing, perhaps since a stalled session has reserved its daily limit. Others take its place if they can. */
+  passOverBusy(own: OwnRequest, error: MpcError): void {
+    const [peer] = error.culprits;
+    if (
+      peer === undefined ||
+      own.attempts < BUSY_ATTEMPTS ||
+      own.request.operation.exclusive ||
+      own.partialSignature !== 'none'
+    )
+      return;
+    if (own.canvass.among((name) => name !== peer && this.#context.isUp(name)))
+      this.withhold(own, peer, { error });
   }
 
   /** The request for parties that are up and can make a share. The signers of an attempt that was cut off may have given theirs. */
@@ -233,7 +250,7 @@ export class Chooser {
     );
     for (const [peer] of peers) {
       own.canvass.readmit(peer);
-      this.#announcer.announce(own, peer);
+      if (own.canvass.asked.has(peer)) this.#announcer.announce(own, peer);
     }
     return peers.length > 0;
   }

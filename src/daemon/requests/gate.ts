@@ -121,8 +121,11 @@ export class AttemptGate implements Disposable {
       if (rejection) throw refused(`${rejection.approval.person} has rejected the request`);
     }
     this[Symbol.dispose]();
-    if (!this.#isRepeated && policyApprovals.decides(this.#requests[0]!.operation.name))
+    if (this.#isRepeated) return;
+    if (policyApprovals.decides(this.#requests[0]!.operation.name))
       this.#admission = policyApprovals.admit(this.#requests.map(approvalRequest));
+    else if (this.#requests.some(({ id }) => policyApprovals.hasApproved(id)))
+      throw new BusyError('the approval mode has changed');
   }
 
   #records(signing: ShareFacts | undefined): AuditEvent[] {

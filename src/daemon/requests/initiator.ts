@@ -68,7 +68,10 @@ export class Initiator {
       waits: (own) => this.#chooser.consider(own),
       wasSlow: (own) => this.answers.wereSlow(own),
       used,
-      deferred,
+      deferred: (own, error) => {
+        this.#chooser.passOverBusy(own, error);
+        deferred(own, error);
+      },
     });
     this.answers = new PeerAnswers(context, this.#own, this.#announcer, this.#chooser);
     whenAborted(context.signal, (error) => {
@@ -241,8 +244,9 @@ export class Initiator {
       finish: () => own.end(alreadyDone()),
       reopen: () => {
         this.#revoke(own);
-        void this.#waitForPeople(own);
+        this.#decideHere(own);
         if (this.#context.policyApprovals.isWaiting(id)) this.#chooser.askAll(own);
+        this.#chooser.consider(own);
       },
       refuse: (decision) => this.#decide(own, decision),
     };
@@ -288,15 +292,11 @@ export class Initiator {
 
   /** Has this party decide, and sends the request. A request that waits for people goes to every holder. */
   #ask(own: OwnRequest): void {
-    const { self, record, isUp, policyApprovals } = this.#context;
+    const { self, isUp, policyApprovals } = this.#context;
     const { canvass } = own;
     const { id } = own.request;
     if (own.isReleased) canvass.approve(self, 'any');
-    else if (policyApprovals.decides(own.request.operation.name)) void this.#waitForPeople(own);
-    else {
-      record({ event: 'decided', id, decision: 'approved', by: 'asker' });
-      canvass.approve(self, 'any');
-    }
+    else this.#decideHere(own);
     if (policyApprovals.isWaiting(id)) canvass.askAll(isUp);
     for (const peer of canvass.asked.keys()) this.#announcer.announce(own, peer);
     this.#chooser.consider(own);
@@ -308,6 +308,16 @@ export class Initiator {
     const { canvass, caller, self } = own;
     if (canvass.isToAll || caller.isResumed || !canvass.approvals.has(self)) return;
     if (this.answers.areQuick(own)) this.#scheduler.hurry(own);
+  }
+
+  #decideHere(own: OwnRequest): void {
+    const { self, record, policyApprovals } = this.#context;
+    const { id, operation } = own.request;
+    if (policyApprovals.decides(operation.name)) void this.#waitForPeople(own);
+    else {
+      record({ event: 'decided', id, decision: 'approved', by: 'asker' });
+      own.canvass.approve(self, 'any');
+    }
   }
 
   async #waitForPeople(own: OwnRequest): Promise<void> {

@@ -17,8 +17,8 @@ import { MpcError, type PartyName } from '../../core/errors.js';
 
 /** The key or a daily limit is in use, or the verdict has changed. The request can be tried again later. */
 export class BusyError extends MpcError {
-  constructor(what: string) {
-    super('DISAGREEMENT', what, { hint: 'ask again when the other operation has ended' });
+  constructor(what: string, culprits: readonly PartyName[] = []) {
+    super('DISAGREEMENT', what, { culprits, hint: 'ask again when the other operation has ended' });
   }
 }
 

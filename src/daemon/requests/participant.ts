@@ -14,6 +14,7 @@ import {
   refusalOf,
   rejecting,
 } from '../approvals/approval-request.js';
+import { OTHER_DECIDER } from '../approvals/manual-approvals.js';
 import { personRefusal, type Refusal, rejectionReason } from '../approvals/why-not.js';
 import {
   type ControlBody,
@@ -206,6 +207,8 @@ export class Participant implements Disposable {
     open?.condition.changed();
     if (open?.valid === undefined || open.ending || open.isRunning || open.isReleased || open.hasEnded)
       return undefined;
+    // Each key of a running batch operation is judged by itself.
+    if (this.#requests.lots.hasBegun(open.request)) return undefined;
     return {
       request: open.valid,
       isApproved: open.isApproved,
@@ -365,6 +368,7 @@ export class Participant implements Disposable {
       }
     } catch (cause) {
       if (signal.aborted) return;
+      if (cause === OTHER_DECIDER) return this.#consider(open, open.valid);
       this.#options.failed(open.request.from, asMpcError(cause));
       decision = failedCheck(cause);
     }
@@ -433,9 +437,9 @@ export class Participant implements Disposable {
     const { audit, record, emit, self } = this.#context;
     const { id } = open.request;
     const isApproved = decided.decision === 'approved';
-    if (open.isReleased) {
-      // No decision follows the record `signing`.
-      this.#requests.end(open, { error: new MpcError('REJECTED', decided.reason ?? ''), state: 'rejected' });
+    if (open.isCommitted && !isApproved) {
+      // After the gate, a refusal only keeps this party from another attempt.
+      this.#requests.end(open, { error: new MpcError('REJECTED', decided.reason ?? ''), state: 'undecided' });
       this.#refuse(open.request, refusalOf(decided));
       return;
     }
@@ -448,10 +452,7 @@ export class Participant implements Disposable {
       this.#approved(open, decided.by === 'policy', reason);
       return;
     }
-    open.close('rejected');
-    this.#requests.remove(open);
-    open.end({ error: new MpcError('REJECTED', reason), state: 'rejected' });
-    this.#requests.pacing.failed(open.request);
+    this.#requests.refused(open, new MpcError('REJECTED', reason));
     this.#refuse(open.request, refusalOf(decided));
   }
 

@@ -7,7 +7,7 @@ import { printable } from '../../core/untrusted.js';
 import { toldOf } from '../../protocol/session/blame.js';
 import type { FinalEnd } from '../../storage/audit/begun-requests.js';
 import { isByRules, reasonOf, refusalError } from '../approvals/why-not.js';
-import { type ControlBody, failureAt, MAX_REASON } from '../control-messages.js';
+import { type ControlBody, failureAt, MAX_ATTEMPTS, MAX_REASON } from '../control-messages.js';
 import type { Announcer } from './announcer.js';
 import { ABSENT_MILLIS, type Chooser } from './chooser.js';
 import { AT_ONCE_MILLIS } from './head-start.js';
@@ -107,8 +107,10 @@ export class PeerAnswers {
       });
     const { self: party, emit } = this.#context;
     const decision = approved ? 'approved' : 'rejected';
-    for (const tell of [own.caller.emit, emit])
-      tell({ event: 'decision', party, id, peer: from, decision, reason: said });
+    // A peer that waits and approves in turn must not fill the output.
+    if (!approved || own.canvass.lapses <= MAX_ATTEMPTS)
+      for (const tell of [own.caller.emit, emit])
+        tell({ event: 'decision', party, id, peer: from, decision, reason: said });
     this.#chooser.consider(own);
   }
 

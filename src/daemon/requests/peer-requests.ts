@@ -126,6 +126,16 @@ export class PeerRequests {
     else this.fail(open, ending.error);
   }
 
+  /** This party has recorded its refusal, which ends the request here. */
+  refused(open: PeerRequest, error: MpcError): void {
+    const ending = { error, state: 'rejected' } as const;
+    open.close('rejected');
+    this.remove(open);
+    open.end(ending);
+    this.#endLot(open.request, ending);
+    this.pacing.failed(open.request);
+  }
+
   /** Records that the request has ended without a result. */
   fail(open: PeerRequest, error: MpcError): void {
     const { ending, isCommitted, isReleased, request } = open;

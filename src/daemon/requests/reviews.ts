@@ -104,11 +104,7 @@ export class Reviews implements Disposable {
       else if (isOutdated(this.#context, request))
         this.#decode(request).catch((cause: unknown) => this.#failed(cause));
       else if (!isApproved) policyApprovals.settle(approvalRequest(request));
-      else if (
-        policyApprovals.decides(request.operation.name) &&
-        policyApprovals.decisionOn(approvalRequest(request))?.decision !== 'approved'
-      )
-        reviewed.reopen();
+      else if (!policyApprovals.upholds(approvalRequest(request))) reviewed.reopen();
     } catch (cause) {
       this.#failed(cause);
     }

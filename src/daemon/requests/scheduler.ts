@@ -45,7 +45,7 @@ export interface SchedulerListeners {
   /** Called when a request waits again after an attempt, since its peers may have answered otherwise in the meantime. */
   readonly waits: (own: OwnRequest) => void;
   /** Called when an attempt has to be repeated later, perhaps since the verdict has changed. */
-  readonly deferred: (own: OwnRequest) => void;
+  readonly deferred: (own: OwnRequest, error: BusyError) => void;
   /** Called when the head start of a request has come to nothing. */
   readonly wasSlow: (own: OwnRequest) => void;
   /** Called when approved requests begin so many signatures. */
@@ -139,7 +139,7 @@ export class Scheduler {
           own.end({ error: asMpcError(error), state: 'failed' });
           throw error;
         }
-        if (error instanceof BusyError) this.#listeners.deferred(own);
+        if (error instanceof BusyError) this.#listeners.deferred(own, error);
         const again = this.#cutOffs.failed(own, asMpcError(error));
         if (again === 'later') await this.#pause(LOSS_PAUSE_MILLIS, pauses++, signal);
         if (again !== undefined) continue;

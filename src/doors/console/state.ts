@@ -159,8 +159,11 @@ const withoutText = (record: AuditRecord): AuditRecord =>
     ? { ...record, text: '', approvals: undefined, gateRecords: undefined }
     : record;
 
-function explanationOf(service: Service, { id, operation }: RequestDescription): ShownRequest['explanation'] {
-  if (!service.context.policyApprovals.decides(operation)) return undefined;
+function explanationOf(
+  service: Service,
+  { id, operation, waitsForPeople }: RequestDescription,
+): ShownRequest['explanation'] {
+  if (!waitsForPeople && !service.context.policyApprovals.decides(operation)) return undefined;
   try {
     return explain(service, { id });
   } catch (error) {

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { encodeControl } from '#src/daemon/control-messages.js';
 import { AttemptGate } from '#src/daemon/requests/gate.js';
+import { BusyError } from '#src/daemon/requests/key-lock.js';
 import { approvals } from '#src/party/operations/approvals.js';
 import { reshare } from '#src/party/operations/reshare.js';
 import { approveAt, decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
@@ -16,6 +17,7 @@ import {
   failure,
   hasRequests,
   nobody,
+  recordsOf,
   signContent,
   type TestDaemon,
 } from '../../support/daemons/daemons.js';
@@ -149,6 +151,54 @@ test('approvers decide on a policy change in place of "auto" and a hook, but not
   }
   useMode('manual');
   assert.equal(bob.context.policyApprovals.decides('approvals'), false);
+});
+
+test('after a change of the approval mode the new decider takes over, also what the policy had approved', async () => {
+  const { daemons, sharing } = await shared.make();
+  const bob: TestDaemon = await daemons.start('bob', { approval: (...asked) => bob.waiting.wait(...asked) });
+  const { policyApprovals } = bob.context;
+  policyApprovals.install(policy);
+  await bob.daemon.receive('alice', 'request', encodeControl('request', { content: signContent(sharing) }));
+  const id = await waitingAt(bob);
+  const open = bob.daemon.participant.find(id)!;
+  const usePolicy = async (isInForce: boolean): Promise<void> => {
+    policyApprovals.isInForce = isInForce;
+    bob.daemon.reviews.reviewAll();
+    await until(
+      () => bob.waiting.isWaiting(id) && bob.waiting.waitsForPolicy(id) === isInForce,
+      'the new decider',
+    );
+  };
+  await usePolicy(true);
+  await approveAt(bob, { ...bob, self: 'alice' });
+  await until(() => open.isApproved, 'the approval');
+  policyApprovals.isInForce = false;
+  const attempt = { owners: [open], isAgain: false, signal: open.signal };
+  assert.throws(
+    () => new AttemptGate(bob.context, [{ ...open.valid!, decodedUnder: undefined }], attempt),
+    /the approval mode has changed/,
+  );
+  await usePolicy(false);
+  assert.equal(open.isApproved, false);
+});
+
+test('a peer whose limit stays reserved is passed over', async (context) => {
+  const { daemons, sharing } = await shared.make();
+  const clock = new TestClock();
+  await daemons.startAll({
+    policy: policyWith({ ...TWO_PEOPLE, approvals: 0, consoles: undefined }),
+    clock,
+    requestTimeoutMillis: 3_600_000,
+  });
+  context.mock.method(daemons.at('bob').context.policyApprovals, 'admit', () => {
+    throw new BusyError('reserved');
+  });
+  const signed = daemons.at('alice').daemon.ask(signContent(sharing, { receiver: 'alice' }), nobody());
+  await until(() => {
+    clock.pass(1_000);
+    return recordsOf(daemons, 'charlie', 'signing').length > 0;
+  }, 'charlie signs');
+  assert.equal((await signed).signatures?.length, 1);
 });
 
 test('an approval reviews its own request, and a suspension reviews all, a few at a time', async (context) => {
