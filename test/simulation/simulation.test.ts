@@ -128,20 +128,21 @@ describe('a story finds', () => {
   const signed = 'the initiator is killed when it has the signature';
   const away = 'a cancellation comes while a signer is away';
 
-  finds(
-    'a share after a rejection',
-    /signs \w+ after its rejection/,
-    unresumed,
-    Statements.prototype,
-    'received',
-  );
-  finds(
-    'a stored share that leaves again after a rejection',
-    /sends a share/,
-    given,
-    Statements.prototype,
-    'received',
-  );
+  for (const [what, fault, story] of [
+    ['a share after a rejection', /signs \w+ after its rejection/, unresumed],
+    ['a stored share that leaves again after a rejection', /sends a share/, given],
+  ] as const)
+    test(what, async ({ mock }) => {
+      const { add } = Statements.prototype;
+      mock.method(
+        Statements.prototype,
+        'add',
+        function (this: Statements, ...[statement, sender]: Parameters<typeof add>) {
+          if (statement.type !== 'rejection' || sender === undefined) add.call(this, statement, sender);
+        },
+      );
+      await assertFound(fault, story);
+    });
   finds(
     'a share after a cancellation',
     /after its cancellation/,

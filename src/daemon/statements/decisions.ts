@@ -119,11 +119,6 @@ export class Decisions {
     return given === undefined ? [] : [...given.values()].filter(({ approval }) => !this.#whyNot(approval));
   }
 
-  /** All approvals of the request, as the proof of what it has done. Some may have stopped counting since its gate. */
-  proofOf(id: string): PersonalApproval[] {
-    return Array.from(this.#open.get(id)?.given?.values() ?? [], ({ approval }) => approval);
-  }
-
   rejectionOf(id: string): CheckedApproval | undefined {
     return this.#open.get(id)?.rejection;
   }

@@ -23,6 +23,7 @@ import {
   TWO_PEOPLE,
   waitingAt,
 } from '../../support/approvals/people.js';
+import { relayDecisions } from '../../support/approvals/statements.js';
 import { BODIES, REQUESTS } from '../../support/daemons/control-messages.js';
 import {
   assertAgreement,
@@ -204,9 +205,10 @@ test('approvals of a suspended person count nowhere', async () => {
   await until(() => isSuspended(alice), 'alice knows that ann is suspended');
   const text = nextAt(alice);
   const changed = propose(alice, text);
-  await approveAt(alice, bob);
+  const id = await waitingAt(bob);
+  for (const each of [alice, bob])
+    relayDecisions('charlie', each, id, decisionAt(alice, 'ann', id), decisionAt(bob, 'bea', id));
   await settled();
-  const id = await waitingAt(alice);
   assert.deepEqual(bob.context.policyApprovals.waiting, [id]);
   alice.context.statements.decide(id, decisionAt(alice, 'cleo', id));
   await changed;
