@@ -100,7 +100,7 @@ test('a flawed file is refused as a new one, and taken as a change that was miss
         from: 'alice',
         request,
         approvals: given,
-        gateRecords: gateRecordsOf(id, 'alice', 'charlie'),
+        gateRecords: gateRecordsOf(id, 'alice', 'bob'),
       });
     };
     assert.throws(() => policyApprovals.file.missed(textOf(fields, '00'.repeat(32))), /does not follow/);

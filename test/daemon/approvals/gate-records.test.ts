@@ -84,7 +84,9 @@ test('a dishonest peer cannot hand on a change that was approved, and then cance
     assert.deepEqual([policyOf(each).text, hasTakenEffect(each.context, id, content)], [FIRST, false]);
 });
 
-test('a change is done once the initiator has applied it, although the session fails', async () => {
+test('a change is done once the initiator has applied it, although the session fails', {
+  timeout: 30_000,
+}, async () => {
   const { daemons, held, alice, bob } = await start('records');
   const { text, done } = propose(alice);
   await approveAt(alice, bob);

@@ -72,7 +72,7 @@ test('a freeze and its lifting reach a party that was away, and the freeze canno
   assert.ok(!hasTakenEffect(bob.context, id, content));
   await Promise.all([lifted, approve(bob, charlie)]);
   await frozenAt(charlie, key, false);
-  daemons.kill('bob');
+  daemons.kill('charlie');
   await frozenAt(await daemons.start('alice'), key, false);
 
   const again = await daemons.restart('alice');

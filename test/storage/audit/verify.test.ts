@@ -70,7 +70,7 @@ test('a sound log is told in figures', async () => {
     head: { n: lines.length, hash },
     unfinishedBytes: 0,
   };
-  const sound = { faults: [], missing: [], signatures: undefined };
+  const sound = { faults: [], missing: [], policyDifferences: undefined, signatures: undefined };
   assert.deepEqual(await verifyLogs([path]), { logs: [report], ...sound });
   using log = AuditLog.open(folder, 'alice');
   assert.deepEqual(report.head, log.head);
