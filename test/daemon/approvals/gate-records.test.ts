@@ -84,15 +84,13 @@ test('a dishonest peer cannot hand on a change that was approved, and then cance
     assert.deepEqual([policyOf(each).text, hasTakenEffect(each.context, id, content)], [FIRST, false]);
 });
 
-test('a change is done once the initiator has applied it, although the session fails', {
-  timeout: 30_000,
-}, async () => {
+test('a change is done once the initiator has applied it, although the session fails', async () => {
   const { daemons, held, alice, bob } = await start('records');
   const { text, done } = propose(alice);
   await approveAt(alice, bob);
   await until(() => held.length > 0, 'alice has applied the change');
   await daemons.separate('alice', 'bob');
-  await done;
+  assert.ok(await Promise.race([done, pause(10_000, false, { ref: false })]), 'done without another attempt');
   await until(() => policyOf(bob).text === text, 'bob has caught up');
 });
 
