@@ -146,7 +146,7 @@ test('a party without an approval policy keeps suspensions, within a quota for e
 test('only its author suspends or lifts, and no replay undoes either', async () => {
   const { bob, say } = await bobAlone();
   say(suspension(2), testIdentity('charlie'));
-  say(suspension(Number.MAX_SAFE_INTEGER));
+  say(suspension(2 * Date.now()));
   assert.equal(isSuspended(bob), false);
   say(suspension(2));
   say(lifting(2), testIdentity('charlie'));
