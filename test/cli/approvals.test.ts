@@ -195,7 +195,7 @@ test('from the first file to a change that people approve', async () => {
   const { people } = JSON.parse((await says('alice', 'show', '--json'))[0]!);
   assert.deepEqual([people[0].ignored, people[1].ignored], [['bob'], []]);
   assert.deepEqual(await says('bob', 'suspend', 'ann', '--off'), [
-    'approvals of ann count again at all parties; a suspension by another party ends at bob only\n',
+    'new approvals of ann count again at all parties; a suspension by another party ends at bob only\n',
     '',
   ]);
   const { stdout: log } = await daemons.run('alice', 'audit', 'show');

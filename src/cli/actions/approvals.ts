@@ -43,7 +43,7 @@ export async function suspendPerson(
   if (!off) return printLine(`approvals of ${person} count no more`);
   if (before.some(({ name, suspendedBy }) => name === person && suspendedBy?.includes(party)))
     printLine(
-      `approvals of ${person} count again at all parties; a suspension by another party ends at ${party} only`,
+      `new approvals of ${person} count again at all parties; a suspension by another party ends at ${party} only`,
     );
   else printLine(`approvals of ${person} count again at ${party}`);
 }

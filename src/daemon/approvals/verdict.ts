@@ -56,14 +56,19 @@ export function verdictOf(inputs: VerdictInputs): Verdict {
   if (request.lot !== undefined) return deny();
   if (judgement.decision === 'waiting') return { is: 'wait', until: 'approved', judgement };
   if (suspended.size > 0) {
-    const { decision, people } = judgeWith({ now, spent });
-    const others = people.filter((person) => !suspended.has(person));
-    if (decision !== 'rejected')
+    const unsuspended = judgeWith({ now, spent });
+    if (unsuspended.decision !== 'rejected') {
+      const people = unsuspended.people.filter((person) => !suspended.has(person));
+      // The reasons of these rules name the suspended approvers.
+      const verdicts = judgement.verdicts.map((each, i) =>
+        unsuspended.verdicts[i]!.state === 'refuses' ? each : { ...each, state: 'waits' as const },
+      );
       return {
         is: 'wait',
         until: 'suspension lifted',
-        judgement: { ...judgement, decision: 'waiting', people: others },
+        judgement: { ...judgement, decision: 'waiting', people, verdicts },
       };
+    }
   }
   return inputs.isBehind
     ? { is: 'wait', until: 'caught up', judgement: { ...judgement, decision: 'waiting' } }

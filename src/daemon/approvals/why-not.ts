@@ -25,7 +25,7 @@ const REMEDIES: Readonly<Record<Failure['field'], string>> = {
   ...each('check the recipient', 'to'),
   ...each('ask for a smaller amount', 'amount', 'value'),
   ...each('lower the fee', 'fee'),
-  ...each('wait until earlier requests have left the 24-hour limit', 'perDay', 'feesPerDay'),
+  ...each('ask for less, or wait until earlier requests have left the 24-hour limit', 'perDay', 'feesPerDay'),
   ...each('ask for a shorter lifetime', 'days', 'minutes'),
   ...each('see who can approve: ecdsa-mpc approvals show', 'approvals'),
   ...each(
@@ -147,6 +147,8 @@ function hintOf(party: PartyName, refusal: Refusal, { from, facts: { key }, mess
   // A peer gains nothing by lying: `keys forget` erases nothing without a proof.
   if (refusal.type === 'not-holder' && key !== undefined)
     return `if the key was reshared without ${from}, erase the old share: ecdsa-mpc keys forget ${key}; otherwise ${ask}`;
+  if (refusal.type === 'check' && party === from)
+    return 'see whether the key or the approval policy has changed (ecdsa-mpc status), and make a new request';
   if (refusal.type !== 'policy') return ask;
   const failures = refusal.rules[0]?.failures ?? [];
   // A peer must not get an address of its own choice recommended.

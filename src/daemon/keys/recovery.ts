@@ -8,6 +8,7 @@ import { equalBytes, fromHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy } from '../../crypto/access/policy.js';
 import { type Losses, lossesOf } from '../../party/backups/losses.js';
+import { freezesOf } from '../../party/freezes/freezes.js';
 import { inForce } from '../../party/sharings.js';
 import { printId } from '../../protocol/key-share.js';
 import type { ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
@@ -20,7 +21,7 @@ import { type Evidence, isAbandoned, nextStep, type Report, type Step } from './
 
 type RecoveryContext = Pick<
   DaemonContext,
-  'self' | 'store' | 'keys' | 'policyApprovals' | 'isUp' | 'post' | 'clock'
+  'self' | 'store' | 'keys' | 'policyApprovals' | 'statements' | 'isUp' | 'post' | 'clock'
 >;
 
 export class Recovery {
@@ -168,9 +169,12 @@ export class Recovery {
     const id = printId(keyId);
     const key = this.#losses.isRecovering(id) ? this.#stored(keyId) : undefined;
     if (key === undefined) return undefined;
-    const reports = new Map(
-      [...(this.#reports.get(id) ?? [])].filter(([peer]) => this.#reconciled.has(peer)),
-    );
+    // The freeze of a removed approver may be genuine, and another peer may be hiding it.
+    const isHeard = (peer: PartyName): boolean =>
+      this.#reconciled.has(peer) &&
+      (freezesOf(this.#context.store).byPeople(id).length > 0 ||
+        !this.#context.statements.hasUncheckedFreeze(peer, id));
+    const reports = new Map([...(this.#reports.get(id) ?? [])].filter(([peer]) => isHeard(peer)));
     return { self, key, stage: this.#losses.stageOf(id)!, reports, trusted: this.#losses.trusted, clock };
   }
 

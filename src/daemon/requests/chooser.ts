@@ -186,6 +186,8 @@ export class Chooser {
     const { self, isUp } = this.#context;
     const { sharing } = request.participants;
     if (request.facts.quorum === undefined || sharing === undefined) return error;
+    // Every holder was asked already, and another quorum would wait for the same approvers.
+    if (error.code === 'TIMEOUT' && canvass.lackingApprovals.length > 0) return error;
     const present = sharing.parties.filter(
       (name) => name === self || (isUp(name) && !canvass.withheld.has(name)),
     );

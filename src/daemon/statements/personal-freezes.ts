@@ -12,6 +12,7 @@ import { judge } from '../../approvals/rules.js';
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
+import { lossesOf } from '../../party/backups/losses.js';
 import { type Freezes, freezesOf } from '../../party/freezes/freezes.js';
 import { inForce } from '../../party/sharings.js';
 import { madeOf } from '../../storage/audit/request-id.js';
@@ -68,8 +69,11 @@ export class PersonalFreezes {
     if (this.#freezes.isLifted(lifting)) return false;
     const [policy, id, { from, client }] = [policyOf(this.#context), requestIdOf(lifting), lifting];
     const request = { from, client: client ?? undefined, operation: 'unfreeze', messages: [] };
-    const then = { now: new Date(madeOf(lifting.nonce)), spent: () => '0' };
-    if (judge(policy, request, approvalsOf(policy, lifting), then).decision !== 'approved')
+    const approvals = approvalsOf(policy, lifting);
+    const isApproved = (now: Date): boolean =>
+      judge(policy, request, approvals, { now, spent: () => '0' }).decision === 'approved';
+    // The hours of the rule may have begun after the request was made.
+    if (![new Date(madeOf(lifting.nonce)), this.#context.clock.now()].some(isApproved))
       throw new MpcError('FORBIDDEN', 'the lifting of the freeze is not approved');
     const gateRecords = genuineRecords(identity, id, lifting.gateRecords ?? []);
     const senders = new Set([...this.#sendersOf(statement), sender]);
@@ -106,7 +110,9 @@ export class PersonalFreezes {
       // The approver may have been removed since. With a single peer, a removed passkey could go on freezing for ever.
       witnesses = parties.filter((peer) => freezes.isHeldBy(peer, freeze));
       const enough = Math.min(parties.length - 1, Math.floor(parties.length / 2) + 1);
-      if (witnesses.length < Math.max(1, enough)) throw error;
+      const losses = lossesOf(store);
+      const isTrusted = losses.isHeld(freeze.key) && witnesses.some((peer) => losses.trusted.includes(peer));
+      if (!isTrusted && witnesses.length < Math.max(1, enough)) throw error;
     }
     if (sender === self && freeze.policy !== policy?.hash)
       throw uncounted('it names another approval policy', 'try again');

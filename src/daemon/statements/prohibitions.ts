@@ -222,28 +222,31 @@ export class Prohibitions {
     this.#listeners.changed('suspension');
   }
 
-  /** A suspension ends when its approver is removed. */
-  policyChanged(): void {
+  /**
+   * A suspension rests while its approver is removed. Its author lifts it when the name comes back. No other party may end it: one that
+   * catches up can pass through a removal that is older than the suspension. Returns the approvers who are named again.
+   */
+  policyChanged(): readonly string[] {
     const { self, record } = this.#context;
+    const namedAgain = new Set<string>();
     for (const person of this.#entries.suspension.keys()) {
       const all = this.#all('suspension', person);
-      const isNamed = this.#isNamed(person);
-      const ended = this.#mayBeNamed(person) ? [] : all.filter(({ wasNamed }) => wasNamed);
+      const resting = this.#mayBeNamed(person) ? [] : all.filter(({ wasNamed }) => wasNamed);
       const reason = 'the approval policy does not name this person any more';
-      if (ended.some(holds)) record({ event: 'suspension', person, by: self, suspended: false, reason });
-      for (const entry of ended) {
-        const lifted = Math.max(entry.number, entry.lifted);
-        this.#store(entry, {
-          lifted,
-          prohibition: null,
-          isIgnored: false,
-          isGivenHere: false,
-          wasNamed: false,
-        });
+      if (resting.some(holds)) record({ event: 'suspension', person, by: self, suspended: false, reason });
+      for (const entry of resting) this.#store(entry, { isIgnored: false, wasNamed: false });
+      for (const entry of this.#isNamed(person) ? all.filter(({ wasNamed }) => !wasNamed) : []) {
+        namedAgain.add(person);
+        const { author: by, isGivenHere } = entry;
+        if (isGivenHere) this.#lift(entry);
+        else this.#store(entry, {});
+        if (isGivenHere)
+          record({ event: 'suspension', person, by, suspended: false, lifting: idOf(entry.lifting!) });
+        else if (holds(entry)) record({ event: 'suspension', person, by, suspended: true });
       }
-      for (const entry of all) if (isNamed && !entry.wasNamed) this.#store(entry, {});
       this.#index(all[0]!);
     }
+    return [...namedAgain];
   }
 
   /** The file `freezes` says what this party's operator has frozen. The statements follow it. */

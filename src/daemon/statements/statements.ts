@@ -35,6 +35,8 @@ interface Peer {
   /** Whether a statement of the peer has found no room, and whether the peer has said that of ours. */
   hasOverflowed: boolean;
   wantsAll: boolean;
+  /** Whether a suspension or a freeze was among those without room. */
+  hasLostProhibition: boolean;
 }
 
 interface Options {
@@ -145,9 +147,16 @@ export class Statements {
     const reasons = this.#adding(() => statements.flatMap((each) => this.#addOrDefer(each, peer) ?? []));
     if (reasons.length > 0)
       this.#options.logger.warn({ peer, reason: reasons[0]! }, "deferred a peer's statement");
-    const isReconciled = last && !this.#peers.get(peer)?.hasOverflowed;
+    const isReconciled = last && !this.#peers.get(peer)?.hasLostProhibition;
     if (isReconciled) freezes.reconciled.add(peer);
     return isReconciled;
+  }
+
+  /** Whether `peer` has sent a freeze of the key that this party cannot check. */
+  hasUncheckedFreeze(peer: PartyName, key: string): boolean {
+    return [...(this.#peers.get(peer)?.deferred.get(key)?.values() ?? [])].some(
+      ({ type }) => type === 'freeze',
+    );
   }
 
   /** `peer` asks for all statements. It gets them at most once a minute. */
@@ -157,7 +166,8 @@ export class Statements {
   }
 
   policyChanged(): void {
-    this.prohibitions.policyChanged();
+    for (const person of this.prohibitions.policyChanged())
+      this.#relay(this.prohibitions.held('suspension', person));
     this.retry();
   }
 
@@ -245,8 +255,12 @@ export class Statements {
     const [subject, slot] = this.#placeOf(statement);
     const slots = peer.deferred.get(subject) ?? new Map<string, Statement>();
     const bytes = peer.bytes + sizeOf(statement) - (slots.has(slot) ? sizeOf(slots.get(slot)!) : 0);
-    if (bytes > MAX_DEFERRED_BYTES) peer.hasOverflowed = true;
-    else {
+    // Prohibitions have further room, so that old rejections cannot hold up a recovery.
+    const isProhibition = ['suspension', 'operator-freeze', 'freeze'].includes(statement.type);
+    if (bytes > (isProhibition ? 4 : 1) * MAX_DEFERRED_BYTES) {
+      peer.hasOverflowed = true;
+      peer.hasLostProhibition ||= isProhibition;
+    } else {
       peer.bytes = bytes;
       peer.deferred.set(subject, slots.set(slot, statement));
     }
@@ -262,7 +276,13 @@ export class Statements {
 
   #peer(name: PartyName): Peer {
     if (!this.#peers.has(name))
-      this.#peers.set(name, { deferred: new Map(), bytes: 0, hasOverflowed: false, wantsAll: false });
+      this.#peers.set(name, {
+        deferred: new Map(),
+        bytes: 0,
+        hasOverflowed: false,
+        wantsAll: false,
+        hasLostProhibition: false,
+      });
     return this.#peers.get(name)!;
   }
 
@@ -278,6 +298,7 @@ export class Statements {
           if (peer.hasOverflowed) post(name, 'statements-wanted', {});
           if (peer.wantsAll) this.linkUp(name, this.decisions.approvals());
           peer.hasOverflowed = false;
+          peer.hasLostProhibition = false;
           peer.wantsAll = false;
         }
       } catch (error) {

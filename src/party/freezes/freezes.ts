@@ -101,7 +101,9 @@ export class Freezes {
 
   /** Whether `peer` has told that the key is frozen there. */
   isFrozenAt(peer: PartyName, key: string): boolean {
-    return this.isByPeer(peer, key) || Boolean(this.#heldBy.get(peer)?.get(key)?.size);
+    // A peer that is away takes a lifting as soon as it is back.
+    const held = [...(this.#heldBy.get(peer)?.get(key) ?? [])];
+    return this.isByPeer(peer, key) || held.some((name) => !this.#lifted.has(name));
   }
 
   /** Whether the operator of `peer` has frozen the key. */

@@ -14,7 +14,7 @@ interface Log {
   readonly begins: string;
   ends: string;
   policy?: string;
-  /** When each earlier policy was last in force. */
+  /** When each earlier policy was replaced by a change on which other parties can catch up. */
   readonly until: Map<string | undefined, string>;
 }
 
@@ -27,11 +27,13 @@ export class PolicyHistory {
     this.#logs.set(party, log);
     log.ends = time;
     if (record.event !== 'approval-policy') return;
-    log.until.set(log.policy, time);
+    if (record.policy === log.policy) return;
+    if (record.request === undefined || !record.approvals?.length) log.until.clear();
+    else log.until.set(log.policy, time);
     log.policy = record.policy;
   }
 
-  /** A log that merely ends before a change is no difference. */
+  /** A log that merely ends before an approved change is no difference. */
   differences(): PolicyDifference[] {
     const logs = [...this.#logs].toSorted(([, a], [, b]) => Date.parse(a.ends) - Date.parse(b.ends));
     return logs.flatMap(([party, { policy, ends }], i) =>

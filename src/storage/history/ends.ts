@@ -11,7 +11,7 @@ type End = Pick<Entry, 'state' | 'code' | 'reason' | 'unneeded' | 'signatures'>;
 
 /** What is known of a request so far. */
 type Draft = Omit<Entry, keyof End | 'time'> &
-  Pick<Line, 'hasAllPayees'> & { readonly newName: string | undefined };
+  Pick<Line, 'hasAllPayees'> & { readonly newName: string | undefined; passkeySignatures?: Set<string> };
 
 /** A line that has no place in a file yet. */
 export type NewLine = Omit<Line, 'n'>;
@@ -218,11 +218,17 @@ function complete(draft: Draft, record: AuditRecord): void {
 /** A person may decide at several consoles, and each file of the log repeats the decisions on open requests. */
 function addPerson(
   draft: Draft,
-  { person, decision, time, reason }: RecordOf<'approval' | 'rejection'>,
+  { person, decision, time, reason, signature }: RecordOf<'approval' | 'rejection'>,
 ): void {
   const { people = [] } = draft;
-  if (people.some((each) => each.person === person && each.decision === decision)) return;
-  draft.people = [...people, { person, decision, time, reason }];
+  draft.passkeySignatures ??= new Set();
+  if (draft.passkeySignatures.has(signature)) return;
+  draft.passkeySignatures.add(signature);
+  const at = people.findIndex((each) => each.person === person && each.decision === decision);
+  const entry = { person, decision, time, reason };
+  if (at < 0) draft.people = [...people, entry];
+  // The earlier approval may have stopped counting.
+  else if (decision === 'approved') draft.people = people.with(at, entry);
 }
 
 function endOf(record: AuditRecord, { people }: Draft): End | undefined {

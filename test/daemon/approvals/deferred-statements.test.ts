@@ -50,7 +50,7 @@ test('an approval counts within a minute of when the clock allows it', async () 
 test('what has found no room is asked for again, and until then the peer has not sent everything', async () => {
   const { alice, bob, clock, id, counted } = await waiting(OTHER);
   const { suspension } = STATEMENTS;
-  for (let n = 0; n * JSON.stringify(suspension).length < MAX_DEFERRED_BYTES; n += 1)
+  for (let n = 0; n * JSON.stringify(suspension).length < 4 * MAX_DEFERRED_BYTES; n += 1)
     relay('alice', bob, { ...suspension, subject: `nobody-${n}` });
   alice.context.statements.decide(id, decisionAt(alice, 'ann', id));
   await settled();

@@ -160,8 +160,8 @@ test('parties with different files are not behind, and their logs do not agree',
   await until(() => !alice.daemon.exchange.isBehind('bob'), 'bob has answered');
   const { faults, policyDifferences = [] } = await verify(daemons);
   assert.deepEqual(
-    [faults, policyDifferences.map(({ party, other }) => [party, other].sort())],
-    [[], [['alice', 'bob']]],
+    [faults, policyDifferences.map(({ party, other }) => [party, other].sort().join()).sort()],
+    [[], ['alice,bob', 'bob,charlie']],
   );
 });
 

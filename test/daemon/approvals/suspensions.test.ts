@@ -160,6 +160,15 @@ test('only its author suspends or lifts, and no replay undoes either', async () 
   assert.equal(isSuspended(bob), false);
 });
 
+test('a party that passes through the removal and return of an approver keeps the suspension of a peer', async () => {
+  const { bob, say } = await bobAlone();
+  say(suspension(2));
+  for (const fields of [WITHOUT_CLEO, {}]) bob.context.policyApprovals.install(nextAt(bob, fields));
+  assert.equal(isSuspended(bob), true);
+  say(lifting(2));
+  assert.equal(isSuspended(bob), false);
+});
+
 test('a lifting from a lost state folder ends no suspension that was given in the new one', async () => {
   const { bob, say } = await bobAlone();
   setAt(bob, true);

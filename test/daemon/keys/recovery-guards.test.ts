@@ -43,11 +43,13 @@ function recovered(curve: CurveName = 'P-256', millis = 0) {
   const posted: unknown[] = [];
   const keys = new KeyRing(store, NO_LOG, (changed) => recovery.changed(changed));
   const spending = { inherit: mock.fn(), recent: () => ['a total'] };
+  const unchecked = new Set<string>();
   const recovery: Recovery = new Recovery({
     self: 'alice',
     store,
     keys,
     policyApprovals: { spending },
+    statements: { hasUncheckedFreeze: (peer: string) => unchecked.has(peer) },
     isUp: () => true,
     post: (_peer: string, _subject: string, body: unknown) => posted.push(body),
     clock: { now: () => new Date(LOST_AT.getTime() + millis) },
@@ -58,7 +60,7 @@ function recovered(curve: CurveName = 'P-256', millis = 0) {
       recovery.told(peer, { keys: [{ key, held, sharings: [shid] }] });
     }
   };
-  return { store, sharing, keyId, recovery, posted, keys, spending, bothTell };
+  return { store, sharing, keyId, recovery, posted, keys, spending, bothTell, unchecked };
 }
 
 test('a damaged key is skipped, and no other error is hidden', (t) => {
@@ -135,6 +137,13 @@ test('a report counts only after the greeting of its sender, and only until the 
   recovery.reconciled('charlie');
   bothTell(heldWith({ name: 'other', number: 9 }));
   assert.deepEqual([store.key(keyId)!.terms.name, lossesOf(store).keys], ['treasury', []]);
+});
+
+test('a key stays held while a peer tells of a freeze that cannot be checked', () => {
+  const { store, keyId, bothTell, unchecked } = recovered();
+  unchecked.add('bob');
+  bothTell(heldWith({ name: 'treasury' }));
+  assert.deepEqual(lossesOf(store).keys, [printId(keyId)]);
 });
 
 test('a key waits for a name that another key has, and two keys can swap the names of old manifests', () => {

@@ -159,7 +159,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'the initiator does not wait for people',
     file: 'daemon/requests/initiator',
-    edits: [['policyApprovals.decides(own.request.operation.name)', 'false']],
+    edits: [['policyApprovals.decides(operation.name)', 'false']],
     test: 'daemon/approvals/policy-approvals',
     named: 'what no rule allows is refused',
   },

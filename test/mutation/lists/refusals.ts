@@ -26,7 +26,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a peer writes into a command',
     file: 'daemon/approvals/why-not',
-    edits: [['list: personName', 'list: reason']],
+    edits: [['list: personField', 'list: reason']],
     test: 'approvals/refusals',
     named: 'into a command',
   },

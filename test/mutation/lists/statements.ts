@@ -192,14 +192,19 @@ export const mutants: readonly Mutant[] = [
       '',
       'as soon as the approval policies are equal',
     ],
-    ['deferred statements fill the memory', 'bytes > MAX_DEFERRED_BYTES', 'false', 'what has found no room'],
+    [
+      'deferred statements fill the memory',
+      'bytes > (isProhibition ? 4 : 1) * MAX_DEFERRED_BYTES',
+      'false',
+      'what has found no room',
+    ],
   ]),
   ...of('personal-freezes', 'freezes/people', [
     ['any freeze is taken', 'checkFreeze(policy, freeze);', '', 'only what the person has signed'],
     ['a lifted freeze is replayed', '|| freezes.isLifted(freeze)', '', 'cannot be replayed'],
     ['a person fills the disk', 'full !== undefined', 'false', 'a bounded number of freezes'],
     ['one peer brings the freeze of a removed person', 'Math.max(1, enough)', '1', 'outlives the removal'],
-    ['peers lift without approvals', ".decision !== 'approved'", ".decision === ''", 'no number of peers'],
+    ['peers lift without approvals', ".decision === 'approved'", ".decision !== ''", 'no number of peers'],
     [
       'a peer lifts without gate records',
       '!isCommittedByMajority(',
