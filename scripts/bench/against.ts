@@ -13,6 +13,7 @@ import type { Answer, Question, Step } from './costs.js';
 import { Daemons, type Setting } from './daemons.js';
 import { duration, middle, printTable, QUICK, ROOT, rounded } from './measure.js';
 import { FAR, loadAt, policyOf, SINGLES, STEADY_MILLIS, TURNS, WALLET, warmUp } from './service.js';
+import { COUNTS, fillTo, prepare, SETTING } from './waiting.js';
 
 const KEYS = QUICK ? 1 : 3;
 const USES = QUICK ? 1 : 12;
@@ -201,6 +202,26 @@ async function compareDelayed(roots: Both<string>): Promise<void> {
   rates.print(`Signatures a second with round trips of ${FAR} ms: a ratio above 1 is a gain`, rounded);
 }
 
+/** The turns at each count last over a minute, so they include a review of all waiting requests. */
+async function compareWaiting(roots: Both<string>): Promise<void> {
+  const [cpus, memory] = [new Samples(), new Samples()];
+  await withDaemons(roots, SETTING, async (atOnce) => {
+    await atOnce(prepare);
+    for (const count of [COUNTS[1]!, COUNTS.at(-1)!]) {
+      await atOnce((daemons) => fillTo(daemons, count));
+      for (let turn = 0; turn <= 2 * TURNS; turn += 1) {
+        cpus.add(
+          `${count} waiting`,
+          figureOf(await atOnce((daemons) => daemons.signFor(STEADY_MILLIS, 1)), 'cpu'),
+        );
+        memory.add(`${count} waiting`, await atOnce(largest));
+      }
+    }
+  });
+  cpus.print('CPU of a signature beside waiting requests: a ratio below 1 is a gain');
+  memory.print('Memory of the largest daemon', (megabytes) => `${megabytes} MB`);
+}
+
 async function compareServices(roots: Both<string>): Promise<void> {
   for (const compare of [compareWallet, compareDelayed, compareNist]) await compare(roots);
 }
@@ -212,12 +233,13 @@ const WHOLE: Comparisons = {
   commands: compareCommands,
   service: compareServices,
 };
-/** The parts of `service` can be named alone. */
+/** The parts of `service` can be named alone. `waiting` needs version 0.3 or later. */
 const COMPARISONS: Comparisons = {
   ...WHOLE,
   wallet: compareWallet,
   delay: compareDelayed,
   nist: compareNist,
+  waiting: compareWaiting,
 };
 
 const [ref, ...named] = process.argv.slice(2);

@@ -4,7 +4,7 @@ import { policyWith } from '#test/support/approvals/people.js';
 import { Daemons, type Setting } from './daemons.js';
 import { duration, middle, printTable, QUICK, type Row, rounded } from './measure.js';
 
-const SETTING: Setting = {
+export const SETTING: Setting = {
   signers: 2,
   parties: 3,
   multiplication: 'ot',
@@ -16,7 +16,7 @@ const SETTING: Setting = {
   ),
 };
 
-const COUNTS = QUICK ? [0, 100] : [0, 2_500, 5_000, 10_000];
+export const COUNTS = QUICK ? [0, 100] : [0, 2_500, 5_000, 10_000];
 const MILLIS = QUICK ? 1_000 : 10_000;
 
 /** An unsigned payment of 1 ETH. */
@@ -25,20 +25,32 @@ const PAYMENT = Buffer.from(
   'hex',
 ).toString('base64');
 
+/** Creates the key for the payments, and warms the daemons up. */
+export async function prepare(daemons: Daemons): Promise<void> {
+  await daemons.ask({ do: 'keygen', name: 'treasury', curve: 'secp256k1', kinds: ['ethereum'] });
+  for (const atATime of [1, 64]) await daemons.signFor(MILLIS, atATime);
+}
+
+/** Adds payments until `count` wait. */
+export async function fillTo(daemons: Daemons, count: number): Promise<void> {
+  const waiting = async (): Promise<number> =>
+    Number((await daemons.ask({ do: 'status' }, 'bob')).waitingHere);
+  const order = { do: 'sign', key: 'treasury', items: [{ message: PAYMENT }], detach: true };
+  let made = await waiting();
+  const client = async (): Promise<void> => {
+    while (made < count) await daemons.ask({ ...order, note: `invoice ${++made}` });
+  };
+  await Promise.all(Array.from({ length: 32 }, client));
+  while ((await waiting()) !== count) await pause(200);
+}
+
 export async function benchWaiting(): Promise<void> {
   await using daemons = await Daemons.start(SETTING);
   await daemons.keygen(SETTING.curve);
-  await daemons.ask({ do: 'keygen', name: 'treasury', curve: 'secp256k1', kinds: ['ethereum'] });
-  for (const atATime of [1, 64]) await daemons.signFor(MILLIS, atATime);
-  const order = { do: 'sign', key: 'treasury', items: [{ message: PAYMENT }], detach: true };
+  await prepare(daemons);
   const rows: Row[] = [];
-  let made = 0;
   for (const count of COUNTS) {
-    const client = async (): Promise<void> => {
-      while (made < count) await daemons.ask({ ...order, note: `invoice ${++made}` });
-    };
-    await Promise.all(Array.from({ length: 32 }, client));
-    while ((await daemons.ask({ do: 'status' }, 'bob')).waitingHere !== count) await pause(200);
+    await fillTo(daemons, count);
     const [row, rush] = [await daemons.signFor(MILLIS, 1), await daemons.signFor(MILLIS, 64)];
     const memory = daemons.sizes.memory.slice(0, 2);
     const lists: number[] = [];
