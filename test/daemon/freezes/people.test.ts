@@ -82,7 +82,7 @@ test('a freeze and its lifting reach a party that was away, and the freeze canno
   );
   assert.throws(() => giveFreeze(again, freeze), { code: 'FORBIDDEN', message: /it was lifted/ });
   tellFrozen(again, 'charlie', freeze);
-  assertSigned(sharing, await ask(daemons, 'alice', sharing, { quorum: ['alice', 'charlie'] }));
+  assertSigned(sharing, await ask(daemons, 'alice', sharing));
   await assertAgreement(daemons);
 });
 
