@@ -1,5 +1,6 @@
 /** The commands on the approval policy, and on what people decide by it. */
 
+import { checkPersonalApproval } from '../approvals/assertion.js';
 import { partiesOf } from '../config/cluster.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { didYouMean } from '../core/similar.js';
@@ -102,7 +103,11 @@ export function giveApproval(
 ): CommandResult<'give-approval'> {
   // A person can also reject what this party has not read yet, or has replaced by a request to another quorum.
   const request = approval.decision === 'rejected' ? undefined : openRequest(daemon, self, id);
-  statements.decide(id, approval);
+  const { policy } = policyApprovals.file;
+  // Programs expect the state of the request, and no error. The approval could never count, so it is not stored.
+  if (request && policy && statements.suspended.has(approval.person))
+    checkPersonalApproval(policy, id, approval);
+  else statements.decide(id, approval);
   const decision =
     request === undefined || statements.decisions.rejectionOf(id)
       ? 'rejected'
