@@ -2,20 +2,14 @@
  * The typed parts of a decoded message, which the console highlights. A decoder brackets each part with control characters while it
  * builds its sentences, and `readContent` turns the brackets into positions. No requester can forge one: foreign text is escaped.
  */
-import { z } from 'zod';
+
 import { printable } from '../core/untrusted.js';
 
 /** `listed` and `unlisted` are what stands beside an address. `adds` and `removes` are changes of the approval policy. */
-const TYPES = ['amount', 'listed', 'unlisted', 'adds', 'removes'] as const;
+export const TYPES = ['amount', 'listed', 'unlisted', 'adds', 'removes'] as const;
 
 /** The characters `from` to `to` of the value of the field with that index, or else of the summary. */
-export const markSchema = z.strictObject({
-  is: z.enum(TYPES),
-  field: z.int().optional(),
-  from: z.int(),
-  to: z.int(),
-});
-export type Mark = z.output<typeof markSchema>;
+export type Mark = { is: (typeof TYPES)[number]; field?: number | undefined; from: number; to: number };
 
 // biome-ignore lint/suspicious/noControlCharactersInRegex: these are the brackets
 const MARKED = /([\x01-\x05])([^\x01-\x06]*)\x06/g;

@@ -4,7 +4,7 @@
  */
 
 import { z } from 'zod';
-import { markSchema } from '../content/marks.js';
+import { markSchema } from '../content/mark-schema.js';
 import { backupField } from '../party/backups/backup-field.js';
 import { keyField } from '../party/operations/fields.js';
 import { madeBackupField, resultHead, sharingFields } from '../party/operations/results.js';

@@ -1,7 +1,7 @@
 /** Requests that people have decided on, as they saw them. The journal keeps them sealed for `keepMessages`. */
 
 import { z } from 'zod';
-import { markSchema } from '../../content/marks.js';
+import { markSchema } from '../../content/mark-schema.js';
 import type { Clock } from '../../core/clock.js';
 import type { Journal, Shelf } from '../../storage/journal/journal.js';
 import { describeReading } from '../approvals/approval-request.js';

@@ -28,7 +28,7 @@ export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {
   /** A clock that is ahead for a moment forgets idempotency keys and spend totals, or blocks the daily limit for weeks. */
   'clock-ahead': {
     symptoms: {
-      'G6 once': /idempotency key/,
+      'G6 once': /idempotency key|same client/,
       'G7 daily limit': /in a day/,
       'G8 service': /end: sign: .*(did not approve|in 24 hours)/,
       'G2 recovery': /recovery: sign: .*(did not approve|in 24 hours)/,
