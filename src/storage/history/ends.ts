@@ -222,8 +222,9 @@ function addPerson(
 ): void {
   const { people = [] } = draft;
   draft.passkeySignatures ??= new Set();
-  if (draft.passkeySignatures.has(signature)) return;
-  draft.passkeySignatures.add(signature);
+  const signed = `${person} ${decision} ${signature}`;
+  if (draft.passkeySignatures.has(signed)) return;
+  draft.passkeySignatures.add(signed);
   const at = people.findIndex((each) => each.person === person && each.decision === decision);
   const entry = { person, decision, time, reason };
   if (at < 0) draft.people = [...people, entry];

@@ -44,7 +44,7 @@ export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {
   'no-descriptors-spoil-the-result': {
     symptoms: { 'G6 definite failure': /has other content/ },
     after: [['fail-disk']],
-    seed: 1637,
+    seed: undefined,
   },
   /** The initiator keeps waiting for a peer whose disk hangs. */
   'stalled-disk-stops-signing': {
