@@ -69,7 +69,7 @@ export class EthereumDoor {
     const { context } = this.#options;
     const { session, incoming } = posted;
     const { socket } = incoming;
-    const { chain, choice, millis } = readUrl(posted);
+    const { chain, choice, signed, millis } = readUrl(posted);
     const { isBatch, calls } = callsIn(posted.body);
 
     const place = this.#answers.take(session.client.accessKeyId, 0);
@@ -95,6 +95,7 @@ export class EthereumDoor {
       transactions: this.#transactions,
       chain,
       choice,
+      signed,
       node: this.#nodes.get(chain),
       caller: { session, signal: patient.signal, whenTold: (act) => whenTold.push(act) },
       reader: { signal: present.signal, place },
@@ -154,6 +155,7 @@ const faulty = (what: string, hint: string): MpcError => new MpcError('USAGE', w
 function readUrl({ chain, query, incoming: { headers } }: Posted): {
   readonly chain: number;
   readonly choice: Choice;
+  readonly signed: Scene['signed'];
   readonly millis: number | undefined;
 } {
   const id = /^(\d+|0x[0-9a-f]+)$/i.test(chain) ? Number(chain) : 0;
@@ -162,10 +164,13 @@ function readUrl({ chain, query, incoming: { headers } }: Posted): {
       `${quoted(chain, 40)} is not the id of a chain`,
       'end the URL with the id, such as /v1/ethereum/1',
     );
-  const { key = [], path = [], wait = [], ...others } = query;
+  const { key = [], path = [], wait = [], signed: forms = ['hex'], ...others } = query;
   const [unknown] = Object.keys(others);
   if (unknown !== undefined)
-    throw faulty(`the query cannot have ${quoted(unknown, 40)}`, 'this route takes key, path and wait');
+    throw faulty(
+      `the query cannot have ${quoted(unknown, 40)}`,
+      'this route takes key, path, wait and signed',
+    );
   // The client would believe that a second try is safe.
   if (IDEMPOTENCY_HEADER in headers)
     throw faulty(
@@ -176,10 +181,17 @@ function readUrl({ chain, query, incoming: { headers } }: Posted): {
   const millis = time === undefined ? undefined : parseDuration(/^\d+$/.test(time) ? `${time}s` : time);
   if (wait.length > (millis === undefined ? 0 : 1))
     throw faulty('wait is not one duration', 'write for example wait=30s or wait=2h');
+  const signed = forms.join();
+  if (signed !== 'hex' && signed !== 'object')
+    throw faulty(
+      `signed cannot be ${quoted(signed, 40)}`,
+      'write signed=object for {raw, tx}, or signed=hex',
+    );
   const listed = (values: readonly string[]): string[] => values.flatMap((value) => value.split(','));
   return {
     chain: id,
     choice: { keys: listed(key), paths: listed(path) },
+    signed,
     millis: millis ?? (/^foundry\//i.test(headers['user-agent'] ?? '') ? FOUNDRY_MILLIS : undefined),
   };
 }

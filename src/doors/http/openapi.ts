@@ -147,6 +147,10 @@ const ethereum = {
       'query',
       'how long a call waits for people before it gets the error -32005, such as 30s',
     ),
+    parameter('signed', 'query', 'the result of eth_signTransaction: hex, or the object {raw, tx}', {
+      type: 'string',
+      enum: ['hex', 'object'],
+    }),
   ],
   requestBody: body(oneOrBatch(rpcCall)),
   responses: {

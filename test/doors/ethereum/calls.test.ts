@@ -5,7 +5,16 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeEach, test } from 'node:test';
-import { getBytes, hexlify, Transaction, toUtf8Bytes, verifyMessage, verifyTypedData, Wallet } from 'ethers';
+import {
+  getBytes,
+  hexlify,
+  Transaction,
+  toQuantity,
+  toUtf8Bytes,
+  verifyMessage,
+  verifyTypedData,
+  Wallet,
+} from 'ethers';
 import { loadSettings } from '#src/config/settings.js';
 import { unsignedTransaction } from '#src/content/ethereum/unsigned.js';
 import type { MpcError } from '#src/core/errors.js';
@@ -221,6 +230,54 @@ test('typed data is an object or a text, loses no digit, and is for the chain of
   });
   const { text } = await door.post(call.replace('"weight":7', '"weight":9007199254740993'));
   assert.match(JSON.parse(text).error.message, /9007199254740993/);
+});
+
+test('eth_signTypedData takes long integers digit by digit, as web3.py sends them', async () => {
+  const types = {
+    Vote: [
+      { name: 'text', type: 'string' },
+      { name: 'weight', type: 'int256' },
+    ],
+  };
+  const [domain, text] = [{ name: 'Club', chainId: 1 }, 'a " 90071992547409930 \\'];
+  const data = { types, primaryType: 'Vote', domain, message: { text, weight: 7 } };
+  const call = JSON.stringify({ jsonrpc: '2.0', id: 1, method: 'eth_signTypedData', params: [from, data] });
+  const sign = async (weight: bigint | string) =>
+    JSON.parse((await door.post(call.replace('"weight":7', `"weight": ${weight}`))).text);
+  for (const weight of [7n, 2n ** 255n - 1n, -(2n ** 53n) - 1n])
+    assert.equal(verifyTypedData(domain, types, { text, weight }, (await sign(weight)).result), from);
+  assert.equal((await sign('0.12345678901234567')).error.code, -32003);
+  // MetaMask has an older format under this name.
+  assert.match((await door.call('eth_signTypedData', [types.Vote, from])).error!.message, /EIP-712/);
+});
+
+test('with signed=object, eth_signTransaction returns raw and tx', async () => {
+  const accessList = [{ address: PAYEE, storageKeys: [`0x${'01'.repeat(32)}`] }];
+  const shared = { from, chainId: '0xa', to: PAYEE, input: '0x', value: '0x0', nonce: '0x0', gas: '0xc350' };
+  for (const fields of [
+    { type: '0x0', gasPrice: '0x9' },
+    { type: '0x1', gasPrice: '0x9', accessList },
+    {
+      type: '0x2',
+      maxFeePerGas: '0x9',
+      maxPriorityFeePerGas: '0x0',
+      accessList: [],
+      to: null,
+      input: '0x60016000f3',
+    },
+  ]) {
+    const given = { ...shared, ...fields };
+    const { raw, tx } = Object(
+      await door.result('eth_signTransaction', [given], { at: `${BARE_CHAIN}?signed=object` }),
+    );
+    const { hash, signature } = Transaction.from(raw);
+    const { r, s, networkV, yParity } = signature!;
+    const v = toQuantity(networkV ?? yParity);
+    const parity = networkV === null ? { v, yParity: v } : { v };
+    assert.deepEqual(tx, { ...given, ...parity, r: toQuantity(r), s: toQuantity(s), hash });
+  }
+  for (const query of ['signed=geth', 'signed=hex&signed=object'])
+    assert.match((await door.post(CHAIN_ID, { at: `1?${query}` })).text, /signed cannot be/);
 });
 
 test('without a node a whole transaction is signed, and the rest names the setting', async () => {

@@ -14,7 +14,9 @@ import {
   signIn,
   transactionIn,
   typedDataIn,
+  withExactIntegers,
 } from './parameters.js';
+import { signedObject } from './signed-object.js';
 
 /** Who calls, at which URL, and what the daemon has for the call. */
 export interface Scene {
@@ -23,6 +25,8 @@ export interface Scene {
   readonly transactions: Transactions;
   readonly chain: number;
   readonly choice: Choice;
+  /** The form in which `eth_signTransaction` returns its result. */
+  readonly signed: 'hex' | 'object';
   readonly node: HttpNode | undefined;
   readonly caller: Caller;
   readonly reader: Reader;
@@ -72,11 +76,9 @@ const METHODS: ReadonlyMap<string, Method> = new Map<string, Method>([
   ['eth_requestAccounts', listAccounts],
   ['eth_sign', (params, scene) => sign('ethereum-message', signIn(params), scene)],
   ['personal_sign', (params, scene) => sign('ethereum-message', personalSignIn(params), scene)],
-  [
-    'eth_signTypedData_v4',
-    (params, scene) => sign('ethereum-typed-data', typedDataIn(params, scene.chain), scene),
-  ],
-  ['eth_signTransaction', (params, scene) => transact(params, scene, false)],
+  ['eth_signTypedData', (params, scene) => signTypedData(params.map(withExactIntegers), scene)],
+  ['eth_signTypedData_v4', signTypedData],
+  ['eth_signTransaction', signTransaction],
   ['eth_sendTransaction', (params, scene) => transact(params, scene, true)],
 ]);
 
@@ -118,6 +120,15 @@ async function sign(kind: EthereumKind, { from, message }: Message, scene: Scene
     { request: id, client: session.client.name, kind, message },
     signal,
   );
+}
+
+function signTypedData(params: readonly string[], scene: Scene): Promise<string> {
+  return sign('ethereum-typed-data', typedDataIn(params, scene.chain), scene);
+}
+
+async function signTransaction(params: readonly string[], scene: Scene): Promise<string | object> {
+  const raw = await transact(params, scene, false);
+  return scene.signed === 'hex' ? raw : await signedObject(raw);
 }
 
 async function transact(params: readonly string[], scene: Scene, sends: boolean): Promise<string> {

@@ -238,6 +238,12 @@ export function personalSignIn(params: readonly string[]): Message {
   return isAddress(first) && !isAddress(second) ? messageOf(first, second) : messageOf(second, first);
 }
 
+/** Valid JSON with its long integers in quotes, so that no parser rounds them. Python writes a uint256 as a bare number. */
+export const withExactIntegers = (json: string): string =>
+  json.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|[-+.\deE]+/g, (token) =>
+    /^-?\d{16,}$/.test(token) ? `"${token}"` : token,
+  );
+
 /** `[account, typed data]` of `eth_signTypedData_v4`. The data is an object, or a text with its JSON. */
 export function typedDataIn(params: readonly string[], chain: number): Message {
   const [from, given] = valuesOf(params, 'account', 'typed data');

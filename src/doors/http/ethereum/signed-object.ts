@@ -1,0 +1,26 @@
+/** The result of `eth_signTransaction` as geth gives it, and as web3.py expects it: `{raw, tx}`. */
+import { transactionHash } from '../../../content/ethereum/unsigned.js';
+
+/** `raw` is a signed transaction in hex. Every field of `tx` is decoded from it. */
+export async function signedObject(raw: string): Promise<object> {
+  const { Transaction } = await import('micro-eth-signer');
+  const { type, raw: fields, sender } = Transaction.fromHex(raw);
+  const { gasLimit, data, to, yParity, ...same } = fields;
+  const isLegacy = type === 'legacy';
+  const tx = {
+    ...same,
+    type: isLegacy ? 0 : Number(raw.slice(0, 4)),
+    from: sender,
+    to: to === '0x' ? null : to,
+    gas: gasLimit,
+    input: data || '0x',
+    // EIP-155 puts the chain into v.
+    v: isLegacy ? 2n * same.chainId! + 35n + BigInt(yParity!) : yParity,
+    yParity: isLegacy ? undefined : yParity,
+    hash: await transactionHash(raw),
+  };
+  return JSON.parse(JSON.stringify({ raw, tx }, numbersInHex));
+}
+
+const numbersInHex = (_name: string, value: unknown): unknown =>
+  typeof value === 'bigint' || typeof value === 'number' ? `0x${value.toString(16)}` : value;
