@@ -22,7 +22,11 @@ export async function withDaemonOrStore<T>(
   access: PartyAccess,
   body: (party: PartyKeys) => Promise<T>,
 ): Promise<T> {
-  const socket = await findDaemon(access.options, access.self);
+  const socket = await findDaemon(access.options, access.self).catch((error) => {
+    // If a daemon runs after all, its lock on the state folder stops this command.
+    if (access.isEmergency) return undefined;
+    throw error;
+  });
   if (socket !== undefined) return await body(keysAt(socket, access));
   const flag = askingFlagOf(access.options);
   if (flag !== undefined) {

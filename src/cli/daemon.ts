@@ -1,17 +1,30 @@
 /** How commands reach the daemon of `--self`. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { loadSetting, type SettingsSource } from '../config/settings.js';
 import { MpcError, type PartyName, throwIfAborted } from '../core/errors.js';
 import { isDaemonUp, runCommand } from '../doors/control/client.js';
+import { socketsOf } from '../doors/control/location.js';
 import type { CommandName, CommandOrder, CommandResult } from '../service/schemas.js';
 import type { CommandContext, SharedOptions } from './options.js';
 import { requireSelf } from './party-command.js';
-import { readFiles } from './party-files.js';
+import { settingsSource } from './party-files.js';
 import type { PartyAccess } from './party-keys.js';
 
 /** The control socket of the daemon of `self`; undefined when none is up. */
-export async function findDaemon(options: SharedOptions, self: PartyName): Promise<string | undefined> {
-  const { control } = readFiles(options, self).settings;
-  return (await isDaemonUp(control)) ? control : undefined;
+export const findDaemon = async (options: SharedOptions, self: PartyName): Promise<string | undefined> =>
+  await findDaemonOf(settingsSource(options, self));
+
+/** A running daemon is found whatever has become of its settings. Throws if none is found, and `control` cannot be read. */
+export async function findDaemonOf(source: SettingsSource): Promise<string | undefined> {
+  const configured = async (): Promise<string | undefined> => {
+    const socket = loadSetting(source, 'control');
+    return (await isDaemonUp(socket)) ? socket : undefined;
+  };
+  // The file of --settings may belong to a daemon with another state folder.
+  const named = source.file && (await configured().catch(() => undefined));
+  if (named) return named;
+  for (const socket of socketsOf(source.stateFolder)) if (await isDaemonUp(socket)) return socket;
+  return await configured();
 }
 
 /** The control socket, for a command that needs a daemon. Throws `UNREACHABLE`. */

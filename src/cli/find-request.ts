@@ -1,6 +1,5 @@
 /** Finds the request that the first digits of an id mean, for commands that only read: among open, lasting and ended requests. */
 
-import { loadCluster } from '../config/cluster.js';
 import { MpcError } from '../core/errors.js';
 import { severalRequests } from '../core/several-requests.js';
 import { MAX_IDS } from '../service/waiting-schemas.js';
@@ -10,7 +9,7 @@ import { askDaemon } from './daemon.js';
 import { wholeLines } from './history-text.js';
 import type { CommandContext, SharedOptions } from './options.js';
 import { requireSelf } from './party-command.js';
-import { stateFolder } from './party-files.js';
+import { partyFolder } from './party-files.js';
 import { printJson, printLine } from './ui.js';
 
 export interface FoundRequest {
@@ -46,7 +45,7 @@ export async function endedRequests(
   options: SharedOptions,
   { signal }: CommandContext,
 ): Promise<Entry[]> {
-  const folder = stateFolder(options, loadCluster(options.config), requireSelf(options));
+  const folder = partyFolder(options, requireSelf(options));
   const found: Entry[] = [];
   try {
     for await (const entry of search({ id: digits }, { folder, signal, warn: () => {} }))

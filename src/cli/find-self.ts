@@ -1,13 +1,12 @@
 /** Finds the party of a command without `--self`: in the environment, or by the files of this machine. A doubt names no party. */
 import { dirname, join, resolve, sep } from 'node:path';
-import { type ClusterConfig, loadCluster, partiesOf } from '../config/cluster.js';
+import { loadCluster, partiesOf } from '../config/cluster.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { didYouMean } from '../core/similar.js';
 import { quoted } from '../core/untrusted.js';
-import { displayPath, exists, readText } from '../storage/files/files.js';
-import { HEADER_FILE, parseHeader } from '../storage/keystore/header.js';
+import { displayPath, exists, listFolder } from '../storage/files/files.js';
 import { SELF_VARIABLE, type SharedOptions } from './options.js';
-import { stateFolder } from './party-files.js';
+import { hasStateFolder, ownerOf, stateFolder } from './party-files.js';
 
 /** What may name the party, besides the environment: nothing, its private TLS key, or also its state folder. */
 export type Evidence = 'none' | 'key' | 'all';
@@ -28,7 +27,8 @@ export function findSelf(
 }
 
 /** The party that the environment names. Throws `USAGE` if the files contradict. */
-function checked(named: string, { state, config }: SharedOptions): PartyName {
+function checked(named: string, options: SharedOptions): PartyName {
+  const { state, config } = options;
   const owner = state === undefined ? undefined : ownerOf(state);
   if (owner !== undefined && owner !== named)
     throw new MpcError(
@@ -36,7 +36,8 @@ function checked(named: string, { state, config }: SharedOptions): PartyName {
       `${SELF_VARIABLE} names ${quoted(named)}, but ${displayPath(state!)} is the state folder of ${owner}`,
       { hint: `say --self ${owner}, or leave --state out` },
     );
-  const parties = exists(config) ? partiesOf(loadCluster(config)) : [named];
+  const parties =
+    exists(config) && !hasStateFolder(options, named) ? partiesOf(loadCluster(config)) : [named];
   if (parties.includes(named)) return named;
   throw new MpcError(
     'USAGE',
@@ -46,22 +47,19 @@ function checked(named: string, { state, config }: SharedOptions): PartyName {
 }
 
 function byFiles(options: SharedOptions, evidence: Evidence): PartyName | undefined {
-  const { state, config } = options;
+  const { state } = options;
   const owner = state === undefined ? undefined : ownerOf(state);
-  if (owner !== undefined || !exists(config)) return owner;
-  const cluster = loadCluster(config);
-  const withKey = cluster.parties.filter(({ keyPath }) => exists(keyPath)).map(({ name }) => name);
-  const withState = partiesOf(cluster).filter((name) =>
-    exists(stateFolder({ ...options, state: undefined }, cluster, name)),
-  );
+  if (owner !== undefined) return owner;
+  const { parties, withKey } = knownParties(options, evidence);
+  const withState = parties.filter((name) => exists(stateFolder({ ...options, state: undefined }, name)));
   // A trial has the keys of all parties in one folder. The only state folder then tells, unless the command uses another one.
   const stateTells =
     evidence === 'all' && state === undefined && withState.some((name) => withKey.includes(name));
   const here = [...withState, ...(stateTells ? [] : withKey)];
   if (here.length === 0) return undefined;
-  const found = [...new Set([...here, ...namedByPaths(options, cluster)])];
+  const found = [...new Set([...here, ...namedByPaths(options, parties)])];
   if (found.length === 1) return found[0];
-  const all = partiesOf(cluster).filter((name) => found.includes(name) || withKey.includes(name));
+  const all = parties.filter((name) => found.includes(name) || withKey.includes(name));
   throw new MpcError(
     'USAGE',
     `--self is missing, and there are files of several parties: ${all.join(', ')}`,
@@ -71,15 +69,28 @@ function byFiles(options: SharedOptions, evidence: Evidence): PartyName | undefi
   );
 }
 
-/** The parties whose folders the command line seems to name: `--state state/bob` is not for alice, even if it is new. */
-function namedByPaths({ state, settings }: SharedOptions, cluster: ClusterConfig): PartyName[] {
-  const folders = [state, settings && dirname(settings)].filter((folder) => folder !== undefined);
-  const names = folders.map((folder) => ownerOf(folder) ?? resolve(folder).split(sep).at(-1));
-  return partiesOf(cluster).filter((name) => names.includes(name));
+/** The parties of the cluster file, and those whose TLS key is here. Without a valid file, the parties that have a state folder. */
+function knownParties(
+  options: SharedOptions,
+  evidence: Evidence,
+): Record<'parties' | 'withKey', readonly PartyName[]> {
+  try {
+    const { parties } = loadCluster(options.config);
+    const withKey = parties.filter(({ keyPath }) => exists(keyPath));
+    return { parties: partiesOf({ parties }), withKey: partiesOf({ parties: withKey }) };
+  } catch (error) {
+    const parent = stateFolder(options, '');
+    const names =
+      evidence === 'all' && options.state === undefined && exists(parent) ? listFolder(parent) : [];
+    const parties = names.filter((name) => ownerOf(join(parent, name)) === name);
+    if (parties.length === 0 && exists(options.config)) throw error;
+    return { parties, withKey: [] };
+  }
 }
 
-/** The party that the header of a state folder names. Throws `FILE` for a damaged header. */
-function ownerOf(folder: string): PartyName | undefined {
-  const path = join(folder, HEADER_FILE);
-  return exists(path) ? parseHeader(new TextEncoder().encode(readText(path)), path).party : undefined;
+/** The parties whose folders the command line seems to name: `--state state/bob` is not for alice, even if it is new. */
+function namedByPaths({ state, settings }: SharedOptions, parties: readonly PartyName[]): PartyName[] {
+  const folders = [state, settings && dirname(settings)].filter((folder) => folder !== undefined);
+  const names = folders.map((folder) => ownerOf(folder) ?? resolve(folder).split(sep).at(-1));
+  return parties.filter((name) => names.includes(name));
 }

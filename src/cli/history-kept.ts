@@ -1,16 +1,18 @@
 /** What people saw of a request that they have decided on, from the daemon that keeps it. */
-import { loadSettings, type SettingsSource } from '../config/settings.js';
+
+import { loadSetting, type SettingsSource } from '../config/settings.js';
 import { describe } from '../content/content.js';
 import { graveLines } from '../content/grave-words.js';
 import { folded, printable, quoted } from '../core/untrusted.js';
 import { runCommand } from '../doors/control/client.js';
 import type { CommandResult } from '../service/schemas.js';
+import { findDaemonOf } from './daemon.js';
 
 export type Kept = Omit<CommandResult<'kept-request'>, 'event' | 'party' | 'id'>;
 
 /** Throws `UNREACHABLE` when no daemon is up, and `USAGE` when the daemon does not keep the request. */
 export async function askForKept(id: string, source: SettingsSource, signal: AbortSignal): Promise<Kept> {
-  const socket = loadSettings(source).control;
+  const socket = (await findDaemonOf(source)) ?? loadSetting(source, 'control');
   const { summary, note, messages } = await runCommand({ socket, signal }, 'kept-request', { id });
   return { summary, note, messages };
 }

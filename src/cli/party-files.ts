@@ -1,19 +1,48 @@
 /** Finds the state folder of a party, and reads its cluster file and settings. */
-import { dirname, join } from 'node:path';
-import { type ClusterConfig, clusterParty, loadCluster } from '../config/cluster.js';
-import { loadSettings } from '../config/settings.js';
+import { dirname, join, resolve } from 'node:path';
+import { clusterParty, loadCluster } from '../config/cluster.js';
+import { loadSettings, type SettingsSource } from '../config/settings.js';
 import type { PartyName } from '../core/errors.js';
+import { isPartyName } from '../crypto/access/policy.js';
 import type { ServeFiles } from '../doors/serve.js';
+import { exists, readText } from '../storage/files/files.js';
+import { HEADER_FILE, parseHeader } from '../storage/keystore/header.js';
 import type { SharedOptions } from './options.js';
 
-/** Where the party `self` of the cluster file keeps its keys and its audit log. */
-export const stateFolder = ({ state }: SharedOptions, cluster: ClusterConfig, self: PartyName): string =>
-  state ?? join(dirname(cluster.path), 'state', self);
+/** Where the party `self` keeps its keys and its audit log. */
+export const stateFolder = ({ state, config }: SharedOptions, self: PartyName): string =>
+  state ?? resolve(dirname(config), 'state', self);
 
-/** Reads the cluster file, and the settings of its party `self`. */
+/** The party that the header of a state folder names. Throws `FILE` for a damaged header. */
+export function ownerOf(folder: string): PartyName | undefined {
+  const path = join(folder, HEADER_FILE);
+  return exists(path) ? parseHeader(new TextEncoder().encode(readText(path)), path).party : undefined;
+}
+
+/** Whether `self` has a state folder. It is a party then, whatever has become of the cluster file. */
+export function hasStateFolder(options: SharedOptions, self: PartyName): boolean {
+  if (options.state === undefined) return isPartyName(self) && exists(stateFolder(options, self));
+  try {
+    return ownerOf(options.state) === self;
+  } catch {
+    return false;
+  }
+}
+
+/** The state folder of `self`. Throws `USAGE` for an unknown party. */
+export function partyFolder(options: SharedOptions, self: PartyName): string {
+  if (!hasStateFolder(options, self)) clusterParty(loadCluster(options.config), self);
+  return stateFolder(options, self);
+}
+
+export const settingsSource = (options: SharedOptions, self: PartyName): SettingsSource => ({
+  stateFolder: partyFolder(options, self),
+  file: options.settings,
+});
+
+/** Reads the cluster file, and all settings of its party `self`. */
 export function readFiles(options: SharedOptions, self: PartyName): ServeFiles {
   const cluster = loadCluster(options.config, options);
   clusterParty(cluster, self);
-  const folder = stateFolder(options, cluster, self);
-  return { cluster, settings: loadSettings({ stateFolder: folder, file: options.settings }) };
+  return { cluster, settings: loadSettings(settingsSource(options, self)) };
 }

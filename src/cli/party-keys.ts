@@ -34,6 +34,8 @@ export interface PartyAccess {
   readonly context: CommandContext;
   /** Gets the events of progress. */
   readonly emit?: EventSink;
+  /** The command is the emergency stop, which needs neither settings nor a cluster file. */
+  readonly isEmergency?: boolean;
   /** Make the state folder if there is none. */
   readonly create?: boolean;
   /** Whether opening the state folder names the deleted keys whose shares can be erased. Default: yes. */

@@ -27,18 +27,21 @@ export interface StoreOptions extends CommandContext {
 /** Opens the state folder of a party of the cluster file, runs `body` with both, and closes it. */
 export async function withStore<T>(
   options: SharedOptions,
-  {
-    self,
-    create = false,
-    tellsDue = true,
-    signal,
-    cluster = loadCluster(options.config, options),
-    beforeOpen,
-  }: StoreOptions,
+  how: StoreOptions,
   body: (keystore: Keystore, cluster: ClusterConfig) => Promise<T>,
 ): Promise<T> {
+  const { self, cluster = loadCluster(options.config, options) } = how;
   clusterParty(cluster, self);
-  const folder = stateFolder(options, cluster, self);
+  return await withKeystore(stateFolder(options, self), options, how, (keystore) => body(keystore, cluster));
+}
+
+/** Opens the state folder for a command that needs no cluster file. */
+export async function withKeystore<T>(
+  folder: string,
+  options: SharedOptions,
+  { self, create = false, tellsDue = true, signal, beforeOpen }: StoreOptions,
+  body: (keystore: Keystore) => Promise<T>,
+): Promise<T> {
   // The folder is checked before the user is asked for a passphrase.
   if (!create) checkStateFolder(folder);
   const isNew = !isStateFolder(folder);
@@ -58,5 +61,5 @@ export async function withStore<T>(
     process.stderr.write(
       `the waiting period of the deleted key ${name} is over; if the date is right, run \`ecdsa-mpc keys erase ${name} --self ${self}\`\n`,
     );
-  return await body(keystore, cluster);
+  return await body(keystore);
 }

@@ -1,5 +1,7 @@
 /** What commands do with the keys in a state folder when no daemon is up: see daemon-or-store.ts. */
 
+import { clusterParty, loadCluster } from '../config/cluster.js';
+import { loadSetting } from '../config/settings.js';
 import { systemClock } from '../core/clock.js';
 import { terminalSafe } from '../core/untrusted.js';
 import { AutoBackup } from '../party/backups/auto-backup.js';
@@ -19,9 +21,9 @@ import type { CommandOrder, CommandResult } from '../service/schemas.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
 import { CREATE_SHARES } from './backup-warnings.js';
 import { partyOptions } from './party-command.js';
-import { readFiles } from './party-files.js';
+import { settingsSource } from './party-files.js';
 import type { KeyCommand, PartyAccess, PartyKeys } from './party-keys.js';
-import { withStore } from './store.js';
+import { withKeystore } from './store.js';
 import { programVersion } from './version.js';
 
 type Handlers = {
@@ -48,7 +50,11 @@ const HANDLERS: Handlers = {
     }
   },
   'backup-status': async (store, order, { options, self }) =>
-    ownBackupStatus(store, order, readFiles(options, self).settings.backup !== undefined),
+    ownBackupStatus(
+      store,
+      order,
+      loadSetting({ ...settingsSource(options, self), replacesRecoveryKey: true }, 'backup') !== undefined,
+    ),
   async freeze(store, order) {
     using log = new CommandLog(store, programVersion(), () => {});
     return freezeByOperator(new KeyRing(store, log), order, new Date());
@@ -68,13 +74,18 @@ export async function withStoredKeys<T>(
   body: (party: PartyKeys) => Promise<T>,
 ): Promise<T> {
   const { self, options, context, emit = () => {}, create = false, tellsDue = true } = access;
-  return await withStore(options, { self, create, tellsDue, ...context }, (store, cluster) =>
+  const source = settingsSource(options, self);
+  // Invalid files must not leave a new state folder behind.
+  if (create) loadSetting(source, 'backup');
+  if (!access.isEmergency) clusterParty(loadCluster(options.config), self);
+  return await withKeystore(source.stateFolder, options, { self, create, tellsDue, ...context }, (store) =>
     body({
       run: (name, order) => HANDLERS[name](store, order, access),
       async operate(name, order) {
-        const { backup, approval } = readFiles(options, self).settings;
-        const autoBackup =
-          backup && CREATE_SHARES.has(name) ? new AutoBackup(backup, cluster, self) : undefined;
+        const cluster = loadCluster(options.config, options);
+        const approval = loadSetting(source, 'approval');
+        const backup = CREATE_SHARES.has(name) ? loadSetting(source, 'backup') : undefined;
+        const autoBackup = backup && new AutoBackup(backup, cluster, self);
         // Only operations need the network.
         const party = {
           ...partyOptions({ self, cluster, emit }, options, context),

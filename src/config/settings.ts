@@ -67,7 +67,7 @@ export interface SettingsSource {
   readonly stateFolder: string;
   /** The file that `--settings` names. Default: `settings.json` in the state folder, if there is one. */
   readonly file?: string | undefined;
-  /** The caller replaces `backup.to`, so that file is not checked. */
+  /** The caller replaces `backup.to` or does not use it, so that file is not checked. */
   readonly replacesRecoveryKey?: boolean;
 }
 
@@ -240,15 +240,34 @@ function isCommanded(json: unknown): boolean {
  * folder. Throws `CONFIG`, one line that names the field and the fix, or `FILE` when the file cannot be read or other users
  * can change it.
  */
-export function loadSettings({ stateFolder, file, replacesRecoveryKey }: SettingsSource): Settings {
+export function loadSettings(
+  { stateFolder, file, replacesRecoveryKey }: SettingsSource,
+  only?: keyof Settings,
+): Settings {
   const path = resolve(file ?? join(stateFolder, SETTINGS_FILE));
   if (file === undefined && !exists(path)) return settingsOf({}, path, stateFolder);
   checkUnalterable(path);
-  const text = readText(path, { hint: 'name the settings file with --settings' });
-  const settings = settingsOf(parseJson(text, displayPath(path)), path, stateFolder);
+  const json = parseJson(
+    readText(path, { hint: 'name the settings file with --settings' }),
+    displayPath(path),
+  );
+  const settings = settingsOf(only ? withOnly(json, only) : json, path, stateFolder);
+  const { approval, notify } = settings;
+  if (approval.by === 'command' && !only)
+    checkNamedProgram(approval, `${displayPath(path)}: approval.command`);
+  if (notify !== undefined) checkNamedProgram(notify, `${displayPath(path)}: notify`);
   if (settings.backup !== undefined && !replacesRecoveryKey) checkRecoveryKey(settings.backup.to);
   return { path, ...settings };
 }
+
+/** One setting, for a command that needs no other. Other fields may be invalid, and programs may be missing. */
+export const loadSetting = <F extends 'control' | 'backup' | 'approval'>(
+  source: SettingsSource,
+  field: F,
+): Settings[F] => loadSettings(source, field)[field];
+
+const withOnly = (json: unknown, field: string): unknown =>
+  json instanceof Object && !Array.isArray(json) ? { [field]: Reflect.get(json, field) } : json;
 
 /** Whoever can change this file gets the shares. */
 function checkRecoveryKey(path: string): void {
@@ -259,7 +278,7 @@ function checkRecoveryKey(path: string): void {
   checkUnalterable(path);
 }
 
-/** Parses the JSON of the file at `path`, and checks the files that decide what gets signed. */
+/** Parses the JSON of the file at `path`. */
 function settingsOf(json: unknown, path: string, stateFolder: string) {
   const [shown, folder] = [displayPath(path), dirname(path)];
   const plain = settingsSchema(folder);
@@ -272,8 +291,6 @@ function settingsOf(json: unknown, path: string, stateFolder: string) {
   const { requestTimeout, keepResults, keepMessages, stopTimeout, refreshEvery, ...fields } = parseFields<
     z.output<typeof schema>
   >(schema, json, shown, words);
-  if (fields.approval.by === 'command') checkNamedProgram(fields.approval, `${shown}: approval.command`);
-  if (fields.notify !== undefined) checkNamedProgram(fields.notify, `${shown}: notify`);
   return {
     ...fields,
     requestTimeoutMillis: requestTimeout,

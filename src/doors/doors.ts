@@ -10,7 +10,8 @@ import type { Service } from '../service/service.js';
 import { displayPath, readPem } from '../storage/files/files.js';
 import { checkPrivateFile } from '../storage/files/private.js';
 import type { Sessions } from './console/sessions.js';
-import { handleOrder, mayWait } from './control/orders.js';
+import { recordSocket } from './control/location.js';
+import { handleOrder, isEmergency, mayWait } from './control/orders.js';
 import { ControlServer, type Notice } from './control/server.js';
 import type { TlsIdentity } from './http/http-server.js';
 import type { Page } from './http/monitor.js';
@@ -54,6 +55,7 @@ const LISTEN: { readonly [N in DoorName]: (place: Places[N], context: DoorContex
       notice: noticeTo(logger),
       handle: (line, connection) => handleOrder(service, line, connection),
       mayWait,
+      isEmergency,
     }),
 
   async monitor(address, { identity, metrics, status, isStopping, logger }) {
@@ -130,6 +132,7 @@ export async function* openDoors(settings: Settings, context: DoorContext): Asyn
     const place = settings[name];
     if (place !== undefined) yield await listen(name, place);
   }
+  recordSocket(context.service.context.store.folder, settings.control);
 }
 
 /** Throws `CONFIG` if `next` opens, closes or moves a door. */

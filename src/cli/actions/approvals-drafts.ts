@@ -10,13 +10,13 @@ import type { CommandResult } from '../../service/schemas.js';
 import { askDaemon, findDaemon } from '../daemon.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { requireSelf } from '../party-command.js';
-import { stateFolder } from '../party-files.js';
+import { partyFolder } from '../party-files.js';
 
 /** What a daemon says of its approval policy. */
 export type Known = CommandResult<'approval-policy'>;
 
 export const inStateFolder = (options: SharedOptions, name: string): string =>
-  join(stateFolder(options, loadCluster(options.config), requireSelf(options)), name);
+  join(partyFolder(options, requireSelf(options)), name);
 
 /** The draft that `approvals setup` takes by itself. */
 export const usualDraft = (options: SharedOptions): string => inStateFolder(options, 'approvals-draft.json');

@@ -2,7 +2,6 @@
 
 import { faultOfGateRecords } from '../../approvals/gate-records.js';
 import { RecordedApprovals } from '../../approvals/recorded-approvals.js';
-import { clusterParty, loadCluster } from '../../config/cluster.js';
 import { MpcError } from '../../core/errors.js';
 import { severalRequests } from '../../core/several-requests.js';
 import { Chain, readLog } from '../../storage/audit/chain.js';
@@ -19,7 +18,7 @@ import {
 import { displayPath, exists } from '../../storage/files/files.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { requireSelf } from '../party-command.js';
-import { stateFolder } from '../party-files.js';
+import { partyFolder } from '../party-files.js';
 import { printJson, printLine } from '../ui.js';
 
 interface VerifyOptions extends SharedOptions {
@@ -36,9 +35,7 @@ function logFiles(files: readonly string[], options: SharedOptions): readonly st
   if (files.length > 0) return files;
   if (options.state !== undefined) return auditFiles(options.state);
   const self = requireSelf(options, ', or name a file');
-  const cluster = loadCluster(options.config);
-  clusterParty(cluster, self);
-  return auditFiles(stateFolder(options, cluster, self));
+  return auditFiles(partyFolder(options, self));
 }
 
 export async function verify(

@@ -1,7 +1,9 @@
 /** `ecdsa-mpc backup create`: backs up the share of a stored key, or of all keys. */
 import { dirname, join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { loadCluster } from '../../config/cluster.js';
 import type { BackupPlace } from '../../config/settings.js';
+import { loadSetting } from '../../config/settings.js';
 import { fromHex } from '../../core/bytes.js';
 import { type ErrorCode, MpcError, type PartyName } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
@@ -19,7 +21,7 @@ import { keyLabel } from '../brief.js';
 import { withDaemonOrStore } from '../daemon-or-store.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
-import { readFiles } from '../party-files.js';
+import { settingsSource } from '../party-files.js';
 import type { PartyKeys } from '../party-keys.js';
 import { printJson, printLine, tellResult } from '../ui.js';
 import { readBackup } from './backup-files.js';
@@ -47,7 +49,7 @@ export async function create(options: CreateOptions, context: CommandContext): P
   const self = requireSelf(options);
   await asParty(self, options, async (emit) => {
     const { key, all, out } = options;
-    const settings = (): BackupPlace | undefined => readFiles(options, self).settings.backup;
+    const settings = (): BackupPlace | undefined => loadSetting(settingsSource(options, self), 'backup');
     const to = options.to ?? settings()?.to ?? missing('--to', 'backup.to');
     if (!all && out !== undefined) {
       const order = { key, backup: backupPlace(to, out) };
@@ -73,13 +75,13 @@ export async function create(options: CreateOptions, context: CommandContext): P
 }
 
 function configuredFolder(options: SharedOptions, self: PartyName): string {
-  const { cluster, settings } = readFiles(options, self);
-  const { folder } = settings.backup ?? missing('--out', 'backup.folder');
+  const source = { ...settingsSource(options, self), replacesRecoveryKey: true };
+  const { folder } = loadSetting(source, 'backup') ?? missing('--out', 'backup.folder');
   if (folder !== undefined && !exists(folder) && !options.json)
     warn(
       `the backup folder ${displayPath(folder)} is missing, and will be created: if it belongs on another disk, mount that and repeat the command`,
     );
-  return folder ?? defaultBackupFolder(cluster, self);
+  return folder ?? defaultBackupFolder(loadCluster(options.config), self);
 }
 
 function missing(flag: string, setting: string): never {

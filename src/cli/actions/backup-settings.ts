@@ -58,7 +58,7 @@ export async function planBackups(
 ): Promise<BackupPlan> {
   if (options.folder === '') throw new MpcError('USAGE', '--folder is empty', { hint: 'name a folder' });
   const key = await readPublicKey(file);
-  const state = stateFolder(options, cluster, self);
+  const state = stateFolder(options, self);
   const { path, control, backup } = loadSettings({
     stateFolder: state,
     file: options.settings,

@@ -1,6 +1,5 @@
 /** `ecdsa-mpc history`: searches the requests that have ended. Reads the files of the state folder, beside a daemon or without one. */
 
-import { clusterParty, loadCluster } from '../../config/cluster.js';
 import { asMpcError, MpcError, throwIfAborted } from '../../core/errors.js';
 import { severalRequests } from '../../core/several-requests.js';
 import { didYouMean } from '../../core/similar.js';
@@ -15,7 +14,7 @@ import { search } from '../../storage/history/search.js';
 import { listedLines, wholeLines } from '../history-text.js';
 import { type CommandContext, LISTED_ENDS, type SharedOptions } from '../options.js';
 import { requireSelf } from '../party-command.js';
-import { stateFolder } from '../party-files.js';
+import { partyFolder } from '../party-files.js';
 import { printToStandardError } from '../standard-error.js';
 
 interface HistoryOptions extends SharedOptions, Omit<WrittenFilter, 'id' | 'state'> {
@@ -39,9 +38,7 @@ function folderOf(options: SharedOptions): string {
   let folder = options.state;
   if (folder === undefined) {
     const self = requireSelf(options, ', or its state folder with --state');
-    const cluster = loadCluster(options.config);
-    clusterParty(cluster, self);
-    folder = stateFolder(options, cluster, self);
+    folder = partyFolder(options, self);
   } else if (!exists(folder))
     throw new MpcError(
       'USAGE',

@@ -50,7 +50,7 @@ export async function init(options: InitOptions, context: CommandContext): Promi
   const text = exists(options.config) ? undefined : clusterText(options, self);
   const cluster = text === undefined ? existingCluster(options) : parseCluster(text, options.config);
   const party = clusterParty(cluster, self);
-  const folder = stateFolder(options, cluster, self);
+  const folder = stateFolder(options, self);
   if (isStateFolder(folder))
     throw new MpcError('FILE', `${displayPath(folder)} is a state folder already`, {
       hint: `nothing was changed; start the daemon: ecdsa-mpc serve --self ${self}`,

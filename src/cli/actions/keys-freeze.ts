@@ -17,7 +17,9 @@ interface UnfreezeOptions extends SharedOptions {
 
 export async function freeze(key: string, options: SharedOptions, context: CommandContext): Promise<void> {
   const self = requireSelf(options);
-  const result = await withDaemonOrStore({ self, options, context }, (party) => party.run('freeze', { key }));
+  const result = await withDaemonOrStore({ self, options, context, isEmergency: true }, (party) =>
+    party.run('freeze', { key }),
+  );
   if (options.json) return printJson(result);
   printLine(
     `✓ Frozen: ${self} gives out no share of a signature with the key ${result.name ?? result.keyId}`,

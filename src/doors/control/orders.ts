@@ -27,6 +27,9 @@ export function mayWait(line: unknown): boolean {
   return name === 'request-state' ? Boolean(wait) : typeof name === 'string' && isOperation(name);
 }
 
+export const isEmergency = (line: unknown): boolean =>
+  ['freeze', 'suspend'].some((name) => fieldsOf(line).do === name);
+
 /** Carries out `{ do: NAME, ...order }`. Throws `USAGE` for an unknown command or a faulty order, and what the command throws. */
 export async function handleOrder(service: Service, line: unknown, user: User): Promise<object> {
   const { do: name, ...order } = fieldsOf(line);

@@ -76,12 +76,14 @@ export interface ControlOptions {
   readonly handle: ControlHandler;
   /** Default: none does. */
   readonly mayWait?: WaitingJudge | undefined;
+  /** Whether a request is served beyond the limit of clients. Default: none is. */
+  readonly isEmergency?: (request: unknown) => boolean;
   readonly notice?: Notice;
   readonly limits?: Partial<ControlLimits>;
 }
 
 /** What all connections of a server share. */
-interface Context {
+interface Context extends Pick<ControlOptions, 'isEmergency'> {
   readonly party: PartyName;
   readonly handle: ControlHandler;
   readonly mayWait: WaitingJudge;
@@ -189,7 +191,7 @@ class Caller {
     try {
       const request = await this.#read();
       const mayWait = this.#context.mayWait(request?.value);
-      this.#enter(mayWait ? 'waiting' : 'connections', 1);
+      if (!this.#context.isEmergency?.(request?.value)) this.#enter(mayWait ? 'waiting' : 'connections', 1);
       if (mayWait) this.#enter('waitingBytes', request?.bytes ?? 0);
       this.#watch();
       const place = await this.#context.turn.enter(signal);

@@ -19,7 +19,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a new state folder with the name of another party gets this party',
     file: 'cli/find-self',
-    edits: [['...namedByPaths(options, cluster)', '']],
+    edits: [['...namedByPaths(options, parties)', '']],
     test: 'cli/find-self',
     named: 'points at the folder of another',
   },

@@ -1,0 +1,114 @@
+/** Commands reach a running daemon, and a key can be frozen, whatever has become of the configuration. */
+import assert from 'node:assert/strict';
+import { chmodSync, copyFileSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, before, test } from 'node:test';
+import { z } from 'zod';
+import { ask } from '#src/doors/control/client.js';
+import { socketsOf } from '#src/doors/control/location.js';
+import { isEmergency } from '#src/doors/control/orders.js';
+import { ControlServer } from '#src/doors/control/server.js';
+import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { command } from '../support/processes/command.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
+
+reuseProcesses();
+
+const PARTIES = ['alice', 'bob'];
+const clusterFolder = clusterFolders();
+let daemons: DaemonProcesses;
+const at = (path: string): string => join(daemons.cwd, path);
+
+before(async () => {
+  const { cwd } = await clusterFolder('stop', PARTIES, { multiplication: 'ot' });
+  daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => ({ approval: 'auto' }));
+  mkdirSync(at('run'), { mode: 0o700 });
+  daemons.configure('bob', { approval: 'auto', control: at('run/bob.sock') });
+  await Promise.all(PARTIES.map((self) => daemons.start(self)));
+  await daemons.linked('alice');
+  await succeeds('alice', 'keygen --name k --curve Ed25519 --kinds text');
+});
+after(() => daemons.stopAll());
+
+async function succeeds(self: string, line: string): Promise<string> {
+  const { status, stdout, stderr } = await daemons.run(self, ...line.split(' '));
+  assert.equal(status, 0, `${line}: ${stderr}`);
+  return stdout;
+}
+
+const UNRELATED = [
+  { notify: ['gone'] },
+  { approval: { command: ['gone'] } },
+  { backup: { to: 'gone' } },
+  { monitor: 1, unknown: 1 },
+];
+
+/** Freezes the key under each kind of damage, runs `more`, and sees after the repair that the freeze held. */
+async function freezeUnderDamage(self: string, more: readonly string[]): Promise<void> {
+  const [settings, cluster] = [at(`state/${self}/settings.json`), at('cluster.json')];
+  const saved = new Map([settings, cluster].map((path) => [path, readFileSync(path, 'utf8')]));
+  for (const damage of [
+    ...[...UNRELATED, { control: 'moved.sock' }].map((fields) => () => daemons.configure(self, fields)),
+    ...[settings, cluster].flatMap((path) => [
+      () => writeFileSync(path, '{'),
+      () => rmSync(path),
+      () => chmodSync(path, 0o666),
+    ]),
+    () => writeFileSync(cluster, saved.get(cluster)!.replace('{', '{"known_hosts":"gone",')),
+  ]) {
+    damage();
+    for (const line of ['keys freeze k', ...more]) await succeeds(self, line);
+    for (const [path, text] of saved) {
+      writeFileSync(path, text);
+      chmodSync(path, 0o600);
+    }
+    assert.match(await succeeds(self, 'keys unfreeze k'), /Unfrozen/);
+  }
+}
+
+test('a running daemon is reached under any damage, also with its socket in another folder', async () => {
+  for (const self of PARTIES) await freezeUnderDamage(self, ['status', 'requests', 'audit show']);
+  await succeeds('bob', 'status --settings gone.json');
+});
+
+test('a copy of a state folder does not lead to the daemon of the original', () => {
+  copyFileSync(at('state/bob/control.path'), at('run/control.path'));
+  assert.deepEqual([...socketsOf(at('state/bob'))], [at('run/bob.sock')]);
+  assert.deepEqual([...socketsOf(at('run'))], []);
+});
+
+test('without a daemon the freeze works too, and other commands ignore settings that they do not need', async () => {
+  await daemons.stop('bob');
+  await freezeUnderDamage('bob', []);
+  daemons.configure('bob', Object.assign({}, ...UNRELATED));
+  await succeeds('bob', 'keys');
+  assert.match((await daemons.run('bob', 'refresh')).stderr, /gone does not exist/);
+  assert.match((await daemons.run('bob', 'serve')).stderr, /settings.json/);
+});
+
+test('without a valid cluster file, the only state folder or the environment names the party', async () => {
+  writeFileSync(at('cluster.json'), '{');
+  const freeze = (ECDSA_MPC_SELF = '') =>
+    command(['keys', 'freeze', 'k'], { cwd: daemons.cwd, env: { ...process.env, ECDSA_MPC_SELF } });
+  assert.match((await freeze()).stderr, /several parties: alice, bob/);
+  assert.match((await freeze('alice')).stdout, /Frozen: alice/);
+  renameSync(at('state/bob'), at('state/old'));
+  assert.match((await freeze()).stdout, /Frozen: alice/);
+});
+
+test('a daemon with too many clients still takes a freeze and a suspension', async (t) => {
+  const socket = at('run/full.sock');
+  const handle = async (): Promise<object> => ({ event: 'done' });
+  const server = await ControlServer.listen({
+    path: socket,
+    party: 'bob',
+    handle,
+    isEmergency,
+    limits: { connections: 0 },
+  });
+  t.after(() => server.close());
+  await assert.rejects(ask({ socket }, { do: 'status' }, z.unknown()), /too many clients/);
+  for (const name of ['freeze', 'suspend'])
+    assert.deepEqual(await ask({ socket }, { do: name }, z.unknown()), { event: 'done' });
+});
