@@ -17,9 +17,9 @@ export interface SolanaSigner {
   ): Promise<Record<Address, SignatureBytes>[]>;
 }
 
-/** `key` signs the kind `solana`, and may be a derived key. */
-export function signerOf(key: Key, options: Pick<OrderOptions, 'note'> = {}): SolanaSigner {
-  checkOptions(options, ['note']);
+/** `key` signs the kind `solana`, and may be a derived key. A signer with an `idempotencyKey` is for one payment. */
+export function signerOf(key: Key, options: OrderOptions = {}): SolanaSigner {
+  checkOptions(options, ['note', 'idempotencyKey']);
   const address = key.solanaAddress as Address | undefined;
   checkArgument(
     address !== undefined,
@@ -31,7 +31,7 @@ export function signerOf(key: Key, options: Pick<OrderOptions, 'note'> = {}): So
     async signTransactions(transactions, { abortSignal: signal } = {}) {
       const signatures = await key.signAll(
         transactions.map(({ messageBytes }) => ({ kind: 'solana', message: Uint8Array.from(messageBytes) })),
-        { note: options.note, signal },
+        { note: options.note, idempotencyKey: options.idempotencyKey, signal },
       );
       return signatures.map(({ compact }) => ({ [address]: compact as SignatureBytes }));
     },

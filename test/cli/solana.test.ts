@@ -224,6 +224,15 @@ test('web3.js and the kit sign through the package', async () => {
   assert.equal(balanceOf(PAYEE) - before, 30n);
 });
 
+test('a signer with an idempotency key gives one transaction id, and signs no second payment', async () => {
+  const sign = (lamports: number): Promise<unknown> =>
+    signerOf(key, { idempotencyKey: 'invoice-17' }).signTransactions([
+      { messageBytes: recent(builderFor(own).sol(PAYEE, lamports)) },
+    ]);
+  assert.deepEqual(await sign(17), await sign(17));
+  await assert.rejects(sign(18), { code: 'DISAGREEMENT' });
+});
+
 test('the signer has the type that the kit wants', () => {
   const file = join(installed('solana'), 'node_modules/signer.mts');
   writeFileSync(
