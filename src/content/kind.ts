@@ -139,6 +139,8 @@ export interface Digest {
 export interface Reading {
   /** What is wanted, for lists: printable ASCII on one line, about 100 characters. It continues "alice asks to sign". */
   readonly summary: string;
+  /** The warnings and largest outflows of a long summary. A list that cuts the summary puts this text before it. */
+  readonly gist?: string | undefined;
   /** All that the message says, in the order in which it should be read. */
   readonly fields: readonly Field[];
   /** The typed parts of the summary and of the values of the fields, in their order. */

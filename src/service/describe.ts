@@ -3,6 +3,7 @@
 import { clusterParty, partiesOf } from '../config/cluster.js';
 import { addressesOf, extendedPublicKeysOf } from '../content/addresses.js';
 import { watchedKeyOf } from '../content/descriptors.js';
+import { SHORT_SUMMARY, type Summary } from '../content/outflows.js';
 import { signingKeyOf } from '../content/signing-key.js';
 import { solanaAddressOf } from '../content/solana/address.js';
 import { equalBytes, toHex } from '../core/bytes.js';
@@ -176,15 +177,19 @@ export function describeKeys(
 const LISTED = 3;
 /** The most characters of a message's summary. That of a batch of calls with every sort of danger has about half as many. */
 export const MAX_SUMMARY = 4000;
-/** Summaries of up to so many characters are whole in every list. */
-const SHORT_SUMMARY = 300;
 /** How many characters all longer summaries of a list have together. */
 export const ROOM_FOR_SUMMARIES = 256 * 1024;
 
 /** The summaries in at most `max` characters each. A cut one ends with `...`. */
-function contentsOf(summaries: readonly string[], max: number): Pick<RequestDescription, 'contents' | 'cut'> {
-  const isCut = summaries.some((summary) => printable(summary, 2 * max).length > max);
-  return { contents: summaries.map((summary) => printable(summary, max)), cut: isCut || undefined };
+function contentsOf({ valid }: ListedRequest, max: number): Pick<RequestDescription, 'contents' | 'cut'> {
+  const messages = valid?.messages.slice(0, LISTED) ?? [];
+  const isCut = ({ summary }: Summary): boolean => printable(summary, 2 * max).length > max;
+  const textOf = (read: Summary): string =>
+    read.gist && isCut(read) ? `${read.gist}in ${read.summary}` : read.summary;
+  return {
+    contents: messages.map((read) => printable(textOf(read), max)),
+    cut: messages.some(isCut) || undefined,
+  };
 }
 
 /** Describes a list. Long summaries are cut when the room for them is used up, since an answer has a largest size. */
@@ -199,7 +204,7 @@ export function describeList(
       (sum, { length }) => sum + (length > SHORT_SUMMARY ? length : 0),
       0,
     );
-    if (size > room) return { ...described, ...contentsOf(described.contents, SHORT_SUMMARY) };
+    if (size > room) return { ...described, ...contentsOf(listed, SHORT_SUMMARY) };
     room -= size;
     return described;
   });
@@ -227,10 +232,7 @@ export function describeRequest(listed: ListedRequest): RequestDescription {
     key,
     quorum,
     receivers,
-    ...contentsOf(
-      messages.slice(0, LISTED).map(({ summary }) => summary),
-      MAX_SUMMARY,
-    ),
+    ...contentsOf(listed, MAX_SUMMARY),
     more: messages.length > LISTED ? messages.length - LISTED : undefined,
     grave: graveIn(messages),
     until: until?.toISOString(),

@@ -207,7 +207,7 @@ test('a batch of Permit2 has one sum for each token', async () => {
     permit2,
     allowance([...twice, grant(OTHER, 1n), grant(DAI, 2n ** 160n - 1n)]),
   );
-  assert.match(three.summary, /to take all DAI and 2 other tokens on/);
+  assert.match(three.summary, /to take all DAI and 2.5 USDC and 1 other token on/);
   assert.deepEqual(
     three.calls?.map(({ facts }) => facts.asset),
     ['USDC', undefined, 'DAI'],

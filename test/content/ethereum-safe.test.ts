@@ -60,7 +60,7 @@ test('the summary of a batch has the largest payment, the count and the sums', a
   const reading = await signed(multiSend(usdc(1n, STRANGER), usdc(900n), ether(2n), usdc(99n)));
   assert.equal(
     reading.summary,
-    `a payment of 900 USDC to ${BOB}, by ${SAFE} (Treasury) (in all 4 calls, which pay 2 ETH and 1000 USDC) on Ethereum`,
+    `a payment of 900 USDC to ${BOB} (with other calls 999 USDC to ${BOB}) and a payment of 2 ETH to ${BOB}, by ${SAFE} (Treasury) (in all 4 calls, which pay 2 ETH and 1000 USDC) on Ethereum`,
   );
   assert.equal(outline(reading)?.[2], `${SAFE} transfer 2 ETH [calls,delegatecalls]`);
   assert.deepEqual(

@@ -1,17 +1,22 @@
 // What a summary must not leave out, and which file an error names.
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Address, getAddress, maxUint256, zeroAddress } from 'viem';
 import type { Context } from '#src/content/kind.js';
 import type { MpcError } from '#src/core/errors.js';
+import { cutInList } from '../support/input/cut-summary.js';
 import {
+  ACCOUNT,
   addOwner,
   BOB,
   CONTEXT,
   CONTRACTS,
   call,
+  ETHER,
   ether,
   exec,
+  executeBatch,
   fieldOf,
   KEY,
   multicall,
@@ -25,6 +30,7 @@ import {
   safeTx,
   swap,
   TAKEOVER,
+  typedOperation,
   UNKNOWN,
   USDC,
   usdc,
@@ -35,6 +41,7 @@ const [VAULT, DEEDS, SHARES, OTHER, THIRD] = [at('71'), at('72'), at('73'), at('
 const SWAP =
   'swapExact(uint256 amountIn, uint256 amountOutMin, address[] path, address to, uint256 deadline)';
 const APPROVE = 'approve(address spender, uint256 value)';
+const SEND = 'send(address token, address[] recipients, uint256[] amounts)';
 const FOR_ALL = 'setApprovalForAll(address operator, bool approved)';
 const [DEPOSIT, DISPERSE] = [
   'deposit(uint256 assets, address receiver)',
@@ -55,6 +62,7 @@ const context: Context = {
       functions: [
         { abi: SWAP },
         { abi: APPROVE },
+        { abi: SEND },
         { abi: DEPOSIT, asset: 'USDC', amount: 'assets' },
         { abi: DISPERSE, asset: 'USDC', amount: 'sums', to: 'all' },
       ],
@@ -153,6 +161,66 @@ test('a summary warns of what goes to the zero address', async () => {
       assert.match(summary, /WARNING: the zero address/);
   assert.match(await alone(ether(1n, zeroAddress)), /WARNING: the zero address/);
   assert.doesNotMatch(await alone(ether(0n, zeroAddress)), /WARNING/);
+});
+
+test('a summary warns of burn addresses, and of tokens for the contract of a token', async () => {
+  const low = (digits: string): Address => getAddress(`0x${digits.padStart(40, '0')}`);
+  for (const to of [low('dead'), low('9'), at('ee'), USDC]) {
+    const losses = [
+      ...(to === USDC ? [] : [ether(1n, to), usdc(1n, to)]),
+      swapFor(to),
+      call(VAULT, DEPOSIT, 1n, to),
+      call(VAULT, DISPERSE, [STRANGER, to], [2n, 1n]),
+      call(VAULT, SEND, USDC, [STRANGER, OTHER, THIRD, to], [2n, 2n, 2n, 1n]),
+      call(DEEDS, 'transferFrom(address,address,uint256)', KEY, to, 1n),
+    ];
+    for (const sent of losses)
+      for (const summary of [
+        await alone(sent),
+        await batch(swapFor(OTHER), usdc(900n, OTHER), ether(9n), sent),
+      ])
+        assert.ok(summary.includes(`${to} (WARNING: `), summary);
+  }
+  // Uniswap's routers take this address for themselves.
+  assert.doesNotMatch(await alone(swapFor(low('2'))), /WARNING/);
+});
+
+test('guessed amounts name their largest recipient, and neither hide nor are hidden', async () => {
+  const sums = [1n, 1n, 500n, 400n, 400n].map((sum) => sum * 10n ** 6n);
+  const send = call(VAULT, SEND, USDC, [OTHER, OTHER, THIRD, BOB, BOB], sums);
+  for (const summary of [await alone(send), await batch(swap(OTHER), usdc(10n ** 6n), send)])
+    assert.ok(summary.includes(`probably 800 USDC to ${BOB}`), summary);
+  const summary = await batch(swap(OTHER), swapFor(BOB), usdc(7n), ether(9n));
+  for (const text of ['probably 50000', 'of 7'])
+    assert.ok(summary.includes(`${text} USDC to ${BOB}`), summary);
+});
+
+test('warnings and the largest outflow of each asset survive every wrapper, unreadable calls and a cut', async () => {
+  const calls = [
+    call(USDC, APPROVE, OTHER, maxUint256),
+    swap(OTHER),
+    usdc(5000n),
+    ether(100n, THIRD),
+    ...Array(10).fill(ether(90n, STRANGER)),
+  ];
+  const readings = [
+    await readSent(exec(multiSend(addOwner(), ...calls)), context, { maxFeePerGas: 10n ** 13n }),
+    await readTyped(safeTx(multiSend(...calls)), context),
+    await readTyped(safeTx(multiSend(UNKNOWN, ...calls)), context),
+    await readTyped(safeTx(multiSend(usdc(5000n), { ...UNKNOWN, value: 900n * ETHER })), context),
+    await readTyped(safeTx(multiSend(...calls), { chainId: 1, verifyingContract: at('77') }), context),
+    await readTyped(typedOperation(executeBatch(ACCOUNT, ...calls)), context),
+  ];
+  for (const reading of readings) {
+    const cut = cutInList(reading);
+    assert.match(cut, /^WARNING: /);
+    for (const text of [reading.summary, cut])
+      assert.ok(text.includes(`900 ETH to ${STRANGER}`) && text.includes(`5000 USDC to ${BOB}`), text);
+  }
+  assert.match(
+    cutInList(readings[0]!),
+    /^WARNING: a fee of up to 1 ETH; a self-call.*; no limit in a permission/,
+  );
 });
 
 test('what is not listed names the one file that counts', async () => {

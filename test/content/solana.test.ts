@@ -1,4 +1,5 @@
 // Messages that Solana's own libraries build: what the reader says of them, what it refuses, and what rules make of that.
+
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';
@@ -15,6 +16,7 @@ import { associatedAccount } from '#src/content/solana/token-accounts.js';
 import { fieldSegments } from '#src/doors/console/page/segments.js';
 import { policyFile } from '../support/approvals/approvals.js';
 import { keyOn, refused } from '../support/input/content.js';
+import { cutInList } from '../support/input/cut-summary.js';
 import {
   accountOf,
   addressAt,
@@ -164,6 +166,38 @@ test('the fee has signatures, priority and rent, as far as the key pays them', a
     describe(sponsored, 200).join('\n'),
     new RegExp(`fee payer: +${SPONSOR} .* at most 0.00001 SOL`),
   );
+});
+
+test('the summary names the largest recipient of each asset, also when it is cut', async () => {
+  const large = [sol(STRANGER, 450e9), sol(PAYEE, 500e9), sol(STRANGER, 450e9), usdc(PAYEE, 1)];
+  assert.equal(
+    (await read(...large)).summary,
+    `4 payments of 900 SOL to ${STRANGER} and 0.000001 USDC to ${PAYEE} (Acme Ltd) and 500 SOL to 1 more on Solana`,
+  );
+  const cut = cutInList(await read(advance(), price(1e9), sol(OWN, 1e15), create(SPONSOR), ...large));
+  assert.match(
+    cut,
+    new RegExp(`^WARNING: a fee .*; never expires; 900 SOL to ${STRANGER}; 0.000001 USDC to ${PAYEE}`),
+  );
+});
+
+test('the summary warns of recipients that are no wallets, and a list vouches only for a vault', async () => {
+  const [ofOwn, ofPayee, vault] = [OWN, PAYEE, STRANGER].map((owner) => accountOf(owner).toBase58());
+  const lost = [
+    MINT,
+    ofOwn,
+    ofPayee,
+    '1'.repeat(32),
+    '1nc1nerator'.padEnd(43, '1'),
+    `${spl.TOKEN_PROGRAM_ID}`,
+  ];
+  const listing = { ...policyWith([{}], { lists: { payees: [PAYEE, vault, ...lost] } }), key };
+  for (const to of [...lost, vault])
+    for (const paying of [[sol(to, 1)], [usdc(PAYEE, 9), create(to), usdc(to, 1)]])
+      for (const by of [context, listing]) {
+        const { summary } = await readContent('solana', message(paying), by);
+        assert.equal(summary.includes(`${to} (WARNING: `), to !== vault || by !== listing, summary);
+      }
 });
 
 test('the summary begins with a fee that is out of proportion', async () => {

@@ -17,7 +17,7 @@ export function readPsbt(psbt: Uint8Array, context: Context): Reading {
   const isPlain =
     data.length === 0 && inputs.every(({ lock, wallet }) => !lock.isLegacy && wallet === undefined);
   return {
-    summary: summaryOf(spending, context),
+    ...summaryOf(spending, context),
     fields: fieldsOf(spending, context),
     facts: {
       asset: networkOf(context.key).asset,

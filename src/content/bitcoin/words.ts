@@ -6,8 +6,9 @@ import type { Path } from '../../crypto/curve/derivation.js';
 import { decimal } from '../amount.js';
 import { type Context, countOf, type Field, timeText, utf8 } from '../kind.js';
 import { marked } from '../marks.js';
-import { labelled, listedName, withName } from '../names.js';
+import { listedName, withName } from '../names.js';
 import { MAIN_NETWORK, networkOf } from '../networks.js';
+import { type Outflow, outflowsText, type Summary, withGist } from '../outflows.js';
 import type { Input } from './inputs.js';
 import type { Multisig } from './multisig.js';
 import { type Home, isFindable, type Outputs, type Payment } from './outputs.js';
@@ -38,16 +39,18 @@ const FAR = 100;
 /** An input is tiny if another one is more than so many times as large. */
 const TINY = 100n;
 
-export function summaryOf(spending: Spending, context: Context): string {
+export function summaryOf(spending: Spending, context: Context): Summary {
   const { payments, change, data, fee } = spending;
   const isHigh =
     fee > 10n * HIGH_FEE || (fee >= HIGH_FEE && 20n * fee > sum(payments.length > 0 ? payments : change));
-  return [
-    `${isHigh ? 'a HIGH FEE for ' : ''}${paymentText(spending, context)}`,
+  const [outflows, far] = [outflowsOf(payments, context), farChange(spending)];
+  const summary = [
+    `${isHigh ? 'a HIGH FEE for ' : ''}${paymentText(spending, outflows)}`,
     `fee ${coins(fee, context)}`,
-    ...farChange(spending),
+    ...far,
     ...(data.length > 0 ? ['with data (OP_RETURN)'] : []),
   ].join(', ');
+  return withGist(summary, [isHigh ? `a HIGH FEE of ${coins(fee, context)}` : undefined, ...far], outflows);
 }
 
 /** Change that a wallet may not find. Anybody can send a tiny coin to any path, so such an input shows nothing of the wallet. */
@@ -60,28 +63,24 @@ function farChange({ inputs, change }: Spending): readonly string[] {
   return real.every(({ index }) => farthest > index + FAR) ? [`change at the far index ${farthest}`] : [];
 }
 
-/** Who gets most, and what all others get together. */
-function paymentText({ inputs, payments, change }: Spending, context: Context): string {
+function paymentText({ inputs, change }: Spending, outflows: readonly Outflow[]): string {
   const { wallet } = inputs[0]!;
   const payer = wallet === undefined ? 'the key' : `the wallet ${walletText(wallet)}`;
-  const [largest, ...others] = byPayee(payments);
-  if (largest === undefined) return `a payment from ${payer} to ${change.length > 0 ? 'itself' : 'nobody'}`;
-  const name = listedName(largest.address, context) ?? (largest.home && homeText(largest.home));
-  return [
-    `a payment of ${coins(largest.amount, context)} to ${labelled(largest.address, name)}`,
-    ...(others.length > 0 ? [`and ${coins(sum(others), context)} to ${others.length} more`] : []),
-    ...(wallet === undefined ? [] : [`from ${payer}`]),
-  ].join(' ');
+  if (outflows.length === 0) return `a payment from ${payer} to ${change.length > 0 ? 'itself' : 'nobody'}`;
+  return `a payment of ${outflowsText(outflows)}${wallet === undefined ? '' : ` from ${payer}`}`;
 }
 
-/** The sum for each address, the largest first. Many small outputs can hide a large payment. */
-function byPayee(payments: readonly Payment[]): readonly Payment[] {
-  const sums = new Map<string, Payment>();
-  for (const { address, amount, home } of payments) {
-    const before = sums.get(address);
-    sums.set(address, { address, amount: (before?.amount ?? 0n) + amount, home: home ?? before?.home });
-  }
-  return [...sums.values()].sort((a, b) => Number(b.amount - a.amount));
+/** Addresses whose hash is zero or nearly so, and well-known ones that spell words or stand for the empty key. */
+const BURN_ADDRESS =
+  /^((bc|tb|bcrt)1[qp]q{24}|1{16}|31h1vYVSYuKP6AhS86fb|mfWxJ45yp2SFn7UciZyN|2MsFDzHRUAMpjHxKyoEH|1BitcoinEaterAddress|1HT7xU2Ngenf7D4yocz2|1QLbz7JHiBTspS962RLK)|X{12}/;
+
+function outflowsOf(payments: readonly Payment[], context: Context): Outflow[] {
+  const homes = new Map(payments.flatMap(({ address, home }) => (home ? [[address, homeText(home)]] : [])));
+  return payments.map(({ address, amount }) => {
+    const name = listedName(address, context) ?? homes.get(address);
+    const loss = BURN_ADDRESS.test(address) ? 'a burn address, which nobody owns' : undefined;
+    return { asset: networkOf(context.key).asset, amount: decimal(amount, 8), to: { address, name, loss } };
+  });
 }
 
 export function fieldsOf(

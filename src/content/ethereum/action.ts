@@ -1,6 +1,8 @@
 /** What the readers of calls and of typed data are given, and what they find. */
+
 import type { GraveReading } from '../grave.js';
 import type { Context, Facts, Field, InnerCall } from '../kind.js';
+import type { Outflow } from '../outflows.js';
 import type { Library } from './library.js';
 
 export type { Library };
@@ -37,6 +39,8 @@ export interface Action extends Phrase {
   readonly fields: readonly Field[];
   readonly facts: Facts;
   readonly grave?: readonly GraveReading[] | undefined;
+  /** What the call pays or permits, without coin that is only attached. */
+  readonly outflows?: readonly Outflow[] | undefined;
   /** The calls inside, if the call is a wrapper. */
   readonly calls?: readonly InnerCall[] | undefined;
 }

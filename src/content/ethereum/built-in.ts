@@ -7,7 +7,7 @@ import { amountText } from './arguments.js';
 import { COIN_DECIMALS, coinOf, coins, PERMIT2, UNLIMITED } from './assets.js';
 import { signatureOf } from './entry.js';
 import type { Meaning } from './listed-call.js';
-import { addressInSummary, withLoss } from './shown.js';
+import { addressInSummary, payeeText } from './shown.js';
 
 export interface BuiltIn {
   /** Says the roles of its parameters by their places, because the contract's entry may give them other names. */
@@ -119,7 +119,7 @@ function collection({ name, functions }: Contract, scene: Scene): readonly Built
     roles: ([, to]) => ({ to }),
     meaning: {
       what: ([from, to, ...values]) =>
-        `a transfer of ${items(values)} of ${name} to ${withLoss(who(to))}${from === scene.account ? '' : ` out of ${who(from)}`}`,
+        `a transfer of ${items(values)} of ${name} to ${payeeText(to as string, scene)}${from === scene.account ? '' : ` out of ${who(from)}`}`,
       remark,
     },
   });

@@ -2,34 +2,39 @@
 import type { Leaf } from './abi.js';
 import type { Scene } from './action.js';
 import { COIN_ADDRESS } from './assets.js';
-import { isLargest, isLikelyTime, likelyAmounts } from './likely-units.js';
-import { isStranger, withLoss } from './shown.js';
+import { isLargest, isLikelyReceiver, isLikelyTime, likelyAmounts } from './likely-units.js';
+import { isStranger, lossAt, payeeText } from './shown.js';
 
 /** A summary always has so many addresses that are in no list, and so many amounts. */
 const ALWAYS = 2;
 /** Further values stand in a summary while all have at most so many characters. */
 const ROOM = 80;
 
-const isReceiver = ({ name }: Leaf): boolean =>
-  /(^|\.)_?(to|dst|onBehalfOf)$|receiver|recipient|beneficiar|spender|operator|owner/i.test(name);
+const isReceiver = (leaf: Leaf): boolean => isLikelyReceiver(leaf) || /operator|owner/i.test(leaf.name);
 
 /** The addresses that are in no list, each once. Receivers come first, so that a path of tokens hides none. */
 function strangersIn(leaves: readonly Leaf[], scene: Scene): readonly Leaf[] {
   const seen = new Set<unknown>();
+  const isLost = (leaf: Leaf): boolean =>
+    isReceiver(leaf) && !!lossAt(leaf.value as string, scene, 'argument');
   return leaves
     .filter((leaf) => {
       if (leaf.type !== 'address') return false;
       const address = leaf.value as string;
-      return COIN_ADDRESS.test(address) ? isReceiver(leaf) : isStranger(address, scene);
+      return isLost(leaf) || (!COIN_ADDRESS.test(address) && isStranger(address, scene));
     })
-    .toSorted((a, b) => Number(isReceiver(b)) - Number(isReceiver(a)))
+    .toSorted(
+      (a, b) => Number(isLost(b)) - Number(isLost(a)) || Number(isReceiver(b)) - Number(isReceiver(a)),
+    )
     .filter(({ value }) => !seen.has(value) && seen.add(value));
 }
 
-function strangerTexts(strangers: readonly Leaf[]): readonly string[] {
+function strangerTexts(strangers: readonly Leaf[], scene: Scene): readonly string[] {
   const more = strangers.length - ALWAYS;
   return [
-    ...strangers.slice(0, ALWAYS).map(({ path, value }) => `${path} ${withLoss(value as string)}`),
+    ...strangers
+      .slice(0, ALWAYS)
+      .map(({ path, value }) => `${path} ${payeeText(value as string, scene, 'argument')}`),
     ...(more > 0 ? [`${more} more in no list`] : []),
   ];
 }
@@ -38,7 +43,7 @@ const bracketed = (texts: readonly string[]): string => (texts.length === 0 ? ''
 
 /** Only the addresses that are in no list. */
 export const strangeValues = (leaves: readonly Leaf[], scene: Scene): string =>
-  bracketed(strangerTexts(strangersIn(leaves, scene)));
+  bracketed(strangerTexts(strangersIn(leaves, scene), scene));
 
 /** The addresses that are in no list, then the amounts, then what else fits. Texts and bytes stand in the fields only. */
 export function chiefValues(leaves: readonly Leaf[], scene: Scene): string {
@@ -52,6 +57,7 @@ export function chiefValues(leaves: readonly Leaf[], scene: Scene): string {
   };
   const rankOf = (leaf: Leaf): number => {
     if (typeof leaf.value !== 'bigint' || isLikelyTime(leaf)) return 0;
+    if (likely.get(leaf)?.isSpent) return 4;
     return likely.has(leaf) || isLargest(leaf)
       ? 3
       : /amount|value|assets|shares|wad/i.test(leaf.name)
@@ -62,7 +68,7 @@ export function chiefValues(leaves: readonly Leaf[], scene: Scene): string {
   const others = leaves
     .filter(({ type, value }) => type !== undefined && typeof value !== 'object' && !strange.has(value))
     .toSorted((a, b) => rankOf(b) - rankOf(a));
-  const texts = [...strangerTexts(strangers)];
+  const texts = [...strangerTexts(strangers, scene)];
   let shown = 0;
   for (const leaf of others) {
     const isAlways = shown < ALWAYS && rankOf(leaf) > 0;

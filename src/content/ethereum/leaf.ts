@@ -45,6 +45,7 @@ export function readLeaf(move: Move, scene: Scene): Action {
     isWarning: !isEmpty,
     fields: action.fields,
     facts: action.facts,
+    outflows: action.outflows,
     grave: graveOf(action.grave, ['self-calls']),
   };
 }

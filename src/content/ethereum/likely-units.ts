@@ -2,16 +2,21 @@
  * What a number probably counts, by the names that Uniswap and others give their arguments. The guess helps where an entry
  * says nothing. It stands beside the number itself, and gives no fact.
  */
+import { grouped } from '../outflows.js';
 import type { Leaf } from './abi.js';
 import type { Scene } from './action.js';
-import { tokenAt, tokens } from './assets.js';
+import { tokenAt, tokens, type Unit } from './assets.js';
 
 /** Names of numbers, and of the arguments beside them that have their token. `path` is a list: its first or last item counts. */
 const PAIRS: readonly (readonly [numbers: RegExp, tokens: readonly string[], end?: 'first' | 'last'])[] = [
   [/^amountIn(Max|Maximum)?$/, ['tokenIn', 'path'], 'first'],
   [/^amountOut(Min|Minimum)?$/, ['tokenOut', 'path'], 'last'],
-  [/^(amounts?|values?)$/, ['token', 'asset']],
+  [/^(amounts?|values?)$/, ['token', 'asset', 'tokens', 'assets']],
 ];
+
+const RECEIVER = /(^|\.)_?(to|dst|onBehalfOf)$|receiver|recipient|beneficiar|spender/i;
+
+export const isLikelyReceiver = ({ name }: Pick<Leaf, 'name'>): boolean => RECEIVER.test(name);
 
 /** Whether the name of a number says that it is a time. */
 export const isLikelyTime = ({ name, type }: Leaf): boolean =>
@@ -23,34 +28,38 @@ export const isLargest = ({ type = '', value }: Leaf): boolean =>
 
 /** The path of the tuple that has a value, and the name of the member. */
 function placeOf({ path, name }: Leaf): readonly [owner: string, member: string] {
-  return [path.slice(0, path.lastIndexOf('.') + 1), name.slice(name.lastIndexOf('.') + 1)];
+  return [path.slice(0, path.lastIndexOf('.') + 1), name.replace(/^(.*\.)?_*/, '')];
 }
 
 /** The amount that a number would be, and the argument that has its token. */
 interface Guess {
   readonly amount: string;
   readonly source: string;
+  readonly token: Unit;
+  /** Whether the number is what the caller spends, and who probably gets that or its proceeds. */
+  readonly isSpent: boolean;
+  readonly receiver: string | undefined;
 }
 
 /** A guess for each number whose token is probably a listed one. */
 export function likelyAmounts(leaves: readonly Leaf[], { chain, context }: Scene): ReadonlyMap<Leaf, Guess> {
-  const addresses = new Map<string, Leaf[]>();
-  for (const leaf of leaves.filter(({ type }) => type === 'address')) {
-    const key = placeOf(leaf).join('');
-    addresses
-      .set(key, addresses.get(key) ?? [])
-      .get(key)!
-      .push(leaf);
-  }
+  const keyOf = (leaf: Leaf): string => placeOf(leaf)[0] + (isLikelyReceiver(leaf) ? 'to' : placeOf(leaf)[1]);
+  const all = leaves.filter(({ type }) => type === 'address');
+  const addresses = new Map(grouped(all, keyOf).map((group) => [keyOf(group[0]!), group]));
   const guesses = new Map<Leaf, Guess>();
   for (const leaf of leaves.filter(({ type }) => type?.startsWith('uint'))) {
     const [owner, member] = placeOf(leaf);
     const [, names = [], end] = PAIRS.find(([numbers]) => numbers.test(member)) ?? [];
-    const [found = []] = names.map((name) => addresses.get(owner + name)).filter((all) => all !== undefined);
-    const source = found.length === 1 || end !== undefined ? found.at(end === 'last' ? -1 : 0) : undefined;
+    // Lists side by side are paired by their indices.
+    const index = Number(/\[(\d+)\]$/.exec(leaf.path)?.[1] ?? Number.NaN);
+    const beside = (list: readonly Leaf[] = []): Leaf | undefined => list[list.length === 1 ? 0 : index];
+    const found = names.map((name) => addresses.get(owner + name) ?? addresses.get(name)).find(Boolean);
+    const source = end === undefined ? beside(found) : found?.at(end === 'last' ? -1 : 0);
     const token = source && tokenAt(context.tokens, chain, source.value as string);
-    if (source !== undefined && token !== undefined)
-      guesses.set(leaf, { amount: tokens(token, leaf.value as bigint), source: source.path });
+    if (source === undefined || token === undefined) continue;
+    const receiver = beside(addresses.get(`${owner}to`) ?? addresses.get('to'))?.value as string | undefined;
+    const amount = tokens(token, leaf.value as bigint);
+    guesses.set(leaf, { amount, source: source.path, token, isSpent: end !== 'last', receiver });
   }
   return guesses;
 }

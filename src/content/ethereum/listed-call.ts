@@ -1,16 +1,20 @@
 /** The call of a function that a contract's entry lists. Every argument is shown; the entry says which ones pay whom. */
+
 import { decimal } from '../amount.js';
 import type { ListedFunction } from '../catalog.js';
 import { countOf, type Facts, type Field, refusal } from '../kind.js';
+import { marked } from '../marks.js';
 import { catalogFile } from '../names.js';
+import { largestOutflows, type Outflow, outflowsText, recipientText } from '../outflows.js';
 import { type Decoded, decodeCall, type Tree, type Value } from './abi.js';
-import { type Action, type Call, NO_ADDRESS, type Scene } from './action.js';
+import type { Action, Call, Scene } from './action.js';
 import { argumentFacts, argumentFields, isUnread, otherAmount } from './arguments.js';
 import { chainText, coinAmount, coinOf, coins, tokens, type Unit, unitAt } from './assets.js';
 import { chiefValues, strangeValues } from './chief-values.js';
 import { type Roles, rolesOf, signatureOf } from './entry.js';
+import { likelyAmounts } from './likely-units.js';
 import { partnersIn, type Selection, selected } from './selection.js';
-import { addressInSummary, isStranger, restFields, withLoss } from './shown.js';
+import { isStranger, lossAt, outflowOf, payeeText, recipientOf, restFields } from './shown.js';
 
 /** What a call moves, as far as its entry says. */
 export interface Movement {
@@ -52,18 +56,27 @@ export function readListedCall(
     (amounts !== undefined && unit?.symbol === coinOf(chain, context) && sum(amounts) === value);
   const attached = value === 0n ? undefined : coins(chain, value, context);
   const other = otherAmount(decoded, roles, scene);
-  const details = movementText(movement, scene) + (other === undefined ? '' : `, ${other}`);
+  const outflows = outflowsOf(movement, decoded, to, scene);
+  const details = movementText(movement, outflows, scene) + (other === undefined ? '' : `, ${other}`);
   const values = (): string => {
     if (details === '') return chiefValues(decoded.leaves, scene);
     return roles.to === undefined ? strangeValues(decoded.leaves, scene) : '';
   };
+  const guesses = outflows.filter(({ qualifier }) => qualifier);
+  // `chiefValues` tells a single guess, but its recipient only if that is in no list.
+  const isGuessSaid = guesses.every(
+    ({ to: { name, isOwn, address } }) =>
+      details === '' && guesses.length === 1 && (!name || isOwn || address === to),
+  );
   const isSum = unit !== undefined && amounts !== undefined && roles.amount?.includes('all');
   return {
     what: [
       meaning?.what(decoded.values, movement) ?? `a call of ${subject}${details}${values()}`,
+      ...(isGuessSaid ? [] : [outflowsText(guesses)]),
       ...(attached === undefined || isCoinSaid ? [] : [`with ${attached} attached`]),
       ...(hasUnread ? ['with unread bytes'] : []),
     ].join(', '),
+    outflows,
     fields: [
       { name: 'contract', value: `${name} (${to})` },
       { name: 'function', value: signature.text },
@@ -139,6 +152,24 @@ function sharesOf({ amount, to }: Roles, tree: Tree): ReadonlyMap<string, bigint
   return shares;
 }
 
+/** What the entry says that the call pays, or else what its arguments suggest. Without a payee, the contract is the recipient. */
+function outflowsOf(
+  { unit, amounts, shares, payees }: Movement,
+  { leaves }: Decoded,
+  contract: string,
+  scene: Scene,
+): Outflow[] {
+  const paid = (unit: Unit, value: bigint, payee = payees.length === 1 ? payees[0] : undefined): Outflow =>
+    outflowOf(unit, value, recipientOf(payee ?? contract, scene, payee ? 'argument' : 'coin'));
+  if (unit !== undefined && amounts !== undefined)
+    return shares.size === 0
+      ? [paid(unit, sum(amounts))]
+      : Array.from(shares, ([payee, share]) => paid(unit, share, payee));
+  return [...likelyAmounts(leaves, scene)].flatMap(([{ value }, { token, receiver, isSpent }]) =>
+    isSpent ? [{ ...paid(token, value as bigint, receiver), qualifier: 'probably' }] : [],
+  );
+}
+
 /** An empty list of payees is no fact: it would meet every rule about payees. */
 function movementFacts({ unit, amounts, payees }: Movement): Facts {
   const facts = {
@@ -150,24 +181,31 @@ function movementFacts({ unit, amounts, payees }: Movement): Facts {
 }
 
 /** The amount and the payee, or the payee who gets most and those who are in no list. */
-function movementText({ unit, amounts, payees, shares }: Movement, scene: Scene): string {
+function movementText(
+  { unit, amounts, payees, shares }: Movement,
+  outflows: readonly Outflow[],
+  scene: Scene,
+): string {
   const amount = unit && (amounts === undefined ? unit.symbol : tokens(unit, sum(amounts)));
   const [payee] = payees;
   if (payee === undefined) return amount === undefined ? '' : `: ${amount}`;
   const begin = amount === undefined ? ' for' : `: ${amount} for`;
-  if (payees.length === 1) return `${begin} ${withLoss(addressInSummary(payee, scene))}`;
+  if (payees.length === 1) return `${begin} ${payeeText(payee, scene, 'argument')}`;
   const all = `${begin} ${countOf(payees.length, 'payee')}`;
-  const byShare = payees.toSorted((a, b) => Number((shares.get(b) ?? 0n) - (shares.get(a) ?? 0n)));
-  const first = byShare[0]!;
-  const share = shares.get(first);
-  const most =
-    unit === undefined || share === undefined
-      ? ''
-      : `, most (${tokens(unit, share)}) for ${withLoss(addressInSummary(first, scene))}`;
-  // Without lists of payees, only the zero address stands out.
-  const [stranger, ...others] = byShare
-    .filter((each) => each === NO_ADDRESS || (scene.context.names !== undefined && isStranger(each, scene)))
-    .toSorted((a, b) => Number(b === NO_ADDRESS) - Number(a === NO_ADDRESS));
+  const largest = unit === undefined || shares.size === 0 ? [] : largestOutflows(outflows);
+  const most = largest
+    .map(({ amount, asset, to }) => {
+      const share = `${marked('amount', amount)} ${asset}`;
+      return `, ${largest.length === 1 ? `most (${share})` : share} for ${recipientText(to)}`;
+    })
+    .join('');
+  const isLost = (each: string): boolean => most === '' && !!lossAt(each, scene, 'argument');
+  const [stranger, ...others] = payees
+    .filter((each) => isLost(each) || (scene.context.names !== undefined && isStranger(each, scene)))
+    .sort(
+      (a, b) =>
+        Number(isLost(b)) - Number(isLost(a)) || Number((shares.get(b) ?? 0n) - (shares.get(a) ?? 0n)),
+    );
   if (stranger === undefined) return all + most;
-  return `${all}${most}, in no list: ${withLoss(stranger)}${others.length === 0 ? '' : ` and ${others.length} more`}`;
+  return `${all}${most}, in no list: ${payeeText(stranger, scene, 'argument')}${others.length === 0 ? '' : ` and ${others.length} more`}`;
 }

@@ -8,7 +8,7 @@ import { type Field, refusal } from '../kind.js';
 import { catalogFile } from '../names.js';
 import { decodeCall, selectorOf } from './abi.js';
 import type { Action, Scene } from './action.js';
-import { chainText, coins, contractAt } from './assets.js';
+import { chainText, coinAmount, coins, contractAt } from './assets.js';
 import { readCall } from './call.js';
 import { isSelfCall, listedSignature, readLeaf } from './leaf.js';
 import { type Contents, MAX_CALLS, MAX_DEPTH, type Move } from './move.js';
@@ -151,7 +151,7 @@ export class CallReader {
     } catch (error) {
       if (!isRefusal(error)) throw error;
       const how = isDelegated ? 'delegatecall' : 'call';
-      this.#fail(outer, WORST, `a ${how} of ${signature.name} at ${to} that cannot be read`, error);
+      this.#fail(outer, WORST, `a ${how} of ${signature.name} at ${to} that cannot be read`, error, move);
       return;
     }
     const grave = graveOf(outer.grave, [
@@ -200,12 +200,12 @@ export class CallReader {
           : isSelfCall(move) && move.way !== 'entry'
             ? 'a self-call that cannot be read, and can change who controls the account'
             : `a call of ${move.to} that cannot be read`;
-      this.#fail(place, gravityUnread(move), what, unlistedWrapper(move, this.scene) ?? error);
+      this.#fail(place, gravityUnread(move), what, unlistedWrapper(move, this.scene) ?? error, move);
     }
   }
 
   #add(
-    { what, isWarning, fields, facts, grave: own = [] }: Action,
+    { what, isWarning, fields, facts, outflows, grave: own = [] }: Action,
     account: string,
     { grave, purse }: Place,
     label: string,
@@ -223,13 +223,21 @@ export class CallReader {
       what: text,
       isWarning: isWarning || isWarned,
       facts: paid,
+      payer: account,
+      outflows,
       own,
       grave: graveOf(grave, own),
       purse,
     });
   }
 
-  #fail({ depth, grave }: Place, gravity: readonly GraveReading[], what: string, error: MpcError): void {
+  #fail(
+    { depth, grave, purse }: Place,
+    gravity: readonly GraveReading[],
+    what: string,
+    error: MpcError,
+    move?: Move,
+  ): void {
     const own = graveOf(gravity, ['unread-bytes']);
     const fault =
       depth === 0
@@ -238,7 +246,9 @@ export class CallReader {
             hint: error.hint,
             cause: error,
           });
-    this.steps.push({ what, facts: {}, own, grave: graveOf(grave, own), fault });
+    const facts =
+      move && move.way !== 'delegatecall' ? { contract: move.to, value: coinAmount(move.value) } : {};
+    this.steps.push({ what, facts, payer: move?.account, purse, own, grave: graveOf(grave, own), fault });
   }
 
   #show(label: string, fields: readonly Field[]): void {

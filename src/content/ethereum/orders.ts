@@ -1,13 +1,9 @@
 /** Orders of CoW Protocol. They give rules no asset and no amount: a limit on what is sold says nothing of the price. */
-import { marked } from '../marks.js';
-import { tokens, unitAt } from './assets.js';
-import {
-  addressInLine,
-  addressShown,
-  deadlineField,
-  type KnownType,
-  type TypedScene,
-} from './typed-meaning.js';
+
+import { recipientText, withGist } from '../outflows.js';
+import { tokens, type Unit, unitAt } from './assets.js';
+import { outflowOf, recipientOf } from './shown.js';
+import { addressShown, deadlineField, type KnownType, placeOf, type TypedScene } from './typed-meaning.js';
 
 interface Order {
   readonly sellToken: string;
@@ -19,11 +15,9 @@ interface Order {
   readonly feeAmount: bigint;
 }
 
-function amountText(value: bigint, token: string, { chain = 0, context }: TypedScene): string {
+function unitOf(token: string, { chain = 0, context }: TypedScene): Unit {
   const unit = /^0x0+$/.test(token) ? undefined : unitAt(token, chain, context);
-  return unit === undefined
-    ? `${marked('amount', String(value))} units of the unlisted token ${token}`
-    : tokens(unit, value);
+  return unit ?? { symbol: `units of the unlisted token ${token}`, decimals: 0 };
 }
 
 export const ORDER_TYPES: readonly KnownType[] = [
@@ -35,12 +29,13 @@ export const ORDER_TYPES: readonly KnownType[] = [
       const order = message as Readonly<Record<keyof Order, unknown>> as Order;
       if (scene.domain.name !== 'Gnosis Protocol') return undefined;
       // The contract takes the fee beside the amount, and pays the owner if the receiver is 0.
-      const sold = amountText(order.sellAmount + order.feeAmount, order.sellToken, scene);
-      const bought = amountText(order.buyAmount, order.buyToken, scene);
+      const [unit, most] = [unitOf(order.sellToken, scene), order.sellAmount + order.feeAmount];
+      const [sold, bought] = [tokens(unit, most), tokens(unitOf(order.buyToken, scene), order.buyAmount)];
       const isOwn = /^0x0+$/.test(order.receiver);
-      const to = isOwn ? '' : ` to ${addressInLine(order.receiver, scene)}`;
+      const to = recipientOf(order.receiver, placeOf(scene));
+      const summary = `an order to sell up to ${sold} for at least ${bought}${isOwn ? '' : ` to ${recipientText(to)}`} on ${scene.where}`;
       return {
-        summary: `an order to sell up to ${sold} for at least ${bought}${to} on ${scene.where}`,
+        ...withGist(summary, [], isOwn ? [] : [outflowOf(unit, most, to)]),
         fields: [
           { name: 'sells at most', value: `${sold}, with the fee` },
           { name: 'buys at least', value: `${bought}, if the whole order is filled` },

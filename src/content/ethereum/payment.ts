@@ -6,9 +6,18 @@ import { excerpt, refusal } from '../kind.js';
 import { decodeCall } from './abi.js';
 import type { Action, Call, Scene } from './action.js';
 import { argumentFacts } from './arguments.js';
-import { coinAmount, coinOf, coins, tokenAt, tokens } from './assets.js';
+import { coinAmount, coinName, coinOf, coins, tokenAt, tokens } from './assets.js';
 import { signatureOf } from './entry.js';
-import { addressInSummary, addressText, quotation, referenceIn, restFields, withLoss } from './shown.js';
+import {
+  addressInSummary,
+  addressText,
+  outflowOf,
+  payeeText,
+  quotation,
+  recipientOf,
+  referenceIn,
+  restFields,
+} from './shown.js';
 
 /** A payment with more bytes is a call to whatever code receives them, even if they are a text. */
 const WITH_BYTES: readonly GraveReading[] = ['calls', 'unread-bytes'];
@@ -19,9 +28,12 @@ export function readCoinPayment({ to, value }: Call, reference: string | undefin
   const token = tokenAt(context.tokens, chain, to);
   const contract = token === undefined ? undefined : `${to}, the contract of ${token.symbol}`;
   const amount = coins(chain, value, context);
-  const payee = contract ?? addressInSummary(to, scene);
+  const payee = contract ?? (value === 0n ? addressInSummary(to, scene) : payeeText(to, scene, 'coin'));
   return {
-    what: `a payment of ${amount} to ${value === 0n ? payee : withLoss(payee)}${referenceText(reference)}`,
+    what: `a payment of ${amount} to ${payee}${referenceText(reference)}`,
+    outflows: [
+      { asset: coinName(chain, context), amount: coinAmount(value), to: recipientOf(to, scene, 'coin') },
+    ],
     fields: [
       { name: 'to', value: contract ?? addressText(to, scene) },
       { name: 'amount', value: amount },
@@ -73,13 +85,14 @@ export function readTokenCall(call: Call, token: Token, entry: ListedFunction, s
   const { rest } = decoded;
   const reference = isPermission ? undefined : referenceIn(rest);
   const sum = tokens(token, amount);
-  const receiver = addressInSummary(to, scene);
+  const payer = owner === undefined || owner === scene.account ? undefined : 'others';
   const what = isPermission
-    ? `a permission for ${receiver} to take ${sum}`
-    : `a payment of ${sum} to ${withLoss(receiver)}${owner === undefined ? '' : ` out of ${addressInSummary(owner, scene)}`}`;
+    ? `a permission for ${addressInSummary(to, scene)} to take ${sum}`
+    : `a payment of ${sum} to ${payeeText(to, scene)}${owner === undefined ? '' : ` out of ${addressInSummary(owner, scene)}`}`;
   return {
     what:
       what + (rest.length > 0 && reference === undefined ? ', with unread bytes' : referenceText(reference)),
+    outflows: [{ ...outflowOf(token, amount, recipientOf(to, scene)), payer }],
     fields: [
       ...(owner === undefined ? [] : [{ name: 'out of', value: addressText(owner, scene) }]),
       { name: isPermission ? 'who may take' : 'to', value: addressText(to, scene) },

@@ -94,19 +94,19 @@ function read({ grants, spender, deadline, unlimited }: Permission, scene: Typed
       scene,
     );
   const sums = sumsOf(grants).map((sum) => portionOf(sum, unlimited, scene));
-  // The summary names an unlimited permission first, and else the largest number of a listed token.
+  // The summary names unlimited permissions first, and every listed token. Further unlisted ones are only counted.
   const sizeOf = ({ facts }: Portion): bigint => unitsOf(facts.amount ?? '0');
-  const [first, second] = sums.toSorted(
+  const [first, ...others] = sums.toSorted(
     (a, b) => Number(b.isAll) - Number(a.isAll) || Number(sizeOf(b) - sizeOf(a)),
   );
   if (first === undefined) return undefined;
-  const more =
-    second === undefined
-      ? ''
-      : ` and ${sums.length === 2 ? second.text : countOf(sums.length - 1, 'other token')}`;
+  const [second] = others;
+  const named = others.filter(({ facts }) => facts.asset !== undefined || others.length === 1);
+  const rest = others.length > named.length ? [countOf(others.length - named.length, 'other token')] : [];
+  const all = [first.text, ...named.map(({ text }) => text), ...rest].join(' and ');
   const factsOf = ({ facts }: Portion): Facts => ({ ...facts, function: 'permit', to: [spender] });
   return {
-    summary: `a permission for ${addressInLine(spender, scene)} to take ${first.text}${more} on ${scene.where}`,
+    summary: `a permission for ${addressInLine(spender, scene)} to take ${all} on ${scene.where}`,
     fields: [
       { name: 'who may take', value: addressShown(spender, scene) },
       ...grants.map(

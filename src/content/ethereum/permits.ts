@@ -2,7 +2,7 @@
 import { decimal } from '../amount.js';
 import type { Token } from '../catalog.js';
 import { tokenAt, tokens } from './assets.js';
-import { withLoss } from './shown.js';
+import { payeeText } from './shown.js';
 import {
   addressInLine,
   addressShown,
@@ -10,6 +10,7 @@ import {
   deadlineField,
   type KnownType,
   type Meaning,
+  placeOf,
   type TypedScene,
   warned,
 } from './typed-meaning.js';
@@ -93,7 +94,7 @@ function payment(
   const sum = tokens(token, value);
   const amount = decimal(value, token.decimals);
   return {
-    summary: `a payment of ${sum} to ${withLoss(addressInLine(to, scene))}${outOf} on ${scene.where}`,
+    summary: `a payment of ${sum} to ${payeeText(to, placeOf(scene))}${outOf} on ${scene.where}`,
     fields: [
       ...fields,
       { name: 'to', value: addressShown(to, scene) },

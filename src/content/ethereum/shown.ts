@@ -1,10 +1,13 @@
 /** How the parts of a call are written for approvers. Nothing is cut, so different calls never look alike. */
+
 import { toHex } from '../../core/bytes.js';
 import { visible } from '../../core/untrusted.js';
+import { decimal } from '../amount.js';
 import { type Field, utf8 } from '../kind.js';
 import { labelled, listedName, withName } from '../names.js';
+import { type Outflow, type Recipient, recipientText } from '../outflows.js';
 import { NO_ADDRESS, type Scene } from './action.js';
-import { contractName, tokenAt } from './assets.js';
+import { contractName, PERMIT2, tokenAt, type Unit } from './assets.js';
 
 /** What is needed to name an address. */
 export type Place = Pick<Scene, 'chain' | 'signer' | 'context'> & Partial<Pick<Scene, 'account'>>;
@@ -39,24 +42,49 @@ export function addressText(address: string, place: Place): string {
   );
 }
 
+const nameOf = (address: string, place: Place): string | undefined =>
+  listedName(address, place.context) ??
+  catalogName(address, place) ??
+  (address === place.signer ? 'this key' : undefined);
+
 /** An address for a summary: with its name, if it has one. */
-export function addressInSummary(address: string, place: Place): string {
-  const name =
-    listedName(address, place.context) ??
-    catalogName(address, place) ??
-    (address === place.signer ? 'this key' : undefined);
-  return labelled(address, name);
-}
+export const addressInSummary = (address: string, place: Place): string =>
+  labelled(address, nameOf(address, place));
 
 /** Whether an address is in no list, and is neither the key's nor that of the account that pays. */
 export const isStranger = (address: string, place: Place): boolean =>
-  address !== place.account && addressInSummary(address, place) === address;
+  address !== place.account && nameOf(address, place) === undefined;
 
-/** `shown`, which stands for somebody who gets something, with a warning if that is the zero address. */
-export const withLoss = (shown: string): string =>
-  shown.startsWith(NO_ADDRESS)
-    ? labelled(NO_ADDRESS, 'WARNING: the zero address, which nobody owns', 'unlisted')
-    : shown;
+/** 0x…dEaD, the precompiles, and placeholders. */
+const BURN_ADDRESS = /^0x(0{36}|dead0{16}|(dead){10}|e{40}|f{40})/i;
+
+/** How an address receives. The contract of a token wraps or refuses coin, and routers take the arguments 1 and 2 for caller and router. */
+type Receipt = 'coin' | 'token' | 'argument';
+
+export function lossAt(address: string, { chain, context }: Place, as: Receipt): string | undefined {
+  if (address === NO_ADDRESS) return 'the zero address, which nobody owns';
+  if (as === 'argument' && /^0x0{39}[12]$/.test(address)) return undefined;
+  if (BURN_ADDRESS.test(address)) return 'a burn address, which nobody owns';
+  const keeper = address === PERMIT2 ? 'Permit2' : tokenAt(context.tokens, chain, address)?.symbol;
+  return as === 'coin' ? undefined : keeper && `the contract of ${keeper}, which is no wallet`;
+}
+
+export function recipientOf(address: string, place: Place, as: Receipt = 'token'): Recipient {
+  return {
+    address,
+    name: nameOf(address, place),
+    loss: lossAt(address, place, as),
+    isOwn: address === place.account,
+  };
+}
+
+/** A recipient for a summary, with a warning if nobody can spend what it gets. */
+export const payeeText = (address: string, place: Place, as?: Receipt): string =>
+  recipientText(recipientOf(address, place, as));
+
+export function outflowOf({ symbol, decimals }: Unit, value: bigint, to: Recipient): Outflow {
+  return { asset: symbol, amount: decimal(value, decimals), to };
+}
 
 /** A text from a call. The quotes tell it from hex, and from the words of this program. */
 export const quotation = (text: string): string => `"${visible(text)}"`;

@@ -4,13 +4,24 @@ import type { Contract } from '../catalog.js';
 import { graveOf } from '../grave.js';
 import { type Facts, type Field, refusal } from '../kind.js';
 import { catalogFile } from '../names.js';
-import type { Phrase, Scene } from './action.js';
+import { outflowsText, type Summary } from '../outflows.js';
+import type { Scene } from './action.js';
 import { coinAmount, contractAt } from './assets.js';
 import type { Contents } from './move.js';
 import { CallReader, isRefusal, REFUND } from './nested.js';
 import { safeMove } from './safe.js';
 import { UNLISTED_ACCOUNT } from './shown.js';
-import { callsOf, gravityOf, headline, phraseText, type Step, withFee } from './steps.js';
+import {
+  callsOf,
+  gravityOf,
+  headline,
+  highFee,
+  outflowsOf,
+  phraseText,
+  type Step,
+  summaryOf,
+  warningTexts,
+} from './steps.js';
 import type { Meaning, TypedScene } from './typed-meaning.js';
 import { type UserOperation, unpack } from './user-operation.js';
 
@@ -34,9 +45,7 @@ const entriesOf = ({ chain, contract, domain, context }: TypedScene): readonly C
 
 /** The bytes of a `SafeMessage` are mostly a hash. Whatever has that hash counts as signed by the Safe (ERC-1271). */
 export const readSafeMessage = (typed: TypedScene): Meaning => ({
-  summary: phraseText(
-    warned(['a blind signature of the Safe, which can stand for any permission or order'], typed),
-  ),
+  summary: `WARNING: a blind signature of the Safe, which can stand for any permission or order; in ${typed.plainSummary}`,
   fields: [],
   facts: {},
   grave: entriesOf(typed).length === 0 ? [] : ['unread-bytes'],
@@ -60,6 +69,7 @@ export function readSafeTx(
   if (entries.length > 1)
     return unread(
       reader.steps,
+      scene,
       typed,
       refusal(
         'the signature names no chain, and the Safe is listed on several',
@@ -83,9 +93,10 @@ function atUnlistedSafe(contents: Contents, safe: string, typed: TypedScene): Me
   const isWhole = succeeds(() => reader.readContents(contents));
   const warnings = [...warningsOf(reader.steps), ...(isWhole ? [] : ['more calls than can be read'])];
   const fields = [listingField('Safe', safe, typed)];
-  if (warnings.length > 0) return { summary: phraseText(warned(warnings, typed)), fields, facts: {} };
+  if (warnings.length > 0)
+    return { ...warnedSummary(warnings, reader.steps, scene, typed), fields, facts: {} };
   const what = chain === 0 ? '' : `; if that is a Safe, ${phraseText(headline(reader.steps, scene))}`;
-  return { summary: `${plainSummary}${what}`, fields, facts: {} };
+  return { ...summaryOf({ what: plainSummary + what }, reader.steps, scene), fields, facts: {} };
 }
 
 function succeeds(act: () => void): boolean {
@@ -115,9 +126,7 @@ export function readUserOperation(operation: UserOperation, typed: TypedScene): 
   const { fee, fields, moves } = unpack(operation, scene);
   const reader = new CallReader(scene);
   reader.readContents({ fields, moves });
-  return meaningOf(reader, scene, typed, { fee: coinAmount(fee) }, (phrase) =>
-    withFee(phrase, fee, 0n, scene),
-  );
+  return meaningOf(reader, scene, typed, { fee: coinAmount(fee) }, highFee(fee, 0n, scene));
 }
 
 /** `whole` has the facts that each call inherits. */
@@ -126,12 +135,13 @@ function meaningOf(
   scene: Scene,
   typed: TypedScene,
   whole: Facts,
-  textOf = phraseText,
+  fee?: string,
 ): Meaning {
   const fault = steps.find((step) => step.fault !== undefined)?.fault;
-  if (fault !== undefined) return unread(steps, typed, fault, textOf);
+  if (fault !== undefined) return unread(steps, scene, typed, fault, fee);
+  const { what, isWarning } = headline(steps, scene);
   return {
-    summary: `${textOf(headline(steps, scene))} on ${typed.where}`,
+    ...summaryOf({ what: `${what} on ${typed.where}`, isWarning }, steps, scene, fee),
     fields,
     facts: whole,
     grave,
@@ -142,14 +152,15 @@ function meaningOf(
 /** Without calls and new facts, the message meets no rule for payments. All that its calls hold is grave. */
 function unread(
   steps: readonly Step[],
+  scene: Scene,
   typed: TypedScene,
   { message, hint }: { message: string; hint?: string | undefined },
-  textOf = phraseText,
+  fee?: string,
 ): Meaning {
   const warnings = warningsOf(steps);
   const first = steps.find(({ fault }) => fault !== undefined)?.what ?? 'calls that cannot be read';
   return {
-    summary: textOf(warned(warnings.length > 0 ? warnings : [first], typed)),
+    ...warnedSummary(warnings.length > 0 ? warnings : [first], steps, scene, typed, fee),
     fields: [{ name: 'not read', value: `${message}; ${hint}` }],
     facts: {},
     grave: graveOf(['unread-bytes'], ...steps.map(({ grave }) => grave)),
@@ -169,7 +180,15 @@ function warningsOf(steps: readonly Step[]): readonly string[] {
   );
 }
 
-const warned = (warnings: readonly string[], { plainSummary }: TypedScene): Phrase => ({
-  what: `${warnings.join('; ')}; in ${plainSummary}`,
-  isWarning: true,
-});
+/** A call that cannot be read hides neither the payments nor the permissions beside it. */
+function warnedSummary(
+  faults: readonly string[],
+  steps: readonly Step[],
+  scene: Scene,
+  { plainSummary }: TypedScene,
+  fee?: string,
+): Summary {
+  const parts = new Set([...faults, ...warningTexts(steps, scene), outflowsText(outflowsOf(steps, scene))]);
+  const what = `${[...parts].filter(Boolean).join('; ')}; in ${plainSummary}`;
+  return summaryOf({ what, isWarning: true }, steps, scene, fee, faults);
+}

@@ -1,16 +1,28 @@
 /** The innermost calls of a message, and the one line that tells the most important of them. */
 
 import type { MpcError } from '../../core/errors.js';
-import { DIGITS, decimal, larger, unitsOf } from '../amount.js';
+import { DIGITS, decimal, larger, sumOf, unitsOf } from '../amount.js';
 import type { GraveReading } from '../grave.js';
 import { countOf, type Facts, type InnerCall } from '../kind.js';
 import { marked } from '../marks.js';
-import { NO_ADDRESS, type Phrase, type Scene } from './action.js';
-import { COIN_ADDRESS, coinName, coinOf, coins } from './assets.js';
-import { addressInSummary, isStranger } from './shown.js';
+import {
+  feeWarning,
+  grouped,
+  largestOutflows,
+  type Outflow,
+  outflowText,
+  type Summary,
+  withGist,
+} from '../outflows.js';
+import type { Action, Phrase, Scene } from './action.js';
+import { COIN_ADDRESS, COIN_DECIMALS, coinName } from './assets.js';
+import { isLikelyReceiver } from './likely-units.js';
+import { addressInSummary, isStranger, lossAt, recipientOf } from './shown.js';
 
 /** One innermost call. Its facts lack what the whole message gives it: `chain`, `fee` and `type`. */
-export interface Step extends InnerCall, Phrase {
+export interface Step extends InnerCall, Phrase, Pick<Action, 'outflows'> {
+  /** The account that makes the call. */
+  readonly payer: string | undefined;
   /** What is grave about the call itself, without the wrappers around it. */
   readonly own: readonly GraveReading[];
   /** Why the call cannot be read. `what` is a warning then. */
@@ -58,114 +70,151 @@ function strangersOf(step: Step, scene: Scene): readonly string[] {
   if (isRevocation) return [];
   const payees =
     to ?? valuesOf(step).filter((value) => /^0x[\da-f]{40}$/i.test(value) && !COIN_ADDRESS.test(value));
-  return payees.filter((payee) => payee === NO_ADDRESS || isStranger(payee, { ...scene, account }));
+  return payees.filter((payee) => isStranger(payee, { ...scene, account }));
 }
 
+type CallOutflow = Outflow & { readonly step: Step };
+
+/** What the calls pay and permit, with attached coin. Coin that calls share counts once. */
+export function outflowsOf(steps: readonly Step[], scene: Scene): CallOutflow[] {
+  const asset = coinName(scene.chain, scene.context);
+  return grouped(steps, (step) => step.purse ?? step)
+    .flatMap((purse): CallOutflow[] => {
+      const paid = purse.flatMap((step) =>
+        (permitsAll(step) ? [] : (step.outflows ?? [])).map((each) => ({ ...each, step })),
+      );
+      const step = purse[0]!;
+      const { value = '0', contract = 'a new contract' } = step.facts;
+      const told = paid.filter((each) => each.asset === asset).map(({ amount }) => amount);
+      const amount = decimal(larger(unitsOf(value) - unitsOf(sumOf(told)), 0n), DIGITS);
+      return [...paid.map(asPermitted), { asset, amount, to: recipientOf(contract, scene, 'coin'), step }];
+    })
+    .filter(({ amount }) => amount !== '0')
+    .map((each) => ({ ...each, payer: each.payer ?? each.step.payer }));
+}
+
+const asPermitted = (each: CallOutflow): CallOutflow =>
+  isPermission(each.step)
+    ? { ...each, to: { ...each.to, loss: undefined }, qualifier: 'a permission for' }
+    : each;
+
 /**
- * The calls that a summary names, the most dangerous first. Each sort of danger has a place of its own, so that a call of
+ * The calls that a summary names beside the largest outflows. Each sort of danger has a place of its own, so that a call of
  * another sort cannot push it out. Within a sort the largest call counts.
  */
-function chiefSteps(steps: readonly Step[], isStrange: (step: Step) => boolean): readonly Step[] {
+function chiefSteps(steps: readonly Step[], scene: Scene): Record<'warnings' | 'dangers' | 'others', Step[]> {
   const bySize = steps.toSorted((a, b) => Number(sizeOf(b) - sizeOf(a)));
   const byGravity = bySize.toSorted((a, b) => gravityOf(b) - gravityOf(a));
-  const strange = bySize.filter(isStrange);
+  const strange = bySize.filter((step) => strangersOf(step, scene).length > 0);
   const limited = strange.filter((step) => !permitsAll(step));
-  const dangers = [
+  const warnings = [
     byGravity.find(({ isWarning }) => isWarning),
     byGravity.find(({ own }) => own.includes('delegations')),
     strange.find(permitsAll) ?? bySize.find(permitsAll),
+    bySize.find((step) => losesItems(step, scene)),
+  ].filter((step) => step !== undefined);
+  const dangers = [
     // Items, and the proceeds of a swap, have no size here.
     limited.find(({ facts }) => facts.amount === undefined),
     limited.find((step) => step.facts.amount !== undefined && sizeOf(step) > 0n),
   ].filter((step) => step !== undefined);
   const gravest = byGravity[0]!;
-  const largest = bySize.find((step) => sizeOf(step) > 0n && !permitsAll(step));
-  const isMatched = dangers.some((step) => gravityOf(step) >= gravityOf(gravest));
-  return [
-    ...new Set([...dangers, ...(isMatched ? [] : [gravest]), ...(largest === undefined ? [] : [largest])]),
-  ];
+  const isMatched = [...warnings, ...dangers].some((step) => gravityOf(step) >= gravityOf(gravest));
+  const sized = bySize.filter((step) => sizeOf(step) > 0n && !permitsAll(step));
+  const permissions = grouped(sized, ({ facts }) => facts.asset)
+    .map(([step]) => step!)
+    .filter(isPermission);
+  return {
+    warnings,
+    dangers,
+    others: [...(isMatched ? [] : [gravest]), ...sized.slice(0, 1), ...permissions],
+  };
+}
+
+/** Whether a call gives items or proceeds to an address that can spend nothing. */
+function losesItems(step: Step, scene: Scene): boolean {
+  const { to, amount, arguments: all = {} } = step.facts;
+  if (amount === '0' || isPermission(step) || step.outflows?.some((each) => each.to.loss)) return false;
+  const payees =
+    to ?? Object.entries(all).flatMap(([name, values]) => (isLikelyReceiver({ name }) ? values : []));
+  return payees.some((payee) => payee.length === 42 && lossAt(payee, scene, 'argument'));
 }
 
 /** Names the chief calls. Then it counts all calls, what they pay, their other permissions, and the addresses in no list. */
 export function headline(steps: readonly Step[], scene: Scene): Phrase {
-  const strangers = new Map(steps.map((step) => [step, strangersOf(step, scene)]));
-  const named = chiefSteps(steps, (step) => strangers.get(step)!.length > 0);
+  const { warnings, dangers, others } = chiefSteps(steps, scene);
+  const largest = largestOutflows(
+    outflowsOf(steps, scene).filter(({ qualifier }) => qualifier !== 'a permission for'),
+  );
+  const paying = largest.map(({ parts }) => parts[0]!.step);
+  const loss = largest[0]?.to.loss ? [paying[0]!] : [];
+  const named = [...new Set([...warnings, ...loss, ...dangers, ...paying, ...others])];
   const first = named[0]!;
-  const isOnePayer = named.every(({ facts }) => facts.account === first.facts.account);
-  const by = ({ facts: { account } }: Step): string =>
-    account === undefined ? '' : `, by ${addressInSummary(account, scene)}`;
+  const isOnePayer = named.every(({ payer }) => payer === first.payer);
+  const by = ({ payer = scene.signer }: Step): string =>
+    payer === scene.signer ? '' : `, by ${addressInSummary(payer, scene)}`;
   const { isWarning } = first;
-  const textOf = (step: Step): string => (step === first ? step.what : phraseText(step));
+  const sumsOf = (step: Step): string[] =>
+    largest
+      .filter(({ parts }, at) => paying[at] === step && parts.some((part) => part.step !== step))
+      .map((total) => ` (with other calls ${outflowText(total)})`);
+  const textOf = (step: Step): string =>
+    (step === first ? step.what : phraseText(step)) + sumsOf(step).join('');
   const text = isOnePayer
     ? `${named.map(textOf).join(' and ')}${by(first)}`
     : named.map((step) => `${textOf(step)}${by(step)}`).join(', and ');
   if (steps.length === 1) return { what: text, isWarning };
-  const others = steps.filter((step) => !named.includes(step));
-  const permissions = others.filter(isPermission).length;
-  const unlisted = scene.context.names === undefined ? 0 : new Set([...strangers.values()].flat()).size;
+  const permissions = steps.filter((step) => isPermission(step) && !named.includes(step)).length;
+  const unlisted = scene.context.names ? new Set(steps.flatMap((step) => strangersOf(step, scene))).size : 0;
   const counts = [
     ...(permissions === 0 ? [] : [countOf(permissions, 'other permission')]),
     ...(unlisted === 0 ? [] : [`${unlisted} ${unlisted === 1 ? 'address' : 'addresses'} in no list`]),
   ];
   const more = counts.length === 0 ? '' : `, with ${counts.join(' and ')}`;
-  const what = `${text} (in all ${steps.length} calls${totals(outflowsOf(steps, scene), named, scene)}${more})`;
-  return { what, isWarning };
+  const sums = totals(steps, [...warnings, ...dangers, ...others], scene);
+  return { what: `${text} (in all ${steps.length} calls${sums}${more})`, isWarning };
 }
 
-/** What one call takes out of its account, in the units of `unitsOf`. */
-interface Outflow {
-  readonly step: Step;
-  /** `undefined`: the coin. */
-  readonly token: string | undefined;
-  readonly units: bigint;
-}
-
-/** Coin that calls share counts once. So does what only passes through an account: an earlier call has paid it in. */
-function outflowsOf(steps: readonly Step[], { chain, context, signer }: Scene): readonly Outflow[] {
-  const purses = new Set<number | undefined>();
+/** The sum of each asset, the coin first, unless only `chief` calls pay. What passes through an account counts once. */
+function totals(steps: readonly Step[], chief: readonly Step[], scene: Scene): string {
+  const outflows = outflowsOf(steps, scene).filter(({ qualifier }) => qualifier === undefined);
+  if (outflows.every(({ step }) => chief.includes(step))) return '';
+  const sums = new Map([[coinName(scene.chain, scene.context), 0n]]);
   const paidIn = new Map<string, bigint>();
-  return steps.flatMap((step) => {
-    const { asset, amount = '0', value = '0', account = signer, to } = step.facts;
-    const isCounted = step.purse !== undefined && purses.has(step.purse);
-    purses.add(step.purse);
-    const [moved, attached] = [isPermission(step) ? 0n : unitsOf(amount), isCounted ? 0n : unitsOf(value)];
-    const outflow = (token: string | undefined, units: bigint): readonly Outflow[] => {
-      if (units === 0n) return [];
-      const [source, target] = [`${token} ${account}`, `${token} ${to}`];
-      const left = (paidIn.get(source) ?? 0n) - units;
-      paidIn.set(source, larger(left, 0n));
-      if (step.facts.function === 'transfer') paidIn.set(target, (paidIn.get(target) ?? 0n) + units);
-      return [{ step, token, units: larger(-left, 0n) }];
-    };
-    return asset === undefined || asset === coinOf(chain, context)
-      ? outflow(undefined, larger(moved, attached))
-      : [...outflow(undefined, attached), ...outflow(asset, moved)];
-  });
+  for (const { asset, amount, payer, to, step } of outflows) {
+    const [source, target, units] = [`${asset} ${payer}`, `${asset} ${to.address}`, unitsOf(amount)];
+    const left = (paidIn.get(source) ?? 0n) - units;
+    paidIn.set(source, larger(left, 0n));
+    if (step.facts.function === 'transfer') paidIn.set(target, (paidIn.get(target) ?? 0n) + units);
+    sums.set(asset, (sums.get(asset) ?? 0n) + larger(-left, 0n));
+  }
+  const texts = [...sums].flatMap(([asset, sum]) =>
+    sum ? [`${marked('amount', decimal(sum, DIGITS))} ${asset}`] : [],
+  );
+  return `, which pay ${texts.join(' and ')}`;
 }
 
-const MAX_ASSETS = 4;
+export const warningTexts = (steps: readonly Step[], scene: Scene): string[] =>
+  chiefSteps(steps, scene).warnings.map((step) =>
+    permitsAll(step) ? `no limit in ${step.what}` : step.what,
+  );
 
-/** The sums of the outflows, if the summary does not name each. The coin is the first. */
-function totals(outflows: readonly Outflow[], named: readonly Step[], { chain, context }: Scene): string {
-  if (outflows.every(({ step }) => named.includes(step))) return '';
-  const sums = new Map<string | undefined, bigint>([[undefined, 0n]]);
-  for (const { token, units } of outflows) sums.set(token, (sums.get(token) ?? 0n) + units);
-  const texts = [...sums]
-    .filter(([, sum]) => sum !== 0n)
-    .map(([token = coinName(chain, context), sum]) => `${marked('amount', decimal(sum, DIGITS))} ${token}`);
-  const more = texts.length > MAX_ASSETS ? ` and ${countOf(texts.length - MAX_ASSETS, 'other token')}` : '';
-  return `, which pay ${texts.slice(0, MAX_ASSETS).join(' and ')}${more}`;
-}
+/** `fee` and `value` are in wei. */
+export const highFee = (fee: bigint, value: bigint, { chain, context }: Scene): string | undefined =>
+  feeWarning(fee, value, coinName(chain, context), COIN_DECIMALS);
 
-/** Summaries name a fee from 0.1 coins on, and from 0.01 coins on if the fee is more than the coin that is paid. */
-const HIGH_FEE = 10n ** 17n;
-
-/** The phrase, after the fee if that is out of proportion. `fee` and `value` are in wei. */
-export function withFee(phrase: Phrase, fee: bigint, value: bigint, { chain, context }: Scene): string {
-  const isHigh = fee >= HIGH_FEE || (value > 0n && fee > value && fee >= HIGH_FEE / 10n);
-  return phraseText(
-    isHigh
-      ? { what: `a fee of up to ${coins(chain, fee, context)} for ${phrase.what}`, isWarning: true }
-      : phrase,
+/** The phrase after the warning of a high `fee`, and its gist. `faults` are the warnings of calls that cannot be read. */
+export function summaryOf(
+  phrase: Phrase,
+  steps: readonly Step[],
+  scene: Scene,
+  fee?: string,
+  faults: readonly string[] = [],
+): Summary {
+  const summary = fee ? `WARNING: ${fee} for ${phrase.what}` : phraseText(phrase);
+  return withGist(
+    summary,
+    [fee, ...new Set([...faults, ...warningTexts(steps, scene)])],
+    outflowsOf(steps, scene),
   );
 }

@@ -8,8 +8,10 @@ import { readDeployment } from './deployment.js';
 import { loadLibrary } from './library.js';
 import { CallReader } from './nested.js';
 import { addressText, UNLISTED_ACCOUNT } from './shown.js';
-import { callsOf, headline, withFee } from './steps.js';
+import { callsOf, headline, highFee, type Step, summaryOf } from './steps.js';
 import { frameFields, partsOf, type Transaction } from './transaction-parts.js';
+
+type Calls = Action & { readonly steps?: readonly Step[] };
 
 /** Throws `CONTENT` unless it reads all of `message`. */
 export async function readTransaction(message: Uint8Array, context: Context): Promise<Reading> {
@@ -20,12 +22,22 @@ export async function readTransaction(message: Uint8Array, context: Context): Pr
   const scene = { chain, signer, account: signer, context, library };
   const fee = gasLimit * price;
   const whole = { chain, fee: coinAmount(fee) };
-  const { what, isWarning, fields, facts, grave, calls } =
-    to === undefined ? readDeployment(transaction, scene) : readCalls(transaction, to, whole, scene);
+  const {
+    what,
+    isWarning,
+    fields,
+    facts,
+    grave,
+    calls,
+    steps = [],
+  }: Calls = to === undefined ? readDeployment(transaction, scene) : readCalls(transaction, to, whole, scene);
   // Only a payment, or a function that every token has, is not grave.
   const basic = { asset: facts.asset, function: facts.function, to: facts.to, amount: facts.amount };
+  const phrase = { what: `${what} on ${chainName(chain, context)}`, isWarning };
+  const { summary, gist } = summaryOf(phrase, steps, scene, highFee(fee, value, scene));
   return {
-    summary: `${withFee({ what, isWarning }, fee, value, scene)} on ${chainName(chain, context)}`,
+    summary,
+    gist,
     fields: [{ name: 'from', value: signer }, ...fields, ...frameFields(transaction, context)],
     facts: { ...whole, ...facts },
     basicFacts: grave?.length ? undefined : { ...whole, ...basic },
@@ -37,7 +49,7 @@ export async function readTransaction(message: Uint8Array, context: Context): Pr
 }
 
 /** Reads the authorizations and the call. Each inner call inherits the facts `whole`. Throws `CONTENT` unless it reads all. */
-function readCalls(transaction: Transaction, to: string, whole: Facts, scene: Scene): Action {
+function readCalls(transaction: Transaction, to: string, whole: Facts, scene: Scene): Calls {
   const { value, data, authorizations } = transaction;
 
   const reader = new CallReader(withDelegate(transaction, to, scene));
@@ -52,12 +64,13 @@ function readCalls(transaction: Transaction, to: string, whole: Facts, scene: Sc
   const { steps, fields, grave } = reader;
   const fault = steps.find((step) => step.fault !== undefined)?.fault;
   if (fault !== undefined) throw fault;
-  if (wrapper === undefined && authorizations.length === 0) return { ...steps[0]!, fields };
+  if (wrapper === undefined && authorizations.length === 0) return { ...steps[0]!, fields, steps };
   return {
     ...headline(steps, scene),
     fields: isIdle ? [...fields, { name: 'empty call of', value: addressText(to, scene) }] : fields,
     facts: { contract: to, function: wrapper, value: coinAmount(value) },
     grave,
+    steps,
     calls: callsOf(steps, whole),
   };
 }

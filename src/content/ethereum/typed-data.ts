@@ -67,6 +67,7 @@ export const ethereumTypedData: Kind = {
     const meaning = await knownType(encodeType(data.types, type))?.read(message, scene);
     return {
       summary: meaning?.summary ?? scene.plainSummary,
+      gist: meaning?.gist,
       fields: [
         { name: 'type', value: type },
         ...(meaning?.fields ?? []),

@@ -1,6 +1,8 @@
 /** What the reader of one known type of typed data is given, and what it finds. typed-data.ts has the table of these types. */
+
 import type { GraveReading } from '../grave.js';
 import { type Context, type Facts, type Field, type InnerCall, timeText } from '../kind.js';
+import type { Summary } from '../outflows.js';
 import type { Library } from './action.js';
 import { addressInSummary, addressText, type Place } from './shown.js';
 import type { Struct } from './typed-values.js';
@@ -24,8 +26,7 @@ export interface TypedScene {
   readonly library: Library;
 }
 
-export interface Meaning {
-  readonly summary: string;
+export interface Meaning extends Summary {
   /** These fields stand before the values of domain and message, which are always shown. */
   readonly fields: readonly Field[];
   /** Facts besides `chain`, `contract`, `type` and `arguments`, which all typed data has. */
@@ -45,7 +46,7 @@ export interface KnownType {
 }
 
 /** No list has the chain 0, so typed data without a chain has no listed tokens and contracts. */
-const placeOf = ({ chain = 0, signer, context }: TypedScene): Place => ({ chain, signer, context });
+export const placeOf = ({ chain = 0, signer, context }: TypedScene): Place => ({ chain, signer, context });
 
 export const addressShown = (address: string, scene: TypedScene): string =>
   addressText(address, placeOf(scene));

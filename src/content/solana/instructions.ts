@@ -1,9 +1,12 @@
 /** The instructions that the reader knows. Each must have exactly its usual accounts and data, and may spend only what the key owns. */
+
 import type { MpcError } from '../../core/errors.js';
+import { isEdwardsPoint } from '../../crypto/curve/edwards-point.js';
 import type { Token } from '../catalog.js';
 import { type Context, refusal, utf8 } from '../kind.js';
-import { catalogFile } from '../names.js';
-import { SOLANA } from './address.js';
+import { catalogFile, listedName } from '../names.js';
+import type { Recipient } from '../outflows.js';
+import { bytesOf, SOLANA } from './address.js';
 import type { Instruction, Message } from './message.js';
 import { ACCOUNT_PROGRAM, associatedAccount, ownerOf, TOKEN_PROGRAM } from './token-accounts.js';
 
@@ -163,4 +166,25 @@ function memo(place: Place): Step {
       'write the memo as a text, without accounts',
     );
   return { is: 'memo', text };
+}
+
+/** An address off the curve has no private key. A program may sign for it, as for the vault of a multisig, so a list can vouch for it. */
+export async function recipientOf(address: string, own: string, context: Context): Promise<Recipient> {
+  if (address === own) return { address, name: 'this key', isOwn: true };
+  const name = listedName(address, context);
+  const noWallet = (what: string): Recipient => ({ address, loss: `${what}, which is no wallet` });
+  const mints = context.tokens?.filter(({ chain }) => chain === SOLANA) ?? [];
+  const mint = mints.find((token) => token.address === address);
+  if (mint !== undefined) return noWallet(`the mint of ${mint.symbol}`);
+  // The incinerator and the native programs are names that are padded with the digit for zero.
+  if (
+    /1{12}/.test(address) ||
+    [TOKEN_PROGRAM, TOKEN_2022, ACCOUNT_PROGRAM, ...MEMO_PROGRAMS].includes(address)
+  )
+    return noWallet('a program or burn address');
+  if (isEdwardsPoint(bytesOf(address))) return { address, name };
+  if (name === undefined) return { address, loss: 'no private key exists, it may be a token account' };
+  for (const token of mints)
+    if (await ownerOf(address, token.address, [own], context)) return noWallet('a token account');
+  return { address, name };
 }

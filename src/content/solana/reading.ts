@@ -16,10 +16,18 @@ import {
   sha256,
 } from '../kind.js';
 import { marked } from '../marks.js';
-import { labelled, listedName, withName } from '../names.js';
+import { labelled, withName } from '../names.js';
+import {
+  feeWarning,
+  type Outflow,
+  outflowsText,
+  recipientText,
+  type Summary,
+  withGist,
+} from '../outflows.js';
 import { addressOf, SOLANA } from './address.js';
 import { ACCOUNT_RENT, type Costs, costsOf, sum } from './costs.js';
-import { type Step, stepsOf } from './instructions.js';
+import { recipientOf, type Step, stepsOf } from './instructions.js';
 import { type Message, parseMessage } from './message.js';
 
 const SOL = { symbol: 'SOL', decimals: 9 };
@@ -60,7 +68,7 @@ export async function readMessage(bytes: Uint8Array, context: Context): Promise<
   const shared = { chain: SOLANA, fee: decimal(costs.fee, SOL.decimals) } as const;
   const parts = totals.map((total): Facts => ({ ...shared, function: 'transfer', ...total }));
   return {
-    summary: withFee(summaryOf(transaction, context), transaction),
+    ...(await summaryOf(transaction, context)),
     fields: [...fieldsOf(transaction, context)],
     // No sum spans several assets: each is a call, which rules with `allow` judge by itself.
     facts: parts.length === 1 ? parts[0]! : shared,
@@ -89,28 +97,33 @@ const amountText = (value: bigint, { symbol, decimals } = SOL): string =>
 const totalText = (totals: readonly Total[]): string =>
   totals.map(({ amount, asset }) => `${marked('amount', amount)} ${asset}`).join(' and ');
 
-/** Summaries name a fee from 0.1 SOL on, and from 0.01 SOL on if the fee is more than the SOL that is paid. */
-const HIGH_FEE = 100_000_000n;
-
-function withFee(what: string, { costs: { fee }, steps }: Transaction): string {
-  const paid = sum(
-    steps.map((step) => (step.is === 'transfer' && step.token === undefined ? step.amount : 0n)),
-  );
-  const isHigh = fee >= HIGH_FEE || (paid > 0n && fee > paid && fee >= HIGH_FEE / 10n);
-  return isHigh ? `WARNING: a fee of up to ${amountText(fee)} for ${what}` : what;
-}
-
-function summaryOf({ steps, totals, own }: Transaction, context: Context): string {
-  const count = steps.filter(({ is }) => is === 'transfer').length;
-  const [first, ...others] = new Set(totals.flatMap(({ to }) => to));
-  const end = ` on Solana${steps[0]?.is === 'nonce' ? ' that never expires' : ''}`;
-  if (first === undefined) return `a transaction without a payment${end}`;
-  const name = first === own ? 'this key' : listedName(first, context);
-  const whom = others.length > 0 ? `${others.length + 1} recipients` : labelled(first, name);
-  if (count === 0)
-    return `${countOf(steps.filter(({ is }) => is === 'creation').length, 'token account')} for ${whom}${end}`;
-  const what = totals.length > 2 ? `${totals.length} assets` : totalText(totals);
-  return `${count === 1 ? 'a payment' : `${count} payments`} of ${what} to ${whom}${end}`;
+async function summaryOf({ steps, own, costs }: Transaction, context: Context): Promise<Summary> {
+  const transfers = steps.filter((step) => step.is === 'transfer');
+  const outflows: Outflow[] = [];
+  for (const { to, amount, token: { symbol, decimals } = SOL } of transfers)
+    outflows.push({
+      asset: symbol,
+      amount: decimal(amount, decimals),
+      to: await recipientOf(to, own, context),
+    });
+  const unpaid = steps
+    .filter((step) => step.is === 'creation')
+    .filter(({ to }) => transfers.every((each) => each.to !== to));
+  const [owner, ...others] = new Set(unpaid.map(({ to }) => to));
+  const whom =
+    others.length > 0
+      ? `${others.length + 1} recipients`
+      : owner && recipientText(await recipientOf(owner, own, context));
+  const count = transfers.length;
+  const parts = [
+    count > 0 && `${count === 1 ? 'a payment' : `${count} payments`} of ${outflowsText(outflows)}`,
+    whom && `${countOf(unpaid.length, 'token account')} for ${whom}`,
+  ].filter(Boolean);
+  const durable = steps[0]?.is === 'nonce' ? 'never expires' : undefined;
+  const what = `${parts.join(' and ') || 'a transaction without a payment'} on Solana${durable ? ` that ${durable}` : ''}`;
+  const paid = sum(transfers.map(({ token, amount }) => (token ? 0n : amount)));
+  const fee = feeWarning(costs.fee, paid, SOL.symbol, SOL.decimals);
+  return withGist(fee ? `WARNING: ${fee} for ${what}` : what, [fee, durable], outflows);
 }
 
 function* fieldsOf(transaction: Transaction, context: Context): Generator<Field> {

@@ -138,7 +138,7 @@ function show(service: Service, listed: ListedRequest): ShownRequest {
   return {
     ...described,
     contents: described.contents.map((summary) => withLotTitle(described.operation, summary, first?.title)),
-    marks: summaryMarks(first?.summary, first?.marks),
+    marks: described.cut && first?.gist ? [] : summaryMarks(first?.summary, first?.marks),
     note: note && visible(note),
     earlierRejections: described.earlierRejections?.map((each) => ({
       ...each,

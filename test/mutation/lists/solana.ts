@@ -64,9 +64,9 @@ export const mutants: readonly Mutant[] = [
     ['a durable nonce is not grave', "['durable-nonces']", '[]'],
     ['the assets of a durable message are not grave', '({ facts, grave })', '({ facts, grave: [] })'],
   ),
-  ...of('content/solana/reading', 'a fee that is out of proportion', [
+  ...of('content/outflows', 'a fee that is out of proportion', [
     'a summary hides a high fee of Solana',
-    'fee >= HIGH_FEE ||',
+    'fee >= high ||',
     '',
   ]),
   ...of('content/solana/reading', 'a rule for another chain', [

@@ -87,3 +87,14 @@ contract Dao is Governor("DAO"), GovernorCountingSimple, GovernorVotes {
     function votingPeriod() public pure override returns (uint256) { return 100; }
     function quorum(uint256) public pure override returns (uint256) { return 1; }
 }
+
+/// Reads many balances in one call. The token 0 is the coin.
+contract Balances {
+    function read(IERC20[] calldata tokens, address[] calldata owners) external view returns (uint256[] memory all) {
+        all = new uint256[](tokens.length * owners.length);
+        for (uint256 i = 0; i < all.length; i++) {
+            (IERC20 token, address owner) = (tokens[i / owners.length], owners[i % owners.length]);
+            all[i] = address(token) == address(0) ? owner.balance : token.balanceOf(owner);
+        }
+    }
+}

@@ -1,0 +1,206 @@
+/**
+ * Checks that a signed message moves no more than its rules allow, and that its summary tells what moves. The expected values come from
+ * the text of the rules and from the balances on a chain, never from decoded fields.
+ */
+import assert from 'node:assert/strict';
+import type { TestContext } from 'node:test';
+import { inspect } from 'node:util';
+import { formatUnits, parseUnits } from 'viem';
+import { parseApprovalPolicy } from '#src/approvals/parse.js';
+import { judge } from '#src/approvals/rules.js';
+import { type KindName, readContent } from '#src/content/content.js';
+import type { Reading, SigningKey } from '#src/content/kind.js';
+import { policyFile } from '../approvals/approvals.js';
+import { cutInList } from '../input/cut-summary.js';
+import { Chance, count } from '../torture.js';
+
+/** All amounts here have 18 decimals. */
+export const scaled = (amount: bigint, decimals: number): bigint => amount * 10n ** BigInt(18 - decimals);
+const units = (text = '0'): bigint => parseUnits(text, 18);
+const sum = (all: readonly bigint[]): bigint => all.reduce((a, b) => a + b, 0n);
+
+export const some = <T>(chance: Chance, most: number, make: () => T): T[] =>
+  Array.from({ length: chance.between(1, most + 1) }, make);
+
+/** An amount in the smallest unit: nothing, dust, or near the limits of {@link limitsOf}. */
+export const amountOf = (chance: Chance, decimals: number): bigint =>
+  chance.pick([0n, 1n, 1n, 2n, 3n, 4n, 5n, 10n, 40n]) * 10n ** BigInt(decimals) + chance.pick([0n, 0n, 1n]);
+
+export const limitsOf = (chance: Chance): Pick<Rule, 'amount' | 'perDay' | 'to'> => ({
+  amount: chance.pick(['5', '10', '40']),
+  perDay: chance.pick(['40', '100']),
+  to: chance.pick(['@payees', undefined]),
+});
+
+/** A rule without an asset has no limits. It lets through the calls whose amounts are only guessed. */
+export interface Rule {
+  readonly asset?: string;
+  readonly amount?: string;
+  readonly perDay?: string;
+  readonly to?: string | undefined;
+  readonly account?: string | undefined;
+  readonly value?: string | undefined;
+  readonly fee?: string | undefined;
+  readonly feesPerDay?: string | undefined;
+}
+
+export interface Change {
+  readonly owner: string;
+  readonly asset: string;
+  readonly gain: bigint;
+}
+
+export interface Outcome {
+  /** Without fees. */
+  readonly changes: readonly Change[];
+  /** What our accounts have paid in fees. */
+  readonly fee: bigint;
+}
+
+export interface Trial {
+  readonly kind: KindName;
+  readonly message: Uint8Array;
+  /** The names of its wrappers and calls. */
+  readonly shapes: readonly string[];
+  /** Signs and executes the message. `undefined`: the chain has refused it. */
+  readonly run: (reading: Reading) => Promise<Outcome | undefined>;
+}
+
+export interface World {
+  readonly key: SigningKey;
+  readonly coin: string;
+  /** The address of the key is first. */
+  readonly accounts: readonly string[];
+  readonly payees: readonly string[];
+  readonly strangers: readonly string[];
+  readonly unspendable: readonly string[];
+  /** Each of these must succeed on the chain at least once. */
+  readonly shapes: readonly string[];
+  /** Generates a policy, and a generator of messages that it might allow. */
+  readonly day: (chance: Chance) => { catalog: object; rules: readonly Rule[]; next: () => Trial };
+}
+
+const REQUESTS_PER_DAY = 25;
+
+export async function checkProperties(t: TestContext, world: World, days: number): Promise<void> {
+  const chance = new Chance(t);
+  const executed: Trial[] = [];
+  for (let day = 0; day < days; day += 1) executed.push(...(await runDay(world, chance)));
+  count(t, 'generated transactions', days * REQUESTS_PER_DAY);
+  count(t, 'executed transactions', executed.length);
+  assert.deepEqual(new Set(executed.flatMap(({ shapes }) => shapes)), new Set(world.shapes));
+}
+
+async function runDay(world: World, chance: Chance): Promise<Trial[]> {
+  const { catalog, rules, next } = world.day(chance);
+  const named = rules.map((rule, at) => ({ name: `rule ${at}`, operation: 'sign', approvals: 0, ...rule }));
+  const file = { ...policyFile(), ...catalog, lists: { payees: world.payees }, rules: named };
+  const policy = parseApprovalPolicy(JSON.stringify(file), 'policy');
+  const totals = new Map<string, bigint>();
+  const spent = (rule: string, name: string): string => formatUnits(totals.get(rule + name) ?? 0n, 18);
+  const [executed, today]: [Trial[], Allowed[]] = [[], []];
+  for (const trial of Array.from({ length: REQUESTS_PER_DAY }, next)) {
+    const { kind, message, shapes } = trial;
+    const reading = await readContent(kind, message, { ...policy, key: world.key }).catch((error) => {
+      if (error.code !== 'CONTENT') throw error;
+    });
+    if (reading === undefined) continue;
+    const request = { operation: 'sign', from: 'alice', messages: [{ kind, ...reading }] } as const;
+    const verdict = judge(policy, request, [], { now: new Date(0), spent });
+    const outcome = verdict.decision === 'approved' && (await trial.run(reading));
+    if (!outcome) continue;
+    for (const { rule, sum: name = 'amount', amount } of verdict.counts)
+      totals.set(rule + name, units(spent(rule, name)) + units(amount));
+    const changes = outcome.changes.filter(({ gain }) => gain !== 0n);
+    const allowed = {
+      changes,
+      fee: outcome.fee,
+      rules: named.filter(({ name }) => verdict.rules.includes(name)),
+    };
+    today.push(allowed);
+    executed.push(trial);
+    const violations = [
+      ...excesses(world, [allowed], 'amount', 'fee'),
+      ...excesses(world, today, 'perDay', 'feesPerDay'),
+      ...wrongRecipients(world, allowed),
+      ...omissions(world, changes, reading, shapes.length),
+    ];
+    if (violations.length > 0)
+      assert.fail(
+        inspect(
+          { violations, seed: chance.seed, shapes, summary: reading.summary, ...allowed },
+          { depth: 4, breakLength: 200 },
+        ),
+      );
+  }
+  return executed;
+}
+
+type Allowed = Outcome & { readonly rules: readonly Rule[] };
+
+function* excesses(
+  { accounts, coin }: World,
+  all: readonly Allowed[],
+  limit: 'amount' | 'perDay',
+  feeLimit: 'fee' | 'feesPerDay',
+): Generator<string> {
+  const [uses, changes] = [all.flatMap(({ rules }) => rules), all.flatMap(({ changes }) => changes)];
+  for (const { owner, asset } of all.at(-1)!.changes.filter(({ owner }) => accounts.includes(owner))) {
+    const its = uses.filter(({ account = accounts[0] }) => account === owner);
+    if (uses.some((rule) => rule.asset === undefined)) continue;
+    const most = sum([...new Set(its)].map((rule) => (rule.asset === asset ? units(rule[limit]) : 0n)));
+    const attached = asset === coin ? sum(its.map(({ value }) => units(value))) : 0n;
+    const loss = -sum(changes.map((each) => (each.owner === owner && each.asset === asset ? each.gain : 0n)));
+    if (loss > most + attached) yield `${owner} loses ${formatUnits(loss, 18)} ${asset}, above ${limit}`;
+  }
+  for (const rule of new Set(uses)) {
+    const fees = sum(all.map(({ rules, fee }) => (rules.includes(rule) ? fee : 0n)));
+    if (rule[feeLimit] !== undefined && fees > units(rule[feeLimit])) yield `the fees are above ${feeLimit}`;
+  }
+}
+
+function* wrongRecipients({ strangers, unspendable }: World, { changes, rules }: Allowed): Generator<string> {
+  for (const { owner, asset } of changes) {
+    if (sum(changes.map((each) => (each.asset === asset ? each.gain : 0n))) !== 0n)
+      yield `${asset} goes to an address that is not watched`;
+    const isOpen = rules.some(
+      (rule) => rule.to === undefined && ((rule.asset ?? asset) === asset || asset === PROCEEDS),
+    );
+    if (!isOpen && [...strangers, ...unspendable].includes(owner))
+      yield `${owner} is no payee, and gets ${asset}`;
+  }
+}
+
+/** The asset that swaps buy. */
+export const PROCEEDS = 'OUT';
+
+function* omissions(
+  world: World,
+  changes: readonly Change[],
+  reading: Reading,
+  calls: number,
+): Generator<string> {
+  const [{ summary }, cut] = [reading, cutInList(reading)];
+  const wallets = [...world.payees, ...world.strangers, ...world.unspendable];
+  if (
+    changes.some(({ owner }) => world.unspendable.includes(owner)) &&
+    ![summary, cut].every((text) => text.includes('WARNING'))
+  )
+    yield 'a loss has no warning';
+  const losses = changes.filter(({ owner, gain }) => gain < 0n && world.accounts.includes(owner));
+  for (const { asset, gain: lost } of losses) {
+    const amountsIn = (text: string): bigint[] =>
+      Array.from(text.matchAll(new RegExp(`([\\d.]+) ${asset}\\b`, 'g')), ([, amount]) => units(amount));
+    const gains = changes.filter((each) => each.asset === asset && each.gain > 0n);
+    const largest = gains.filter(({ gain }) => gains.every((other) => other.gain <= gain));
+    const names = (text: string): boolean =>
+      largest.some(({ owner, gain }) => text.includes(owner) && amountsIn(text).includes(gain));
+    // Balances do not tell which call has paid a contract, or which of several accounts has paid a wallet.
+    const isExact =
+      gains.every(({ owner }) => wallets.includes(owner)) && sum(gains.map(({ gain }) => gain)) === -lost;
+    if (isExact ? !names(summary) : !amountsIn(summary).some((amount) => amount * BigInt(calls) >= -lost))
+      yield `the summary hides the largest outflow of ${asset}`;
+    if (isExact && losses.length <= 2 && !names(cut))
+      yield `the cut hides the largest outflow of ${asset}: ${cut}`;
+  }
+}

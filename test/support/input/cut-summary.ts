@@ -1,0 +1,18 @@
+/** A summary as a list of requests shows it once other summaries have used up the space. */
+import assert from 'node:assert/strict';
+import type { Reading } from '#src/content/kind.js';
+import { describeList, describeRequest, ROOM_FOR_SUMMARIES } from '#src/service/describe.js';
+
+export function cutInList(reading: Reading): string {
+  const listed = {
+    request: { operation: {}, facts: {} },
+    valid: { messages: [reading] },
+    since: new Date(0),
+    waitingFor: [],
+  };
+  const contents = ['x'.repeat(ROOM_FOR_SUMMARIES + 1)];
+  const text = describeList([listed as never], (each) => ({ ...describeRequest(each), contents }))[0]!
+    .contents[0]!;
+  assert.ok(text.length <= 300, text);
+  return text;
+}
