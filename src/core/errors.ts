@@ -59,6 +59,8 @@ export interface MpcErrorDetails {
   /** Parties that are provably at fault or, for TIMEOUT, UNREACHABLE and PEER_LEFT, did not answer. Empty: nobody can be named. */
   readonly culprits?: readonly PartyName[];
   readonly cause?: unknown;
+  /** The id of a request that may go on in spite of the error. */
+  readonly request?: string | undefined;
 }
 
 /**
@@ -69,6 +71,8 @@ export class MpcError extends Error {
   readonly code: ErrorCode;
   readonly hint: string | undefined;
   readonly culprits: readonly PartyName[];
+  /** See {@link MpcErrorDetails.request}. */
+  declare readonly requestId?: string;
 
   constructor(code: ErrorCode, message: string, details: MpcErrorDetails = {}) {
     super(message, details.cause === undefined ? undefined : { cause: details.cause });
@@ -76,6 +80,7 @@ export class MpcError extends Error {
     this.code = code;
     this.hint = details.hint;
     this.culprits = details.culprits ?? [];
+    if (details.request !== undefined) this.requestId = details.request;
   }
 
   get exitStatus(): number {
@@ -101,6 +106,7 @@ export interface ErrorDescription {
   readonly hint?: string | undefined;
   readonly culprits: readonly PartyName[];
   readonly exit: number;
+  readonly request?: string | undefined;
 }
 
 /** What users and scripts see of an error: everything except its cause and stack. */
@@ -110,6 +116,7 @@ export const describeError = (error: MpcError): ErrorDescription => ({
   hint: error.hint,
   culprits: error.culprits,
   exit: error.exitStatus,
+  ...(error.requestId !== undefined && { request: error.requestId }),
 });
 
 /** Throws the signal's reason when the signal is aborted. */

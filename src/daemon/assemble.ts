@@ -15,6 +15,7 @@ import { PolicyApprovals, type StateFolder } from './approvals/policy-approvals.
 import type { DaemonContext } from './context.js';
 import { encodeControl, type Subject } from './control-messages.js';
 import { Daemon, type DaemonOptions } from './daemon.js';
+import { DiskWatch } from './disk-watch.js';
 import { EarlierRejections } from './history/earlier-rejections.js';
 import { KeptRequests } from './history/kept-requests.js';
 import { rememberDecision } from './history/remember.js';
@@ -114,6 +115,11 @@ export function assemble(parts: DaemonParts): Assembled {
     keys: new KeyRing(store, log, (keyId) => daemon.keyChanged(keyId)),
     locks: new KeyLocks({ self, clock, maxMillis: 2 * parts.operationMillis }),
     pool: new PresignaturePool(clock),
+    disks: new DiskWatch(
+      self,
+      clock,
+      (party, isStalled) => signal.aborted || daemon.diskChanged(party, isStalled),
+    ),
     flights: new Flights(self, peers),
     running: new RunningOperations(clock, parts.took),
     backups: new Backups(settings.backup, peers.cluster, self, recorder),
@@ -132,8 +138,7 @@ export function assemble(parts: DaemonParts): Assembled {
     post(to, subject, body) {
       const encoded = encodeControl(subject, body);
       // All records are on the disk before a message leaves. A failed message is reported as the loss of its receiver.
-      void recorder
-        .synced()
+      void (subject === 'disk' ? Promise.resolve() : recorder.synced())
         .then(() => peers.send(to, subject, encoded))
         .catch(() => {});
     },
@@ -154,6 +159,7 @@ export function assemble(parts: DaemonParts): Assembled {
       : byMode(request, ending);
   const daemon = new Daemon({ context, approval, version, console, logger, fatal, reachFolder });
   assembled = { daemon, context };
+  recorder.watch = () => context.disks.watch();
   statements.prohibitions.start();
   daemon.backups.start();
   return assembled;

@@ -14,6 +14,7 @@ import type { Journal } from '../storage/journal/journal.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
 import type { PolicyApprovals } from './approvals/policy-approvals.js';
 import type { ControlBody, Subject } from './control-messages.js';
+import type { DiskWatch } from './disk-watch.js';
 import type { EarlierRejections } from './history/earlier-rejections.js';
 import type { KeptRequests } from './history/kept-requests.js';
 import type { Backups } from './keys/backups.js';
@@ -40,6 +41,7 @@ export interface DaemonContext extends Recording {
   /** This party's shares of the signatures of lasting requests. */
   readonly shares: StoredShares;
   readonly pool: PresignaturePool;
+  readonly disks: DiskWatch;
   readonly flights: Flights;
   readonly running: RunningOperations;
   readonly compute: Compute;

@@ -224,6 +224,8 @@ export const CONTROL_SCHEMAS = {
   ...STATEMENT_SCHEMAS,
   ...RECOVERY_SCHEMAS,
   ...SURVEY_SCHEMAS,
+  /** The sender's disk hangs, or works again. */
+  disk: z.strictObject({ stalled: z.boolean() }),
   /** Make presignatures now, for the sender to use. */
   presign: z.strictObject({
     id,

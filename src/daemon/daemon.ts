@@ -3,6 +3,7 @@
  * it that each request ends, here and in the audit log.
  */
 
+import { partiesOf } from '../config/cluster.js';
 import { toHex } from '../core/bytes.js';
 import { UndecodableError } from '../core/codec.js';
 import { asMpcError, type ErrorCode, MpcError, type PartyName } from '../core/errors.js';
@@ -169,8 +170,19 @@ export class Daemon implements Disposable {
     this.reviews.keyChanged(toHex(keyId));
   }
 
+  /** The disk of `party`, which may be this one, hangs or works again. */
+  diskChanged(party: PartyName, stalled: boolean): void {
+    const { self, cluster, post } = this.#options.context;
+    if (stalled)
+      this.#options.logger.warn({ reason: `the disk of ${party} does not confirm writes` }, 'disk stalled');
+    if (party !== self) void this.#guard(() => this.initiator.answers.diskChanged(party));
+    else for (const peer of partiesOf(cluster)) if (peer !== self) post(peer, 'disk', { stalled });
+  }
+
   /** The link to `peer` is up. */
   linkUp(peer: PartyName): void {
+    const { self, disks, post } = this.#options.context;
+    if (disks.isStalled(self)) post(peer, 'disk', { stalled: true });
     // First: the greeting may lead to the removal of an approver who has frozen a key before.
     this.#options.context.statements.linkUp(peer);
     this.exchange.linkUp(peer);
@@ -189,6 +201,7 @@ export class Daemon implements Disposable {
   /** `peer` has restarted or is gone, and has forgotten everything. */
   lost(peer: PartyName, error: MpcError): void {
     this.#guard(() => {
+      this.#options.context.disks.told(peer, false);
       this.exchange.lost(peer);
       this.epochs.lost(peer);
       this.#options.context.pool.dropPeer(peer);
@@ -311,6 +324,7 @@ export class Daemon implements Disposable {
       await this.#refiller.help(from, body);
       this.#refiller.look();
     },
+    disk: (from, body) => this.#options.context.disks.told(from, body.stalled),
     discard: (from, body) => this.#refiller.discard(from, body.presignatures),
   };
 

@@ -1,10 +1,11 @@
 /** A daemon on a real machine: with TLS links, an audit log on the disk, and settings that can be read again. */
+
 import { setImmediate } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { type ClusterConfig, clusterParty, partiesOf } from '../config/cluster.js';
 import type { Settings } from '../config/settings.js';
 import { fromHex, randomBytes } from '../core/bytes.js';
-import { systemClock } from '../core/clock.js';
+import { pause, systemClock } from '../core/clock.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { Throttle } from '../network/throttle.js';
 import type { PartyEvent } from '../party/events.js';
@@ -13,7 +14,7 @@ import { tellsOfShares } from '../party/operations/table.js';
 import type { Party } from '../party/party.js';
 import type { AuditLog } from '../storage/audit/log.js';
 import type { AuditEventOf } from '../storage/audit/record.js';
-import { displayPath, reachFolder } from '../storage/files/files.js';
+import { displayPath, probeDisk, reachFolder } from '../storage/files/files.js';
 import { folderOnDisk } from '../storage/files/folder.js';
 import type { Journal } from '../storage/journal/journal.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
@@ -24,6 +25,7 @@ import { Notifier } from './approvals/notify.js';
 import type { PolicyApprovals } from './approvals/policy-approvals.js';
 import { type Assembled, assemble, type DaemonParts, type Peers } from './assemble.js';
 import type { Daemon } from './daemon.js';
+import { STALL_MILLIS } from './disk-watch.js';
 import { HistoryWriter } from './history/history-writer.js';
 import { Backups } from './keys/backups.js';
 import { Recorder } from './recorder.js';
@@ -106,6 +108,17 @@ export class Host implements Disposable {
       unfit: ({ message }) => logger.warn({ reason: message }, 'the certificate on disk is not used'),
     });
     this.#hearPeers();
+    void this.#probeDisk().catch(() => {});
+  }
+
+  /** An idle daemon syncs nothing, and must notice a hanging disk, too. Rejects when the daemon ends. */
+  async #probeDisk(): Promise<void> {
+    const { clock, signal, disks, store } = this.context;
+    for (;;) {
+      await pause(clock, STALL_MILLIS / 2, signal);
+      using _watch = disks.watch();
+      await probeDisk(store.folder);
+    }
   }
 
   /** The settings in force. */

@@ -36,6 +36,8 @@ export interface RecorderOptions {
 }
 
 export class Recorder {
+  /** Called when a background sync begins. The result is disposed at its end. */
+  watch: (() => Disposable) | undefined;
   readonly #options: RecorderOptions;
   /** The sync that runs, and the one after it, which is for records that came since. */
   #running: Promise<void> | undefined;
@@ -81,6 +83,7 @@ export class Recorder {
 
   async #syncAfter(running: Promise<void> | undefined): Promise<void> {
     await running;
+    using _watch = this.watch?.();
     await this.#options.pause();
     this.#running = this.#next;
     this.#next = undefined;

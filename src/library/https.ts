@@ -79,6 +79,7 @@ const failure = z.looseObject({
   culprits: z.array(z.string()).default([]),
   /** Set when the error is the end of a lasting request. */
   state: z.string().optional(),
+  request: z.string().optional(),
 });
 
 interface Question {
@@ -221,7 +222,11 @@ export class HttpsDoor implements Door {
     if (reply.status < 300 && answer !== undefined) return answer;
     const { data: error } = failure.safeParse(value);
     if (reply.status < 400 || error === undefined) throw strangeReply(this.#base, reply);
-    const thrown = new MpcError(error.code, error.message, { hint: error.hint, culprits: error.culprits });
+    const thrown = new MpcError(error.code, error.message, {
+      hint: error.hint,
+      culprits: error.culprits,
+      request: error.code === 'UNDECIDED' ? error.request : undefined,
+    });
     if (reply.status === 503 && error.state === undefined) busyAnswers.add(thrown);
     throw thrown;
   }

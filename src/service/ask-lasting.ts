@@ -1,4 +1,5 @@
 /** Orders that last from their first moment: those with `idempotencyKey` or `detach`. A repeated order joins the first request. */
+
 import { isLot } from '../config/operations.js';
 import { formatDuration } from '../core/duration.js';
 import { MpcError } from '../core/errors.js';
@@ -7,7 +8,7 @@ import type { EventSink } from '../party/events.js';
 import type { OperationName } from '../party/operations/table.js';
 import { splitOrder } from './asking.js';
 import { recognise } from './idempotency.js';
-import { resultOfLasting } from './lasting.js';
+import { resultOfLasting, undecided } from './lasting.js';
 import type { Asked, Asker, ServiceParts } from './parts.js';
 import type { OperationResult } from './schemas.js';
 
@@ -43,7 +44,7 @@ export async function askLasting<N extends OperationName>(
   const events = relayTo(asker.emit);
   const { id } =
     'id' in found ? found : await ask({ ...asker, emit: events.emit, repetition, lasting: found });
-  await context.synced();
+  await context.synced().catch(undecided(id));
   if (asking.detach) events.close();
 
   // The `timeout` of the first order ends the request. That of a repetition ends only its own waiting.

@@ -1,8 +1,10 @@
 /** Tells whether an order with an idempotency key repeats an earlier one. */
+
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { plainMessage } from '../content/content.js';
 import { MpcError } from '../core/errors.js';
+import { afterStorageFailure } from '../daemon/requests/request-errors.js';
 import { chooseKey } from '../party/choose-key.js';
 import { defaultKind, itemOrder } from '../party/operations/sign.js';
 import { type OperationName, operationOf } from '../party/operations/table.js';
@@ -29,6 +31,8 @@ export function recognise(
   const first = daemon.lasting.repeated(owner, { idempotencyKey });
   const asSent = hashOf(name, content);
   if (first?.facts.orders.includes(asSent)) return { id: first.id };
+  if (first?.facts.orders.length === 0)
+    throw afterStorageFailure(new MpcError('FILE', 'its stored content was damaged'), first.id);
   const inFull = hashOf(name, spelledOut(name, authorise(content), context.store));
   if (first === undefined) return { orders: [asSent, inFull] };
   if (first.facts.orders.includes(inFull)) return { id: first.id };

@@ -8,6 +8,7 @@ import {
   type LastingRequest,
   type Repetition,
 } from '../daemon/requests/lasting/store.js';
+import { afterStorageFailure } from '../daemon/requests/request-errors.js';
 import type { RequestState } from '../daemon/requests/states.js';
 import { chooseKey } from '../party/choose-key.js';
 import { printId } from '../protocol/key-share.js';
@@ -27,6 +28,13 @@ export interface Telling {
   /** Whether the messages of a signing are wanted. */
   readonly messages?: boolean | undefined;
 }
+
+/** Rethrows an error, a storage failure as `UNDECIDED`. */
+export const undecided =
+  (id: string | undefined) =>
+  (cause: unknown): never => {
+    throw afterStorageFailure(cause, id);
+  };
 
 const timeOf = (millis: number | undefined): string | undefined =>
   millis === undefined ? undefined : new Date(millis).toISOString();
@@ -120,8 +128,10 @@ export async function resultOfLasting(
   }: Partial<Pick<User, 'client' | 'signal'>> & { readonly hasOwnKeys?: boolean },
   millis?: number,
 ): Promise<OperationResult | undefined> {
-  const request = await daemon.lasting.wait(id, { signal, millis });
-  await context.synced();
+  const request = await daemon.lasting
+    .wait(id, { signal, millis })
+    .finally(context.synced)
+    .catch(undecided(id));
   if (request === undefined) throw notKept();
   const error = toldError(request, client !== undefined, hasOwnKeys);
   if (error !== undefined) throw error;

@@ -2,7 +2,7 @@
  * Chooses the parties that carry out each request of this party. The chooser proposes other parties when one refuses, fails or
  * stays away, and ends a request for which no quorum is left.
  */
-import type { MpcError, PartyName } from '../../core/errors.js';
+import { MpcError, type PartyName } from '../../core/errors.js';
 import { withOtherQuorum } from '../../party/quorum.js';
 import type { Announcer } from './announcer.js';
 import { Canvass, type CanvassContext, type Withheld } from './canvass.js';
@@ -15,7 +15,7 @@ export const ABSENT_MILLIS = 15_000;
 /** How long the proposed parties may take when others have approved. The proposed ones have failed least, and have presignatures. */
 const PROPOSED_MILLIS = 1_000;
 
-/** A peer whose shares do not fit counts as one with so many failures, and so is chosen after all others. */
+/** A peer whose shares do not fit or whose disk hangs counts as one with so many failures, and so is chosen after all others. */
 const STALE_FAILURES = 1_000_000;
 
 /** So many attempts take about half a minute. */
@@ -56,7 +56,10 @@ export class Chooser {
   }
 
   failuresOf(peer: PartyName): number {
-    return (this.#failures.get(peer) ?? 0) + (this.#isStale(peer) ? STALE_FAILURES : 0);
+    return (
+      (this.#failures.get(peer) ?? 0) +
+      (this.#isStale(peer) || this.#context.disks.isStalled(peer) ? STALE_FAILURES : 0)
+    );
   }
 
   succeeded({ peers }: OwnRequest): void {
@@ -106,6 +109,20 @@ export class Chooser {
       this.withhold(own, peer, { error });
   }
 
+  /** Others take the place of peers whose disks hang, if they can. Otherwise the request keeps waiting. */
+  #passOverStalled(own: OwnRequest): void {
+    const { disks, isUp } = this.#context;
+    for (const peer of own.peers) {
+      if (!disks.isStalled(peer) || own.canvass.withheld.has(peer) || own.isCommitted) continue;
+      // The signers of an attempt with stored partial signatures may have given theirs.
+      const used = own.partialSignature === 'none' ? [] : own.peers;
+      if (own.canvass.among((name) => isUp(name) && !disks.isStalled(name) && !used.includes(name)))
+        this.withhold(own, peer, {
+          error: new MpcError('TIMEOUT', `the disk of ${peer} hangs`, { culprits: [peer] }),
+        });
+    }
+  }
+
   /** The request for parties that are up and can make a share. The signers of an attempt that was cut off may have given theirs. */
   withoutCutOff({ canvass, cutOff, isReleased, self }: OwnRequest): ValidRequest | undefined {
     const signers = cutOff?.participants.parties.filter((name) => name !== self) ?? [];
@@ -130,6 +147,7 @@ export class Chooser {
 
   /** Looks at the answers again. The parties of an attempt stay until the attempt is over. */
   consider(own: OwnRequest, isLate = false): void {
+    if (own.ending === undefined) this.#passOverStalled(own);
     if (own.step !== 'waiting' || own.ending !== undefined) return;
     const before = own.chosen;
     if (before !== undefined && (own.cutOff ?? before) === before && own.canvass.isApproved(before)) return;
@@ -233,7 +251,7 @@ export class Chooser {
       this.#propose(own, other);
       return true;
     }
-    if (own.lasts && this.#asksAgain(own)) return this.#hasProposal(own, mayWait);
+    if (own.lasts && this.askAgain(own)) return this.#hasProposal(own, mayWait);
     if (mayWait && later !== undefined)
       own.startTimer('absent', () =>
         clock.after(ABSENT_MILLIS, () => {
@@ -244,11 +262,12 @@ export class Chooser {
     return false;
   }
 
-  /** Asks the peers again that were only too slow or lost in an attempt. Returns whether there are such. */
-  #asksAgain(own: OwnRequest): boolean {
+  /** Asks the peers again that were only too slow or lost in an attempt, or `only` one of them. Returns whether there are such. */
+  askAgain(own: OwnRequest, only?: PartyName): boolean {
     const { withheld } = own.canvass;
     const peers = [...withheld].filter(
-      ([, { by, error }]) => by === undefined && ['TIMEOUT', 'PEER_LEFT'].includes(error.code),
+      ([peer, { by, error }]) =>
+        peer === (only ?? peer) && by === undefined && ['TIMEOUT', 'PEER_LEFT'].includes(error.code),
     );
     for (const [peer] of peers) {
       own.canvass.readmit(peer);

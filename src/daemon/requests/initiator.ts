@@ -23,7 +23,7 @@ import { CutOffAttempts } from './cut-off-attempts.js';
 import { at, expiryOf, tooLateTo } from './open-request.js';
 import { type Caller, type InitiatorContext, OwnRequest, type RequestEnd } from './own-request.js';
 import { PeerAnswers } from './peer-answers.js';
-import { cancelled, expired, tooLong, unfinished } from './request-errors.js';
+import { afterStorageFailure, cancelled, expired, tooLong, unfinished } from './request-errors.js';
 import { effectRecord, recordFacts, recordRequested } from './request-records.js';
 import type { Reviewed } from './reviews.js';
 import { Scheduler, type SchedulerListeners } from './scheduler.js';
@@ -384,7 +384,8 @@ export class Initiator {
   /** Ends the request, unless it lasts and only the daemon stops. Returns the error for the caller. */
   #fail(own: OwnRequest, thrown: MpcError): MpcError {
     const { ending, canvass } = own;
-    if (own.lasts && ending !== undefined && ending.state === undefined) return ending.error;
+    if (own.lasts && ending !== undefined && ending.state === undefined)
+      return asMpcError(afterStorageFailure(ending.error, own.request.id));
     // A signing knows by itself whether its partial signature has left.
     const isUnknown = own.isCommitted && own.request.operation.name !== 'sign';
     const failure = isUnknown

@@ -86,6 +86,16 @@ export class PeerAnswers {
     this.#absences.set(peer, timer);
   }
 
+  /** The disk of `peer` hangs, or works again. */
+  diskChanged(peer: PartyName): void {
+    this.#quick.delete(peer);
+    for (const own of this.#own.values()) {
+      if (!this.#context.disks.isStalled(peer)) this.#chooser.askAgain(own, peer);
+      for (const absent of own.peers) if (this.#isAway(absent)) this.#chooser.passOver(own, absent);
+      this.#chooser.consider(own);
+    }
+  }
+
   answer(from: PartyName, id: string, body: ControlBody<'answer'>): void {
     const { approved, reason, quorum, refusal = { type: 'operator', reason } } = body;
     const own = this.#own.get(id);

@@ -40,6 +40,16 @@ export function expired(
   return timedOut(what, waitingFor, context, hint);
 }
 
+/** The error for the caller of the request `id`, which may outlive a storage failure. Any other `cause` stays as it is. */
+export const afterStorageFailure = (cause: unknown, id: string | undefined): unknown =>
+  id !== undefined && cause instanceof MpcError && cause.code === 'FILE'
+    ? new MpcError('UNDECIDED', `the outcome of the request ${id} is unknown: ${cause.message}`, {
+        hint: `do not make a new request; when the daemon's storage works again, repeat the call with its idempotency key, or run: ecdsa-mpc requests ${id}`,
+        request: id,
+        cause,
+      })
+    : cause;
+
 export const tooLong = (): MpcError =>
   new MpcError('USAGE', 'a daemon signs messages of at most 1 MiB, since every approver gets all of them', {
     hint: `${TOO_LARGE_HINT}; or stop the daemons and run \`sign\` at all parties of the quorum: that signs longer messages`,

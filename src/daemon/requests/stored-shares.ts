@@ -7,7 +7,7 @@ import { equalBytes, toHex } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
 import { bytesField } from '../../core/codec.js';
 import { MAX_DURATION_MILLIS } from '../../core/duration.js';
-import { asMpcError, invariant, type MpcError, type PartyName } from '../../core/errors.js';
+import { invariant, type MpcError, type PartyName } from '../../core/errors.js';
 import { curveByName } from '../../crypto/curve/curve.js';
 import type { Signature } from '../../crypto/curve/ecdsa.js';
 import { CURVE_NAMES } from '../../crypto/curve/names.js';
@@ -122,12 +122,12 @@ export class StoredShares {
 
   /** Whether this party has given up the attempt `name` at its request `id`. */
   isGivenUp(id: string, name: Uint8Array): boolean {
-    return read(this.#givenUp, id)?.names.some((each) => equalBytes(each, name)) === true;
+    return this.#givenUp.getIfIntact(id)?.names.some((each) => equalBytes(each, name)) === true;
   }
 
   /** The quorum of the last attempt at this party's request `id`, if other parties may have given shares in an earlier one. */
   lastQuorumOf(id: string): PartyName[] | undefined {
-    const quorum = read(this.#givenUp, id)?.quorum;
+    const quorum = this.#givenUp.getIfIntact(id)?.quorum;
     return quorum?.length ? quorum : undefined;
   }
 
@@ -166,9 +166,9 @@ export class StoredShares {
 
   /** Notes the name of the stored attempt, if there is one, and the quorum of the attempt that takes its place. */
   #noteGivenUp(id: string, quorum: PartyName[]): void {
-    const entry = read(this.#entries, id);
+    const entry = this.#entries.getIfIntact(id);
     const names = [
-      ...(read(this.#givenUp, id)?.names ?? []),
+      ...(this.#givenUp.getIfIntact(id)?.names ?? []),
       ...(entry === undefined ? [] : [nameOf(entry)]),
     ];
     // A peer that was away may ask for the end until the request expires there.
@@ -176,8 +176,9 @@ export class StoredShares {
     if (names.length > 0) this.#givenUp.put(id, { names, quorum }, until);
   }
 
+  /** A damaged value counts as missing. Then nothing is sent again, and the audit log still forbids a second share. */
   #entryOf(id: string): Entry | undefined {
-    const entry = this.#isOpen(id) ? read(this.#entries, id) : undefined;
+    const entry = this.#isOpen(id) ? this.#entries.getIfIntact(id) : undefined;
     return entry?.isGiven || !this.#hasBegun(id) ? entry : undefined;
   }
 
@@ -195,13 +196,3 @@ export class StoredShares {
 }
 
 const nameOf = ({ items }: Entry): Uint8Array => items[0]!.presignature;
-
-/** A damaged value counts as missing. Then nothing is sent again, and the audit log still forbids a second share. */
-function read<T>(shelf: Shelf<T>, id: string): T | undefined {
-  try {
-    return shelf.get(id);
-  } catch (error) {
-    if (asMpcError(error).code === 'FILE') return undefined;
-    throw error;
-  }
-}

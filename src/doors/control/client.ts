@@ -132,6 +132,7 @@ const errorSchema = z.strictObject({
   hint: z.string().optional(),
   culprits: z.array(z.string()),
   exit: z.int(),
+  request: z.string().optional(),
 });
 
 /** The event of a line; throws the error that it tells. */
@@ -149,8 +150,9 @@ export const errorOf = ({
   message,
   culprits,
   hint,
+  request,
 }: Omit<z.output<typeof errorSchema>, 'event' | 'party'>): MpcError =>
-  new MpcError(isErrorCode(code) ? code : 'BUG', message, { culprits, hint });
+  new MpcError(isErrorCode(code) ? code : 'BUG', message, { culprits, hint, request });
 
 function parseObject(line: string): PartyEvent | { readonly event: 'end' } {
   try {

@@ -18,7 +18,7 @@ export async function answer(call: Call, request: ClientRequest, millis?: number
   } catch (error) {
     const { state } = request;
     // Any other error tells nothing of the request.
-    if (state !== undefined && isEnd(state) && state !== 'done')
+    if (state !== undefined && isEnd(state) && state !== 'done' && asMpcError(error).requestId === undefined)
       call.set('ended', { request: request.id, state });
     throw error;
   }
@@ -57,10 +57,10 @@ export function describeHttpError(
   ended?: Ended,
 ): { readonly status: number; readonly body: object } {
   const error = asMpcError(cause);
-  const { code, message, hint, culprits } = error;
+  const { code, message, hint, culprits, requestId: request } = error;
   if (code === 'BUG') return { status: 500, body: { code, message: INTERNAL, ...ended } };
   // Status 503 would tell the client to ask again for what it has withdrawn.
   const isWithdrawn = ended?.state === 'cancelled' && code === 'INTERRUPTED';
   const status = error instanceof AuthenticationError ? 401 : isWithdrawn ? 409 : (STATUSES[code] ?? 500);
-  return { status, body: { code, message, hint, culprits, ...ended } };
+  return { status, body: { code, message, hint, culprits, request, ...ended } };
 }

@@ -2,6 +2,7 @@
  * Keeps a current manifest in each folder that holds a backup of a share in force. A manifest that cannot be written stops
  * nothing, and is reported until it can.
  */
+
 import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { equalBytes } from '../../core/bytes.js';
@@ -9,7 +10,14 @@ import { MpcError } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
 import { withHint } from '../../core/with-hint.js';
 import { printId } from '../../protocol/key-share.js';
-import { displayPath, isPlainFile, PUBLIC, putInPlace } from '../../storage/files/files.js';
+import {
+  displayPath,
+  exists,
+  isPlainFile,
+  isTransient,
+  PUBLIC,
+  putInPlace,
+} from '../../storage/files/files.js';
 import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import { nameOf, numberOf } from '../../storage/keystore/terms.js';
 import { inForce } from '../sharings.js';
@@ -130,12 +138,12 @@ const contentOf = (manifest: BackupManifest): unknown[] => {
   return [printId(sharing.shid), confirmedEpoch(manifest), attributes, pending, siblings];
 };
 
-/** Undefined if the file is missing or invalid. */
+/** Undefined if the file is missing or invalid. Throws transient errors. */
 export function validManifest(file: string): BackupManifest | undefined {
   try {
-    return isPlainFile(file) ? readManifest(file) : undefined;
+    return exists(file) && isPlainFile(file) ? readManifest(file) : undefined;
   } catch (error) {
-    if (error instanceof MpcError) return undefined;
+    if (error instanceof MpcError && !isTransient(error)) return undefined;
     throw error;
   }
 }

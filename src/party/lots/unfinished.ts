@@ -2,9 +2,11 @@
  * Notes the epochs with which a renewal of all keys has begun, until no key is left. No key shows whether its shares are new enough,
  * so the next run learns from this note which keys are done. A lost or damaged note costs only time.
  */
+
 import { z } from 'zod';
 import { jsonOf } from '../../core/json.js';
 import { printId } from '../../protocol/key-share.js';
+import { isTransient } from '../../storage/files/files.js';
 import { folderOnDisk, type SecretFolder } from '../../storage/files/folder.js';
 import type { Keystore, ListedKey } from '../../storage/keystore/keystore.js';
 import { inForce } from '../sharings.js';
@@ -59,7 +61,8 @@ export class UnfinishedLot {
       const note = noteSchema.parse(jsonOf(new TextDecoder().decode(bytes), FILE, 'FILE'));
       const age = now.getTime() - Date.parse(note.since);
       return age >= 0 && age < VALID_MILLIS ? note : undefined;
-    } catch {
+    } catch (error) {
+      if (isTransient(error)) throw error;
       return undefined;
     }
   }

@@ -4,7 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { anyOf } from '../../core/abort-signal.js';
 import { fromHex, toHex } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
-import { MpcError } from '../../core/errors.js';
+import { asMpcError, MpcError } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
 import { messageDigest } from '../../crypto/curve/digest.js';
 import { KeyDates } from '../../party/key-dates.js';
@@ -16,7 +16,7 @@ import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keys
 import { splitOrder } from '../asking.js';
 import { describeFrozen } from '../describe-frozen.js';
 import { sorted } from '../idempotency.js';
-import { recentLasting } from '../lasting.js';
+import { recentLasting, undecided } from '../lasting.js';
 import { parse } from '../parse.js';
 import type { Asked, Asker, User } from '../parts.js';
 import type { DescribedSignature, OperationResult } from '../schemas.js';
@@ -147,7 +147,7 @@ export class ClientSession {
     if (result !== undefined) return result;
     const { daemon, context } = this.#context.service;
     if (daemon.lasting.entry(request.id) === undefined && !request.keep()) return await request.outcome;
-    await context.synced();
+    await context.synced().catch(undecided(request.id));
     return undefined;
   }
 
@@ -257,7 +257,7 @@ export class ClientSession {
     if (asking.detach) {
       const request =
         found ?? (await requests.detach(accessKeyId, same, () => this.#askLasting(operation, order, asker)));
-      await service.context.synced();
+      await service.context.synced().catch(undecided(request.id));
       return request;
     }
     if (found !== undefined) return found;
@@ -306,7 +306,8 @@ export class ClientSession {
   #user(): User & Disposable {
     const { context, clients } = this.#context.service;
     const ending = anyOf(context.signal, clients.removalOf(this.client));
-    if (ending.signal.aborted) {
+    // The service answers a repeated call after a storage failure, since it knows the request.
+    if (ending.signal.aborted && asMpcError(ending.signal.reason).code !== 'FILE') {
       ending[Symbol.dispose]();
       throw ending.signal.reason;
     }

@@ -3,16 +3,19 @@
  * that are chained by their hashes (record.ts). One `sync` makes all records durable that were appended before. So the log
  * knows everything that happens: first it says that this party signs, then the share of the signature is sent.
  *
- * Nothing is ever overwritten. A crash leaves at most the beginning of a last line, and nothing was done because of it. A
+ * Nothing is ever overwritten. A crash can tear only the last write (last-write.ts), and nothing was done because of it. A
  * file that is full is kept as `audit-DATE-N.log`, N being the number of its last record. The next one follows its last record, and begins with all
  * that the daemon has to know of it, so that no daemon reads the earlier files again.
  */
+
 import { dirname, join } from 'node:path';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
-import { AppendedFile } from '../files/append.js';
+import { AppendedFile, type Line } from '../files/append.js';
+import { BlockFile } from '../files/blocks.js';
 import { displayPath, listFolder, newerVersion } from '../files/files.js';
 import type { BegunRequests } from './begun-requests.js';
 import { Chain } from './chain.js';
+import { LastWrite } from './last-write.js';
 import {
   type AuditEvent,
   type AuditRecord,
@@ -54,6 +57,9 @@ export class AuditLog implements Disposable {
   readonly #newest: AuditRecord[] = [];
   /** Length of what the file has taken over from the one before. */
   #carriedBytes = 0;
+  readonly #lastWrite: LastWrite;
+  /** The number of the last record that is known to be on the disk. */
+  #durable = 0;
 
   private constructor(
     file: AppendedFile,
@@ -62,22 +68,25 @@ export class AuditLog implements Disposable {
   ) {
     this.#file = file;
     this.#head = startOf(party);
+    this.#lastWrite = new LastWrite(dirname(file.path));
+    file.beforeWrite = () => this.#lastWrite.note(this.#durable);
   }
 
   /**
    * Opens the log of `party` in its state folder and checks the whole chain. The caller holds the lock of the folder. Cuts
-   * off what a crash has left of a last line, and records that. Throws `FILE` when the chain is broken, or the log is of
+   * off what a crash has left of the last write, and records that. Throws `FILE` when the chain is broken, or the log is of
    * another party or of a newer version.
    */
   static open(folder: string, party: PartyName, fullBytes = FULL_BYTES): AuditLog {
     const file = AppendedFile.open(join(folder, AUDIT_FILE));
+    const log = new AuditLog(file, party, fullBytes);
     try {
-      const log = new AuditLog(file, party, fullBytes);
       const left = log.#read();
+      log.#durable = log.#head.n;
       if (left > 0) log.#repair(left);
       return log;
     } catch (error) {
-      file[Symbol.dispose]();
+      log[Symbol.dispose]();
       throw error;
     }
   }
@@ -85,10 +94,11 @@ export class AuditLog implements Disposable {
   /** Reads all records. Returns the number of bytes after the last one. */
   #read(): number {
     const chain = new Chain(this.party);
+    let end = 0;
     for (const line of this.#file.lines(MAX_RECORD_BYTES)) {
-      // No crash leaves a line that is longer than any record, or a CR: an editor may have made one line of all records.
-      if (!line.isWhole && line.bytes !== undefined && !line.bytes.includes(CR)) return line.bytes.length;
       const { record, fault } = line.isWhole ? chain.read(line) : { fault: 'has no end' };
+      if (record === undefined && this.#isTorn(line, end)) return this.#file.length - end;
+      end = line.end;
       if (fault === NEWER) throw newerVersion(this.#file.path);
       if (record === undefined || fault !== undefined)
         throw new MpcError('FILE', `${displayPath(this.#file.path)}: line ${line.number} ${fault}`, {
@@ -102,6 +112,17 @@ export class AuditLog implements Disposable {
       this.#newest.length = 0;
     }
     return 0;
+  }
+
+  /** Whether a crash explains the invalid line at the offset `start`. The blocks of a write reach the disk in any order. */
+  #isTorn({ bytes, isWhole }: Line, start: number): boolean {
+    using file = new BlockFile(this.#file.path);
+    const before = (bytes ?? file.read(start, MAX_RECORD_BYTES)).includes(0)
+      ? this.#lastWrite.read()
+      : undefined;
+    if (before !== undefined) return before <= this.#head.n;
+    // No crash leaves a line that is longer than any record, or a CR: an editor may have made one line of all records.
+    return !isWhole && bytes !== undefined && !bytes.includes(CR);
   }
 
   #repair(bytes: number): void {
@@ -179,11 +200,14 @@ export class AuditLog implements Disposable {
    */
   sync(): void {
     this.#file.sync();
+    this.#durable = this.#head.n;
   }
 
   /** The same, while the daemon goes on, for all records so far and after `first`. Call it again only when it has settled. */
-  syncInBackground(first?: Promise<void>): Promise<void> {
-    return this.#file.syncInBackground(first);
+  async syncInBackground(first?: Promise<void>): Promise<void> {
+    const { n } = this.#head;
+    await this.#file.syncInBackground(first);
+    this.#durable = Math.max(this.#durable, n);
   }
 
   /** With many open requests a file takes more, so that at most half of all that is written is a repetition. */
@@ -202,6 +226,7 @@ export class AuditLog implements Disposable {
     for (const event of events) this.#requests.take(event);
     this.#head = head;
     this.#carriedBytes = bytes.length;
+    this.#durable = head.n;
   }
 
   #linesOf(events: readonly AuditEvent[]) {
@@ -216,5 +241,6 @@ export class AuditLog implements Disposable {
 
   [Symbol.dispose](): void {
     this.#file[Symbol.dispose]();
+    this.#lastWrite[Symbol.dispose]();
   }
 }

@@ -2,12 +2,22 @@
  * Files that only grow. They are read line by line, however long they are. One sync makes all durable that was appended
  * before. After a failure nothing more is appended until the file is opened again and its end is checked.
  */
+
 import * as fs from 'node:fs';
 import { dirname } from 'node:path';
 import { promisify } from 'node:util';
 import { invariant, MpcError } from '../../core/errors.js';
 import { savedPieces } from '../../core/saved-text.js';
-import { displayPath, fileError, putInPlace, READ_HINT, SECRET, syncFolder, withFile } from './files.js';
+import {
+  displayPath,
+  exists,
+  fileError,
+  putInPlace,
+  READ_HINT,
+  SECRET,
+  syncFolder,
+  withFile,
+} from './files.js';
 import { checkClosed } from './private.js';
 
 export interface Line {
@@ -108,8 +118,8 @@ const nextOf = (path: string): string => `${path}.next`;
  */
 function settleReplacement(path: string): void {
   const next = nextOf(path);
-  if (!fs.existsSync(next)) return;
-  if (fs.existsSync(path)) fs.rmSync(next);
+  if (!exists(next)) return;
+  if (exists(path)) fs.rmSync(next);
   else fs.renameSync(next, path);
 }
 
@@ -121,6 +131,8 @@ export class AppendedFile implements Disposable {
   /** The length of the file, and of what waits to be written. */
   #length: number;
   #failed = false;
+  /** Called before each write. If it throws, the write has failed. */
+  beforeWrite: () => void = () => {};
   /** The running {@link syncInBackground}, which needs the open file. */
   #syncing: Promise<void> | undefined;
 
@@ -223,8 +235,7 @@ export class AppendedFile implements Disposable {
     this.#change((handle) => {
       fs.fdatasyncSync(handle);
       const next = nextOf(this.path);
-      if (fs.existsSync(kept))
-        throw new MpcError('FILE', `${displayPath(kept)} exists already`, { hint: HINT });
+      if (exists(kept)) throw new MpcError('FILE', `${displayPath(kept)} exists already`, { hint: HINT });
       putInPlace(next, contents, SECRET);
       fs.renameSync(this.path, kept);
       // The old name must be gone before the new file can take it, also after a power failure.
@@ -247,7 +258,10 @@ export class AppendedFile implements Disposable {
         handle,
         this.#waiting.reduce((written, { length }) => written - length, this.#length),
       );
-      if (bytes.length > 0) fs.writeFileSync(handle, bytes);
+      if (bytes.length > 0) {
+        this.beforeWrite();
+        fs.writeFileSync(handle, bytes);
+      }
       this.#waiting = this.#waiting.slice(count);
       change(handle);
     });

@@ -36,11 +36,23 @@ const REASONS: Readonly<Record<string, string>> = {
   EROFS: 'lies on a read-only disk',
 };
 
+const NO_DESCRIPTORS = ['EMFILE', 'ENFILE'];
+
+/** Whether the system has failed, as with EIO or EMFILE. Such an error says nothing about the file, and the next try may succeed. */
+export function isTransient(error: unknown): boolean {
+  if (error instanceof MpcError) return isTransient(error.cause);
+  const code = codeOf(error);
+  return /^E[A-Z]+$/.test(code) && code !== 'ENAMETOOLONG' && !Object.hasOwn(REASONS, code);
+}
+
 /** An error of node:fs about `path`, in words. */
 export function fileError(path: string, cause: unknown, code: ErrorCode, hint: string): MpcError {
   const system = codeOf(cause);
   const reason = Object.hasOwn(REASONS, system) ? REASONS[system] : `cannot be used (${system || cause})`;
-  return new MpcError(code, `${displayPath(path)} ${reason}`, { hint, cause });
+  const remedy = NO_DESCRIPTORS.includes(system)
+    ? 'too many files are open: try again, or raise the limit (ulimit -n, LimitNOFILE)'
+    : hint;
+  return new MpcError(code, `${displayPath(path)} ${reason}`, { hint: remedy, cause });
 }
 
 /** Returns what `action` returns. Throws `FILE` about `path` when it fails. */
@@ -52,7 +64,7 @@ export function withFile<T>(path: string, hint: string, action: () => T, code: E
   }
 }
 
-const codeOf = (error: unknown): string => (error as NodeJS.ErrnoException).code ?? '';
+const codeOf = (error: unknown): string => (error as NodeJS.ErrnoException | undefined)?.code ?? '';
 
 /** The error for a file at `path` in a format that only later versions of this program know. */
 export const newerVersion = (path: string, code: ErrorCode = 'FILE'): MpcError =>
@@ -138,8 +150,15 @@ export const readPem = (path: string, failure: ReadFailure = {}): string => save
 /** The names in a folder. Throws `FILE` when it cannot be read. */
 export const listFolder = (path: string): string[] => withFile(path, READ_HINT, () => fs.readdirSync(path));
 
-/** Whether something stands at `path`. */
-export const exists = (path: string): boolean => fs.existsSync(path);
+/** Whether something is at `path`. Throws `FILE` when the system cannot tell at present. */
+export function exists(path: string): boolean {
+  try {
+    return fs.statSync(path, { throwIfNoEntry: false }) !== undefined;
+  } catch (error) {
+    if (isTransient(error)) throw fileError(path, error, 'FILE', 'check the disk, and try again');
+    return false;
+  }
+}
 
 /** Makes changes of names in the folder at `path` durable. */
 export function syncFolder(path: string): void {
@@ -323,6 +342,14 @@ export function folderIdentity(folder: string): string {
 
 /** Resolves when the file system of `folder` answers, whatever it says. A hanging mount blocks only a worker thread. */
 export const reachFolder = (folder: string): Promise<unknown> => fs.promises.statfs(folder).catch(() => {});
+
+/** Resolves when the disk of `folder` has answered a sync, whatever it says. */
+export const probeDisk = (folder: string): Promise<unknown> =>
+  new Promise((resolve) =>
+    fs.open(folder, 'r', (error, handle) =>
+      error ? resolve(error) : fs.fsync(handle, () => fs.close(handle, resolve)),
+    ),
+  );
 
 /** Throws `FILE` unless a new file can be written at `path`. For a check before long work. */
 export function checkNewFile(path: string): void {

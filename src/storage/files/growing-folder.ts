@@ -41,39 +41,67 @@ export interface GrowingFolder {
   /** Writes the next contents of a file while this process goes on. */
   stage(name: string, contents: Uint8Array): Promise<StagedFile>;
   remove(name: string): void;
+  /** Closes the files that are kept open for reading. */
+  close?(): void;
 }
 
-export const growingFolderOnDisk = (path: string): GrowingFolder => ({
-  path,
-  list: () => listFolder(path),
-  lengthOf: (name) => withFile(join(path, name), READ_HINT, () => fs.statSync(join(path, name)).size),
-  read: (name, offset, length) => readPiece(join(path, name), offset, length),
-  create: (name, contents) => writeNewFile(join(path, name), contents, SECRET),
-  open: (name) => AppendedFile.open(join(path, name)),
-  stage: (name, contents) => stage(path, name, contents),
-  remove: (name) => removeFile(join(path, name)),
-});
+/** So many files stay open for reading, so that a process without free descriptors can still read them. */
+const MAX_OPEN_FILES = 64;
 
-const readPiece = (path: string, offset: number, length: number): Uint8Array =>
-  withFile(path, READ_HINT, () => {
-    // Follows no symbolic link, and does not wait for the other end of a pipe.
-    const handle = fs.openSync(
-      path,
-      fs.constants.O_RDONLY | fs.constants.O_NOFOLLOW | fs.constants.O_NONBLOCK,
-    );
-    try {
-      const bytes = new Uint8Array(length);
-      let filled = 0;
-      for (let read = -1; read !== 0 && filled < length; filled += read)
-        read = fs.readSync(handle, bytes, filled, length - filled, offset + filled);
-      return bytes.subarray(0, filled);
-    } finally {
-      fs.closeSync(handle);
-    }
-  });
+export function growingFolderOnDisk(path: string): GrowingFolder {
+  const handles = new Map<string, number>();
+  const close = (name: string): void => {
+    const handle = handles.get(name);
+    if (handles.delete(name)) fs.closeSync(handle!);
+  };
+  const withHandle = <T>(name: string, act: (handle: number) => T): T =>
+    withFile(join(path, name), READ_HINT, () => {
+      if (!handles.has(name)) {
+        if (handles.size === MAX_OPEN_FILES) close(handles.keys().next().value!);
+        // Follows no symbolic link, and does not wait for the other end of a pipe.
+        const { O_RDONLY, O_NOFOLLOW, O_NONBLOCK } = fs.constants;
+        handles.set(name, fs.openSync(join(path, name), O_RDONLY | O_NOFOLLOW | O_NONBLOCK));
+      }
+      return act(handles.get(name)!);
+    });
+  const reopen = (name: string): void => {
+    close(name);
+    withHandle(name, () => {});
+  };
+  return {
+    path,
+    list: () => listFolder(path),
+    lengthOf: (name) => withFile(join(path, name), READ_HINT, () => fs.statSync(join(path, name)).size),
+    read: (name, offset, length) => withHandle(name, (handle) => readPiece(handle, offset, length)),
+    create(name, contents) {
+      writeNewFile(join(path, name), contents, SECRET);
+      reopen(name);
+    },
+    open: (name) => AppendedFile.open(join(path, name)),
+    stage: (name, contents) => stage(path, name, contents, () => reopen(name)),
+    remove(name) {
+      close(name);
+      removeFile(join(path, name));
+    },
+    close: () => [...handles.keys()].forEach(close),
+  };
+}
+
+function readPiece(handle: number, offset: number, length: number): Uint8Array {
+  const bytes = new Uint8Array(length);
+  let filled = 0;
+  for (let read = -1; read !== 0 && filled < length; filled += read)
+    read = fs.readSync(handle, bytes, filled, length - filled, offset + filled);
+  return bytes.subarray(0, filled);
+}
 
 /** The next opening of the key store erases a temporary file that a killed process has left. */
-async function stage(folder: string, name: string, contents: Uint8Array): Promise<StagedFile> {
+async function stage(
+  folder: string,
+  name: string,
+  contents: Uint8Array,
+  placed: () => void,
+): Promise<StagedFile> {
   const path = join(folder, name);
   const temporary = join(folder, temporaryName(path));
   const discard = (): void => withFile(temporary, WRITE_HINT, () => fs.rmSync(temporary, { force: true }));
@@ -93,6 +121,7 @@ async function stage(folder: string, name: string, contents: Uint8Array): Promis
     place: () =>
       withFile(path, WRITE_HINT, () => {
         fs.renameSync(temporary, path);
+        placed();
         syncFolder(folder);
       }),
     [Symbol.dispose]: discard,

@@ -165,6 +165,11 @@ export class JournalFiles implements Disposable {
     return file;
   }
 
+  /** Refuses all further changes. */
+  fail(error: unknown): void {
+    this.#failure ??= error;
+  }
+
   #guarded<T>(act: () => T): T {
     if (this.#failure !== undefined) throw this.#failure;
     invariant(!this.#isClosed, 'a closed journal was used');
@@ -179,6 +184,7 @@ export class JournalFiles implements Disposable {
   /** Closes the files as a kill would: changes that wait are lost. */
   [Symbol.dispose](): void {
     this.#isClosed = true;
+    this.folder.close?.();
     this.#file?.[Symbol.dispose]();
   }
 }

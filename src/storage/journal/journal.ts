@@ -5,10 +5,12 @@
  * A change is seen at once, and is durable after the next sync. Changes reach the disk in their order. A journal that was never
  * changed has no file.
  */
+
 import type { z } from 'zod';
 import type { Clock } from '../../core/clock.js';
 import { decodeOwn, encodeAs } from '../../core/codec.js';
 import { asMpcError, invariant, type MpcError } from '../../core/errors.js';
+import { isTransient } from '../files/files.js';
 import type { GrowingFolder } from '../files/growing-folder.js';
 import { compact } from './compaction.js';
 import type { Entry } from './entries.js';
@@ -20,6 +22,11 @@ import { damaged } from './segment.js';
 export interface Shelf<T> {
   /** Reads the disk. Throws `FILE` when the value is damaged. */
   get(key: string): T | undefined;
+  /**
+   * The same for a caller that cannot try later: a damaged value counts as missing. An I/O error must not look like that, so
+   * after some tries it fails the journal, and is thrown.
+   */
+  getIfIntact(key: string): T | undefined;
   has(key: string): boolean;
   /** Keeps `value` until `keepUntil` (milliseconds since 1970), or for ever. Throws `FILE` when the journal has failed. */
   put(key: string, value: T, keepUntil?: Date | number): void;
@@ -42,6 +49,7 @@ export interface JournalOptions {
 
 const MAX_KEY_BYTES = 1024;
 const MAX_VALUE_BYTES = 64 * 2 ** 20;
+const READ_TRIES = 3;
 const FULL_BYTES = 4 * 2 ** 20;
 
 /** What is not needed any more leaves the disk within this time. */
@@ -75,6 +83,7 @@ export class Journal implements Disposable {
       return new Journal(options, new JournalFiles(options.folder, seals, options.fullBytes ?? FULL_BYTES));
     } catch (error) {
       seals[Symbol.dispose]();
+      options.folder.close?.();
       throw error;
     }
   }
@@ -89,7 +98,8 @@ export class Journal implements Disposable {
       const entry = entries.get(key);
       return entry !== undefined && entry.until > now() ? entry : undefined;
     };
-    return {
+    const shelf: Shelf<z.output<S>> = {
+      getIfIntact: (key) => this.#ifIntact(() => shelf.get(key)),
       has: (key) => find(key) !== undefined,
       get: (key) => {
         const entry = find(key);
@@ -118,6 +128,20 @@ export class Journal implements Disposable {
         return keys;
       },
     };
+    return shelf;
+  }
+
+  #ifIntact<T>(read: () => T, tries = READ_TRIES): T | undefined {
+    try {
+      return read();
+    } catch (error) {
+      if (asMpcError(error).code !== 'FILE') throw error;
+      if (!isTransient(error)) return undefined;
+      if (tries > 1) return this.#ifIntact(read, tries - 1);
+      this.#files.fail(error);
+      this.onChange();
+      throw error;
+    }
   }
 
   /** Makes all changes durable. Throws `FILE` when it fails, and then always. */

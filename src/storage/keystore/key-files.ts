@@ -8,12 +8,13 @@
  * An opening reads of each manifest what lists its key, and the first use of a key all of it. Neither the use of a key nor a
  * change takes longer with more keys. A damaged manifest keeps only its own key from use.
  */
+
 import { hkdfSync } from 'node:crypto';
 import { join } from 'node:path';
 import { fromHex, Secret, toHex } from '../../core/bytes.js';
 import { UndecodableError } from '../../core/codec.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
-import { displayPath, isTemporary, newerVersion } from '../files/files.js';
+import { displayPath, isTemporary, isTransient, newerVersion } from '../files/files.js';
 import type { SecretFolder } from '../files/folder.js';
 import { RESTORE_HINT } from './header.js';
 import type { Lock } from './lock.js';
@@ -272,7 +273,7 @@ export class KeyFiles implements Disposable {
     throw isNewer ? newerVersion(join(this.#folder.path, file)) : this.damaged(file);
   }
 
-  /** What `decode` finds in the manifest of a key, `undefined` when there is none, or why it cannot be read. */
+  /** What `decode` finds in the manifest of a key, `undefined` when there is none, or why it is unusable. Throws transient errors. */
   #readManifest<T>(
     keyId: Uint8Array,
     decode: (content: Uint8Array, version: number) => T,
@@ -285,7 +286,7 @@ export class KeyFiles implements Disposable {
       return decode(content.bytes, opened.version);
     } catch (error) {
       if (error instanceof UndecodableError) return this.damaged(file, error);
-      if (error instanceof MpcError && error.code === 'FILE') return error;
+      if (error instanceof MpcError && error.code === 'FILE' && !isTransient(error)) return error;
       throw error;
     }
   }

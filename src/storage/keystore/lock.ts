@@ -92,7 +92,9 @@ const thisProcess = (): Holder => ({
 function stateOf(holder: Holder): 'running' | 'ended' | 'unknown' {
   const here = thisProcess();
   const isSameHost = holder.host === here.host;
-  if (holder.boot !== undefined && holder.boot !== here.boot) return isSameHost ? 'ended' : 'unknown';
+  // A host name does not prove a reboot: a pod keeps its name on another node. It decides only for holders that never renew.
+  if (holder.boot !== undefined && holder.boot !== here.boot)
+    return isSameHost && holder.version === undefined ? 'ended' : 'unknown';
   if (holder.namespace === undefined ? !isSameHost : holder.namespace !== here.namespace) return 'unknown';
   try {
     process.kill(holder.pid, 0);
@@ -125,8 +127,9 @@ function changedAt(path: string): number | undefined {
   try {
     handle = fs.openSync(path, 'r');
     return fs.fstatSync(handle).mtimeMs;
-  } catch {
-    return undefined;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
+    throw error;
   } finally {
     if (handle !== undefined) fs.closeSync(handle);
   }
@@ -190,9 +193,15 @@ function take(folder: string, last: number): Lock | undefined {
     return undefined;
   }
   for (const each of lower) fs.rmSync(each, { force: true });
+  let isRenewing = false;
   const timer = setInterval(() => {
+    // On a hanging disk, each further call would block another thread.
+    if (isRenewing) return;
+    isRenewing = true;
     const now = new Date();
-    fs.utimes(path, now, now, () => {});
+    fs.utimes(path, now, now, () => {
+      isRenewing = false;
+    });
   }, RENEWAL_MILLIS).unref();
   return {
     check: () => checkHeld(folder, own),

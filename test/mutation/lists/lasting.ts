@@ -10,7 +10,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a result is given out before it is on the disk',
     file: 'service/lasting',
-    edits: [['await context.synced();', ';']],
+    edits: [['.finally(context.synced)', '']],
     test: DAEMON,
     named: 'neither the id nor the result',
   },

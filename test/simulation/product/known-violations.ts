@@ -38,18 +38,4 @@ export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {
       steps.some((step) => step.action === 'jump-clock' && (type === 'probed' || step.party === party)),
     seed: 133,
   },
-  /** A caller gets a disk error, and the request is signed all the same. */
-  'failed-order-lives-on': { symptoms: { 'G6 definite failure': /EIO/ }, after: [['fail-disk']], seed: 138 },
-  /** After a passing read error, a request is stored as damaged, and its idempotency key fits no call. */
-  'no-descriptors-spoil-the-result': {
-    symptoms: { 'G6 definite failure': /has other content/ },
-    after: [['fail-disk']],
-    seed: undefined,
-  },
-  /** The initiator keeps waiting for a peer whose disk hangs. */
-  'stalled-disk-stops-signing': {
-    symptoms: { 'G8 failover': /could sign/ },
-    after: [['stall-disk']],
-    seed: 4599,
-  },
 };

@@ -70,6 +70,9 @@ const recordsIn = (folder: string) =>
 const eventsIn = (folder: string): AuditEvent[] =>
   recordsIn(folder).map(({ n: _n, time: _time, previous: _previous, hash: _hash, ...event }) => event);
 
+/** The calls that create and open the file `last-write`. */
+const FIRST_MARK = ['openSync', 'writeFileSync', 'fsyncSync', 'renameSync', 'fsyncSync', 'openSync'];
+
 const BEGUN = [1, 2, 3].map(requestId);
 
 /** What a log says that is opened, and closed again. */
@@ -454,6 +457,44 @@ test('what a crash left of a last line is cut off, and recorded', () => {
   assert.deepEqual(eventsIn(folder), [opened('alice')]);
 });
 
+test('zeros in the last write are cut off, and zeros before it are damage', async () => {
+  const folder = newFolder();
+  const [path, mark] = [join(folder, AUDIT_FILE), join(folder, 'last-write')];
+  let durable = 0;
+  {
+    using log = AuditLog.open(folder, 'alice');
+    for (const events of [[opened('alice')], signature(1, 'alice'), signature(2, 'alice')]) {
+      durable = statSync(path).size;
+      for (const event of events) log.append(event);
+      await log.syncInBackground();
+    }
+  }
+  const [whole, marked] = [readFileSync(path), readFileSync(mark, 'utf8')];
+  assert.equal(marked, 'ecdsa-mpc last-write 1\n0000000000000005\n');
+  const tear = (at: number, zeros: number): void => {
+    writeFileSync(
+      path,
+      Buffer.concat([whole.subarray(0, at), Buffer.alloc(zeros), whole.subarray(at + zeros)]),
+    );
+    writeFileSync(mark, marked);
+  };
+  for (const zeros of [512, whole.length, 2 * MAX_RECORD_BYTES]) {
+    for (const at of [durable, durable + 700]) {
+      tear(at, zeros);
+      assert.deepEqual(stateOf(folder).begun, [requestId(1)]);
+      assert.equal(eventsIn(folder).at(-1)?.event, 'repaired');
+      assert.deepEqual((await verifyLogs([path])).faults, []);
+    }
+    for (const at of [0, durable - 700, durable - 1]) {
+      tear(at, zeros);
+      refused(folder, /: line [1-5] /);
+    }
+  }
+  tear(durable, 512);
+  rmSync(mark);
+  refused(folder, /: line 6 /);
+});
+
 test('on a disk that fails at any call, what was appended is there, and nothing that was not', () => {
   const events = [opened('alice'), ...signature(1, 'alice')];
   const more = asksToSign(2);
@@ -469,7 +510,7 @@ test('on a disk that fails at any call, what was appended is there, and nothing 
   const { calls } = onFaultyDisk(() => appendAll(sound, []));
   assert.deepEqual(
     calls.map(({ name }) => name),
-    ['openSync', 'fsyncSync', ...events.flatMap(() => ['writeFileSync', 'fdatasyncSync'])],
+    ['openSync', 'fsyncSync', ...FIRST_MARK, ...events.flatMap(() => ['writeFileSync', 'fdatasyncSync'])],
   );
   for (const [at, { name }] of calls.entries()) {
     for (const kind of ['dies', 'dies writing', 'fails', 'fails writing'] as const) {
@@ -502,7 +543,15 @@ test('a repair that is cut off at any call is made by the next opening', () => {
   const { calls } = onFaultyDisk(() => stateOf(sound));
   assert.deepEqual(
     calls.map(({ name }) => name),
-    ['openSync', 'fsyncSync', 'ftruncateSync', 'fdatasyncSync', 'writeFileSync', 'fdatasyncSync'],
+    [
+      'openSync',
+      'fsyncSync',
+      'ftruncateSync',
+      'fdatasyncSync',
+      ...FIRST_MARK,
+      'writeFileSync',
+      'fdatasyncSync',
+    ],
   );
   for (const at of calls.keys()) {
     for (const kind of ['dies', 'dies writing', 'fails', 'fails writing'] as const) {
@@ -637,7 +686,7 @@ test('a change of files that is cut off at any call loses nothing, and the next 
         logs.reduce((sum, { signatures }) => sum + signatures, 0),
         1,
       );
-      assert.ok(readdirSync(folder).every((name) => name.endsWith('.log') || name.endsWith('.tmp')));
+      assert.ok(readdirSync(folder).every((name) => /\.log$|\.tmp$|^last-write$/.test(name)));
     }
   }
 });

@@ -3,6 +3,7 @@ import { type ChildProcess, fork, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
   chmodSync,
+  default as fs,
   mkdirSync,
   readdirSync,
   readFileSync,
@@ -12,6 +13,7 @@ import {
   utimesSync,
   writeFileSync,
 } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
@@ -149,6 +151,26 @@ function lockElsewhere(folder: string, times: number): string {
   renew(times);
   return path;
 }
+
+test('a lock of the same host name and another boot is taken only when it is seen not to be renewed', async ({
+  mock,
+}) => {
+  const folder = freshFolder();
+  const path = lockOf(folder, { version: 2, pid: 1, host: hostname(), boot: 'another' });
+  const taking = takeLock(folder, 20);
+  utimesSync(path, 1, 1);
+  await assert.rejects(taking, { message: /is in use by process 1 on/ });
+  const open = fs.openSync;
+  mock.method(fs, 'openSync', (...given: Parameters<typeof open>) => {
+    if (given[0] === path && given[1] === 'r') throw Object.assign(new Error('stale'), { code: 'ESTALE' });
+    return open(...given);
+  });
+  syncBuiltinESMExports();
+  await assert.rejects(takeLock(folder, 20), { message: /ESTALE/ });
+  mock.restoreAll();
+  syncBuiltinESMExports();
+  (await takeLock(folder, 20))[Symbol.dispose]();
+});
 
 test('a holder in another container that renews its lock is left alone', async () => {
   const folder = freshFolder();

@@ -188,6 +188,7 @@ export const BODIES: { readonly [S in Subject]: ControlBody<S> } = {
   statements: { statements: Object.values(STATEMENTS), first: true, last: false },
   'statements-wanted': {},
   presign: { id, key: common.key, quorum: ['alice', 'bob'], count: 8 },
+  disk: { stalled: true },
   discard: { presignatures: [id] },
 };
 

@@ -147,7 +147,8 @@ export class KilledParties {
       0,
     );
     const found = names.filter(
-      (name) => !['keystore.json', 'audit.log', 'losses'].includes(name) && !locks.includes(name),
+      (name) =>
+        !['keystore.json', 'audit.log', 'last-write', 'losses'].includes(name) && !locks.includes(name),
     );
     assert.equal(found.length, needed, names.join(' '));
   }

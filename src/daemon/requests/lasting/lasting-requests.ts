@@ -2,9 +2,10 @@
  * The requests of this party that outlast their callers and the daemon. Each is put into the journal before the audit log records
  * that it lasts, and its end before the log records that end. Whoever tells a user of either must wait for `context.synced()`.
  */
+
 import { whenAborted } from '../../../core/abort-signal.js';
 import { Semaphore } from '../../../core/condition.js';
-import { invariant, MpcError } from '../../../core/errors.js';
+import { asMpcError, invariant, MpcError } from '../../../core/errors.js';
 import type { KeyMaker } from '../../../party/operations/operation.js';
 import { type OperationName, operationOf } from '../../../party/operations/table.js';
 import { graveIn } from '../../approvals/approval-request.js';
@@ -12,7 +13,7 @@ import type { DaemonContext } from '../../context.js';
 import { encodeRequest } from '../../control-messages.js';
 import { tooLateTo } from '../open-request.js';
 import type { Caller, OwnRequest, RequestEnd } from '../own-request.js';
-import { cancelled } from '../request-errors.js';
+import { afterStorageFailure, cancelled } from '../request-errors.js';
 import type { RequestState } from '../states.js';
 import { mayHaveTakenEffect } from '../states.js';
 import type { ValidRequest } from '../validate-request.js';
@@ -113,7 +114,13 @@ export class LastingRequests {
     try {
       return this.#daemon.open(request, { ...caller, signal: this.#context.signal, lasts: true });
     } catch (error) {
-      this.#store.remove(entry);
+      try {
+        this.#store.remove(entry);
+        if (asMpcError(error).code === 'FILE') this.#context.sync();
+      } catch (failure) {
+        // The request may be on the disk, and its removal is not.
+        throw afterStorageFailure(failure, entry.id);
+      }
       throw error;
     }
   }
@@ -180,9 +187,19 @@ export class LastingRequests {
     return this.#read(this.entry(id));
   }
 
-  /** The latest request of `owner` with that idempotency key or order. */
+  /** The latest request of `owner` with that idempotency key or order. Throws `UNDECIDED` when it cannot be read. */
   repeated(owner: string | undefined, repetition: Repetition): LastingRequest | undefined {
-    return this.#read(this.#store.catalogue.named(nameOf(owner, repetition)));
+    const id = this.idOf(owner, repetition);
+    try {
+      return id === undefined ? undefined : this.find(id);
+    } catch (error) {
+      throw afterStorageFailure(error, id);
+    }
+  }
+
+  /** Its id, without reading the disk. */
+  idOf(owner: string | undefined, repetition: Repetition): string | undefined {
+    return this.#store.catalogue.named(nameOf(owner, repetition))?.id;
   }
 
   /** Lets one of equal orders in at a time, from its look at {@link repeated} until it is open. Rejects with the signal's reason. */

@@ -1,4 +1,5 @@
 /** Takes up the lasting requests of an earlier daemon, one in each turn of the event loop: new requests are served in between. */
+
 import { setImmediate } from 'node:timers/promises';
 import { Condition } from '../../../core/condition.js';
 import { formatDuration } from '../../../core/duration.js';
@@ -7,6 +8,7 @@ import { newTarget } from '../../../party/backups/stored-backup.js';
 import { timeOf } from '../../../party/operations/fields.js';
 import type { KeyMaker, Outcome } from '../../../party/operations/operation.js';
 import type { Request } from '../../../party/operations/table.js';
+import { isTransient } from '../../../storage/files/files.js';
 import type { DaemonContext } from '../../context.js';
 import type { Initiator } from '../initiator.js';
 import { at, expiryOf } from '../open-request.js';
@@ -27,6 +29,8 @@ export interface Asking {
 
 /** A start waits so long for the requests, so that lists are whole at once unless there are many. */
 const AWAITED_MILLIS = 500;
+/** The pause after an I/O error. */
+const RETRY_MILLIS = 1_000;
 
 /** Sets the timer for the caller's own time limit, if there is one. */
 type Deadline = (() => Disposable) | undefined;
@@ -102,7 +106,8 @@ export class Resuming {
       // The end is stored and recorded, and nobody waits here.
       await daemon.run(own).catch(() => {});
     } catch (cause) {
-      if (isOpen())
+      if (isTransient(cause)) context.clock.after(RETRY_MILLIS, () => void this.#resume(entry, next));
+      else if (isOpen())
         this.#guarded(() => end(entry.id, { state: 'failed', error: notResumed(asMpcError(cause)) }));
     }
   }

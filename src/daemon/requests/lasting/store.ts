@@ -128,7 +128,8 @@ export class LastingStore {
 
   /** Stores the end of an open request until that time. The caller must {@link close} the open entry then. */
   end(open: Entry, state: RequestState, end: StoredEnd, until: number): LastingRequest {
-    const asked = this.#readable(open);
+    // A damaged request must get its end, too.
+    const asked = this.#open.getIfIntact(labelOf(open));
     const facts = asked?.facts ?? {
       operation: 'unknown',
       summary: 'a damaged request',
@@ -145,15 +146,5 @@ export class LastingStore {
 
   close(open: Entry): void {
     this.#open.delete(labelOf(open));
-  }
-
-  /** A damaged request must get its end, too. */
-  #readable(open: Entry): StoredOpen | undefined {
-    try {
-      return this.#open.get(labelOf(open));
-    } catch (error) {
-      if (error instanceof MpcError && error.code === 'FILE') return undefined;
-      throw error;
-    }
   }
 }

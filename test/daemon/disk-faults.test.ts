@@ -1,0 +1,169 @@
+// Daemons whose disks hang, or fail for a moment.
+import '../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import fs from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
+import { join } from 'node:path';
+import { after, mock, test } from 'node:test';
+import { fromHex } from '#src/core/bytes.js';
+import { describeError, MpcError } from '#src/core/errors.js';
+import { DiskWatch, RECOVERY_MILLIS, STALL_MILLIS } from '#src/daemon/disk-watch.js';
+import { describeHttpError } from '#src/doors/http/answers.js';
+import { validManifest } from '#src/party/backups/manifests.js';
+import { exists, isTransient } from '#src/storage/files/files.js';
+import { TestClock } from '../support/daemons/clock.js';
+import { DaemonsWithKey, hasRequests, nobody } from '../support/daemons/daemons.js';
+import { APPROVED, LastingPair, orderOf } from '../support/daemons/lasting.js';
+import { until } from '../support/until.js';
+
+const two = new DaemonsWithKey(['alice', 'bob'], 2);
+const three = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
+after(() => {
+  for (const each of [two, three]) each[Symbol.dispose]();
+});
+
+const ORDER = orderOf('pay', { idempotencyKey: 'invoice-17' });
+
+async function whileFailing<T>(
+  call: 'openSync' | 'readSync' | 'statSync',
+  code: string,
+  act: () => T,
+): Promise<Awaited<T>> {
+  const failing = mock.method(fs, call, () => {
+    throw Object.assign(new Error(code), { code });
+  });
+  syncBuiltinESMExports();
+  try {
+    return await act();
+  } finally {
+    failing.mock.restore();
+    syncBuiltinESMExports();
+  }
+}
+
+function breakLog(pair: LastingPair, method: 'append' | 'syncInBackground' = 'syncInBackground'): void {
+  const { audit, journal } = pair.alice;
+  audit[method] = () => {
+    journal.sync();
+    journal.syncInBackground = () => undefined;
+    throw new MpcError('FILE', 'the disk is full');
+  };
+}
+
+async function restart(pair: LastingPair): Promise<void> {
+  pair.daemons.kill('alice');
+  await pair.start();
+}
+
+test('a peer whose disk hangs is passed over, and is chosen again when the disk works', async () => {
+  const pair = await LastingPair.of(three);
+  const clock = new TestClock();
+  await pair.daemons.start('charlie');
+  pair.daemons.kill('bob');
+  const bob = await pair.daemons.start('bob', { clock });
+  const signersOf = async (id: string): Promise<unknown> => (await pair.endOf(id)).parties?.join();
+  assert.equal(await signersOf(await pair.detach(orderOf('before'))), 'alice,bob');
+  await hasRequests(bob, 0);
+  await bob.context.synced();
+  let release: (() => void) | undefined;
+  mock.method(
+    bob.audit,
+    'syncInBackground',
+    () =>
+      new Promise<void>((resolve) => {
+        release = resolve;
+      }),
+    { times: 1 },
+  );
+  const first = await pair.detach(orderOf('first'));
+  const pinned = await pair.detach(orderOf('pinned', { quorum: ['alice', 'bob'] }));
+  await until(() => release !== undefined, 'the sync');
+  for (const _ of [1, 2]) clock.pass(STALL_MILLIS / 2);
+  assert.equal(await signersOf(first), 'alice,charlie');
+  assert.equal(await signersOf(await pair.detach(orderOf('second'))), 'alice,charlie');
+  release!();
+  assert.equal(await signersOf(pinned), 'alice,bob');
+  await until(() => !pair.alice.context.disks.isStalled('bob'), 'the recovery');
+  assert.equal(await signersOf(await pair.detach(orderOf('after'))), 'alice,bob');
+});
+
+test('a suspended process does not blame its disk, and a flapping peer stays stalled', () => {
+  const [clock, changes] = [new TestClock(), [] as string[]];
+  const disks = new DiskWatch('alice', clock, (...change) => changes.push(change.join()));
+  const sync = disks.watch();
+  clock.pass(10 * STALL_MILLIS);
+  sync[Symbol.dispose]();
+  for (const isStalled of [true, false, true, false, true]) disks.told('bob', isStalled);
+  clock.pass(STALL_MILLIS + RECOVERY_MILLIS);
+  assert.deepEqual(changes, ['bob,true']);
+});
+
+test('a request ends with its content while no descriptor is free', async () => {
+  const pair = await LastingPair.of(two);
+  const { id } = await pair.ask(ORDER);
+  await hasRequests(pair.bob, 1);
+  await whileFailing('openSync', 'EMFILE', () => pair.run('cancel', { id }, nobody()));
+  assert.equal((await pair.ask(ORDER)).id, id);
+  assert.deepEqual(pair.alice.faults, []);
+});
+
+test('a read error is never stored, and callers get the id of the request', async () => {
+  const pair = await LastingPair.of(two);
+  const { id } = await pair.ask(ORDER);
+  await hasRequests(pair.bob, 1);
+  const unknown = { code: 'UNDECIDED', requestId: id };
+  await whileFailing('readSync', 'EIO', async () => {
+    await assert.rejects(pair.ask(ORDER), unknown);
+    await assert.rejects(pair.stateOf(id), unknown);
+    assert.equal(pair.alice.faults.length, 0);
+    const cancelled = pair.run('cancel', { id }, nobody());
+    await until(() => pair.alice.faults.length > 0, 'the end of the daemon');
+    pair.alice.end.abort(pair.alice.faults[0]);
+    await assert.rejects(cancelled, unknown);
+  });
+  pair.daemons.kill('alice');
+  await pair.start({ resumes: false });
+  await whileFailing('readSync', 'EIO', () => pair.alice.daemon.lasting.resume());
+  pair.decide(APPROVED);
+  assert.equal((await pair.endOf(id)).state, 'done');
+  assert.equal((await pair.ask(ORDER)).id, id);
+});
+
+test('an I/O error makes no file missing or invalid, and no key damaged', async () => {
+  const { daemons, key } = await LastingPair.of(two);
+  daemons.kill('alice');
+  using store = await daemons.homes.open('alice');
+  const file = join(store.folder, 'keystore.json');
+  for (const call of ['openSync', 'statSync'] as const)
+    for (const read of [() => store.key(fromHex(key)!), () => validManifest(file)])
+      await assert.rejects(whileFailing<unknown>(call, 'EIO', read), isTransient);
+  await assert.rejects(
+    whileFailing('statSync', 'ESTALE', () => exists(file)),
+    { code: 'FILE' },
+  );
+  assert.deepEqual([store.faults, store.list().length], [[], 1]);
+});
+
+for (const method of ['append', 'syncInBackground'] as const)
+  test(`a durable request that outlives a failure of ${method} is undecided, with its id`, async () => {
+    const pair = await LastingPair.of(two);
+    breakLog(pair, method);
+    const error: MpcError = await pair.detach(orderOf('pay')).then(assert.fail, (thrown) => thrown);
+    const { code, request = '' } = describeError(error);
+    assert.equal(code, 'UNDECIDED');
+    assert.equal((describeHttpError(error).body as { request?: string }).request, request);
+    await restart(pair);
+    assert.equal((await pair.stateOf(request)).state, 'waiting');
+  });
+
+test('a request that is made durable for a waiting client is undecided, and one that dies with the daemon fails', async () => {
+  const pair = await LastingPair.of(two);
+  const session = pair.sessionOf(pair.addClient('shop'));
+  const request = await session.ask('sign', orderOf('pay'));
+  breakLog(pair);
+  await assert.rejects(session.answerOrKeep(request, 0), { code: 'UNDECIDED', requestId: request.id });
+  await restart(pair);
+  await pair.alice.context.synced();
+  breakLog(pair);
+  await assert.rejects(pair.ask(orderOf('other')), { code: 'FILE' });
+});
