@@ -291,8 +291,7 @@ test('a tiny coin among the inputs hides no change from the summary', async () =
     return summary.split(', ')[2];
   };
   assert.equal(await warningOf('m/0/999990', 'm/1/999999'), 'change at the far index 999999');
-  assert.equal(await warningOf('m/4815/162/0/0', 'm/4815/162/1/0'), 'change at the FAR PATH 4815/162/1/0');
-  assert.equal(await warningOf('m/777777/0', 'm/777777/1'), 'change at the FAR PATH 777777/1');
+  assert.equal(await warningOf('m/57/0/0', 'm/57/1/0'), 'change at the FAR PATH 57/1/0');
   assert.equal(await warningOf('m/0/900', 'm/1/901', BTC / 10n), undefined);
   assert.equal(await warningOf('m/0/900', 'm/1/6'), undefined);
   assert.equal(await warningOf('m/0/900', 'm'), undefined);

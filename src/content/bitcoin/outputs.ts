@@ -1,13 +1,13 @@
 /** The outputs of a PSBT: payments, change, and data. */
 import { Address, OutScript, type Transaction } from '@scure/btc-signer';
-import { equalBytes } from '../../core/bytes.js';
+import { equalBytes, toHex } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import type { Path } from '../../crypto/curve/derivation.js';
 import { type Context, refusal } from '../kind.js';
 import { type Network, networkOf } from '../networks.js';
 import type { Input } from './inputs.js';
 import { Multisig } from './multisig.js';
-import { OwnKeys } from './own-keys.js';
+import { OwnKeys, type OwnScript, SUB_ACCOUNTS } from './own-keys.js';
 import type { Derivations } from './scripts.js';
 import { namesOtherKey, scriptsIn, taprootDerivations } from './taproot.js';
 
@@ -29,12 +29,15 @@ interface Place {
   readonly paths: readonly Path[];
   /** The index of the address in its wallet. */
   readonly index: number;
+  /** Of change outside the standard branches: see {@link branchOf}. */
+  readonly branch?: string | undefined;
 }
 
 export interface Change extends Payment, Place {}
 
 export interface Outputs {
   readonly payments: readonly Payment[];
+  /** The largest first, since the audit log may not have room for all paths. */
   readonly change: readonly Change[];
   /** The scripts of outputs that begin with OP_RETURN. They have no value. */
   readonly data: readonly Uint8Array[];
@@ -51,6 +54,12 @@ export function outputsOf(
   const network = networkOf(context.key);
   const homeOf = homesIn(context);
   const [payments, change, data]: [Payment[], Change[], Uint8Array[]] = [[], [], []];
+  const outputs: (readonly [Payment, Place | undefined])[] = [];
+  /** What the inputs of each branch are worth beyond its outputs. */
+  const surplus = new Map<string, bigint>();
+  const add = (branch: string, amount: bigint): unknown =>
+    surplus.set(branch, (surplus.get(branch) ?? 0n) + amount);
+  for (const input of inputs) add(branchOf(input), input.amount);
   for (let index = 0; index < transaction.outputsLength; index += 1) {
     const output = transaction.getOutput(index);
     const { script = new Uint8Array(), amount = 0n, bip32Derivation = [] } = output;
@@ -65,10 +74,29 @@ export function outputsOf(
     if (address === undefined)
       throw refusal(`${which} has no address`, 'pay to an address: bare scripts cannot be read here');
     const place = placeOf(script, output, inputs, keys);
-    if (place === undefined) payments.push({ address, amount, home: homeOf(script, bip32Derivation) });
-    else change.push({ address, amount, ...place });
+    if (place?.branch !== undefined) add(place.branch, -amount);
+    outputs.push([{ address, amount, home: place ? undefined : homeOf(script, bip32Derivation) }, place]);
   }
-  return { payments, change, data };
+  // Anybody can send a tiny coin to a secret path and spend it here. So such a branch may keep coins, and never gain any.
+  for (const [output, place] of outputs)
+    if (place === undefined || (place.branch !== undefined && surplus.get(place.branch)! < 0n))
+      payments.push(output);
+    else change.push({ ...output, ...place });
+  return { payments, change: change.sort((a, b) => Number(b.amount - a.amount)), data };
+}
+
+/** Whether the descriptors that `keys` prints, for the stored key or one of its first sub-accounts, cover the script. */
+function isStandard({ lock, path }: OwnScript): boolean {
+  const [, branch = 0, account = 0] = path.toReversed();
+  const isNative = !lock.isLegacy && lock.redeemScript === undefined;
+  return isNative && [0, 2, 3].includes(path.length) && branch <= 1 && account < SUB_ACCOUNTS;
+}
+
+/** Names the script type, account and branch. Branches 0 and 1 count as one. Each script of the stored key is a branch of its own. */
+function branchOf({ lock: { script }, path }: OwnScript): string {
+  if (path.length === 0) return toHex(script);
+  // The script types differ in length.
+  return `${script.length} ${path.slice(0, -2)} ${path.slice(-2, -1).map((branch) => Math.max(branch, 1))}`;
 }
 
 /** The address that stands for just this script. */
@@ -125,7 +153,11 @@ function placeOf(
   if (own === undefined || (own.lock.isLegacy && !inputs.some(({ lock }) => lock.isLegacy))) return undefined;
   if (keys.isTaproot && (scriptsIn(output) !== undefined || namesOtherKey(output, own.lock)))
     return undefined;
-  return { paths: [own.path], index: own.path.at(-1) ?? 0 };
+  return {
+    paths: [own.path],
+    index: own.path.at(-1) ?? 0,
+    branch: isStandard(own) ? undefined : branchOf(own),
+  };
 }
 
 /**

@@ -30,7 +30,7 @@ export const notOfKey = (which: string, named: Derivations[number] | undefined, 
 /** The most steps of derivation for one PSBT. A step takes up to a millisecond. */
 const MAX_STEPS = 12_000;
 /** How many children of the key are known by their fingerprints. */
-const SUB_ACCOUNTS = 100;
+export const SUB_ACCOUNTS = 100;
 
 /** A script that the key, or one derived from it, can spend alone. */
 export interface OwnScript {

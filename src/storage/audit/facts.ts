@@ -73,7 +73,7 @@ type Pair = readonly [whole: MessageFacts, kept: MessageFacts];
 
 /**
  * The facts and readings of all messages, as far as they have room. No value is cut. They get room in this order: what is grave,
- * the facts of the messages, their inner calls, the rest of the readings, and last the arguments.
+ * the amounts and change paths of PSBTs, the facts of the messages, their inner calls, the rest of the readings, and last the arguments.
  */
 export function boundedFacts(all: readonly MessageFacts[], read: readonly RecordedReading[] = []): Recorded {
   const whole = countOf(read) === 0 ? undefined : [...read];
@@ -84,7 +84,28 @@ export function boundedFacts(all: readonly MessageFacts[], read: readonly Record
   const readings = whole?.map(
     ({ grave }): RecordedReading => (grave && room.takes({ grave }) ? { grave } : {}),
   );
-  const facts = all.map((message) => keepFacts(withoutArguments(message), room));
+  // The chain shows the payees of a transaction, but not the paths of its change.
+  const first = all.map((message, at) =>
+    read[at]?.change
+      ? keepFacts(
+          pick(message, (name) => ['asset', 'amount', 'fee'].includes(name)),
+          room,
+        )
+      : {},
+  );
+  for (const [at, kept] of readings?.entries() ?? []) {
+    const { change } = read[at]!;
+    if (change !== undefined) Object.assign(kept, keepFacts({ change }, room));
+  }
+  const facts = first.map((kept, at) =>
+    Object.assign(
+      kept,
+      keepFacts(
+        pick(all[at]!, (name) => name !== 'arguments' && !Object.hasOwn(kept, name)),
+        room,
+      ),
+    ),
+  );
   const pairs = [
     ...all.map((message, at): Pair => [message, facts[at]!]),
     ...(readings ?? []).flatMap((kept, at) => keepCalls(read[at]!, kept, room)),
@@ -133,8 +154,8 @@ function keepCalls({ shared, calls }: RecordedReading, kept: RecordedReading, ro
 }
 
 function keepRest(whole: RecordedReading, kept: RecordedReading, room: Room): Pair[] {
-  const { signer, paths, change, basicFacts } = whole;
-  const rest = { signer, paths, change, basicFacts: basicFacts && withoutArguments(basicFacts) };
+  const { signer, paths, basicFacts } = whole;
+  const rest = { signer, paths, basicFacts: basicFacts && withoutArguments(basicFacts) };
   if (countOf(rest) === 0 || !room.takes(rest)) return [];
   Object.assign(kept, rest);
   return basicFacts && rest.basicFacts ? [[basicFacts, rest.basicFacts]] : [];

@@ -140,3 +140,13 @@ test('a line keeps arguments of any name', () => {
   const line = writeLog(newFolder('names'), 'alice', [opened('alice'), asksToSign(1), read]).at(-1)!;
   assert.deepEqual((readRecord(Buffer.from(line)) as AuditEventOf<'facts'>).facts, facts);
 });
+
+test('the change paths of all messages get room before any payee or input path, and after the amounts', () => {
+  const many = (prefix: string): string[] => Array.from({ length: 900 }, (_, at) => `${prefix}${at}`);
+  const paid = { to: many('bc1q'), amount: '1' };
+  const change = ['7/1/999999'];
+  const few = boundedFacts([paid, paid], [{}, { paths: many('7/0/'), change }]);
+  assert.deepEqual(few.readings, [{}, { change }]);
+  const { facts, readings } = boundedFacts([paid], [{ change: many('7/1/') }]);
+  assert.deepEqual([facts, readings![0]!.change![0]], [[{ amount: '1' }], '7/1/0']);
+});
