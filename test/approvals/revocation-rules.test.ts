@@ -12,6 +12,7 @@ import {
   crlOf,
   entry,
   extension,
+  integer,
   NOTHING,
   ocspOf,
   revoked,
@@ -20,6 +21,9 @@ import {
 } from '../support/input/revocation.js';
 
 const now = new Date('2026-03-02T09:00:00Z');
+
+const deltaOf = (...entries: Uint8Array[]): Uint8Array =>
+  crlOf({ entries, extensions: [extension('2.5.29.27', integer('05'), true)] });
 
 const policyOf = (...rules: readonly object[]) =>
   parseApprovalPolicy(
@@ -80,11 +84,9 @@ test('statuses limits what is said of certificates', async () => {
     good,
   );
   assert.equal(await said(rule, 'ocsp', answer(revoked(1, '20300101000000Z'))), good);
-  assert.equal(await said(rule, 'crl', crlOf()), 'approved');
-  assert.match(
-    await said(rule, 'crl', crlOf({ entries: [entry('01', [because(8)])] })),
-    /status removeFromCRL/,
-  );
+  for (const entries of [[], [entry('01')]]) assert.equal(await said(rule, 'crl', crlOf({ entries })), good);
+  assert.equal(await said(rule, 'crl', deltaOf(entry('01'))), 'approved');
+  assert.match(await said(rule, 'crl', deltaOf(entry('01', [because(8)]))), /status removeFromCRL/);
   assert.equal(await said({ statuses: 'good' }, 'text', Buffer.from('hello')), 'the statuses are not known');
 });
 
@@ -96,7 +98,7 @@ test('a rule without the status good allows no revocation that is still to come'
   // For all of its lifetime, Java takes this answer for good.
   assert.match(await said(rule, 'ocsp', answer('20260303090000Z')), ahead);
   assert.match(await said(rule, 'ocsp', answer('20260302091000Z', '20260302091000Z')), ahead);
-  const list = crlOf({ entries: [entry('01'), entry('02', [], utcTime('260302090001Z'))] });
+  const list = deltaOf(entry('01'), entry('02', [], utcTime('260302090001Z')));
   assert.match(await said(rule, 'crl', list), ahead);
   assert.equal(await said({ statuses: ['revoked', 'good'] }, 'crl', list), 'approved');
   // Authorities date their updates back.

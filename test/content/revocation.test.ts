@@ -45,6 +45,7 @@ const assertHas = (reading: Reading, ...wanted: readonly string[]): void => {
     assert.ok(lines(reading).includes(line), `${line}\n${lines(reading).join('\n')}`);
 };
 const WEEK = ', until 2026-03-09 09:00:00 UTC (7 days)';
+const OTHERS = '; all other certificates are good';
 const DAY = ', until 2026-03-03 09:00:00 UTC (1 day)';
 
 test('a list shows which serial numbers are revoked, when and why, the latest first', async () => {
@@ -55,7 +56,7 @@ test('a list shows which serial numbers are revoked, when and why, the latest fi
   });
   const reading = await readContent('crl', message, context);
   const hash = createHash('sha256').update(message).digest('hex');
-  assert.equal(reading.summary, `a CRL that revokes 00ff, 1001${WEEK}`);
+  assert.equal(reading.summary, `a CRL that revokes 00ff, 1001${WEEK}${OTHERS}`);
   assert.deepEqual(lines(reading), [
     'issuer CN: Example CA',
     'this update: 2026-03-02 09:00:00 UTC',
@@ -68,7 +69,7 @@ test('a list shows which serial numbers are revoked, when and why, the latest fi
     `SHA-256: ${hash}`,
   ]);
   assert.deepEqual(reading.facts, {
-    statuses: ['revoked'],
+    statuses: ['good', 'revoked'],
     revokedFrom: Date.UTC(2026, 2, 1, 12) / 1000,
     days: 7,
     expires: Date.UTC(2026, 2, 9, 9) / 1000,
@@ -77,12 +78,15 @@ test('a list shows which serial numbers are revoked, when and why, the latest fi
 });
 
 test('the summary of a list tells first what leaves a certificate good', async () => {
-  assert.equal((await crl()).summary, `a CRL that revokes nothing${WEEK}`);
+  assert.equal((await crl()).summary, `a CRL that revokes nothing${WEEK}; all certificates are good`);
   // Go has written an empty sequence where others write none.
-  assert.deepEqual((await crl({ after: sequence() })).facts.statuses, []);
+  assert.deepEqual((await crl({ after: sequence() })).facts.statuses, ['good']);
   const endless = await crl({ version: NOTHING, until: NOTHING, entries: [entry('01')] });
-  assert.equal(endless.summary, 'a CRL with no next update that revokes 01');
-  assert.deepEqual(endless.facts, { statuses: ['revoked'], revokedFrom: Date.UTC(2026, 2, 1, 12) / 1000 });
+  assert.equal(endless.summary, `a CRL with no next update that revokes 01${OTHERS}`);
+  assert.deepEqual(endless.facts, {
+    statuses: ['good', 'revoked'],
+    revokedFrom: Date.UTC(2026, 2, 1, 12) / 1000,
+  });
   const entries = [entry('01'), entry('02', [], utcTime('300101000000Z')), entry('03', [because(8)])];
   const delta = await crl({ entries, extensions: [extension('2.5.29.27', integer('05'), true)] });
   assert.equal(
@@ -96,6 +100,41 @@ test('the summary of a list tells first what leaves a certificate good', async (
     'all others: stay as the full list has them',
   );
   assert.deepEqual(delta.facts.statuses, ['good', 'revoked', 'removeFromCRL']);
+});
+
+test('every list but a delta says good', async () => {
+  const statuses = async (isCritical: boolean) =>
+    (await crl({ entries: [entry('01')], extensions: [extension('2.5.29.27', integer('05'), isCritical)] }))
+      .facts.statuses;
+  assert.deepEqual([await statuses(true), await statuses(false)], [['revoked'], ['good', 'revoked']]);
+});
+
+test('the summary of a list says what a verifier concludes', async () => {
+  const by = (name: string) => [extension('2.5.29.29', sequence(element(0xa4, nameOf(name))), true)];
+  const unknown = [extension('1.2.3.4', hex('00'), true)];
+  const cases: readonly (readonly [Parameters<typeof crlOf>[0], RegExp])[] = [
+    [
+      { entries: [entry('01', by('Other')), entry('02')] },
+      /revokes nothing of this CA, and lists 01, 02 for another issuer, until/,
+    ],
+    [
+      { entries: [entry('01', by('Other')), entry('02', by('Example CA'))] },
+      /revokes 02 of this CA, and lists 01 for/,
+    ],
+    [{ entries: [entry('01', [because(8)]), entry('01')] }, /makes 01 good again \(removeFromCRL\), until/],
+    [{ entries: [entry('01', unknown)] }, /verifiers may reject it/],
+    [{ extensions: unknown }, /verifiers may reject it/],
+    [
+      { extensions: [extension('2.5.29.28', sequence(hex('8201ff')), true)] },
+      /scope \(only certificates of CAs\); all certificates there are good$/,
+    ],
+    [
+      { extensions: [extension('2.5.29.27', integer('05'))] },
+      /^a CRL .* only some verifiers take it for a delta/,
+    ],
+    [{ from: time('21000101000000Z'), until: time('21000102000000Z') }, /valid only from 2100-01-01/],
+  ];
+  for (const [parts, summary] of cases) assert.match((await crl(parts)).summary, summary);
 });
 
 test('the extensions of AD CS are read', async () => {
@@ -288,7 +327,7 @@ group('with OpenSSL', { skip: lacks('openssl') }, () => {
   test('a list is read, and its signed form revokes', async () => {
     openssl('ca -config ca.cnf -gencrl -out draft.pem');
     const reading = await signAnew('crl', 'draft.pem');
-    assert.match(reading.summary, /^a CRL that revokes 1002, until .* \(7 days\)$/);
+    assert.match(reading.summary, /^a CRL that revokes 1002, until .* \(7 days\); /);
     assert.match(describe(reading, 200).join('\n'), /1002 on .*, keyCompromise, invalid since 2026-01-01/);
     assert.match(openssl('crl -in signed -CAfile ca.pem -noout'), /verify OK/);
     const verify = (name: string) => openssl(`verify -crl_check -CAfile ca.pem -CRLfile signed ${name}`);

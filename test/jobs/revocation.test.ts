@@ -86,7 +86,7 @@ describe('a CA whose key the parties hold', { skip: lacks('openssl') }, () => {
     );
     assert.match(asked()[0]!.summary, /^a CRL that revokes 1002, until/);
     const { stdout } = await daemons.run('alice', 'history', '--json');
-    assert.match(stdout, /"statuses":\["revoked"\]/);
+    assert.match(stdout, /"statuses":\["good","revoked"\]/);
   });
 
   test('sign writes an answer in DER to a file and to a pipe, and in base64 into JSON', async () => {
@@ -180,7 +180,7 @@ describe('a CA whose key the parties hold', { skip: lacks('openssl') }, () => {
       assert.match(openssl('crl -inform DER -in list.der -CAfile real.pem -noout'), /verify OK/);
     }
     const [empty, full] = asked();
-    assert.equal(empty!.summary, 'a CRL with no next update that revokes nothing');
+    assert.equal(empty!.summary, 'a CRL with no next update that revokes nothing; all certificates are good');
     assert.match(full!.summary, /^a CRL that revokes .*1002/);
   });
 });

@@ -1,8 +1,9 @@
 /** The entries of a revocation list (RFC 5280 §5.1.2.6, §5.3), and how an approver reads few or very many of them. */
-import { toHex } from '../../core/bytes.js';
+import { equalBytes, toHex } from '../../core/bytes.js';
+import { element } from '../../core/der.js';
 import { countOf, type Field, refusal, timeText } from '../kind.js';
 import { type Asn1, exactly, MAX_BYTES } from './asn1.js';
-import { Cursor, secondsOf, TIMES } from './cursor.js';
+import { Cursor, secondsOf, TIMES, tagged } from './cursor.js';
 import { type Readers, saying } from './extension.js';
 import { generalNameText } from './names.js';
 import {
@@ -11,6 +12,7 @@ import {
   fieldsOf,
   hasOther,
   isPostdated,
+  isUnusable,
   type Period,
   POSTDATED,
   REASON_CODE,
@@ -26,6 +28,10 @@ export interface Entry {
   readonly at: number;
   readonly reason: string | undefined;
   readonly isPostdated: boolean;
+  /** Whether the entry names another issuer than the list, and so says nothing of this CA's certificates. */
+  readonly isForeign: boolean;
+  /** Whether it has an unknown critical extension. */
+  readonly isUnusable: boolean;
   /** All of the entry, on one line. */
   readonly text: string;
 }
@@ -62,11 +68,13 @@ class Issuers {
   }
 }
 
-/** `list` is the content of `revokedCertificates`. */
-export function readEntries(asn1: Asn1, list: Uint8Array, period: Period): Entries {
+/** `list` is the content of `revokedCertificates`, and `own` the DER of the list's issuer. */
+export function readEntries(asn1: Asn1, list: Uint8Array, period: Period, own: Uint8Array): Entries {
+  const ownNames = element(TAGS.sequence, element(tagged(4), own));
   const issuers = new Issuers(asn1);
   /** An issuer holds for the entries after it, too. */
   let issuer: string | undefined;
+  let isForeign = false;
   const readers: Readers = {
     ...ENTRY_EXTENSIONS,
     [CERTIFICATE_ISSUER]: ['issued by', (given) => saying(given, issuers.titleOf(given.der))],
@@ -80,7 +88,8 @@ export function readEntries(asn1: Asn1, list: Uint8Array, period: Period): Entri
     const extensions = extensionsIn(asn1, member.last(member.optional(TAGS.sequence))?.whole, readers);
     const code = extensions.find(({ id }) => id === REASON_CODE);
     const named = extensions.find(({ id }) => id === CERTIFICATE_ISSUER);
-    if (named !== undefined) issuer = issuers.titleOf(named.der);
+    if (named !== undefined)
+      [issuer, isForeign] = [issuers.titleOf(named.der), !equalBytes(named.der, ownNames)];
     const isLater = isPostdated(at, period);
     const words = [
       `${serial} on ${timeText(at)}`,
@@ -89,7 +98,15 @@ export function readEntries(asn1: Asn1, list: Uint8Array, period: Period): Entri
       ...(issuer !== undefined && named === undefined ? [`issued by ${issuer}`] : []),
     ];
     const text = words.join(', ');
-    entries.push({ serial, at, reason: code && reasonIn(code.der), isPostdated: isLater, text });
+    entries.push({
+      serial,
+      at,
+      reason: code && reasonIn(code.der),
+      isPostdated: isLater,
+      isForeign,
+      isUnusable: isUnusable(extensions),
+      text,
+    });
     hasExtensions ||= extensions.length > 0;
     isOther ||= hasOther(extensions);
   }

@@ -1,5 +1,6 @@
 /** `crl`: the TBSCertList (RFC 5280 §5.1) of a revocation list that is signed with ECDSA and SHA-256. */
 import { toHex } from '../../core/bytes.js';
+import { lateStartText } from '../duration.js';
 import { type Kind, one, refusal, sha256 } from '../kind.js';
 import { type Asn1, exactly, loadAsn1 } from './asn1.js';
 import { countsText, type Entry, entryFields, readEntries } from './crl-entries.js';
@@ -9,9 +10,11 @@ import { ALGORITHM, checkUnsigned, formsOf, signedAs } from './forms.js';
 import { hashField } from './holder.js';
 import { nameFields } from './names.js';
 import {
+  type Extension,
   extensionsIn,
   fieldsOf,
   hasOther,
+  isUnusable,
   lifetimeOf,
   periodFields,
   periodOf,
@@ -40,19 +43,29 @@ export const crl: Kind = {
       );
     checkUnsigned(message, 'revocation list');
     const { issuer, period, extensions, entries, issuers, isOther } = partsOf(await loadAsn1(), message);
-    const isDelta = extensions.some(({ id }) => id === DELTA);
+    // A verifier may ignore an indicator that is not critical, and take the list for a full one.
+    const isDelta = extensions.some(({ id, isCritical }) => id === DELTA && isCritical);
+    const scope = extensions.find(({ id }) => id === SCOPE);
     const removed = entries.filter(({ reason }) => reason === REMOVAL);
     const revoked = entries.filter(({ reason }) => reason !== REMOVAL);
-    const postdated = revoked.filter(({ isPostdated }) => isPostdated);
     const shown = [entryFields('good again', removed), entryFields('revoked', revoked)];
-    const said: readonly (readonly [Status, readonly Entry[]])[] = [
-      ['good', postdated],
-      ['revoked', revoked],
-      [REMOVAL, removed],
+    const said: readonly (readonly [Status, boolean])[] = [
+      ['good', !isDelta || revoked.some(({ isPostdated }) => isPostdated)],
+      ['revoked', revoked.length > 0],
+      [REMOVAL, removed.length > 0],
     ];
-    const summary = summaryOf(isDelta ? 'a delta CRL' : 'a CRL', claimOf(removed, postdated, revoked), [
-      period,
-    ]);
+    const start = lateStartText(period.from);
+    const summary = [
+      summaryOf(isDelta ? 'a delta CRL' : 'a CRL', claimOf(entries), [period]),
+      start && `valid only${start}`,
+      (isUnusable(extensions) || entries.some((entry) => entry.isUnusable)) &&
+        'verifiers may reject it for an unknown critical extension',
+      !isDelta && extensions.some(({ id }) => id === DELTA) && 'only some verifiers take it for a delta',
+      scope && `scope ${scopeText(scope)}`,
+      !isDelta && `all ${entries.length > 0 ? 'other ' : ''}certificates ${scope ? 'there ' : ''}are good`,
+    ]
+      .filter(Boolean)
+      .join('; ');
     const rest = shown.flatMap((each) => each.rest);
     return {
       summary,
@@ -62,7 +75,7 @@ export const crl: Kind = {
         { name: 'entries', value: countsText(entries) },
         ...shown.flatMap(({ first }) => first),
         {
-          name: extensions.some(({ id }) => id === SCOPE) ? 'others in its scope' : 'all others',
+          name: scope ? 'others in its scope' : 'all others',
           value: isDelta ? 'stay as the full list has them' : 'are good, even if an earlier list has them',
         },
         ...issuers,
@@ -73,7 +86,7 @@ export const crl: Kind = {
         ...(rest.length > 0 ? [{ name: 'in short', value: summary }] : []),
       ],
       facts: {
-        statuses: said.flatMap(([status, some]) => (some.length > 0 ? [status] : [])),
+        statuses: said.flatMap(([status, isSaid]) => (isSaid ? [status] : [])),
         ...revokedFromOf(revoked),
         ...lifetimeOf([period]),
       },
@@ -97,7 +110,7 @@ function partsOf(asn1: Asn1, message: Uint8Array) {
   if (toHex(algorithm.whole) !== toHex(ALGORITHM))
     throw refusal(`${WHAT} is not to be signed with ECDSA and SHA-256`, 'set ecdsa-with-SHA256');
   const period = periodOf(from, next && secondsOf(next, WHAT));
-  const read = readEntries(asn1, list, period);
+  const read = readEntries(asn1, list, period, issuer.whole);
   // Programs differ in whether they heed them.
   if (version === undefined && (extensions !== undefined || read.hasExtensions))
     throw refusal(`${WHAT} is of version 1, and has extensions`, 'make a list of version 2');
@@ -109,12 +122,28 @@ function partsOf(asn1: Asn1, message: Uint8Array) {
   };
 }
 
-function claimOf(removed: readonly Entry[], postdated: readonly Entry[], revoked: readonly Entry[]): string {
-  const present = revoked.filter(({ isPostdated }) => !isPostdated);
+/** The end of a long scope, where its restrictions follow the distribution point. */
+function scopeText({ fields }: Extension): string {
+  const { value } = fields[0]!;
+  return `(${value.length > 300 ? `...${value.slice(-300)}` : value})`;
+}
+
+/** What a verifier concludes from the entries. Of two entries for one certificate, it may follow the one that leaves it good. */
+function claimOf(entries: readonly Entry[]): string {
+  const foreign = entries.filter(({ isForeign }) => isForeign);
+  const own = entries.filter(({ isForeign }) => !isForeign);
+  // An issuer in another spelling may still be this CA.
+  const removed = entries.filter(({ reason }) => reason === REMOVAL);
+  const postdated = own.filter(({ reason, isPostdated }) => isPostdated && reason !== REMOVAL);
+  const good = new Set([...removed, ...postdated].map(({ serial }) => serial));
+  const present = own.filter(({ serial }) => !good.has(serial));
   const claims = [
     removed.length > 0 && `makes ${serialsText(removed)} good again (${REMOVAL})`,
     postdated.length > 0 && `revokes ${serialsText(postdated)} only in the future`,
     present.length > 0 && `revokes ${serialsText(present)}`,
   ];
-  return claims.filter(Boolean).join(', and ') || 'revokes nothing';
+  const claim = claims.filter(Boolean).join(', and ') || 'revokes nothing';
+  return foreign.length === 0
+    ? claim
+    : `${claim} of this CA, and lists ${serialsText(foreign)} for another issuer`;
 }

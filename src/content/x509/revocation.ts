@@ -39,6 +39,7 @@ export const NEXT_PUBLICATION: Readers = { '1.3.6.1.4.1.311.21.4': ['next public
 export interface Extension extends Statement {
   readonly id: string;
   readonly der: Uint8Array;
+  readonly isCritical: boolean;
 }
 
 /** Far more than are defined. */
@@ -60,7 +61,7 @@ export function extensionsIn(asn1: Asn1, list: Uint8Array | undefined, readers: 
     const [name, read] = readers[id] ?? [`extension ${id}`, asOther];
     const title = isCritical ? `${name} (critical)` : name;
     const { fields, isOther = false } = read({ asn1, der, title, what: `the extension "${name}"` });
-    extensions.push({ id, der, fields, isOther });
+    extensions.push({ id, der, isCritical, fields, isOther });
   }
   return extensions;
 }
@@ -70,6 +71,10 @@ export const fieldsOf = (extensions: readonly Statement[]): Field[] =>
 
 export const hasOther = (extensions: readonly Statement[]): boolean =>
   extensions.some(({ isOther }) => isOther);
+
+/** A verifier must not use a list with a critical extension that it does not know (RFC 5280 §5.2, §5.3). */
+export const isUnusable = (extensions: readonly Extension[]): boolean =>
+  extensions.some(({ isOther, isCritical }) => isOther && isCritical);
 
 /** From this update to the next, in seconds since 1970. */
 export interface Period {
