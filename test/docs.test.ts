@@ -84,6 +84,26 @@ test('the rules and tests in docs/rules.md are sound', () => {
   );
 });
 
+test('no example of a rule in the guides has a warning', () => {
+  const { lists, tokens } = policyFile();
+  const mint = {
+    chain: 'solana',
+    address: 'EPjFWdd5AufqSSqeM2qN1xzybapC8G4wEGGkZwyTDt1v',
+    symbol: 'USDC',
+    decimals: 6,
+  };
+  for (const page of ['releases', 'smart-accounts', 'solana', 'ssh', 'x509']) {
+    const text = readFileSync(new URL(`../../docs/${page}.md`, import.meta.url), 'utf8');
+    const rules = text.match(/^\{ "name": "[^"]+", "operation".*?\}$/gms)!.map((rule) => JSON.parse(rule));
+    const file = { ...policyFile(), lists: { ...lists, staff: ['ann'] }, tokens: [...tokens, mint], rules };
+    const warnings = [...warningsOf(readApprovalPolicy(JSON.stringify(file), page))];
+    assert.deepEqual(
+      warnings.filter((warning) => warning.startsWith('"')),
+      [],
+    );
+  }
+});
+
 test('docs/monitoring.md lists every metric, and the alert rules use no others', () => {
   const source = read('src/doors/metrics.ts');
   const named = matches(source, /(?:name: `\$\{PREFIX\}|gauge\(\s*')([a-z_]+)/g).map(

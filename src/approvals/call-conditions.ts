@@ -154,7 +154,7 @@ const argumentName = textField(
 );
 
 /** ABIs differ in the underscores before a name: `_threshold`. */
-const plainName = (name: string): string => name.replace(/(^|\.)_+/g, '$1');
+export const plainName = (name: string): string => name.replace(/(^|\.)_+/g, '$1');
 
 /** The plain name of the last member. */
 export const shortName = (name: string): string => plainName(name.slice(name.lastIndexOf('.') + 1));
@@ -170,9 +170,14 @@ const byPlainName = memoized((given: Arguments): ReadonlyMap<string, readonly st
   return new Map(Array.from(lists, ([key, all]) => [key, all.flat()]));
 });
 
-/** The values of the argument `name`, or else of all that the name can mean. */
-const valuesOf = (given: Arguments, name: string): readonly string[] =>
-  (Object.hasOwn(given, name) ? given[name] : byPlainName(given).get(plainName(name))) ?? [];
+/**
+ * The values of the argument `name`, or else of all that the name can mean. The requester names the witness of a Permit2 transfer,
+ * so a witness called `amount` must not hide `permitted.amount`.
+ */
+function valuesOf(given: Arguments, name: string): readonly string[] {
+  const isExact = Object.hasOwn(given, name) && !Object.hasOwn(given, `permitted.${plainName(name)}`);
+  return (isExact ? given[name] : byPlainName(given).get(plainName(name))) ?? [];
+}
 
 /** The values that decide whether all lie in a range: one that is no integer, or else the least and the largest. */
 const extremesOf = memoized((all: readonly string[]): readonly string[] => {

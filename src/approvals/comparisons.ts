@@ -43,6 +43,24 @@ export const asName: Comparison = {
   allowed: (text) => [text],
   forms: (name) => [name, name.replace(/^[\w-]+(?=\.)/, '*')],
 };
+/** `comparison` without regard to the case of texts that have this form. */
+function caseless(form: RegExp, comparison: Comparison): Comparison {
+  const folded = (text: string): string => (form.test(text) ? text.toLowerCase() : text);
+  return { allowed: (text) => [folded(text)], forms: (value) => comparison.forms(folded(value)) };
+}
+const HOST = /^[\w*.-]+$/;
+/** The name of an SSH server, or its fingerprint. */
+export const asHost: Comparison = caseless(HOST, exactly);
+const asServerName = caseless(HOST, asName);
+/** In a certificate for clients, a name without a dot may be that of a user. */
+const asHolderName = caseless(/^[\w*-]+\.[\w.-]+$/, asName);
+
+/** DNS names have no case (RFC 4343). Users and files have. */
+export function comparisonOfNames(kind: string, { type, purposes }: Facts): Comparison {
+  if (kind === 'ssh-certificate') return type === 'host' ? asServerName : asName;
+  if (kind !== 'certificate' && kind !== 'certificate-request') return asName;
+  return purposes?.join() === 'serverAuth' ? asServerName : asHolderName;
+}
 /** The site of a login, whose case means nothing. */
 export const asSite: Comparison = {
   allowed: (text) => [text.toLowerCase()],
@@ -65,12 +83,13 @@ export const asPurpose: Comparison = {
  * What each condition allows, with the items of lists. It is put together once: a list can be long, and so can the recipients
  * of a request that nobody has approved yet.
  */
-const known = new WeakMap<readonly string[], ReadonlySet<string>>();
+const knownBy = memoized((_: Comparison) => new WeakMap<readonly string[], ReadonlySet<string>>());
 
-function allowedBy(condition: readonly string[], lists: Lists, { allowed }: Comparison): ReadonlySet<string> {
+function allowedBy(condition: readonly string[], lists: Lists, comparison: Comparison): ReadonlySet<string> {
+  const known = knownBy(comparison);
   const before = known.get(condition);
   if (before !== undefined) return before;
-  const texts = new Set(itemsOf(condition, lists).flatMap((text) => allowed(text, lists)));
+  const texts = new Set(itemsOf(condition, lists).flatMap((text) => comparison.allowed(text, lists)));
   known.set(condition, texts);
   return texts;
 }
@@ -144,11 +163,15 @@ const DAY_MILLIS = 24 * 60 * 60 * 1000;
 /** A certificate that begins now by the clock of its author may begin so much later by the clock of this party. */
 const CLOCK_MILLIS = 5 * 60 * 1000;
 
+/** The time until an end, if both are known. Some verifiers take a JWT whose `exp` rounds down to 0 for one without an end. */
+export const millisLeft = (expires: number | undefined, now: Date | undefined): number | undefined =>
+  expires === undefined || expires <= 1 || now === undefined ? undefined : expires * 1000 - now.getTime();
+
 /** How long a certificate or token is valid: the larger of its lifetime and the time that is left. */
 export function daysOf({ days, expires }: Facts, now: Date | undefined): number | undefined {
   if (expires === undefined) return days;
-  if (now === undefined) return undefined;
-  const left = expires * 1000 - now.getTime();
+  const left = millisLeft(expires, now);
+  if (left === undefined) return undefined;
   return days === undefined
     ? Math.ceil(left / DAY_MILLIS)
     : Math.max(days, Math.ceil((left - CLOCK_MILLIS) / DAY_MILLIS));

@@ -10,9 +10,10 @@ import { TLS_PURPOSES } from '../content/x509/purposes.js';
 import { account, allow, callArguments, calledFunction, codeHash } from './call-conditions.js';
 import {
   asAddress,
-  asName,
+  asHost,
   asPurpose,
   asSite,
+  comparisonOfNames,
   daysOf,
   isSubset,
   isWithin,
@@ -22,10 +23,17 @@ import {
   shown,
   shownAll,
 } from './comparisons.js';
-import { allTexts, type Condition, condition, coversTexts, ofEach, oneText } from './condition.js';
+import {
+  allTexts,
+  type Condition,
+  condition,
+  coversTexts,
+  type Judged,
+  ofEach,
+  oneText,
+} from './condition.js';
 import { hoursSchema, keyName, oneOf, partyName, personName, purpose, text } from './fields.js';
 import { messageKind } from './kind-condition.js';
-import { movesOnlyCoin } from './parts.js';
 import { isAtPath, pathPattern, pathText } from './paths.js';
 import { REVOCATION_KINDS, statuses } from './revocation-conditions.js';
 import { messageType, SSH_CONDITIONS } from './ssh-conditions.js';
@@ -112,7 +120,7 @@ export const CONTENT_CONDITIONS = {
       refusals: (wanted, judged) =>
         ofEach(judged, function* ({ facts }) {
           if (wanted === undefined) return;
-          if (facts.asset !== wanted && !movesOnlyCoin(facts, judged.rule, judged))
+          if (facts.asset !== wanted)
             yield* facts.asset === undefined && facts.function !== undefined && facts.contract !== undefined
               ? [`the asset is not known: the entry of ${shown(facts.function)} in contracts names none`]
               : mustBeOne('asset', facts.asset, [wanted]);
@@ -150,8 +158,13 @@ export const CONTENT_CONDITIONS = {
       'names',
       'name',
       'names in a certificate, its SSH principals, or the artifacts of an attestation; all must be among them. `*.example.com` stands for one label',
-      asName,
     ),
+    refusals: (wanted: string[] | undefined, judged: Judged): Iterable<string> =>
+      wanted === undefined
+        ? []
+        : ofEach(judged, ({ kind, facts }) =>
+            mustAllBe('name', facts.names, wanted, judged.lists, comparisonOfNames(kind, facts)),
+          ),
     narrowsUse: true,
   },
   // A certificate for `*.example.com` passes for every host there, also for the hosts of others. So a rule must ask for that.
@@ -229,7 +242,7 @@ export const CONTENT_CONDITIONS = {
   statuses,
   user: { ...oneText('user', 'user', 'user of an SSH login'), narrowsUse: true },
   host: {
-    ...oneText('host', 'server', 'server of an SSH login: its name or fingerprint'),
+    ...oneText('host', 'server', 'server of an SSH login: its name or fingerprint', asHost),
     narrowsUse: true,
   },
   ...SSH_CONDITIONS,

@@ -74,13 +74,6 @@ export const isForCoin = ({ chain, asset }: Viewer, catalog: Pick<Catalog, 'chai
 
 export const hasCoin = ({ value = '0' }: Facts): boolean => /[1-9]/.test(value);
 
-/**
- * Whether the attached coin is all that a rule for the coin learns of what a call moves. The rule must name the contract: any
- * other contract could take tokens besides.
- */
-export const movesOnlyCoin = (facts: Facts, rule: Viewer, catalog: Pick<Catalog, 'chains'>): boolean =>
-  facts.asset === undefined && hasCoin(facts) && rule.contract !== undefined && isForCoin(rule, catalog);
-
 /** Sums in the units of `unitsOf`. `undefined`: a part lacks the fact. */
 export type Totals = Readonly<Record<'amount' | 'fee' | 'value', bigint | undefined>>;
 
@@ -111,11 +104,10 @@ export class Tally {
     const { facts } = part;
     const { amount, fee, value } = this.#totals;
     const [before = { amount: 0n, value: 0n }, after] = [this.#purses.get(part.purse), this.#purseWith(part)];
-    const hasAmount = facts.amount !== undefined || movesOnlyCoin(facts, this.rule, this.catalog);
     const plus = (total: bigint | undefined, isKnown: boolean, more: bigint): bigint | undefined =>
       total !== undefined && isKnown ? total + more : undefined;
     return {
-      amount: plus(amount, hasAmount, this.#moved(after) - this.#moved(before)),
+      amount: plus(amount, facts.amount !== undefined, this.#moved(after) - this.#moved(before)),
       fee: plus(fee, facts.fee !== undefined, this.#messages.has(part.message) ? 0n : unitsIn(facts, 'fee')),
       value: plus(value, facts.value !== undefined, after.value - before.value),
     };

@@ -63,10 +63,14 @@ export class RecordedApprovals {
   /** The hash of the last record, and whether all records before it were given. */
   #last: string | undefined;
   #isWhole = false;
+  #format = 1;
 
   /** What is wrong with the record, in words. */
   faultOf(record: AuditRecord): string | undefined {
-    if (record.event === 'opened' || record.event === 'continued') this.#begin(record);
+    if (record.event === 'opened' || record.event === 'continued') {
+      this.#begin(record);
+      this.#format = record.format ?? 1;
+    }
     this.#last = record.hash;
     const open = 'id' in record ? this.#open.get(record.id) : undefined;
     const ofId = this.#ids.faultOf(record, open?.request);
@@ -250,7 +254,8 @@ export class RecordedApprovals {
     const { from = '', operation = rules[0]!.operation } = open?.request ?? {};
     const other = rules.find((rule) => ruleOperationOf(operation) !== rule.operation);
     if (other !== undefined) return `approves ${id} by "${other.name}", which is no rule for ${operation}`;
-    const unmet = open && hasId(open) ? unmetConditions(rules, policy, toldOf(open), Date.parse(time)) : [];
+    const unmet =
+      open && hasId(open) ? unmetConditions(rules, policy, toldOf(open, this.#format), Date.parse(time)) : [];
     if (unmet.length > 0) {
       const named = rules.map((rule) => `"${rule.name}"`).join(' and ');
       return `approves ${id} by ${named}, which ${together ? 'do' : 'does'} not allow it: ${unmet.join(', ')}`;
@@ -309,7 +314,8 @@ export class RecordedApprovals {
 const hasId = ({ request }: Open): boolean => request.nonce !== undefined;
 
 /** A request without a note and without facts has no record of them. */
-const toldOf = ({ request, keyNames, hasFacts, read }: Open): ToldRequest => ({
+const toldOf = ({ request, keyNames, hasFacts, read }: Open, format: number): ToldRequest => ({
+  format,
   request,
   keyNames,
   read: hasFacts ? (read ?? { facts: [] }) : undefined,

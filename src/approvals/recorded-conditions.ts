@@ -7,12 +7,14 @@ import { type RecordedReading, unpackCalls } from '../storage/audit/facts.js';
 import type { AuditEventOf } from '../storage/audit/record.js';
 import { CONTENT_ROWS, REQUEST_ROWS } from './conditions.js';
 import { judgedBy, type Setting } from './division.js';
-import { type Message, type Part, partsOf, totalsOf } from './parts.js';
+import { hasCoin, isForCoin, type Message, type Part, partsOf, totalsOf } from './parts.js';
 import { pathOf } from './paths.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 
 /** What a log tells of an open request. */
 export interface ToldRequest {
+  /** Of the record that decides. */
+  readonly format: number;
   readonly request: AuditEventOf<'requested' | 'carried'>;
   /** The names that its key has had since it was asked for. `undefined`: a part of that time is in a file that was not given. */
   readonly keyNames: readonly (string | undefined)[] | undefined;
@@ -30,7 +32,7 @@ const MAX_REASONS = 20;
 export function unmetConditions(
   rules: readonly Rule[],
   { lists, chains }: ApprovalPolicy,
-  { request: { from, client, operation, key, items = [] }, keyNames, read }: ToldRequest,
+  { request: { from, client, operation, key, items = [] }, keyNames, read, format }: ToldRequest,
   time: number,
 ): readonly string[] {
   const isSigning = operation === 'sign';
@@ -45,7 +47,7 @@ export function unmetConditions(
         ...rules.flatMap((rule) =>
           rows.flatMap((row) => [...row.refusals(rule[row.field], judgedBy(rule, setting))]),
         ),
-        ...(isSigning ? unmetByContent(rules, setting, read) : []),
+        ...(isSigning ? unmetByContent(rules, setting, read, format) : []),
       ];
       if (reasons.length === 0) return [];
     }
@@ -62,9 +64,15 @@ const canJudge = (field: string, read: ToldRequest['read']): boolean =>
  * The log does not tell which of several rules has taken which call. But each call needs some rule, and each rule must have room
  * for the calls that no other takes.
  */
-function unmetByContent(rules: readonly Rule[], setting: Setting, read: ToldRequest['read']): string[] {
+function unmetByContent(
+  rules: readonly Rule[],
+  setting: Setting,
+  read: ToldRequest['read'],
+  format: number,
+): string[] {
   const rows = CONTENT_ROWS.filter(({ field }) => canJudge(field, read));
-  const refusals = (rule: Rule, parts: readonly Part[]): string[] => {
+  const refusals = (rule: Rule, recorded: readonly Part[]): string[] => {
+    const parts = format < 5 ? recorded.map((part) => asInFormat4(part, rule, setting)) : recorded;
     const totals = totalsOf(parts, rule, setting);
     return rows.flatMap((row) => [
       ...row.refusals(rule[row.field], { ...setting, rule, parts, totals: () => totals }),
@@ -84,6 +92,12 @@ function unmetByContent(rules: readonly Rule[], setting: Setting, read: ToldRequ
     ),
   );
 }
+
+/** Version 0.3 took attached coin for the asset of a call, if the rule named the contract. Its decisions are no faults. */
+const asInFormat4 = (part: Part, rule: Rule, setting: Setting): Part =>
+  rule.contract !== undefined && isForCoin(rule, setting) && hasCoin(part.facts)
+    ? { ...part, facts: { asset: rule.asset, amount: '0', ...part.facts } }
+    : part;
 
 /** A message as the judge saw it. A log may name any word as grave, and no rule allows an unknown one. */
 function messageOf(item: string, facts: Message['facts'] = {}, reading: RecordedReading = {}): Message {

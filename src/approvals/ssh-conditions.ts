@@ -2,7 +2,16 @@
 import { z } from 'zod';
 import { rule as fault } from '../config/json-file.js';
 import { USUAL_CRITICAL_OPTIONS, USUAL_EXTENSIONS } from '../content/ssh/options.js';
-import { type Comparison, isSubset, itemsOf, mustAllBe, shown, shownAll } from './comparisons.js';
+import {
+  asHost,
+  type Comparison,
+  isSubset,
+  itemsOf,
+  millisLeft,
+  mustAllBe,
+  shown,
+  shownAll,
+} from './comparisons.js';
 import { condition, coversTexts, type Neighbours, ofEach, oneText } from './condition.js';
 import { oneOf, text } from './fields.js';
 import { isInNetworks, isNetwork } from './networks.js';
@@ -83,7 +92,7 @@ export const SSH_CONDITIONS = {
     refusals: (most, judged) =>
       ofEach(judged, function* ({ facts: { expires } }) {
         if (most === undefined) return;
-        const left = expires === undefined || !judged.now ? undefined : expires * 1000 - judged.now.getTime();
+        const left = millisLeft(expires, judged.now);
         if (left === undefined) yield 'the end is not known';
         else if (left - CLOCK_MILLIS > most * 60_000)
           yield `the certificate or token ends in ${Math.ceil(left / 60_000)} minutes, and ${most} are allowed`;
@@ -165,6 +174,7 @@ export const SSH_CONDITIONS = {
       'claimedHost',
       'claimed server',
       'the [claimed server](ssh.md#logins-that-name-no-server) of an SSH login that names none: its name or fingerprint',
+      asHost,
     ),
     narrowsUse: true as const,
   },

@@ -1,38 +1,45 @@
 /** What an approval policy allows and its authors may not have meant. */
 import { OPERATION_ROWS } from '../config/operations.js';
 import { isKeyName } from '../storage/keystore/terms.js';
+import { warningsOfAuthority } from './authority-warnings.js';
 import { warningsOfCalls } from './call-warnings.js';
 import { approversOf, consolesOf, isForBitcoin, listedOf } from './checks.js';
 import { itemsOf, meansOwn } from './comparisons.js';
 import { CONTENT_ROWS, REQUEST_ROWS } from './conditions.js';
 import { freesOwnNames } from './key-names.js';
+import { isForCoin } from './parts.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
+import { startWarningsOf } from './start-warnings.js';
 
 export const NO_PEOPLE = 'people is empty: nobody can approve anything';
 
 /** Sentences for people, without full stops. Takes little time, also for a file that a peer proposes. */
 export function* warningsOf(policy: ApprovalPolicy): Generator<string> {
-  if (policy.people.size === 0) {
-    yield NO_PEOPLE;
-    for (const rule of policy.rules)
-      for (const warning of warningsWithoutPeople(rule)) yield `"${rule.name}" ${warning}`;
-    return;
-  }
+  const hasPeople = policy.people.size > 0;
+  if (!hasPeople) yield NO_PEOPLE;
+  yield* startWarningsOf(policy);
   yield* namesakes([...policy.people.keys()]);
   const people = new Map(policy.rules.map((rule) => [rule, new Set(approversOf(rule, policy))]));
   for (const rule of policy.rules) {
     const warnings = [
-      ...warningsOfRule(rule, policy),
+      // The first file has neither people nor payees yet.
+      ...(hasPeople || rule.approvals === 0 ? warningsOfUnmet(rule, policy) : []),
+      ...warningsOfPayments(rule, policy),
+      ...warningsOfCalls(rule, policy),
+      ...warningsOfSsh(rule),
+      ...warningsOfAuthority(rule),
+      ...warningsOfAttestations(rule, policy),
       ...warningsWithoutPeople(rule),
-      ...warningsOfSideDoor(rule, policy),
-      ...warningsOfOneConsole(rule),
+      ...(hasPeople ? [...warningsOfSideDoor(rule, policy), ...warningsOfOneConsole(rule)] : []),
     ];
     for (const warning of warnings) yield `"${rule.name}" ${warning}`;
-    const wider = policy.rules.find((other) => other !== rule && isWithin(rule, other, people));
+    const wider = policy.rules.find(
+      (other) => other !== rule && (hasPeople || other.approvals === 0) && isWithin(rule, other, people),
+    );
     if (wider !== undefined)
       yield `"${rule.name}" is of no use: "${wider.name}" allows the same requests with no more approvals`;
   }
-  yield* warningsOfChanges(policy);
+  if (hasPeople) yield* warningsOfChanges(policy);
 }
 
 /** Names that eyes take for one another. */
@@ -46,8 +53,8 @@ function* namesakes(names: readonly string[]): Generator<string> {
   }
 }
 
-function* warningsOfRule(rule: Rule, policy: ApprovalPolicy): Generator<string> {
-  const { approvals, amount, perDay, fee, feesPerDay, kind } = rule;
+function* warningsOfUnmet(rule: Rule, policy: ApprovalPolicy): Generator<string> {
+  const { approvals } = rule;
   const people = approversOf(rule, policy).length;
   const consoles = consolesOf(rule);
   if (approvals > people) yield `can never be met: it needs ${approvals} people, and ${people} can approve`;
@@ -61,23 +68,54 @@ function* warningsOfRule(rule: Rule, policy: ApprovalPolicy): Generator<string> 
       !texts.some((text) => meansOwn(text, policy.lists))
     )
       yield `allows nothing: ${texts.join(', ')} is empty`;
-  const isPermit =
-    rule.function?.every((name) => name === 'permit') ||
-    rule.type !== undefined ||
-    kind?.join() === 'ethereum-typed-data';
-  if ((amount ?? perDay) !== undefined && (fee ?? feesPerDay) === undefined && !isPermit)
-    yield 'limits the amount and not the fee, which can cost as much: add fee';
+}
+
+/** Whether a message under the rule can cost a fee. Of typed data, only a user operation at a listed EntryPoint does. */
+function hasFees(
+  { function: called, type, kind, allow }: Rule,
+  { contracts, lists }: ApprovalPolicy,
+): boolean {
+  if (type !== undefined) return itemsOf(type, lists).includes('PackedUserOperation');
+  if (called?.every((name) => name === 'permit')) return false;
+  if (kind?.join() !== 'ethereum-typed-data') return true;
+  return (
+    allow?.includes('calls') === true &&
+    contracts.some(({ name, address }) => /entry.?point/i.test(name) || address.startsWith('0x4337'))
+  );
+}
+
+function* warningsOfPayments(rule: Rule, policy: ApprovalPolicy): Generator<string> {
+  const { approvals, amount, perDay, value, fee, feesPerDay } = rule;
+  if ((amount ?? perDay ?? value) !== undefined && feesPerDay === undefined && hasFees(rule, policy)) {
+    if (fee === undefined) yield 'limits the amount and not the fee, which can cost as much: add fee';
+    else if (approvals === 0 && perDay !== undefined && /[1-9]/.test(fee))
+      yield 'pays fees without a person, as often as anybody asks: add feesPerDay';
+  }
   if (
     rule.asset !== undefined &&
     !isForBitcoin(rule) &&
+    !isForCoin(rule, policy) &&
     rule.chain !== 'solana' &&
     rule.function === undefined
   )
     yield `also lets somebody take ${rule.asset} later, by approve and permit: add function`;
   if (rule.chain === 'solana' && approvals > 0 && !rule.allow?.includes('durable-nonces'))
     yield 'needs people, and a transaction of Solana expires within two minutes: add durable-nonces to allow';
-  yield* warningsOfCalls(rule, policy);
-  yield* warningsOfSsh(rule);
+}
+
+const IMAGE_SIGNATURE = 'https://sigstore.dev/cosign/sign/v1';
+
+/** `cosign verify` looks only at the key and the digest of an attestation, and not at its type or names. */
+function* warningsOfAttestations(rule: Rule, policy: ApprovalPolicy): Generator<string> {
+  const signsImages = ({ kind, type, names }: Rule): boolean =>
+    (kind?.includes('dsse') ?? false) &&
+    (type === undefined ? names === undefined : itemsOf(type, policy.lists).includes(IMAGE_SIGNATURE));
+  if (!rule.kind?.includes('dsse') || signsImages(rule)) return;
+  const stricter = stricterThan(rule, policy).find(
+    (other) => signsImages(other) || !CONTENT_ROWS.some(({ field }) => other[field]),
+  );
+  if (stricter !== undefined || (rule.approvals === 0 && rule.key === undefined))
+    yield `signs any image ${stricter ? `with fewer people than "${stricter.name}"` : 'without a person'}, since cosign verify accepts every attestation as a signature: name a key that is only for attestations`;
 }
 
 function* warningsOfSsh({
@@ -90,13 +128,10 @@ function* warningsOfSsh({
   names,
   days,
   minutes,
-  approvals,
 }: Rule): Generator<string> {
   if (allow?.includes('unbound-logins') && host !== undefined)
     yield 'allows no login that names no server: write claimedHost in the place of host';
   if (!kind?.includes('ssh-certificate')) return;
-  if (names === undefined && approvals === 0)
-    yield 'certifies every principal without a person, also root: add names';
   if ((user ?? host) !== undefined)
     yield 'allows no SSH certificate: user and host are about logins; write the principals as names';
   if (type !== undefined && !type.some((each) => /^(user|host|@.*)$/.test(each)))
@@ -119,17 +154,19 @@ function* warningsWithoutPeople(rule: Rule): Generator<string> {
     yield 'has no limit, and needs no person';
 }
 
-function* warningsOfSideDoor(
-  { operation, key, approvals }: Rule,
-  { rules }: ApprovalPolicy,
-): Generator<string> {
-  const danger = OPERATION_ROWS[operation].sideDoor;
-  if (danger === null) return;
+/** The rules for signing that need more people and may be for the same key, the strictest first. */
+function stricterThan({ key, approvals }: Rule, { rules }: ApprovalPolicy): readonly Rule[] {
   const keys = key && new Set(key);
-  const [strictest] = rules
+  return rules
     .filter((rule) => rule.operation === 'sign' && rule.approvals > approvals)
     .filter((rule) => keys === undefined || rule.key === undefined || mayMeet(keys, rule.key))
     .toSorted((a, b) => b.approvals - a.approvals);
+}
+
+function* warningsOfSideDoor(rule: Rule, policy: ApprovalPolicy): Generator<string> {
+  const danger = OPERATION_ROWS[rule.operation].sideDoor;
+  if (danger === null) return;
+  const [strictest] = stricterThan(rule, policy);
   if (strictest !== undefined) yield `needs fewer people than "${strictest.name}", and they can ${danger}`;
 }
 

@@ -225,14 +225,12 @@ test('attached coin counts for a rule for the coin', () => {
   const rule = { ...CALLS, chain: 1, asset: 'ETH', amount: '1' };
   assert.equal(said(rule, call({ asset: 'ETH', amount: '1', value: '1' })), 'approved');
   assert.equal(said(rule, call({ asset: 'ETH', amount: '0.1', value: '900' })), 'the amount 900 is above 1');
-  assert.equal(said({ ...rule, contract: VAULT }, call({ value: '1' })), 'approved');
-  assert.equal(said({ ...rule, contract: VAULT }, call({ value: '2' })), 'the amount 2 is above 1');
 });
 
 test('a wei does not make a call of any contract a payment', () => {
   const rule = { ...CALLS, chain: 1, asset: 'ETH', amount: '1' };
   assert.match(said(rule, call({ value: '0.000000000000000001' })), /^the asset is not known/);
-  assert.match(said({ ...rule, contract: VAULT }, call()), /^the asset is not known/);
+  assert.match(said({ ...rule, contract: VAULT }, call({ value: '1' })), /^the asset is not known/);
   assert.match(
     said({ ...rule, contract: VAULT }, call({ asset: 'USDC', amount: '0', value: '1' })),
     /^the asset USDC is not ETH/,
@@ -291,6 +289,7 @@ test('arguments must have one of the values of the rule, or lie in its range', (
   assert.equal(by({ 'setup._owners': KEY }, { 'setup.owners': [KEY] }), 'approved');
   assert.equal(by({ to: KEY }, { to: [KEY], _to: [STRANGER] }), 'approved');
   assert.match(by({ _to: KEY }, { to: [KEY], 'order._to': [STRANGER] }), /^the argument _to 0x66/);
+  assert.match(by({ amount: { max: 1 } }, { amount: ['1'], 'permitted.amount': ['9'] }), /9 is above 1/);
   // Where a Safe pays, the key is somebody else.
   assert.equal(by({ receiver: '@own' }, { receiver: [SAFE] }, { account: SAFE }), 'approved');
   assert.match(by({ receiver: '@own' }, { receiver: [KEY] }, { account: SAFE }), /is not @own/);
@@ -380,7 +379,7 @@ test('rules limit the coin of a listed chain, and test coins', () => {
   );
   const decided = (message: Message): string => judgeBy(policy, [message]).decision;
   assert.deepEqual(
-    ['1', '2'].map((value) => decided(call({ chain: 59144, value }))),
+    ['1', '2'].map((value) => decided(call({ chain: 59144, asset: 'ETH', amount: '0', value }))),
     ['approved', 'rejected'],
   );
   assert.deepEqual(

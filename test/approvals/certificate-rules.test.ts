@@ -205,3 +205,16 @@ test('tests of the file can name purposes', () => {
   ];
   assert.equal(readApprovalPolicy(JSON.stringify({ ...policyFile(), rules, tests }), 'it').tests.length, 3);
 });
+
+test('DNS names have no case, and the names of users have', async () => {
+  const both = [SERVER, CLIENT];
+  for (const [names, name, purposes, answer] of [
+    ['*.example.com', 'WWW.Example.COM', both, /approved/],
+    ['*.Example.com', 'www.example.com', both, /approved/],
+    ['Control-1', 'CONTROL-1', [SERVER], /approved/],
+    ['*.example.com', '*.EXAMPLE.com', both, /is a wildcard/],
+    ['k.example.com', '\u212a.example.com', [SERVER], /is not/],
+    ['Admin', 'admin', both, /is not/],
+  ] as const)
+    assert.match(await said({ names }, { name, purposes }), answer, name);
+});

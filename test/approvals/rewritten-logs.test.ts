@@ -38,6 +38,7 @@ const RULES = [
   free('at night', { hours: { days: ['thu'], from: '03:00', to: '04:00', zone: 'UTC' } }),
   free('small', { chain: 1, asset: 'ETH', function: 'transfer', amount: '0.1', fee: '0.01' }),
   free('ether', { allow: ['calls'], chain: 1, asset: 'ETH', amount: '10' }),
+  free('stakes', { allow: ['calls'], chain: 1, contract: PAYEE, asset: 'ETH', amount: '1' }),
   free('deposits', { allow: ['calls'], function: 'deposit', arguments: { receiver: '@own' } }),
   free('of customers', { path: '7/*' }),
   { name: 'any call', operation: 'sign', allow: ['calls'], approvals: 1 },
@@ -190,6 +191,16 @@ test('a signature does not stand under a rule that needs fewer people', async ()
     await faultsOf(underRule('rehearsals', { requested: { keyName: undefined } })),
     /is not rehearsal$/,
   );
+});
+
+test('attached coin is the asset of a call only in a log of version 0.3', async () => {
+  const faultsIn = (format: number, value: string): Promise<string> => {
+    const facts = [{ chain: 1, contract: PAYEE, function: 'stake', value }];
+    return faultsOf(underRule('stakes', { opened: { format }, facts: { facts }, signing: null, done: null }));
+  };
+  assert.equal(await faultsIn(4, '1'), '');
+  assert.match(await faultsIn(4, '2'), /the amount 2 is above 1/);
+  assert.match(await faultsIn(5, '1'), /the asset is not known/);
 });
 
 test('a rule is judged only by what the log can know', async () => {

@@ -141,7 +141,8 @@ test('a rule for a wrapper does not stand in for its calls, and attached coin co
     function: 'multicall',
     arguments: undefined,
   });
-  const inEther = { ...swaps, asset: 'ETH', amount: '1' };
+  await refuses(readSent({ ...swap(), value: 1n }), { ...swaps, asset: 'ETH', amount: '1' });
+  const inEther = { ...swaps, value: '1' };
   await allows(readSent({ ...multicall(swap(), swap()), value: ETHER }), inEther);
   await refuses(readSent({ ...multicall(swap()), value: 2n * ETHER }), inEther);
   await refuses(readSent({ ...exec(usdc(1n)), value: ETHER }), BATCHES);

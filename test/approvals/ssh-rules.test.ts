@@ -228,3 +228,22 @@ test('a rule in the words of SSH is told which fields to write', () => {
       hint,
     });
 });
+
+test('the principals of hosts have no case, and those of users have', () =>
+  check(
+    [{ type: 'host', names: '*.Example.com' }, host('WEB.example.COM'), YES],
+    [{ names: 'Ann.Lee' }, { principals: principals('ann.lee') }, /is not Ann.Lee/],
+  ));
+
+test('a JWT whose exp is 0 meets no limit of the lifetime', async () => {
+  const token = (exp: number): Buffer =>
+    Buffer.from(
+      [{ alg: 'ES256' }, { exp }]
+        .map((part) => Buffer.from(JSON.stringify(part)).toString('base64url'))
+        .join('.'),
+    );
+  for (const rule of [{ days: 1 }, { minutes: 5 }]) {
+    assert.match(await said(rule, 'jwt', token(BEGINS + 60)), YES);
+    assert.match(await said(rule, 'jwt', token(0)), /is not known/);
+  }
+});

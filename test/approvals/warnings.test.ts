@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
+import type { ApprovalPolicy } from '#src/approvals/policy.js';
+import { startWarningsOf } from '#src/approvals/start-warnings.js';
 import { warningsOf } from '#src/approvals/warnings.js';
 import { Authenticator, type PolicyFile, policyFile } from '../support/approvals/approvals.js';
 
@@ -87,16 +89,23 @@ test('what is signed without a person has limits', () => {
   assert.deepEqual(automatic({ key: 'other' }), [
     '"new" lets everything be signed without a person\'s approval',
   ]);
-  const small = { key: 'other', asset: 'USDC', chain: 1, function: 'transfer', amount: '10', fee: '0.01' };
+  const small = {
+    key: 'other',
+    asset: 'USDC',
+    chain: 1,
+    function: 'transfer',
+    amount: '10',
+    feesPerDay: '1',
+  };
   assert.deepEqual(automatic({ ...small, function: undefined, perDay: '100' }), [
     '"new" also lets somebody take USDC later, by approve and permit: add function',
   ]);
   assert.deepEqual(automatic(small), ['"new" pays without a person, as often as anybody asks: add perDay']);
   assert.deepEqual(automatic({ ...small, perDay: '100' }), []);
-  assert.deepEqual(automatic({ ...small, perDay: '100', fee: undefined }), [
+  assert.deepEqual(automatic({ ...small, perDay: '100', feesPerDay: undefined }), [
     '"new" limits the amount and not the fee, which can cost as much: add fee',
   ]);
-  assert.deepEqual(automatic({ ...small, perDay: '100', fee: undefined, function: 'permit' }), []);
+  assert.deepEqual(automatic({ ...small, perDay: '100', feesPerDay: undefined, function: 'permit' }), []);
   assert.deepEqual(automatic({ operation: 'terms', key: 'other' }), [
     '"new" lets keys be disabled, or their kinds changed, without a person\'s approval',
   ]);
@@ -129,13 +138,12 @@ test('a rule without a limit and without people', () => {
     { kind: 'ethereum' },
     { kind: 'bitcoin' },
     { kind: 'digest' },
-    { kind: 'certificate' },
     { kind: 'ethereum', to: '@payees' },
     { contract: '@payees' },
   ])
     assert.deepEqual(automatic(wide), [warning], JSON.stringify(wide));
   for (const limited of [
-    { kind: 'certificate', names: '*.example.com' },
+    { kind: 'certificate', names: '*.example.com', days: 90 },
     { kind: 'ssh', namespace: 'git' },
     { kind: 'ethereum', approvals: 2 },
   ])
@@ -188,4 +196,115 @@ test('a rule that allows other certificates, or a deletion by name, is of use', 
   assert.equal(isUseless({ names }, { names, wildcards: true }), true);
   assert.equal(isUseless({ names, wildcards: true }, { names }), false);
   assert.equal(isUseless({ operation: 'delete', key: 'test' }, { operation: 'delete' }), false);
+});
+
+const [ROUTER, WETH, ENTRY_POINT] = ['68', '77', '43'].map((byte) => `0x${byte.repeat(20)}`);
+const SWAP = '((address tokenIn, address recipient, uint256 amountIn) params) payable';
+const CONTRACTS = [
+  {
+    address: ROUTER,
+    name: 'Router',
+    functions: [
+      `function swap${SWAP}`,
+      'function multicall(bytes[] data) payable',
+      { abi: `function buy${SWAP}`, asset: 'ETH', to: 'params.recipient' },
+      { abi: `function sell${SWAP}`, asset: 'USDC', amount: 'params.amountIn', to: 'params.recipient' },
+    ],
+  },
+  { address: WETH, name: 'WETH', functions: ['function deposit() payable'] },
+  { address: ENTRY_POINT, name: 'EntryPoint' },
+].map((contract) => ({ chain: 1, ...contract }));
+
+/** The warnings of the first rule, which needs no approver. They must not depend on whether the file has people. */
+function ofUnattended(
+  rules: readonly object[],
+  warn: (policy: ApprovalPolicy) => Iterable<string> = warningsOf,
+): string {
+  const named = rules.map((rule, at) => ({ name: `rule ${at}`, operation: 'sign', approvals: 0, ...rule }));
+  const [first, second] = [{}, { people: {}, groups: {} }].map((people) => {
+    const text = JSON.stringify({ ...policyFile(), contracts: CONTRACTS, rules: named, ...people });
+    return [...warn(parseApprovalPolicy(text, 'it'))]
+      .filter((each) => each.startsWith('"rule 0"'))
+      .join('\n');
+  });
+  assert.equal(first, second);
+  return first!;
+}
+
+const ETHER = { chain: 1, asset: 'ETH', perDay: '1' };
+const CALL = { ...ETHER, allow: ['calls'], contract: ROUTER, feesPerDay: '1' };
+
+/** A rule, its warning, and the fields that correct it. */
+type Gap = readonly [rule: object, warning: RegExp, correction: object];
+
+const AT_START: readonly Gap[] = [
+  [
+    { ...CALL, function: 'swap' },
+    /does not allow swap, since attached coin/,
+    { contract: WETH, function: 'deposit' },
+  ],
+  [{ ...CALL, arguments: { tokenIn: WETH } }, /does not allow swap, since/, { function: 'buy' }],
+  [
+    { ...CALL, contract: '0x4e59b44847b379578588920cA78FbF26c0B4956C' },
+    /allows no new contract/,
+    { contract: WETH },
+  ],
+  [
+    { ...CALL, function: 'buy' },
+    /any address as params.tokenIn of buy, .* ETH/,
+    { arguments: { 'params.tokenIn': WETH } },
+  ],
+  [{ statuses: 'revoked', days: 7 }, /allows no full CRL/, { kind: 'ocsp' }],
+];
+
+test('the start of a daemon names rules that have stopped matching, and open addresses beside the coin', () => {
+  for (const [rule, warning] of AT_START) assert.match(ofUnattended([rule], startWarningsOf), warning);
+});
+
+test('a rule that gives more than it seems to is named, also in a file without people', () => {
+  const server = { names: '*.example.com', days: 90 };
+  const gaps: readonly Gap[] = [
+    ...AT_START,
+    [
+      { ...CALL, asset: 'USDC', function: 'sell' },
+      /params.tokenIn of sell, .* USDC/,
+      { arguments: { tokenIn: WETH } },
+    ],
+    [{ asset: 'BTC', perDay: '1' }, /add fee$/, { feesPerDay: '1' }],
+    [{ ...ETHER, fee: '0.01' }, /add feesPerDay$/, { feesPerDay: '1' }],
+    [{ ...ETHER, type: 'PackedUserOperation' }, /add fee$/, { type: 'SafeTx' }],
+    [
+      { ...ETHER, kind: 'ethereum-typed-data', allow: ['calls'], function: 'transfer' },
+      /add fee$/,
+      { allow: [] },
+    ],
+    [{ allow: [], chain: 1, value: '1', approvals: 2 }, /add fee$/, { fee: '1' }],
+    [{ days: 90 }, /certifies every name/, server],
+    [{ names: 'a.example.com' }, /may never expire/, server],
+    [{ issuer: 'shop' }, /may never expire/, { minutes: 5 }],
+    [{ names: 'Issuing CA', days: 90, ca: true }, /allows a CA/, { approvals: 2 }],
+    [{ ...server, ca: true, approvals: 2 }, /allows a CA/, { ca: false }],
+    [{ forceCommand: 'backup', names: 'backup', days: 1 }, /port forwarding/, { extensions: [] }],
+    [{ extensions: [], days: 1 }, /also root/, { names: 'backup' }],
+    [{ kind: 'crl', days: 7 }, /undo a revocation/, { approvals: 2 }],
+    [{ kind: 'dsse', names: 'shop.tar' }, /signs any image without a person/, { key: 'provenance' }],
+  ];
+  for (const [rule, warning, correction] of gaps) {
+    assert.match(ofUnattended([rule]), warning);
+    assert.equal(ofUnattended([{ ...rule, ...correction }]), '');
+  }
+});
+
+test('an attestation must not need fewer people than the signature of an image by its key', () => {
+  const provenance = { kind: 'dsse', key: 'shop', type: 'https://slsa.dev/provenance/v1', names: 'shop' };
+  for (const images of [
+    {},
+    { kind: 'dsse' },
+    { kind: 'dsse', type: 'https://sigstore.dev/cosign/sign/v1' },
+  ]) {
+    const beside = (key: string): string => ofUnattended([provenance, { ...images, key, approvals: 2 }]);
+    assert.match(beside('shop'), /signs any image with fewer people than "rule 1"/);
+    assert.equal(beside('images'), '');
+  }
+  assert.equal(ofUnattended([provenance, { asset: 'BTC', approvals: 2 }]), '');
 });

@@ -29,13 +29,18 @@ test('job 14: stake ether, within the limit of the day', async () => {
   const pool = await chain.deploy(standIn('StakingPool'));
   await permit({
     contracts: [
-      { address: pool.address, name: 'Lido', functions: ['function submit(address _referral) payable'] },
+      {
+        address: pool.address,
+        name: 'Lido',
+        functions: [{ abi: 'function submit(address _referral) payable', asset: 'ETH' }],
+      },
     ],
     rules: [
       {
         allow: ['calls'],
         contract: pool.address,
         function: 'submit',
+        arguments: { referral: viem.zeroAddress },
         asset: 'ETH',
         value: '32',
         perDay: '50',

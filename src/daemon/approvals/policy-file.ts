@@ -8,6 +8,7 @@
 import { checkFlawless, flawsOf, readApprovalPolicy } from '../../approvals/flaws.js';
 import { parseAcceptedPolicy } from '../../approvals/parse.js';
 import { APPROVALS_FILE, type ApprovalPolicy, MAX_POLICY_BYTES } from '../../approvals/policy.js';
+import { startWarningsOf } from '../../approvals/start-warnings.js';
 import { encodeAs } from '../../core/codec.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { savedText } from '../../core/saved-text.js';
@@ -29,7 +30,7 @@ import {
   storedChange,
 } from './stored-changes.js';
 
-/** Most warnings about one file, and their length. */
+/** Most flaws that are reported of one file, and the length of a warning. */
 const MAX_WARNINGS = 10;
 const MAX_WARNING = 500;
 
@@ -73,7 +74,7 @@ export class PolicyFile {
     return this.#isByRequest;
   }
 
-  /** The flaws of the file in force, each with its remedy. */
+  /** The flaws and start warnings of the file in force, each with its remedy. */
   get warnings(): readonly string[] {
     return this.#warnings;
   }
@@ -220,7 +221,9 @@ export class PolicyFile {
     this.#isByRequest = request !== undefined;
     this.#warnings = [...flawsOf(policy)]
       .slice(0, MAX_WARNINGS)
-      .map(({ what, hint }) => printable(`${what}: ${hint}`, MAX_WARNING));
+      .map(({ what, hint }) => `${what}: ${hint}`)
+      .concat(startWarningsOf(policy))
+      .map((warning) => printable(warning, MAX_WARNING));
     const { self, emit } = this.#context;
     emit({ event: 'approval-policy', party: self, hash: policy.hash, request });
     this.#warn(policy);

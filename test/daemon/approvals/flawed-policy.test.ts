@@ -109,3 +109,15 @@ test('a flawed file is refused as a new one, and taken as a change that was miss
     assert.match(warnings(bob).join(), flaw);
   }
 });
+
+test('a daemon names at its start each rule that no longer matches a call with attached coin', async () => {
+  const contracts = [{ chain: 1, address: PAYEE, name: 'Pool', functions: ['function stake() payable'] }];
+  const rule = { operation: 'sign', allow: ['calls'], chain: 1, contract: PAYEE, asset: 'ETH', approvals: 2 };
+  const rules = Array.from({ length: 12 }, (_, at) => ({ name: `stakes ${at}`, ...rule }));
+  const { daemons } = await shared.make();
+  put(daemons, 'bob', textOf({ contracts, rules }));
+  assert.deepEqual(
+    warnings(await daemons.start('bob')).map((warning) => warning.split(',')[0]),
+    rules.map(({ name }) => `"${name}" does not allow stake`),
+  );
+});

@@ -88,8 +88,8 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'any call with coin is a payment',
-    file: 'approvals/parts',
-    edits: [['rule.contract !== undefined &&', '']],
+    file: 'approvals/conditions',
+    edits: [['facts.asset !== wanted', '(facts.asset ?? wanted) !== wanted']],
     test: 'approvals/calls',
     named: 'a wei does not make',
   },

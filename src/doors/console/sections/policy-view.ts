@@ -70,7 +70,7 @@ const warningsIn = memoized((policy: ApprovalPolicy) => [...warningsOf(policy)])
 
 export const viewOf = (policy: ApprovalPolicy, context: DaemonContext): PolicyView => ({
   ...partsOf(policy),
-  warnings: [...context.policyApprovals.file.warnings, ...warningsIn(policy)],
+  warnings: [...new Set([...context.policyApprovals.file.warnings, ...warningsIn(policy)])],
   rules: policy.rules.map((rule) => ({
     name: rule.name,
     approvals: rule.approvals,

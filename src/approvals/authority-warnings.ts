@@ -1,0 +1,31 @@
+/** What a rule for certificates, CRLs or JWTs gives a requester beyond what it seems to say. */
+import type { Rule } from './policy.js';
+
+/** The kinds of a rule. Without `kind`, those for which its conditions were written. */
+function kindsOf(rule: Rule): readonly string[] {
+  const { kind, names, purposes, statuses } = rule;
+  if (kind !== undefined) return kind;
+  if (statuses !== undefined) return ['crl', 'ocsp'];
+  if (rule.issuer ?? rule.subject ?? rule.audience) return ['jwt'];
+  if (rule.criticalOptions ?? rule.forceCommand ?? rule.sourceAddress ?? rule.extensions)
+    return ['ssh-certificate'];
+  return (names ?? purposes ?? rule.days ?? rule.minutes) === undefined ? [] : ['certificate'];
+}
+
+/** Sentences that continue the name of the rule. */
+export function* warningsOfAuthority(rule: Rule): Generator<string> {
+  const { approvals, ca, names, purposes, days, minutes, forceCommand, extensions } = rule;
+  const has = (...kinds: string[]): boolean => kindsOf(rule).some((kind) => kinds.includes(kind));
+  const seemsLimited = purposes !== undefined || names?.some((name) => name.startsWith('*.'));
+  if (ca && has('certificate') && (approvals === 0 || seemsLimited))
+    yield 'allows a CA, which can issue certificates for any name and purpose: give ca a rule of its own, with approvers';
+  if (forceCommand !== undefined && extensions === undefined)
+    yield 'allows port forwarding beside the forced command: add "extensions": []';
+  if (approvals > 0) return;
+  if (has('ssh-certificate') && names === undefined)
+    yield 'certifies every principal without a person, also root: add names';
+  if (has('certificate') && names === undefined) yield 'certifies every name without a person: add names';
+  if ((days ?? minutes) === undefined && has('certificate', 'ssh-certificate', 'jwt', 'crl', 'ocsp'))
+    yield 'signs without a person what may never expire: add days or minutes';
+  if (has('crl')) yield 'signs CRLs without a person, and a CRL can undo a revocation by omitting it';
+}

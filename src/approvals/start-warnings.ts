@@ -1,0 +1,45 @@
+/** Warnings that a daemon also logs for the policy in force: rules that allow less than in version 0.3, and limits that may not hold. */
+import { coinOf, tokenAt } from '../content/ethereum/assets.js';
+import { FACTORY } from '../content/ethereum/deployment.js';
+import { signatureOf } from '../content/ethereum/entry.js';
+import { WRAPPERS } from '../content/ethereum/wrappers.js';
+import { BASIC_FUNCTIONS } from './call-conditions.js';
+import { type Entry, entriesOf, openAddresses } from './call-warnings.js';
+import { itemsOf } from './comparisons.js';
+import { isForCoin } from './parts.js';
+import type { ApprovalPolicy, Rule } from './policy.js';
+import { some } from './wording.js';
+
+export const startWarningsOf = (policy: ApprovalPolicy): string[] =>
+  policy.rules.flatMap((rule) => Array.from(ofRule(rule, policy), (warning) => `"${rule.name}" ${warning}`));
+
+function* ofRule(rule: Rule, policy: ApprovalPolicy): Generator<string> {
+  const { asset, contract, kind, statuses } = rule;
+  if (statuses?.includes('good') === false && (kind?.includes('crl') ?? true))
+    yield 'allows no full CRL, which says good of all that it omits: add good to statuses, or limit kind to ocsp';
+  const entries = entriesOf(rule, policy);
+  if (isForCoin(rule, policy) && contract !== undefined) {
+    const names = entries.filter((each) => !hasAsset(each, policy)).map(({ name }) => name);
+    if (names.length > 0)
+      yield `does not allow ${some([...new Set(names)])}, since attached coin does not make a call a payment of ${asset}: add asset to the entry in contracts`;
+    if (itemsOf(contract, policy.lists).some((address) => address.toLowerCase() === FACTORY.toLowerCase()))
+      yield `allows no new contract, which is no payment of ${asset}: use value in place of asset`;
+  }
+  const ofCoin = entries.filter(
+    ({ listed, contract }) =>
+      listed.asset !== undefined &&
+      listed.asset === coinOf(contract.chain, policy) &&
+      listed.asset === (asset ?? listed.asset),
+  );
+  yield* openAddresses(rule, ofCoin);
+}
+
+/** Whether calls have an asset, by their entry or because the function is built in. A wrapper needs none. */
+function hasAsset({ name, listed, contract }: Entry, context: ApprovalPolicy): boolean {
+  const { chain, address } = contract;
+  if (listed.asset !== undefined || WRAPPERS.has(signatureOf(listed).selector)) return true;
+  const token = tokenAt(context.tokens, chain, address);
+  if (token !== undefined && BASIC_FUNCTIONS.includes(name)) return true;
+  const wrapped = /^W(?:RAPPED )?(.+?)9?$/.exec((token?.symbol ?? contract.name).toUpperCase())?.[1] ?? '';
+  return /^(deposit|withdraw)$/.test(name) && [coinOf(chain, context), 'ETHER', 'MATIC'].includes(wrapped);
+}
