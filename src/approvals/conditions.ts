@@ -36,6 +36,7 @@ import { hoursSchema, keyName, oneOf, partyName, personName, purpose, text } fro
 import { messageKind } from './kind-condition.js';
 import { isAtPath, pathPattern, pathText } from './paths.js';
 import { REVOCATION_KINDS, statuses } from './revocation-conditions.js';
+import { isCancellation } from './solana-chain.js';
 import { messageType, SSH_CONDITIONS } from './ssh-conditions.js';
 import { attachedCoin, dailySum, limitedSum } from './sum-conditions.js';
 
@@ -80,6 +81,13 @@ export type ContentConditions = {
   };
 } & Record<'kind' | 'path' | 'allow' | 'perDay' | 'feesPerDay' | 'wildcards', Condition<unknown>>;
 
+const recipients = allTexts(
+  'to',
+  'recipient',
+  'addresses; everybody who gets something must be among them',
+  asAddress,
+);
+
 /** What is signed. These conditions are of use in rules for `sign` only. */
 export const CONTENT_CONDITIONS = {
   kind: messageKind,
@@ -118,9 +126,10 @@ export const CONTENT_CONDITIONS = {
         .optional()
         .describe('`BTC`, `tBTC`, the coin of the chain, or the symbol of a token of this file'),
       refusals: (wanted, judged) =>
-        ofEach(judged, function* ({ facts }) {
+        ofEach(judged, function* (part) {
+          const { facts } = part;
           if (wanted === undefined) return;
-          if (facts.asset !== wanted)
+          if (facts.asset !== wanted && !isCancellation(part))
             yield* facts.asset === undefined && facts.function !== undefined && facts.contract !== undefined
               ? [`the asset is not known: the entry of ${shown(facts.function)} in contracts names none`]
               : mustBeOne('asset', facts.asset, [wanted]);
@@ -134,7 +143,16 @@ export const CONTENT_CONDITIONS = {
   },
   account,
   function: calledFunction,
-  to: allTexts('to', 'recipient', 'addresses; everybody who gets something must be among them', asAddress),
+  to: {
+    ...recipients,
+    refusals: (wanted: string[] | undefined, judged: Judged): Iterable<string> =>
+      recipients.refusals(
+        wanted,
+        judged.parts.some(isCancellation)
+          ? { ...judged, parts: judged.parts.filter((part) => !isCancellation(part)) }
+          : judged,
+      ),
+  },
   amount: limitedSum('amount', 'the most that one request may move, over all its messages'),
   perDay: dailySum('amount', 'the most that this rule may move in 24 hours'),
   fee: limitedSum('fee', 'the most that one request may cost, in the coin of the chain'),

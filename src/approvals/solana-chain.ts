@@ -1,6 +1,8 @@
-/** A rule or test about Solana may leave out its chain, where nothing else can be meant. */
+/** What rules about Solana imply: their chain, where nothing else can be meant, and the cancellation of their payments. */
+
 import type { Catalog, ChainId } from '../content/catalog.js';
 import { SOLANA } from '../content/solana/address.js';
+import type { Part } from './parts.js';
 
 interface Fields {
   readonly kind?: string | readonly string[] | undefined;
@@ -28,3 +30,7 @@ export function withSolanaChain<T extends Fields>(fields: T, catalog: Pick<Catal
 
 const SOLANA_COIN = { chain: SOLANA, symbol: 'SOL' };
 const BITCOINS = ['BTC', 'tBTC'].map((symbol) => ({ chain: undefined, symbol }));
+
+/** Whether a transaction only advances a nonce. That cancels a durable payment of any asset to any recipient. */
+export const isCancellation = ({ facts, grave }: Part): boolean =>
+  grave.includes('durable-nonces') && facts.to?.length === 0;

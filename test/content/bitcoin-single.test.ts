@@ -1,4 +1,5 @@
 /** PSBTs that spend the coins of one key: what wallets vary in them, and what approvers read. */
+
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
@@ -8,6 +9,7 @@ import { readContent } from '#src/content/content.js';
 import type { Context, Reading } from '#src/content/kind.js';
 import { toHex } from '#src/core/bytes.js';
 import { refused } from '../support/input/content.js';
+import { cutInList } from '../support/input/cut-summary.js';
 import {
   ann,
   type Coin,
@@ -244,6 +246,32 @@ test('a previous transaction may have witnesses, odd outputs and any version, or
 });
 
 const other = address.fromOutputScript(single('m/0', 'wpkh', ann).script);
+
+test('the summary warns of a burn address first, and a cut keeps the warnings and the largest payment', async () => {
+  const zeros = [
+    address.toBech32(Buffer.alloc(20), 0, 'bc'),
+    address.toBech32(Buffer.alloc(32), 0, 'bc'),
+    ...[0, 5].map((version) => address.toBase58Check(Buffer.alloc(20), version)),
+  ];
+  const names = new Map([[PAYEE, 'Acme '.repeat(12)]]);
+  for (const burn of [...zeros, '1BitcoinEaterAddressDontSendf59kuE', '1CounterpartyXXXXXXXXXXXXXXXUWLpVr']) {
+    const outputs = [
+      payment,
+      { address: other, value: 1000n },
+      { address: burn, value: 1000n },
+      { ...single('m/1/900'), value: 1000n },
+    ];
+    const reading = await read(psbtOf([coin], outputs), { ...context, names });
+    assert.ok(
+      reading.summary.includes(`a payment of 0.00001 BTC to ${burn} (WARNING: a burn address`),
+      reading.summary,
+    );
+    assert.match(
+      cutInList(reading),
+      new RegExp(`^WARNING: a HIGH FEE.*far index 900; .*${burn}.*; 0.3 BTC to ${PAYEE}`),
+    );
+  }
+});
 
 test('the summary names who gets most, also in many small outputs', async () => {
   const small = { address: other, value: 20_000_000n };

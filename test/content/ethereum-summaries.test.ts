@@ -223,6 +223,11 @@ test('warnings and the largest outflow of each asset survive every wrapper, unre
   );
 });
 
+test('an unreadable call of an unlisted Safe shows its coin', async () => {
+  const data = safeTx({ ...UNKNOWN, value: 900n * ETHER }, { chainId: 1, verifyingContract: OTHER });
+  assert.match((await readTyped(data, context)).summary, new RegExp(`900 ETH to ${STRANGER}`));
+});
+
 test('what is not listed names the one file that counts', async () => {
   const unlisted = [
     UNKNOWN,

@@ -172,7 +172,7 @@ test('the summary names the largest recipient of each asset, also when it is cut
   const large = [sol(STRANGER, 450e9), sol(PAYEE, 500e9), sol(STRANGER, 450e9), usdc(PAYEE, 1)];
   assert.equal(
     (await read(...large)).summary,
-    `4 payments of 900 SOL to ${STRANGER} and 0.000001 USDC to ${PAYEE} (Acme Ltd) and 500 SOL to 1 more on Solana`,
+    `4 payments: 900 SOL to ${STRANGER} and 0.000001 USDC to ${PAYEE} (Acme Ltd) and 500 SOL to 1 more on Solana`,
   );
   const cut = cutInList(await read(advance(), price(1e9), sol(OWN, 1e15), create(SPONSOR), ...large));
   assert.match(
@@ -198,6 +198,16 @@ test('the summary warns of recipients that are no wallets, and a list vouches on
         const { summary } = await readContent('solana', message(paying), by);
         assert.equal(summary.includes(`${to} (WARNING: `), to !== vault || by !== listing, summary);
       }
+});
+
+test('a rule for durable payments allows their cancellation, and nothing beside it', async () => {
+  const rule = { chain: 'solana', asset: 'USDC', to: '@payees', allow: ['durable-nonces'], fee: '0.005' };
+  assert.ok(await allows([rule], [advance(), memo('cancelled')]));
+  for (const more of [sol(PAYEE, 1), sol(STRANGER, 0), create(STRANGER), price(1e9)])
+    assert.ok(!(await allows([rule], [advance(), more])));
+  assert.ok(!(await allows([rule], [memo('no nonce')])));
+  for (const other of [{ allow: [] }, { approvals: 2 }, { chain: undefined, asset: 'BTC', to: undefined }])
+    assert.ok(!(await allows([{ ...rule, ...other }], [advance()])));
 });
 
 test('the summary begins with a fee that is out of proportion', async () => {

@@ -156,8 +156,10 @@ export function headline(steps: readonly Step[], scene: Scene): Phrase {
   const { isWarning } = first;
   const sumsOf = (step: Step): string[] =>
     largest
-      .filter(({ parts }, at) => paying[at] === step && parts.some((part) => part.step !== step))
-      .map((total) => ` (with other calls ${outflowText(total)})`);
+      .filter(
+        ({ parts }, at) => paying[at] === step && (step.fault || parts.some((part) => part.step !== step)),
+      )
+      .map((total) => ` (${total.parts.length > 1 ? 'with other calls ' : ''}${outflowText(total)})`);
   const textOf = (step: Step): string =>
     (step === first ? step.what : phraseText(step)) + sumsOf(step).join('');
   const text = isOnePayer

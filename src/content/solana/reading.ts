@@ -115,8 +115,10 @@ async function summaryOf({ steps, own, costs }: Transaction, context: Context): 
       ? `${others.length + 1} recipients`
       : owner && recipientText(await recipientOf(owner, own, context));
   const count = transfers.length;
+  const isSplit = transfers.some(({ to }) => to !== transfers[0]!.to);
   const parts = [
-    count > 0 && `${count === 1 ? 'a payment' : `${count} payments`} of ${outflowsText(outflows)}`,
+    count > 0 &&
+      `${count === 1 ? 'a payment' : `${count} payments`}${isSplit ? ':' : ' of'} ${outflowsText(outflows)}`,
     whom && `${countOf(unpaid.length, 'token account')} for ${whom}`,
   ].filter(Boolean);
   const durable = steps[0]?.is === 'nonce' ? 'never expires' : undefined;
