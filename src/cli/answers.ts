@@ -1,18 +1,36 @@
 /** Reads what the user types, a line each, from standard input. A program may write it there, too. */
+
 import { createInterface } from 'node:readline';
 import { Transform } from 'node:stream';
 import { whenAborted } from '../core/abort-signal.js';
+import { MpcError } from '../core/errors.js';
 import { savedPieces } from '../core/saved-text.js';
+
+const MAX_BYTES = 1024 * 1024;
 
 export class Answers implements Disposable {
   readonly #signal: AbortSignal;
+  #bytes = 0;
   readonly #clean = savedPieces();
-  readonly #text = new Transform({ transform: (piece, _encoding, done) => done(null, this.#clean(piece)) });
+  readonly #text = new Transform({
+    transform: (piece: Buffer, _encoding, done) => {
+      this.#bytes += piece.length;
+      if (this.#bytes <= MAX_BYTES) done(null, this.#clean(piece));
+      else
+        done(
+          new MpcError('USAGE', 'standard input has more than 1 MiB', {
+            hint: 'give one line for each question',
+          }),
+        );
+    },
+  });
   readonly #reader = createInterface({ input: process.stdin.pipe(this.#text), terminal: false });
   readonly #lines = this.#reader[Symbol.asyncIterator]();
 
   constructor(signal: AbortSignal) {
     this.#signal = signal;
+    // The next question gets the error, if there is one.
+    this.#text.on('error', () => {});
   }
 
   /**

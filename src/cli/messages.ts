@@ -1,8 +1,12 @@
 /** The messages that a command line gives to `sign`: as an argument, in files, or on standard input. */
+
+import { fstatSync } from 'node:fs';
 import { addAbortSignal } from 'node:stream';
 import { MpcError } from '../core/errors.js';
 import { TOO_LARGE_HINT } from '../core/large-files.js';
 import { savedHex } from '../core/saved-text.js';
+import { tooLong } from '../daemon/requests/request-errors.js';
+import { sizeOf } from '../storage/files/blocks.js';
 import { fileError, MAX_MESSAGE_BYTES, readMessage } from '../storage/files/files.js';
 
 export interface MessageOptions {
@@ -12,6 +16,11 @@ export interface MessageOptions {
   readonly digest?: string;
 }
 
+/** A daemon signs 1 MiB. Files may have that as spaced hex in UTF-16. */
+const MAX_DAEMON_INPUT_BYTES = 8 * 2 ** 20;
+
+const tooLarge = (): Error => Object.assign(new Error('too large'), { code: 'EFBIG' });
+
 /** The system cannot open /dev/stdin where standard input is a socket, as in the children of Node.js. */
 const isStandardInput = (file: string): boolean => file === '-' || file === '/dev/stdin';
 
@@ -19,6 +28,7 @@ const isStandardInput = (file: string): boolean => file === '-' || file === '/de
 export async function messagesOf(
   { message, messageFile = [], digest, kind }: MessageOptions,
   signal: AbortSignal,
+  isForDaemon: () => Promise<boolean>,
 ): Promise<Uint8Array[]> {
   const given = [message, digest, messageFile[0]].filter((each) => each !== undefined);
   if (given.length !== 1)
@@ -38,18 +48,32 @@ export async function messagesOf(
       hint: 'put the other messages into files',
     });
   const messages: Uint8Array[] = [];
-  for (const file of messageFile)
-    messages.push(isStandardInput(file) ? await standardInput(signal) : readMessage(file));
+  let room = (await isForDaemon()) ? MAX_DAEMON_INPUT_BYTES : Infinity;
+  for (const file of messageFile) {
+    const maxBytes = Math.min(room, MAX_MESSAGE_BYTES);
+    try {
+      messages.push(
+        isStandardInput(file) ? await standardInput(signal, maxBytes) : readMessage(file, maxBytes),
+      );
+    } catch (error) {
+      const { code } = Object((error as Error).cause) as NodeJS.ErrnoException;
+      // No way of signing takes a file beyond the general limit.
+      const isForCommand = (): boolean => isStandardInput(file) || sizeOf(file) <= MAX_MESSAGE_BYTES;
+      throw code === 'EFBIG' && maxBytes === room && isForCommand() ? tooLong() : error;
+    }
+    room -= messages.at(-1)!.length;
+  }
   return messages;
 }
 
-async function standardInput(signal: AbortSignal): Promise<Uint8Array> {
+async function standardInput(signal: AbortSignal, maxBytes: number): Promise<Uint8Array> {
   const parts: Uint8Array[] = [];
   let length = 0;
   try {
+    if (fstatSync(0).size > maxBytes) throw tooLarge();
     for await (const part of addAbortSignal(signal, process.stdin) as AsyncIterable<Buffer>) {
       length += part.length;
-      if (length > MAX_MESSAGE_BYTES) throw Object.assign(new Error('too large'), { code: 'EFBIG' });
+      if (length > maxBytes) throw tooLarge();
       parts.push(part);
     }
   } catch (error) {

@@ -85,8 +85,12 @@ export class Signing {
   }
 
   /** Reads the messages. Throws `USAGE` or `FILE`. */
-  static async of(options: SigningOptions, signal: AbortSignal): Promise<Signing> {
-    return new Signing(options, await messagesOf(options, signal));
+  static async of(
+    options: SigningOptions,
+    signal: AbortSignal,
+    isForDaemon: () => Promise<boolean>,
+  ): Promise<Signing> {
+    return new Signing(options, await messagesOf(options, signal, isForDaemon));
   }
 
   /** The order that is carried out. Throws `USAGE` if the messages cannot be written in the format. */

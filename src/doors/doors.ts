@@ -58,7 +58,7 @@ const LISTEN: { readonly [N in DoorName]: (place: Places[N], context: DoorContex
       isEmergency,
     }),
 
-  async monitor(address, { identity, metrics, status, isStopping, logger }) {
+  async monitor(address, { service, identity, metrics, status, isStopping, logger }) {
     let token = tokenOf(address);
     const { serveMonitor } = await import('./http/monitor.js');
     const server = await serveMonitor({
@@ -66,7 +66,8 @@ const LISTEN: { readonly [N in DoorName]: (place: Places[N], context: DoorContex
       identity: address.token === undefined ? undefined : identity(),
       token: () => token,
       pages: {
-        '/healthz': () => health(status(), isStopping()),
+        '/healthz': () =>
+          health(status(), isStopping(), service.context.disks.isStalled(service.context.self)),
         '/metrics': async () => ({
           status: 200,
           contentType: metrics.contentType,
@@ -176,9 +177,19 @@ const tokenOf = ({ token }: MonitorAddress): TokenHash | undefined =>
  * A daemon that can serve is healthy. Missing peers are named, but are no fault of the daemon: whether enough peers are
  * there depends on the policy and the request.
  */
-function health({ party, version, links, certificateExpires }: Status, isStopping: boolean): Page {
+function health(
+  { party, version, links, certificateExpires }: Status,
+  isStopping: boolean,
+  isStalled: boolean,
+): Page {
   const isExpired = Date.parse(certificateExpires) <= Date.now();
-  const state = isStopping ? 'stopping' : isExpired ? 'certificate expired' : 'ok';
+  const state = isStopping
+    ? 'stopping'
+    : isStalled
+      ? 'disk stalled'
+      : isExpired
+        ? 'certificate expired'
+        : 'ok';
   const missing = links.filter(({ up }) => !up).map(({ peer }) => peer);
   return {
     status: state === 'ok' ? 200 : 503,

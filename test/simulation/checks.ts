@@ -97,10 +97,10 @@ function* disagreements({ honest, witness }: Run): Iterable<string> {
       if (fault !== undefined) yield `record ${line} of ${self} ${fault}`;
     }
   }
-  for (const { fault } of agreement.faults()) yield fault;
   const parties = honest.map(({ self }) => self);
-  for (const { party, what } of agreement.missing(parties, new Map()))
-    yield `the log of ${party} lacks ${what}`;
+  agreement.settle(parties, new Map());
+  for (const { fault } of agreement.faults) yield fault;
+  for (const { party, what } of agreement.missing(parties)) yield `the log of ${party} lacks ${what}`;
 }
 
 /** Nobody is told that a request has failed while somebody has its signature: it would be paid twice. */

@@ -2,6 +2,8 @@
 
 import { MpcError } from '../../core/errors.js';
 import { SignatureTeller } from '../../party/one-message.js';
+import { askingFlagOf } from '../asking.js';
+import { findDaemon } from '../daemon.js';
 import { runOperation } from '../daemon-or-store.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
@@ -18,7 +20,10 @@ export async function sign(options: SignCommandOptions, context: CommandContext)
       throw new MpcError('USAGE', '--detach ends before there is a signature for --out', {
         hint: 'name the file when you fetch the result: ecdsa-mpc requests ID --wait --out FILE',
       });
-    const { order, complete, write } = await Signing.of(options, context.signal);
+    // A failure of the search is reported later, after those of the messages.
+    const isForDaemon = async (): Promise<boolean> =>
+      (askingFlagOf(options) ?? (await findDaemon(options, self).catch(() => undefined))) !== undefined;
+    const { order, complete, write } = await Signing.of(options, context.signal, isForDaemon);
     checkOutputFiles(options.out, order.items.length);
     const teller = new SignatureTeller();
     const how = { self, options, context, emit: teller.before(emit), complete };

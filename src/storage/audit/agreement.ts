@@ -71,6 +71,11 @@ interface ToldRequest {
 }
 
 export class Agreement {
+  /** The counts of the settled requests. */
+  readonly signatures = { made: 0, confirmed: 0, undecided: [] as string[] };
+  /** Settled signatures of parties whose logs say that they have not signed. */
+  readonly faults: Fault[] = [];
+  readonly #gaps = new Map<PartyName, { count: number; id: string; since: string; until: string }>();
   readonly #requests = new Map<string, ToldRequest>();
   /** By presignature, the id of the request that used it. */
   readonly #users = new Map<string, string>();
@@ -115,39 +120,56 @@ export class Agreement {
       : `uses for ${id} the presignature ${presignature}, which ${user} has used`;
   }
 
-  signatures(): SignatureCounts {
-    const shared = [...this.#requests].filter(([, told]) => isShared(told));
-    const made = shared.filter(([, { done }]) => done !== undefined);
-    const confirmed = made.filter(([, told]) => signersOf(told).every((name) => hasSigned(told, name)));
-    const undecided = shared.filter(([, told]) => told.done === undefined && mayBeSigned(told));
-    return { made: made.length, confirmed: confirmed.length, undecided: undecided.map(([id]) => id) };
+  /** Judges and forgets the requests and presignatures, except those that later records may name. `parties` are those with logs. */
+  settle(
+    parties: readonly PartyName[],
+    lost: ReadonlyMap<PartyName, string>,
+    comesLater?: (name: string) => boolean,
+  ): void {
+    for (const presignature of this.#users.keys())
+      if (!comesLater?.(presignature)) this.#users.delete(presignature);
+    for (const [id, told] of this.#requests) {
+      if (comesLater?.(id)) continue;
+      this.#requests.delete(id);
+      this.#judge(id, told);
+      for (const party of parties)
+        if (lacks(told, party) && told.time > (lost.get(party) ?? '')) this.#noteGap(party, id, told.time);
+    }
   }
 
-  /** Signatures of parties whose logs say that they have not signed. */
-  faults(): Fault[] {
-    return [...this.#requests].flatMap(([id, told]) =>
-      told.done === undefined
-        ? []
-        : signersOf(told).flatMap((name) => {
-            const denial = denialOf(told, name);
-            const fault = `tells of a signature of ${id}, ${denial}, as the log of ${name} says`;
-            return denial === undefined ? [] : [{ ...told.done, fault }];
-          }),
-    );
+  #judge(id: string, told: ToldRequest): void {
+    if (told.done === undefined) {
+      if (isShared(told) && mayBeSigned(told)) this.signatures.undecided.push(id);
+      return;
+    }
+    this.signatures.made += 1;
+    if (signersOf(told).every((name) => hasSigned(told, name))) this.signatures.confirmed += 1;
+    for (const name of signersOf(told)) {
+      const denial = denialOf(told, name);
+      if (denial !== undefined)
+        this.faults.push({
+          ...told.done,
+          fault: `tells of a signature of ${id}, ${denial}, as the log of ${name} says`,
+        });
+    }
   }
 
-  /** What the logs of these parties do not know, although their parties took part in it: later than `lost` says. */
-  missing(parties: readonly PartyName[], lost: ReadonlyMap<PartyName, string>): Missing[] {
+  #noteGap(party: PartyName, id: string, time: string): void {
+    const gap = this.#gaps.get(party) ?? { count: 0, id, since: time, until: time };
+    this.#gaps.set(party, gap);
+    gap.count += 1;
+    if (time < gap.since) [gap.id, gap.since] = [id, time];
+    if (time > gap.until) gap.until = time;
+  }
+
+  /** The settled requests that the logs of these parties lack, although the parties took part. */
+  missing(parties: readonly PartyName[]): Missing[] {
     return parties.flatMap((party) => {
-      const unknown = [...this.#requests]
-        .filter(([, told]) => lacks(told, party) && told.time > (lost.get(party) ?? ''))
-        .map(([id, { time }]) => ({ id, time }))
-        .sort((a, b) => (a.time < b.time ? -1 : 1));
-      const [first, last] = [unknown[0], unknown.at(-1)];
-      if (first === undefined || last === undefined) return [];
-      const { length } = unknown;
-      const what = `${length} ${length === 1 ? 'request' : 'requests'} that other logs tell of, the first one ${first.id} at ${first.time}`;
-      return [{ party, what, until: last.time }];
+      const gap = this.#gaps.get(party);
+      if (gap === undefined) return [];
+      const { count, id, since, until } = gap;
+      const what = `${count} ${count === 1 ? 'request' : 'requests'} that other logs tell of, the first one ${id} at ${since}`;
+      return [{ party, what, until }];
     });
   }
 }

@@ -2,10 +2,12 @@
  * Verifies audit logs: each file by itself, by its chain and the rules of requests, and those of several files and parties
  * together. Needs no passphrase, and works while the daemons run.
  */
+
 import type { PartyName } from '../../core/errors.js';
 import { Agreement, type Fault, type Missing, type SignatureCounts } from './agreement.js';
 import { Chain, type LogLine, readLog } from './chain.js';
 import { type PolicyDifference, PolicyHistory } from './policy-history.js';
+import { planReading } from './reading-plan.js';
 import type { AuditEventOf, AuditRecord, Head } from './record.js';
 import { FORMAT_WITH_IDS } from './recorded-ids.js';
 import { RequestTracker } from './request-tracker.js';
@@ -69,6 +71,8 @@ export interface VerifyOptions {
   /** By party, until when its records are known to be lost, ISO 8601. They are not missing. */
   readonly lost?: ReadonlyMap<PartyName, string> | undefined;
   readonly signal?: AbortSignal | undefined;
+  /** Logs below this size are compared in memory as a whole. */
+  readonly smallBytes?: number;
 }
 
 /** With so many faults a file is no log, and is not read further. */
@@ -77,7 +81,7 @@ export const MAX_FAULTS = 1000;
 /** Verifies the files at `paths`, those of each party from old to new. Throws `FILE` for one that cannot be read. */
 export async function verifyLogs(
   paths: readonly string[],
-  { heads = [], lost = new Map(), signal, peopleChecker }: VerifyOptions = {},
+  { heads = [], lost = new Map(), signal, peopleChecker, smallBytes }: VerifyOptions = {},
 ): Promise<Verdict> {
   const agreement = paths.length > 1 ? new Agreement() : undefined;
   const policies = new PolicyHistory();
@@ -88,29 +92,39 @@ export async function verifyLogs(
     if (!checkers.has(party)) checkers.set(party, peopleChecker?.());
     return checkers.get(party);
   };
-  for (const path of paths) {
-    const log = new FileReader(path, unseen, agreement, policies, checkerOf);
-    for await (const line of readLog(path, log.chain, signal)) if (!log.read(line)) break;
-    logs.push(log);
+  const plan = await planReading(paths, signal, smallBytes);
+  const ends = new Map<string | undefined, FileReader>();
+  const unchecked = new Set<FileReader>();
+  for (const [step, { index, lines }] of plan.files.entries()) {
+    const log = new FileReader(paths[index]!, unseen, agreement, policies, checkerOf);
+    for await (const line of readLog(paths[index]!, log.chain, signal))
+      if ((line.number > lines && line.unfinishedBytes === undefined) || !log.read(line)) break;
+    log.finish();
+    logs[index] = log;
+    ends.set(log.chain.head?.hash, log);
+    for (const each of unchecked.add(log))
+      if (each.follows(each.before && ends.get(each.before.hash))) unchecked.delete(each);
+    for (const [hash = '', each] of ends) if (!plan.comesAfter(step, hash)) each.leftOpen = undefined;
+    if (plan.parties !== undefined)
+      agreement?.settle(plan.parties, lost, (name) => plan.comesAfter(step, name));
   }
   const unknown = [...unseen].map((head) => ({
     file: paths.length === 1 ? paths[0] : undefined,
     fault: `there is no record with the hash ${head}: the log was rewritten or cut, or the record is in another file`,
   }));
   const parties = [...new Set(logs.flatMap(({ chain }) => chain.party ?? []))];
-  const ends = new Map(logs.map((log) => [log.chain.head?.hash, log]));
-  for (const log of logs) log.follows(log.before && ends.get(log.before.hash));
+  agreement?.settle(parties, lost);
   const gaps = logs.flatMap(({ before }) => (before === undefined || ends.has(before.hash) ? [] : [before]));
   const differences = policies.differences();
   return {
     logs: logs.map((log) => log.report()),
-    faults: [...logs.flatMap(({ faults }) => faults), ...unknown, ...(agreement?.faults() ?? [])],
+    faults: [...logs.flatMap(({ faults }) => faults), ...unknown, ...(agreement?.faults ?? [])],
     missing: [
       ...gaps.filter(({ party, until }) => until > (lost.get(party) ?? '')),
-      ...(agreement?.missing(parties, lost) ?? []),
+      ...(agreement?.missing(parties) ?? []),
     ].map(({ party, what, until }) => ({ party, what, until })),
     policyDifferences: differences.length > 0 ? differences : undefined,
-    signatures: agreement?.signatures(),
+    signatures: agreement?.signatures,
   };
 }
 
@@ -129,7 +143,10 @@ class FileReader {
   readonly chain = new Chain();
   /** The last record of the file before, if there is one. */
   before: (Missing & Head) | undefined;
-  readonly #requests = new RequestTracker();
+  /** The requests that are open at the end, while a file may still take them over. */
+  leftOpen: RequestTracker['unfinished'] | undefined;
+  #requests = new RequestTracker();
+  #atEnd!: Pick<RequestTracker, 'signatures' | 'undecided' | 'approvalPolicy'>;
   #records = 0;
   #requested = 0;
   #olderRequests = 0;
@@ -236,17 +253,24 @@ class FileReader {
     }
   }
 
-  /** Checks what this file has taken over. `earlier` is the file that ends where this one begins, if it was given. */
-  follows(earlier: FileReader | undefined): void {
-    // That file is missing.
-    if (this.before !== undefined && earlier === undefined) return;
+  /** Keeps of the requests only what the report and the next file need. */
+  finish(): void {
+    const { signatures, undecided, approvalPolicy, unfinished } = this.#requests;
+    this.#atEnd = { signatures, undecided, approvalPolicy };
+    this.leftOpen = unfinished;
+    this.#requests = new RequestTracker();
+  }
+
+  /** Checks what this file has taken over from `earlier`, which ends where this one begins. False if that file is missing. */
+  follows(earlier: FileReader | undefined): boolean {
+    if (this.before !== undefined && earlier === undefined) return false;
     if (earlier && goesBack(earlier.#format, this.#firstFormat ?? earlier.#format)) this.#add(1, GOES_BACK);
-    const requests = earlier === undefined ? undefined : earlier.#requests;
+    const requests = earlier === undefined ? undefined : earlier.#atEnd;
     if (this.#carriedPolicy !== undefined && this.#carriedPolicy !== requests?.approvalPolicy)
       this.#installed.unshift(this.#carriedPolicy);
-    for (const { line, id, approved, signing, by, rule, rules } of this.#carried) {
-      if (this.faults.length >= MAX_FAULTS) return;
-      const open = requests?.unfinished.get(id);
+    for (const { line, id, approved, signing, by, rule, rules } of this.#carried.splice(0)) {
+      if (this.faults.length >= MAX_FAULTS) break;
+      const open = earlier?.leftOpen?.get(id);
       const isSame = open?.isApproved === approved && open.hasBegun === signing;
       const isSameDecider =
         JSON.stringify([by, rule, rules]) === JSON.stringify([open?.by, open?.rule, open?.rules]);
@@ -254,6 +278,7 @@ class FileReader {
       if (!isSame || (open.request.nonce !== undefined && !isSameDecider))
         this.#add(line, `takes over ${id} in a state in which no earlier file has left it`);
     }
+    return true;
   }
 
   #add(line: number, fault: string | undefined): void {
@@ -261,7 +286,7 @@ class FileReader {
   }
 
   report(): LogReport {
-    const { signatures, undecided } = this.#requests;
+    const { signatures, undecided } = this.#atEnd;
     return {
       file: this.file,
       party: this.chain.party,

@@ -100,9 +100,9 @@ export const readBytes = (
 ): Uint8Array => withFile(path, hint, () => readWithin(path, maxBytes), code);
 
 /** The bytes of a message to sign, at most {@link MAX_MESSAGE_BYTES}. Throws `FILE` when it cannot be read. */
-export const readMessage = (path: string): Uint8Array =>
+export const readMessage = (path: string, maxBytes = MAX_MESSAGE_BYTES): Uint8Array =>
   withFile(path, `${READ_HINT}; a message has at most 256 MiB: ${TOO_LARGE_HINT}`, () =>
-    readWithin(path, MAX_MESSAGE_BYTES),
+    readWithin(path, maxBytes),
   );
 
 function readWithin(path: string, maxBytes: number): Uint8Array {
@@ -117,10 +117,12 @@ function readWithin(path: string, maxBytes: number): Uint8Array {
 }
 
 /**
- * All that can be read from `handle`, or `undefined` when that is more than `maxBytes`. Wipes its own copies. The size that
- * the system reports does not help: pipes and devices have none, and a device may never end.
+ * All that can be read from `handle`, or `undefined` when that is more than `maxBytes`. Wipes its own copies. A plain file
+ * is refused by its size. Pipes and devices have none, and are read up to the limit.
  */
 export function readBounded(handle: number, maxBytes: number): Uint8Array | undefined {
+  const stats = fs.fstatSync(handle);
+  if (stats.isFile() && stats.size > maxBytes) return undefined;
   const buffer = new Uint8Array(Math.min(maxBytes + 1, 64 * 1024));
   const parts: Uint8Array[] = [];
   try {

@@ -1,0 +1,101 @@
+/**
+ * Lets `audit verify` forget what it no longer needs. A quick first pass puts the files of all parties in the order of time, and notes
+ * the last file that names each request, presignature and preceding file. The notes are a sketch without the names themselves: a
+ * collision can only make the verifier keep something for longer.
+ */
+import { setImmediate } from 'node:timers/promises';
+import { type PartyName, throwIfAborted } from '../../core/errors.js';
+import { trimmedLine } from '../../core/saved-text.js';
+import { readLines } from '../files/append.js';
+import { sizeOf } from '../files/blocks.js';
+import { isPlainFile } from '../files/files.js';
+import { Chain, readLog } from './chain.js';
+import { MAX_RECORD_BYTES, readRecord } from './record.js';
+
+interface PlannedFile {
+  /** Its position among the given paths. */
+  readonly index: number;
+  /** Later lines were appended after the first pass, and must not be read. */
+  lines: number;
+}
+
+export interface ReadingPlan {
+  readonly files: readonly PlannedFile[];
+  /** Missing without a first pass. */
+  readonly parties?: readonly PartyName[];
+  /** Whether a file after `files[step]` may have this id, presignature or preceding hash. */
+  comesAfter(step: number, name: string): boolean;
+}
+
+/** Smaller logs need no first pass. */
+const SMALL_BYTES = 16 * 2 ** 20;
+/** This gives about eight slots for each name. */
+const LOG_BYTES_PER_SLOT = 128;
+const MAX_STEP = 0xffff;
+
+/** A valid record has only one spelling, so this finds all its names. */
+const NAMES = /"(?:id|presignature)":"(\w+)"|"presignatures":\["([\w",]+)"\]/g;
+
+/** Throws `FILE`, and the reason of `signal`. */
+export async function planReading(
+  paths: readonly string[],
+  signal?: AbortSignal,
+  smallBytes = SMALL_BYTES,
+): Promise<ReadingPlan> {
+  const files = paths.map((_, index) => ({ index, lines: Infinity, time: '', previous: '' }));
+  // A pipe can be read only once.
+  const isPossible = paths.length > 1 && paths.length <= MAX_STEP && paths.every(isPlainFile);
+  if (!isPossible || paths.reduce((sum, path) => sum + sizeOf(path), 0) < smallBytes)
+    return { files, comesAfter: () => true };
+
+  const logs = new Map<PartyName | undefined, { time: string; bytes: number }>();
+  for (const file of files) {
+    const [path, chain] = [paths[file.index]!, new Chain()];
+    for await (const { record } of readLog(path, chain, signal)) {
+      const { time = '', bytes = 0 } = logs.get(chain.party) ?? {};
+      // The files of one party keep their order, whatever its clock did.
+      file.time = record !== undefined && record.time > time ? record.time : time;
+      file.previous = record?.previous ?? '';
+      logs.set(chain.party, { time: file.time, bytes: bytes + sizeOf(path) });
+      break;
+    }
+  }
+  files.sort((a, b) => Number(a.time > b.time) - Number(a.time < b.time));
+
+  const largest = Math.max(SMALL_BYTES, ...Array.from(logs.values(), ({ bytes }) => bytes));
+  const lastSteps = new Uint16Array(Math.ceil(largest / LOG_BYTES_PER_SLOT));
+  for (const [step, file] of files.entries()) {
+    const note = (name: string): void => {
+      for (const slot of slotsOf(name, lastSteps.length)) lastSteps[slot] = step;
+    };
+    note(file.previous);
+    file.lines = scan(paths[file.index]!, note);
+    await setImmediate();
+    throwIfAborted(signal);
+  }
+  return {
+    files,
+    parties: [...logs.keys()].filter((party) => party !== undefined),
+    comesAfter: (step, name) => slotsOf(name, lastSteps.length).every((slot) => lastSteps[slot]! > step),
+  };
+}
+
+/** Passes all names in the file to `note`. Returns the number of lines, without one that is being written. */
+function scan(path: string, note: (name: string) => void): number {
+  const decoder = new TextDecoder();
+  let lines = 0;
+  for (const { bytes, isWhole } of readLines(path, MAX_RECORD_BYTES)) {
+    if (isWhole || bytes === undefined || typeof readRecord(trimmedLine(bytes)) !== 'string') lines += 1;
+    for (const [, name, list] of decoder.decode(bytes).matchAll(NAMES)) (name ?? list!).split('","').forEach(note);
+  }
+  return lines;
+}
+
+function slotsOf(name: string, slots: number): number[] {
+  let [first, stride] = [1, 2];
+  for (let at = 0; at < name.length; at += 1) {
+    first = Math.imul(first ^ name.charCodeAt(at), 0x01000193);
+    stride = Math.imul(stride ^ (first >>> 13), 0x5bd1e995);
+  }
+  return [0, 1, 2, 3].map((n) => ((first >>> 0) + n * (stride >>> 0)) % slots);
+}
