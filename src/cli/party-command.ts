@@ -69,6 +69,9 @@ export function partyOptions(
 
 const require = createRequire(import.meta.url);
 
+/** A daemon calls this at its start: its first warning may be that no file can be opened. */
+export const loadPino = (): typeof import('pino') => require('pino');
+
 /** A logger for lines of `level` and above. */
 function createLogger(party: PartyName, level: LogLevel): TransportLogger {
   const writer = (severity: Severity): TransportLogger[Severity] => {
@@ -90,7 +93,7 @@ function createLogger(party: PartyName, level: LogLevel): TransportLogger {
 
 /** Log collectors know the level by its name, and the time in ISO 8601. */
 function startPino(party: PartyName, severity: Severity): TransportLogger {
-  const { pino } = require('pino') as typeof import('pino');
+  const { pino } = loadPino();
   const options = {
     level: severity,
     base: { party },

@@ -1,4 +1,6 @@
 // Daemons whose disks hang, or fail for a moment.
+import type { Settings } from '#src/config/settings.js';
+import { type DoorContext, openDoors } from '#src/doors/doors.js';
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
@@ -11,7 +13,9 @@ import { DiskWatch, RECOVERY_MILLIS, STALL_MILLIS } from '#src/daemon/disk-watch
 import { describeHttpError } from '#src/doors/http/answers.js';
 import { validManifest } from '#src/party/backups/manifests.js';
 import { exists, isTransient } from '#src/storage/files/files.js';
+import { freePort } from '../network/node.js';
 import { TestClock } from '../support/daemons/clock.js';
+import type { TestDaemon } from '../support/daemons/daemons.js';
 import { DaemonsWithKey, hasRequests, nobody } from '../support/daemons/daemons.js';
 import { APPROVED, LastingPair, orderOf } from '../support/daemons/lasting.js';
 import { until } from '../support/until.js';
@@ -50,6 +54,20 @@ function breakLog(pair: LastingPair, method: 'append' | 'syncInBackground' = 'sy
   };
 }
 
+async function healthOf({ context }: TestDaemon): Promise<number> {
+  const port = await freePort();
+  const settings = { monitor: { host: '127.0.0.1', port, address: `127.0.0.1:${port}` } };
+  const parts: object = {
+    service: { context },
+    status: () => ({ links: [], certificateExpires: '2999-01-01' }),
+    isStopping: () => false,
+  };
+  const { value: monitor } = await openDoors(settings as Settings, parts as DoorContext).next();
+  const { status } = await fetch(`http://${settings.monitor.address}/healthz`);
+  await monitor.close();
+  return status;
+}
+
 async function restart(pair: LastingPair): Promise<void> {
   pair.daemons.kill('alice');
   await pair.start();
@@ -81,6 +99,7 @@ test('a peer whose disk hangs is passed over, and is chosen again when the disk 
   for (const _ of [1, 2]) clock.pass(STALL_MILLIS / 2);
   assert.equal(await signersOf(first), 'alice,charlie');
   assert.equal(await signersOf(await pair.detach(orderOf('second'))), 'alice,charlie');
+  assert.deepEqual([await healthOf(bob), await healthOf(pair.alice)], [503, 200]);
   release!();
   assert.equal(await signersOf(pinned), 'alice,bob');
   await until(() => !pair.alice.context.disks.isStalled('bob'), 'the recovery');
@@ -127,6 +146,13 @@ test('a read error is never stored, and callers get the id of the request', asyn
   pair.decide(APPROVED);
   assert.equal((await pair.endOf(id)).state, 'done');
   assert.equal((await pair.ask(ORDER)).id, id);
+});
+
+test('a decoder that could not be loaded ends the daemon', async (t) => {
+  const pair = await LastingPair.of(two);
+  t.mock.method(pair.alice.daemon.initiator, 'read', () => import('./missing.js' as string));
+  await assert.rejects(pair.ask(ORDER));
+  assert.match(pair.alice.faults[0]!.message, /a module cannot be loaded/);
 });
 
 test('an I/O error makes no file missing or invalid, and no key damaged', async () => {

@@ -5,7 +5,7 @@ import { storedName } from '../../party/choose-key.js';
 import type { EventSink } from '../../party/events.js';
 import { steerHeapGrowth } from '../heap-growth.js';
 import type { CommandContext, SharedOptions } from '../options.js';
-import { asParty, partyOptions, requireSelf } from '../party-command.js';
+import { asParty, loadPino, partyOptions, requireSelf } from '../party-command.js';
 import { readFiles } from '../party-files.js';
 import { withStore } from '../store.js';
 import { isRead } from '../ui.js';
@@ -16,6 +16,7 @@ interface ServeOptions extends SharedOptions {
 }
 
 export async function serve(options: ServeOptions, context: CommandContext): Promise<void> {
+  loadPino();
   const self = requireSelf(options);
   if (options.bundle !== undefined) await (await import('./certs.js')).install(options.bundle, options);
   await asParty(self, options, async (emit, nameKeys) => {

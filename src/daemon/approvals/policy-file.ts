@@ -5,6 +5,7 @@
  * A new file must have no flaws (see `flawsOf`). A file that is in force, here or at the others, only causes warnings by them:
  * an earlier version may have accepted it, and no upgrade may stop a daemon.
  */
+
 import { checkFlawless, flawsOf, readApprovalPolicy } from '../../approvals/flaws.js';
 import { parseAcceptedPolicy } from '../../approvals/parse.js';
 import { APPROVALS_FILE, type ApprovalPolicy, MAX_POLICY_BYTES } from '../../approvals/policy.js';
@@ -16,6 +17,7 @@ import { printable } from '../../core/untrusted.js';
 import type { EventSink } from '../../party/events.js';
 import { refused } from '../../party/operations/fields.js';
 import type { AuditEventOf } from '../../storage/audit/record.js';
+import { isTransient } from '../../storage/files/files.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
 import type { Recording } from '../recorder.js';
 import { describeRequest, identityOf } from '../requests/validate-request.js';
@@ -172,7 +174,12 @@ export class PolicyFile {
 
   /** A damaged proof must not stop the daemon. It is reported when a peer needs it. */
   #readable(previous: string | null | undefined): StoredChange | undefined {
-    return previous ? unlessFileFails(() => readChange(this.#folder, previous)) : undefined;
+    try {
+      return previous ? readChange(this.#folder, previous) : undefined;
+    } catch (error) {
+      if (error instanceof MpcError && error.code === 'FILE' && !isTransient(error)) return undefined;
+      throw error;
+    }
   }
 
   #store(previous: string, change: PolicyChange, applied: readonly string[]): void {
@@ -182,7 +189,7 @@ export class PolicyFile {
 
   /** The mark tells a crash from an operator who went back. If it cannot be written, the next start tries again. */
   #markApplied({ previous, text }: ApprovalPolicy): void {
-    const stored = this.#readable(previous);
+    const stored = unlessFileFails(() => this.#readable(previous));
     if (stored?.text !== text || stored.applied.includes(stored.id)) return;
     unlessFileFails(() => this.#store(previous!, stored.change, [...stored.applied, stored.id]));
   }
@@ -242,7 +249,7 @@ export class PolicyFile {
   }
 }
 
-function unlessFileFails<T>(act: () => T): T | undefined {
+export function unlessFileFails<T>(act: () => T): T | undefined {
   try {
     return act();
   } catch (error) {

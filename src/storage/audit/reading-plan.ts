@@ -86,7 +86,8 @@ function scan(path: string, note: (name: string) => void): number {
   let lines = 0;
   for (const { bytes, isWhole } of readLines(path, MAX_RECORD_BYTES)) {
     if (isWhole || bytes === undefined || typeof readRecord(trimmedLine(bytes)) !== 'string') lines += 1;
-    for (const [, name, list] of decoder.decode(bytes).matchAll(NAMES)) (name ?? list!).split('","').forEach(note);
+    for (const [, name, list] of decoder.decode(bytes).matchAll(NAMES))
+      (name ?? list!).split('","').forEach(note);
   }
   return lines;
 }
