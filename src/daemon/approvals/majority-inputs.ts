@@ -1,4 +1,5 @@
 /** The daemon's side of the operations that a majority commits to: a policy change, and `unfreeze`. */
+
 import { requestIdOf } from '../../approvals/freeze.js';
 import { gateDigest } from '../../approvals/gate-records.js';
 import { toHex } from '../../core/bytes.js';
@@ -11,6 +12,7 @@ import { hashOfContent } from '../../storage/audit/request-id.js';
 import type { DaemonContext } from '../context.js';
 import { encodeRequest } from '../control-messages.js';
 import { approvalRequest, type ValidRequest } from '../requests/validate-request.js';
+import { unlessFileFails } from './policy-file.js';
 
 export function majorityInputs(
   {
@@ -71,7 +73,9 @@ export function hasTakenEffect(
   id: string,
   content: Request,
 ): boolean {
-  if (content.operation === 'approvals') return policyApprovals.file.hasApplied(id, content.text);
+  // If that cannot be read now, a request that has passed the gate ends undecided.
+  if (content.operation === 'approvals')
+    return unlessFileFails(() => policyApprovals.file.hasApplied(id, content.text)) ?? false;
   return (
     content.operation === 'unfreeze' &&
     freezesOf(store).proofs.some((proof) => proof.id === content.id && requestIdOf(proof) === id)
