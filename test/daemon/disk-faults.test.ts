@@ -148,6 +148,13 @@ test('a read error is never stored, and callers get the id of the request', asyn
   assert.equal((await pair.ask(ORDER)).id, id);
 });
 
+test('a decoder that could not be loaded ends the daemon', async (t) => {
+  const pair = await LastingPair.of(two);
+  t.mock.method(pair.alice.daemon.initiator, 'read', () => import('./missing.js' as string));
+  await assert.rejects(pair.ask(ORDER));
+  assert.match(pair.alice.faults[0]!.message, /a module cannot be loaded/);
+});
+
 test('an I/O error makes no file missing or invalid, and no key damaged', async () => {
   const { daemons, key } = await LastingPair.of(two);
   daemons.kill('alice');

@@ -145,6 +145,15 @@ export class Scheduler {
         if (again !== undefined) continue;
         // A party has withdrawn. Another one may take its place.
         if (own.peers.some((peer) => own.canvass.withheld.has(peer))) continue;
+        // A durable request outlasts a hanging disk, also that of this party.
+        const isStalled = [own.self, ...own.peers].some((name) => this.#context.disks.isStalled(name));
+        if (
+          isStalled &&
+          own.lasts &&
+          !own.isCommitted &&
+          ['TIMEOUT', 'PEER_ABORTED'].includes(asMpcError(error).code)
+        )
+          continue;
         if (own.batchSize > 1 && isRefusal(error)) {
           // Perhaps because of another request. Halves find out which.
           own.halveBatch();

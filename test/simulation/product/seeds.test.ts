@@ -21,6 +21,10 @@ test(`the seeds up to ${LAST} show only known violations`, async () => {
   for (let seed = 31; seed <= LAST; seed += 1) await assertNothingNew(seed);
 });
 
+test('durable requests outlast a hanging disk of a peer, and of their initiator', async () => {
+  for (const seed of [4599, 7370]) await assertNothingNew(seed);
+});
+
 describe('its seed still shows', () => {
   for (const [name, { seed }] of Object.entries(KNOWN_VIOLATIONS))
     if (seed !== undefined)
