@@ -1,5 +1,6 @@
 /** `ecdsa-mpc audit`: reads and verifies the logs of what parties were asked, decided and signed. */
 
+import { setFlagsFromString } from 'node:v8';
 import { faultOfGateRecords } from '../../approvals/gate-records.js';
 import { RecordedApprovals } from '../../approvals/recorded-approvals.js';
 import { MpcError } from '../../core/errors.js';
@@ -53,6 +54,8 @@ export async function verify(
     throw new MpcError('FILE', 'the state folder has no audit log', {
       hint: 'a daemon begins the log at its first start; if one has run here, find out who has removed the log',
     });
+  // The command runs beside the daemon. By default the heap grows to four times its live data.
+  setFlagsFromString('--heap-growing-percent=50');
   const verdict = await verifyLogs(paths, { heads, lost, signal, peopleChecker });
   if (options.json) printJson({ event: 'audit-verify', ...verdict });
   else tellVerdict(verdict);

@@ -30,7 +30,7 @@ export interface ReadingPlan {
 /** Smaller logs need no first pass. */
 const SMALL_BYTES = 16 * 2 ** 20;
 /** This gives about eight slots for each name. */
-const LOG_BYTES_PER_SLOT = 128;
+const LOG_BYTES_PER_SLOT = 160;
 const MAX_STEP = 0xffff;
 
 /** A valid record has only one spelling, so this finds all its names. */
