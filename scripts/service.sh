@@ -4,7 +4,9 @@
 set -euo pipefail
 
 party=${1:?name the party, such as alice}
-passphrase=/var/lib/ecdsa-mpc/passphrase
+PATH=$PATH:/usr/local/bin
+home=/var/lib/ecdsa-mpc
+passphrase=$home/passphrase
 sealed=/etc/credstore.encrypted/ecdsa-mpc-$party
 unit=$(dirname "$(realpath "$0")")/ecdsa-mpc@.service
 
@@ -12,9 +14,21 @@ unit=$(dirname "$(realpath "$0")")/ecdsa-mpc@.service
 as_user() { runuser --user ecdsa-mpc -- "$@"; }
 
 if as_user test -e "$passphrase"; then
-  content=$(as_user cat "$passphrase")
+  trap 'rm -f "$sealed.new"; echo "$passphrase was not sealed, and stays where it is" >&2' EXIT
+  # A drop-in may name a state folder elsewhere. The passphrase cannot be tested then, so an earlier one is kept.
+  backup=numbered
+  if as_user test -e "$home/state"; then
+    (cd / && as_user ecdsa-mpc passphrase check --self "$party" --config "$home/cluster.json" --passphrase-file "$passphrase")
+    backup=none
+  fi
   mkdir -p -m 700 "$(dirname "$sealed")"
-  printf %s "$content" | systemd-creds encrypt --name=ecdsa-mpc-passphrase - "$sealed"
+  # The bytes pass through no variable, which would drop zero bytes and last newlines.
+  as_user cat "$passphrase" | systemd-creds encrypt --name=ecdsa-mpc-passphrase - "$sealed.new"
+  systemd-creds decrypt --name=ecdsa-mpc-passphrase "$sealed.new" - | as_user cmp -s - "$passphrase"
+  sync "$sealed.new"
+  mv --backup=$backup "$sealed.new" "$sealed"
+  sync -f "$sealed"
+  trap - EXIT
   as_user shred -u "$passphrase"
 elif [[ ! -e $sealed ]]; then
   echo "$passphrase does not exist: put the passphrase of $party there" >&2

@@ -1,5 +1,5 @@
 # One party in a container. docs/deployment.md says how to use the image. The file of `make package` must be in this folder.
-FROM node:20-slim
+FROM node:24-slim
 RUN --mount=type=bind,target=/package npm install --global --offline /package/ecdsa-mpc-*.tgz
 USER 1000
 WORKDIR /var/lib/ecdsa-mpc

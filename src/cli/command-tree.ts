@@ -35,6 +35,8 @@ const SHARED_FLAGS: Readonly<Record<string, readonly string[]>> = {
   init: [...OF_FOLDER, '--settings', '--passphrase-file', '--multiplication'],
   serve: [...OF_KEYS, '--multiplication'],
   status: OF_DAEMON,
+  reload: [...OF_DAEMON, '--connect-timeout'],
+  passphrase: [...OF_FOLDER, '--passphrase-file'],
   'keys export-public': [...OF_KEYS, '--key', '--derive'],
   'keys freeze': OF_KEYS,
   'keys erase': OF_KEYS,

@@ -28,6 +28,8 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     certs: 'make, sign and install TLS certificates',
     serve: 'run this party as a daemon',
     status: 'show how the daemon, its links and its keys are',
+    reload: 'have the daemon read its configuration again',
+    passphrase: 'change or test the passphrase of the state folder',
     console: 'print a link to the web page of the daemon',
     audit: 'verify or show the audit log',
   },

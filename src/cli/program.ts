@@ -19,7 +19,9 @@ import { importCommand } from './commands/import.js';
 import { initCommand } from './commands/init.js';
 import { keygenCommand } from './commands/keygen.js';
 import { keysCommand } from './commands/keys.js';
+import { passphraseCommand } from './commands/passphrase.js';
 import { refreshCommand } from './commands/refresh.js';
+import { reloadCommand } from './commands/reload.js';
 import { approveCommand, rejectCommand, requestsCommand } from './commands/requests.js';
 import { reshareCommand } from './commands/reshare.js';
 import { runCommand } from './commands/run.js';
@@ -57,6 +59,8 @@ export function buildProgram(context: CommandContext): Command {
     initCommand(context),
     serveCommand(context),
     statusCommand(context),
+    reloadCommand(context),
+    passphraseCommand(context),
     requestsCommand(program, context),
     approveCommand(context),
     rejectCommand(context),

@@ -41,8 +41,11 @@ export type {
   SshAgentPlace,
 } from './door-settings.js';
 
-/** A settings file, read and checked. `path` names the file, if there is one. */
-export type Settings = ReturnType<typeof settingsOf> & { readonly path?: string };
+/** A settings file, read and checked. `path` names the file, if there is one. `warnings` name likely mistakes. */
+export type Settings = ReturnType<typeof settingsOf> & {
+  readonly path?: string;
+  readonly warnings?: string[];
+};
 
 /**
  * Who decides on requests: the user (`manual`), nobody (`auto`), a program, or the approval policy. Only the policy decides on
@@ -257,8 +260,19 @@ export function loadSettings(
     checkNamedProgram(approval, `${displayPath(path)}: approval.command`);
   if (notify !== undefined) checkNamedProgram(notify, `${displayPath(path)}: notify`);
   if (settings.backup !== undefined && !replacesRecoveryKey) checkRecoveryKey(settings.backup.to);
-  return { path, ...settings };
+  const warnings = minuteWarnings(json as Record<string, unknown>);
+  return warnings.length > 0 ? { path, warnings, ...settings } : { path, ...settings };
 }
+
+/** Periods such as "3m", whose author may have meant months. */
+const minuteWarnings = (json: Record<string, unknown>): string[] =>
+  ['refreshEvery', 'keepResults', 'keepMessages'].flatMap((field) => {
+    const value = json[field];
+    const count = typeof value === 'string' && value.endsWith('m') ? Number(value.slice(0, -1)) : 0;
+    return count > 0
+      ? `${field} "${value}" means minutes, not months: write "${30 * count}d" for months, or "${60 * count}s" for minutes`
+      : [];
+  });
 
 /** One setting, for a command that needs no other. Other fields may be invalid, and programs may be missing. */
 export const loadSetting = <F extends 'control' | 'backup' | 'approval'>(

@@ -152,6 +152,7 @@ class Server implements ServiceControl {
     for await (const door of openDoors(settings, doorContext)) this.#doors.push(door);
     this.#party.prepareSetups(1);
     becomeService(this);
+    for (const reason of settings.warnings ?? []) logger.warn({ reason }, 'settings');
     const { control, monitor, api } = settings;
     context.emit({
       event: 'serving',
@@ -221,7 +222,7 @@ class Server implements ServiceControl {
         await renewal.look();
         return this.#status();
       },
-      reload: () => this.#reloadInTurn(),
+      reload: () => this.#reloadInTurn().then(() => this.#host.settings.warnings),
       consoleLink: origin === undefined ? undefined : () => `${origin}/#${sessions.link()}`,
     });
     return {
@@ -242,6 +243,7 @@ class Server implements ServiceControl {
     await this.#host.reload(cluster, settings);
     for (const putInForce of changes) putInForce?.();
     this.#schedule?.start();
+    for (const reason of settings.warnings ?? []) this.#options.logger.warn({ reason }, 'settings');
   }
 
   #tellReloaded(error?: MpcError): void {

@@ -174,8 +174,7 @@ const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
   }),
   async reload({ context: { self }, reload }) {
     if (reload === undefined) throw new MpcError('USAGE', 'this daemon has no files to read again');
-    await reload();
-    return { event: 'files-read', party: self };
+    return { event: 'files-read', party: self, warnings: await reload() };
   },
   suspend,
   reject({ context: { self }, daemon, approvals }, order, { client }) {

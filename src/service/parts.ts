@@ -18,8 +18,8 @@ export interface ServiceParts {
   readonly status: () => Promise<Status>;
   /** Makes a link that opens the console once. Missing where there is no console. */
   readonly consoleLink?: (() => string) | undefined;
-  /** Has the daemon read its files again. Rejects when they are not valid. Missing where there are no files. */
-  readonly reload?: (() => Promise<void>) | undefined;
+  /** Has the daemon read its files again, and returns warnings. Rejects when they are not valid. Missing where there are no files. */
+  readonly reload?: (() => Promise<string[] | undefined>) | undefined;
 }
 
 /** The operator or a client who gives an order, and listens to its progress. */

@@ -27,6 +27,10 @@ export const SETUP_COMMANDS = {
   /** Has the daemon read its files again, as SIGHUP does. Fails when they are not valid. */
   reload: {
     order: z.strictObject({}),
-    result: z.strictObject({ event: z.literal('files-read'), party }),
+    result: z.strictObject({
+      event: z.literal('files-read'),
+      party,
+      warnings: z.array(z.string()).optional(),
+    }),
   },
 } as const;

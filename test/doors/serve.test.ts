@@ -7,6 +7,10 @@ import type { PartyName } from '#src/core/errors.js';
 import { dialRaw } from '../network/node.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { REPOSITORY } from '../support/processes/command.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
+
+reuseProcesses();
 
 const makeFolder = clusterFolders();
 
@@ -49,4 +53,42 @@ test('the audit log has the approval mode and audit.facts of the start, and of a
       ['settings', 'manual', true],
     ],
   );
+});
+
+test('`reload` fails when the daemon refuses its files, and warns of minutes that look like months', async () => {
+  const names = ['alice', 'bob'];
+  const { cwd } = await makeFolder('reload', names);
+  const daemons = await DaemonProcesses.prepare(cwd, names, () => ({ keepMessages: '6m' }));
+  const unit = readFileSync(join(REPOSITORY, 'scripts', 'ecdsa-mpc@.service'), 'utf8');
+  const args = /^ExecReload=ecdsa-mpc (.*)$/m.exec(unit)![1]!.replace(' --self %i', '').split(' ');
+  assert.equal((await daemons.run('alice', 'reload')).status, 3);
+  const [early] = await Promise.all([daemons.run('alice', ...args), daemons.start('alice')]);
+  assert.equal(early.status, 0, early.stderr);
+  for (const [fields, reason] of [
+    [{ notify: ['gone'] }, /gone does not exist/],
+    [{ control: 'other.sock' }, /restart the daemon/],
+  ] as const) {
+    daemons.configure('alice', { approval: 'auto', ...fields });
+    const { status, stderr } = await daemons.run('alice', ...args);
+    assert.equal(status, 2);
+    assert.match(stderr, reason);
+    assert.equal((await daemons.status('alice')).approval, 'manual');
+  }
+  daemons.configure('alice', {
+    approval: 'auto',
+    refreshEvery: '3m',
+    keepResults: '1h3m',
+    requestTimeout: '3m',
+  });
+  assert.match(
+    (await daemons.run('alice', ...args)).stderr,
+    /^warning: refreshEvery "3m" means minutes.*"90d".*\n$/,
+  );
+  assert.equal((await daemons.status('alice')).approval, 'auto');
+  const { stderr } = await daemons.stop('alice');
+  assert.deepEqual(stderr.match(/\w+(?= \S+ means minutes)/g), [
+    'keepMessages',
+    'keepMessages',
+    'refreshEvery',
+  ]);
 });

@@ -10,7 +10,7 @@ import { temporaryFolder } from '../support/storage/stored-keys.js';
 const { folder, remove } = temporaryFolder();
 after(remove);
 
-test('each party keeps its own passphrase, and root follows no link of their user', {
+test('each party keeps its own passphrase, which is tested before its file is shredded, and root follows no link of their user', {
   skip: NO_COPY || (!existsSync('/usr/bin/systemd-creds') && 'systemd is not installed'),
 }, async () => {
   const service = join(REPOSITORY, 'scripts', 'service.sh');
@@ -34,6 +34,34 @@ test('each party keeps its own passphrase, and root follows no link of their use
     ! ${service} dave
     cmp /etc/shadow /root/before
     [ ! -e /etc/credstore.encrypted/ecdsa-mpc-dave ]
+    rm passphrase
+
+    # The user of the party may be unable to enter the folders above the checkout and Node.js.
+    rm -f /usr/local/bin/ecdsa-mpc
+    mkdir /opt/checkout
+    mount --bind ${REPOSITORY} /opt/checkout
+    cp ${process.execPath} /opt/node-copy
+    printf '#!/bin/sh\\nexec /opt/node-copy /opt/checkout/dist/cli/main.js "$@"' >/usr/local/bin/ecdsa-mpc
+    chmod 755 /usr/local/bin/ecdsa-mpc /opt/node-copy
+    give() { install -m 600 -o ecdsa-mpc "$1" passphrase; }
+    is_sealed() { systemd-creds decrypt --name=ecdsa-mpc-passphrase /etc/credstore.encrypted/ecdsa-mpc-alice - | cmp - /root/binary; }
+    is_refused() { if ${service} "$1"; then exit 1; fi; [ -s passphrase ]; is_sealed; }
+    printf '\\xc3\\x28 zero \\x00 and newlines\\n\\n' >/root/binary
+    give /root/binary
+    as_user ecdsa-mpc init --self alice --passphrase-file passphrase
+    ${service} alice
+    [ ! -e passphrase ]
+    is_sealed
+
+    echo 'another passphrase' >/root/other
+    give /root/other
+    is_refused alice
+    give /root/binary
+    is_refused alcie
+    mkdir /opt/garbling
+    printf '#!/bin/sh\\nif [ $1 = encrypt ]; then tr z Z; fi | /usr/bin/systemd-creds "$@"' >/opt/garbling/systemd-creds
+    chmod 755 /opt/garbling/systemd-creds
+    PATH=/opt/garbling:$PATH is_refused alice
     echo sound`;
   const { status, stdout, stderr } = await onCopy(script, folder).ended;
   assert.equal(status, 0, stdout + stderr);

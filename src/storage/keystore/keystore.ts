@@ -44,6 +44,7 @@ import {
 } from './manifest.js';
 import { type KeystoreOptions, prepareFolder, unlockFolder } from './opening.js';
 import { mayFollow, notedAfter, replacedBy, withoutRecord } from './replaced.js';
+import { settleStaging } from './staging.js';
 import { DEFAULT_TERMS, type KeyTerms } from './terms.js';
 
 export type { BackupRecord, ListedSharing, SetupInfo, SharingInfo } from './manifest.js';
@@ -94,7 +95,8 @@ const SEED_BYTES = 32;
 const MAX_SETUPS = MAX_PARTIES;
 
 /** The sealed files that belong to no key. */
-type OwnFile = 'clients' | 'freezes' | 'losses';
+export const OWN_FILES = ['clients', 'freezes', 'losses'] as const;
+type OwnFile = (typeof OWN_FILES)[number];
 
 export class Keystore implements Disposable {
   /** Dates new sharings. */
@@ -128,6 +130,7 @@ export class Keystore implements Disposable {
     const lock = await takeLock(folder);
     let fileKey: Secret;
     try {
+      await settleStaging(folder);
       fileKey = await unlockFolder(options);
     } catch (error) {
       lock[Symbol.dispose]();

@@ -16,6 +16,7 @@ import {
 } from './header.js';
 import { isKeyFile } from './manifest.js';
 import { checkNewPassphrase } from './passphrase.js';
+import { headerPath } from './staging.js';
 
 export interface KeystoreOptions {
   readonly folder: string;
@@ -62,7 +63,7 @@ export async function unlockFolder({
   create,
   scrypt,
 }: KeystoreOptions): Promise<Secret> {
-  const path = join(folder, HEADER_FILE);
+  const path = headerPath(folder);
   const bytes = readPrivate(path, HEADER_MAX_BYTES, RESTORE_HINT);
   if (bytes !== undefined) {
     const header = parseHeader(bytes, path);

@@ -57,13 +57,18 @@ const associatedData = ({ party, keyId, file }: Place, version: number): Uint8Ar
   encode({ format: FORMAT, version, party, keyId, file });
 
 /** The bytes of a file with that content. The caller keeps the content. */
-export function seal(key: Secret, place: Place, content: Uint8Array): Uint8Array {
+export function seal(
+  key: Secret,
+  place: Place,
+  content: Uint8Array,
+  version: number = FILE_VERSION,
+): Uint8Array {
   invariant(content.length <= CONTENT_MAX_BYTES, 'a stored file would be too long');
   const nonce = randomBytes(NONCE_BYTES);
   const cipher = createCipheriv('aes-256-gcm', key.bytes, nonce, { authTagLength: TAG_BYTES });
-  cipher.setAAD(associatedData(place, FILE_VERSION));
+  cipher.setAAD(associatedData(place, version));
   const sealed = new Uint8Array(Buffer.concat([cipher.update(content), cipher.final(), cipher.getAuthTag()]));
-  return encodeAs(sealedSchema, { format: FORMAT, version: FILE_VERSION, nonce, sealed });
+  return encodeAs(sealedSchema, { format: FORMAT, version, nonce, sealed });
 }
 
 /** The format version that an encrypted file claims, or `undefined` when it is no such file. Not authenticated. */

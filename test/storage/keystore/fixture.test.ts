@@ -5,8 +5,9 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { fromHex, Secret } from '#src/core/bytes.js';
+import { changePassphrase } from '#src/party/change-passphrase.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
-import { contents, secretOf, temporaryFolder } from '../../support/storage/stored-keys.js';
+import { COST, contents, secretOf, temporaryFolder } from '../../support/storage/stored-keys.js';
 
 // Compiled tests run from dist/test, the fixtures stay in test/.
 const fixture = fileURLToPath(new URL('../../../../test/fixtures/keystore-1', import.meta.url));
@@ -16,8 +17,8 @@ const live = Secret.live;
 after(() => assert.equal(Secret.live, live, 'secrets are left'));
 
 /** Git keeps no modes that matter here. */
-function copyOfFixture(): string {
-  const folder = join(root, 'alice');
+function copyOfFixture(copy = 'alice'): string {
+  const folder = join(root, copy);
   mkdirSync(folder, { mode: 0o700 });
   for (const name of readdirSync(fixture)) {
     if (name === 'README.md' || name === 'contents.json') continue;
@@ -43,4 +44,22 @@ test('a state folder of format 1 is read, and changed', async () => {
   const [first, ...others] = expected;
   const confirmed = { ...first, sharings: [{ ...first.sharings[0], confirmed: true }] };
   assert.deepEqual(JSON.parse(JSON.stringify(contents(keystore))), [confirmed, ...others]);
+});
+
+test('a state folder of format 1 gets another passphrase', async () => {
+  using passphrase = secretOf('correct horse battery staple');
+  using next = secretOf('the next passphrase');
+  const options = {
+    folder: copyOfFixture('changed'),
+    party: 'alice',
+    passphrase,
+    create: false,
+    scrypt: COST,
+  };
+  await changePassphrase(options, next);
+  using keystore = await Keystore.open({ ...options, passphrase: next });
+  assert.deepEqual(
+    JSON.parse(JSON.stringify(contents(keystore))),
+    JSON.parse(readFileSync(join(fixture, 'contents.json'), 'utf8')),
+  );
 });

@@ -1,0 +1,28 @@
+/** Flags and help of `ecdsa-mpc passphrase`. */
+import { Command } from 'commander';
+import { addExamples } from '../help.js';
+import type { CommandContext } from '../options.js';
+
+const EXAMPLES = `  $ ecdsa-mpc passphrase change --passphrase-file old --new-passphrase-file new
+  $ ecdsa-mpc passphrase check --passphrase-file new`;
+
+export function passphraseCommand(context: CommandContext): Command {
+  const subcommand = (name: 'change' | 'check'): Command =>
+    addExamples(new Command(name), EXAMPLES).action(async (_options, self: Command) =>
+      (await import('../actions/passphrase.js'))[name](self.optsWithGlobals(), context),
+    );
+  const change = subcommand('change')
+    .summary('encrypt the state folder under a new passphrase')
+    .description(
+      'Encrypt the state folder under a new passphrase. Stop the daemon first. After a crash, repeat the command.',
+    )
+    .option('--new-passphrase-file <file>', 'file with the new passphrase; by default the terminal asks');
+  const check = subcommand('check')
+    .summary('test whether a passphrase opens the state folder')
+    .description('Test whether a passphrase opens the state folder. The daemon may be running.');
+  return addExamples(new Command('passphrase'), EXAMPLES)
+    .summary('change or test the passphrase of the state folder')
+    .description('Change or test the passphrase of the state folder; see docs/keys.md.')
+    .addCommand(change)
+    .addCommand(check);
+}

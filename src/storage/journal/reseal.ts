@@ -1,0 +1,34 @@
+/** Encrypts the files of a journal under other keys. Names, versions and offsets stay as they are. */
+import type { GrowingFolder } from '../files/growing-folder.js';
+import { FILE_HEAD, type Seals } from './format.js';
+import { JournalFiles } from './journal-files.js';
+import { damaged, SegmentReader } from './segment.js';
+
+/** The name and the new bytes of each file. Throws `FILE` for a damaged one. */
+export function* resealJournal(
+  folder: GrowingFolder,
+  from: Seals,
+  to: Seals,
+): Generator<[string, Uint8Array]> {
+  // Opening cuts off a torn write, and removes the files that a compaction has replaced.
+  using files = new JournalFiles(folder, from, Number.POSITIVE_INFINITY);
+  for (const segment of files.segments) {
+    const reader = new SegmentReader(folder, from, segment);
+    const parts = [reader.bytes(0, FILE_HEAD.length)];
+    let offset = FILE_HEAD.length;
+    for (const frame of reader.frames(false)) {
+      let at = frame.values;
+      const values = frame.changes
+        .filter(({ length }) => length > 0)
+        .map((change) => {
+          const value = from.openValue(change, reader.bytes(at, change.length));
+          if (value === undefined) throw damaged(folder, segment.name, `is damaged at byte ${at}`);
+          at += change.length;
+          return to.sealValue(change, value);
+        });
+      parts.push(to.sealFrame({ file: segment.name, offset }, frame, values));
+      offset = frame.end;
+    }
+    yield [segment.name, Buffer.concat(parts)];
+  }
+}
