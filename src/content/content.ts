@@ -130,7 +130,9 @@ export async function readContent(name: KindName, message: Uint8Array, context: 
       'the message has 32 bytes: its signature could be a payment on Bitcoin, which signs the hash of a hash',
       'sign a longer or shorter message; sign Bitcoin payments as kind bitcoin',
     );
-  if (curve === 'Ed25519' && !kind.anything && [32, 64].includes(message.length))
+  // These kinds fix so many bytes that nobody can find a hash which their decoders accept.
+  const isStructured = name === 'ssh' || name === 'jwt';
+  if (curve === 'Ed25519' && !kind.anything && !isStructured && [32, 64].includes(message.length))
     throw refusal(
       `the message has ${message.length} bytes, like a hash: other systems take its signature for that of a payment or a file`,
       'sign a longer or shorter message, or use a key that signs the kind bytes',

@@ -8,7 +8,7 @@ import { TOO_LARGE_HINT } from '../core/large-files.js';
 import { savedBase64 } from '../core/saved-text.js';
 import { visible } from '../core/untrusted.js';
 import { BASE64, HEX, textIn } from './forms.js';
-import { isStatement, readStatement, type Said } from './in-toto.js';
+import { isStatement, isVariable, readStatement, type Said } from './in-toto.js';
 import { hasExactValue, type JsonObject, readJson, readObject } from './json.js';
 import { jsonLines } from './json-lines.js';
 import { countOf, excerpt, type Kind, one, refusal, sha256, type TextForm, utf8 } from './kind.js';
@@ -113,7 +113,7 @@ function readPayload(type: string, payload: Uint8Array): Said {
     );
   // Receivers may pass over the type. So whatever begins like JSON must have one meaning as JSON.
   const isJson = /json|in-toto/i.test(type) || /^\s*(?:\{\s*"|\[\s*[{["])/.test(text);
-  const json = isJson ? readJson(text, 'the payload', hasExactValue) : undefined;
+  const json = isJson ? readJson(text, 'the payload', hasExactValue, isVariable) : undefined;
   if (isStatement(type, json)) return readStatement(type, json);
   return {
     summary: `an envelope (DSSE) of type ${excerpt(type)} with ${excerpt(text)}`,

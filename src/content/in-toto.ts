@@ -1,4 +1,5 @@
 /** Statements of in-toto (versions 0.1 and 1): which artifacts, with which digests, and what is said of them. */
+import type { JsonPath } from '../core/json.js';
 import { quoted, visible } from '../core/untrusted.js';
 import { isObject, type Json, type JsonObject } from './json.js';
 import { jsonLines } from './json-lines.js';
@@ -16,6 +17,15 @@ const SPECIFICATION = 'write the statement as https://in-toto.io/Statement/v1 ha
 
 /** A name as receivers find it that ignore case, or take the spelling of Protocol Buffers, too. */
 const folded = (name: string): string => name.toUpperCase().toLowerCase().replaceAll('_', '');
+
+/** The members of predicates that hold names of a build's own choice. */
+const MAPS =
+  /^(?:(?:external|internal)?parameters|build_?(?:config|args)|env(?:ironment)?|arg(?:ument)?s|var(?:iable)?s|annotations|labels)$/i;
+
+/** Whether `path` leads to a variable of a build. `HTTP_PROXY` and `http_proxy` are two, both are shown, and no rule reads them. */
+export const isVariable = ([first, ...rest]: JsonPath): boolean =>
+  first === 'predicate' &&
+  (/_proxy$/i.test(String(rest.pop())) || rest.some((name) => MAPS.test(String(name))));
 
 /** Whether a receiver could take a payload for a statement. The links and layouts of in-toto are none. */
 export function isStatement(payloadType: string, json: Json | undefined): json is JsonObject {

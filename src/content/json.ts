@@ -2,7 +2,7 @@
  * JSON that every program reads alike. RFC 8259 leaves much open: of a name that stands twice, some take the first value
  * and some the last; some ignore the case of names; large numbers lose digits. What is signed must have one meaning.
  */
-import { fieldTwice } from '../core/json.js';
+import { fieldTwice, type JsonPath } from '../core/json.js';
 import { excerpt, refusal } from './kind.js';
 
 export type Json = null | boolean | number | string | readonly Json[] | JsonObject;
@@ -26,11 +26,14 @@ const isShortest: NumberCheck = (token) => token === String(Number(token));
 export const hasExactValue: NumberCheck = (token) =>
   isShortest(token) || (/^-?[\d.]{1,16}(?:e[-+]?\d\d?)?$/i.test(token) && !/\d{16}/.test(token));
 
+/** Whether the name at the end of `path` is a key of a map, whose case every program respects. */
+type MapCheck = (path: JsonPath) => boolean;
+
 /** The value that `text` is. Throws `CONTENT`, which calls it `what`, unless it can be read in one way only. */
-export function readJson(text: string, what: string, isClear = isShortest): Json {
+export function readJson(text: string, what: string, isClear = isShortest, isMapKey?: MapCheck): Json {
   const value = parse(text, what);
   checkTokens(text, what, isClear);
-  checkNames(text, what);
+  checkNames(text, what, isMapKey);
   return value;
 }
 
@@ -83,9 +86,11 @@ function checkName(name: string, what: string): void {
   if (name === '__proto__') throw refusal(`${what} has the name __proto__`, 'choose another name');
 }
 
-function checkNames(text: string, what: string): void {
+function checkNames(text: string, what: string, isMapKey?: MapCheck): void {
   // Case as Go ignores it: also ſ is an s, and the sign for kelvin a k.
-  const name = fieldTwice(text, (each) => each.toUpperCase().toLowerCase())?.at(-1);
+  const name = fieldTwice(text, (each, path) =>
+    isMapKey?.(path()) ? each : each.toUpperCase().toLowerCase(),
+  )?.at(-1);
   if (name === undefined) return;
   throw refusal(
     `${what} has the name ${excerpt(String(name))} twice, or once more in another case`,

@@ -4,7 +4,7 @@
  */
 import { quoted, visible } from '../core/untrusted.js';
 import { matches, TOKEN } from './forms.js';
-import { type Json, type JsonObject, readObject } from './json.js';
+import { hasExactValue, type Json, type JsonObject, readObject } from './json.js';
 import { readHeader } from './jwt-header.js';
 import { excerpt, type Field, type Kind, one, refusal, sha256, timeText, utf8 } from './kind.js';
 
@@ -103,7 +103,8 @@ function readPart(part: string, what: string): JsonObject {
     throw refusal(`${what} is not base64url as RFC 7515 has it`, 'leave out padding, spaces and + /');
   const text = utf8(bytes);
   if (text === undefined) throw refusal(`${what} is not valid UTF-8`, 'encode the JSON as UTF-8');
-  return readObject(text, what);
+  // Libraries write times with up to nine decimals, more than a double keeps.
+  return readObject(text, what, (token) => hasExactValue(token) || /^\d{10}\.\d{1,9}$/.test(token));
 }
 
 function textClaim(name: string, value: Json | undefined): string | undefined {
@@ -118,12 +119,12 @@ function audienceOf(value: Json | undefined): readonly string[] | undefined {
   return names.map((name) => textClaim('aud', name) ?? '');
 }
 
-/** Seconds since 1970. Whole ones: receivers round others up or down. */
+/** Whole seconds since 1970. Receivers round a fraction (RFC 7519 §2) up or down, so the longer validity counts. */
 function timeClaim(name: string, value: Json | undefined): number | undefined {
   if (value === undefined) return undefined;
-  if (typeof value === 'number' && Number.isInteger(value) && value >= 0 && value <= LAST_SECOND)
-    return value;
-  throw refusal(`the claim ${name} is not a time`, 'give whole seconds since 1970, as a number');
+  if (typeof value === 'number' && value >= 0 && value <= LAST_SECOND)
+    return name === 'exp' ? Math.ceil(value) : Math.floor(value);
+  throw refusal(`the claim ${name} is not a time`, 'give seconds since 1970, as a number');
 }
 
 /** The last second of the year 9999. */

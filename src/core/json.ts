@@ -43,8 +43,12 @@ interface Level {
  * The first field that stands a second time in its object. `text` is valid JSON. Two names are the same if `fold` makes the
  * same of them, however they are escaped. Takes a time that is linear in the length of `text`.
  */
-export function fieldTwice(text: string, fold = (name: string): string => name): JsonPath | undefined {
+export function fieldTwice(
+  text: string,
+  fold = (name: string, _path: () => JsonPath): string => name,
+): JsonPath | undefined {
   const levels: Level[] = [];
+  const path = (): JsonPath => levels.map((each) => each.at);
   /** Where the last string begins and ends. Before a colon it is a name. */
   let [start, end] = [0, 0];
   for (let at = 0; at < text.length; at += 1) {
@@ -61,10 +65,10 @@ export function fieldTwice(text: string, fold = (name: string): string => name):
       const level = levels.at(-1)!;
       const written = text.slice(start + 1, end);
       const name: string = written.includes('\\') ? JSON.parse(`"${written}"`) : written;
-      const folded = fold(name);
       level.at = name;
+      const folded = fold(name, path);
       level.names ??= new Set();
-      if (level.names.has(folded)) return levels.map((each) => each.at);
+      if (level.names.has(folded)) return path();
       level.names.add(folded);
     }
   }

@@ -150,3 +150,21 @@ test('the summary of a list of checksums names its files', async () => {
   assert.equal(await summaryOf(list), 'the text with the checksums of 3 files: "a.tar", "b c.zip", ...');
   assert.match(await summaryOf(`${list}I owe you 7 BTC\n`), /^the text "abab/);
 });
+
+test('only the variables of a build may differ in nothing but case', async () => {
+  const twins = { Path: 'one', PATH: 'two' };
+  for (const predicate of [
+    { buildDefinition: { externalParameters: { request: twins } } },
+    { invocation: { environment: twins } },
+    { network: { HTTP_PROXY: 'one', http_proxy: 'two' } },
+  ])
+    assert.match(describe(await read(pae(statement({ predicate })))).join(), /"one".*"two"/);
+  for (const more of [
+    { predicate: { builder: { id: 'one', ID: 'two' } } },
+    { predicate: { env: {}, Env: {} } },
+    { other: { env: twins } },
+  ])
+    await refused('dsse', pae(statement(more)), context, /in another case/);
+  const twice = JSON.stringify(statement({ predicate: { env: twins } })).replace('Path', 'PATH');
+  await refused('dsse', pae(twice), context, /"PATH" twice/);
+});

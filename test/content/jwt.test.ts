@@ -98,8 +98,7 @@ test('a token that receivers could read in two ways is refused', async () => {
     ['{"sub":"root\\ud800"}', /half a character/],
     ['{"id":9007199254740993}', /programs read differently/],
     ['{"exp":1e400}', /programs read differently/],
-    ['{"exp":1.0}', /programs read differently/],
-    ['{"exp":1790000000.5}', /not a time/],
+    ['{"exp":-0.5}', /not a time/],
     ['{"exp":-1}', /not a time/],
     ['{"exp":"1790000000"}', /not a time/],
     ['{"exp":null}', /not a time/],
@@ -165,4 +164,31 @@ test('a text that any receiver could take for a token is refused, also where the
   for (const text of cases) await refused('text', utf8(text), context, /could be taken for one of kind jwt/);
   for (const text of ['Eyjafjallajokull is a volcano. It is in Iceland.', '{"alg":"ES256"}.x', 'a.b', header])
     await readContent('text', utf8(text), context);
+});
+
+test('a time may have a fraction, and counts as the longer validity', async () => {
+  for (const [time, more] of Object.entries({
+    '1790000000.25': 1,
+    '1790000000.0': 0,
+    '1790000000.987654321': 1,
+    '1.7900000005E9': 1,
+  })) {
+    const { facts, fields } = await readContent(
+      'jwt',
+      token(`{"exp":${time},"nbf":${time},"iat":${time}}`),
+      context,
+    );
+    const whole = await readContent(
+      'jwt',
+      token({ exp: 1790000000 + more, nbf: 1790000000, iat: 1790000000 }),
+      context,
+    );
+    assert.deepEqual([facts, fields], [whole.facts, whole.fields], time);
+  }
+});
+
+test('a key on Ed25519 signs a token that is as long as a hash', async () => {
+  const [sub, edwards] = ['a'.repeat(22), { key: keyOn('Ed25519') }];
+  const message = token({ sub }, { alg: 'EdDSA' });
+  assert.deepEqual([message.length, (await readContent('jwt', message, edwards)).facts.subject], [64, sub]);
 });

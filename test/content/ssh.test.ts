@@ -133,3 +133,12 @@ test('what ssh-keygen signs is what the digest covers', { skip: lacks('ssh-keyge
   const compact = Buffer.from([r, s].map((value) => value!.toString(16).padStart(64, '0')).join(''), 'hex');
   assert.ok(p256.verify(compact, digests[0]!.digest, key.subarray(-65), { prehash: false, lowS: false }));
 });
+
+test('a key on Ed25519 signs a file by sha256, although that message is as long as a hash', async () => {
+  const [message, edwards] = [toBeSigned('file', 'sha256', Buffer.alloc(32, 1)), { key: keyOn('Ed25519') }];
+  assert.deepEqual(
+    [message.length, (await readContent('ssh', message, edwards)).facts.namespace],
+    [64, 'file'],
+  );
+  await assert.rejects(readContent('ssh', createHash('sha512').digest(), edwards), { code: 'CONTENT' });
+});

@@ -12,6 +12,13 @@ const ofJobs = { test: 'jobs/releases' };
 
 export const mutants: readonly Mutant[] = [
   {
+    name: 'twin names pass outside the predicate',
+    file: 'content/in-toto',
+    edits: [["first === 'predicate'", 'true']],
+    test: 'content/dsse',
+    named: 'only the variables of a build',
+  },
+  {
     name: 'a key may sign dsse and text',
     ...ofEnvelopes,
     file: 'content/content',
