@@ -35,6 +35,7 @@ import {
   LABEL,
   numbersIn,
   Pkcs11Client,
+  PRIVATE,
   PRIVATE_KEY,
   PUBLIC_KEY,
   type Reply,
@@ -266,7 +267,9 @@ test('nothing is created, changed, wrapped, destroyed or read of a private key',
   const session = await client.session();
   await client.ok(calls.login(session));
   const [key] = await client.find(session, [CLASS, PRIVATE_KEY], [LABEL, 'notes']);
-  const offered = [1, 2, 3, 4, 5, 6, 7, 8, 10, 11, 12, 13, 18, 19, 24, 26, 27, 28, 42, 43, 44, 45];
+  const offered = [
+    1, 2, 3, 4, 5, 6, 7, 8, 10, 11, 12, 13, 18, 19, 24, 26, 27, 28, 42, 43, 44, 45, 48, 49, 50, 51,
+  ];
   const changes = [9, 14, 15, 20, 21, 22, 25, 58, 59, 60, 61, 62];
   for (let call = 0; call < 100; call += 1)
     if (!offered.includes(call))
@@ -297,6 +300,44 @@ test('objects are found by class, label and id, and only a private key signs', a
   assert.equal(await client.code(calls.signInit(session, publicKey!)), CKR.KEY_HANDLE_INVALID);
   const tooSmall = await client.ok(calls.value(session, publicKey!, LABEL, 4));
   assert.deepEqual(tooSmall.fields.subarray(8), Buffer.concat([Buffer.of(0), u64(CKR.BUFFER_TOO_SMALL)]));
+});
+
+test('after a login, step-ca finds the private key by CKA_PRIVATE', async () => {
+  const session = await client.session();
+  const [key] = await client.find(session, [CLASS, PRIVATE_KEY], [LABEL, 'notes']);
+  await client.ok(calls.login(session));
+  assert.deepEqual(await client.find(session, [PRIVATE, true], [LABEL, 'notes']), [key]);
+});
+
+test('a public key verifies a message, its parts or its digest, without a request', async () => {
+  const session = await client.signing('notes');
+  const signature = (await client.ok(calls.sign(session, 'a note'))).fields.subarray(5);
+  const keyOf = async (label: string, type = PUBLIC_KEY) =>
+    (await client.find(session, [CLASS, type], [LABEL, label]))[0]!;
+  const [key, digest] = [await keyOf('notes'), createHash('sha256').update('a note').digest()];
+  for (const [handle, mechanism, data, given, code] of [
+    [key, ECDSA_SHA256, 'a note', signature, CKR.OK],
+    [key, ECDSA, Buffer.concat([digest, digest]), signature, CKR.OK],
+    [key, ECDSA, '', signature, CKR.DATA_LEN_RANGE],
+    [key, ECDSA_SHA256, 'another', signature, CKR.SIGNATURE_INVALID],
+    [key, ECDSA_SHA256, 'a note', Buffer.alloc(64), CKR.SIGNATURE_INVALID],
+    [key, ECDSA_SHA256, 'a note', signature.subarray(1), CKR.SIGNATURE_LEN_RANGE],
+    [await keyOf('blind'), ECDSA_SHA256, 'a note', signature, CKR.SIGNATURE_INVALID],
+  ] as const) {
+    await client.ok(calls.verifyInit(session, handle, mechanism));
+    assert.equal(await client.code(calls.verify(session, data, given)), code);
+  }
+  assert.equal(await client.code(calls.verifyInit(session, key, 1)), CKR.MECHANISM_INVALID);
+  assert.equal(
+    await client.code(calls.verifyInit(session, await keyOf('notes', PRIVATE_KEY))),
+    CKR.KEY_HANDLE_INVALID,
+  );
+  await client.ok(calls.verifyInit(session, key));
+  assert.equal(await client.code(calls.verifyInit(session, key)), CKR.OPERATION_ACTIVE);
+  for (const part of ['a ', 'note']) await client.ok(calls.verifyUpdate(session, part));
+  await client.ok(calls.verifyFinal(session, signature));
+  assert.equal(await client.code(calls.verifyFinal(session, signature)), CKR.OPERATION_NOT_INITIALIZED);
+  assert.equal(asked.length, 1);
 });
 
 test('a disabled key is not shown, and ends its operation', async () => {

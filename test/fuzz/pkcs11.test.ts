@@ -82,6 +82,12 @@ test('every call gets an answer, and only the parts that were accepted are signe
     fc.tuple(session, data, room).map((each) => calls.sign(...each)),
     fc.tuple(session, data).map((each) => calls.update(...each)),
     fc.tuple(session, room).map((each) => calls.final(...each)),
+    fc.constantFrom(
+      calls.verifyInit(1, 2),
+      calls.verifyInit(1, 2, ECDSA),
+      calls.verifyFinal(1, Buffer.alloc(64)),
+    ),
+    fc.tuple(session, data).map((each) => calls.verifyUpdate(...each)),
   );
   let signatures = 0;
   const property = fc.asyncProperty(

@@ -149,6 +149,9 @@ test(
     write('long', 'Pay the rent.\n'.repeat(1000));
     for (const file of ['note', 'long']) {
       await run(signNote(file));
+      const verify = `${TOOL} --verify -m ECDSA-SHA256 --id ${ids.get('notes')} -f openssl --signature-file note.sig`;
+      assert.match(await run(`${verify} -i ${file}`), /Signature is valid/);
+      assert.match(await run(`${verify} -i notes.der`), /Invalid signature/);
       await run(`openssl dgst -sha256 -verify notes.der -keyform der -signature note.sig ${file}`);
       assertRead(/^text: the text "Pay the rent.*$/);
     }

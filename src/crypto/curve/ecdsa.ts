@@ -51,10 +51,16 @@ export class Signature {
   }
 }
 
-/** Whether `der` is a signature of `digest` (32 bytes) under `X`, also with the larger s. */
-export const isSignature = ({ name }: Curve, X: Point, digest: Uint8Array, der: Uint8Array): boolean =>
-  (name === 'P-256' ? p256 : secp256k1).verify(der, digest, X.toBytes(), {
+/** Whether `bytes` is a signature of `digest` (32 bytes) under `X`, also with the larger s. */
+export const isSignature = (
+  { name }: Curve,
+  X: Point,
+  digest: Uint8Array,
+  bytes: Uint8Array,
+  format: 'der' | 'compact' = 'der',
+): boolean =>
+  (name === 'P-256' ? p256 : secp256k1).verify(bytes, digest, X.toBytes(), {
     prehash: false,
     lowS: false,
-    format: 'der',
+    format,
   });

@@ -4,6 +4,7 @@ import { readTemplate, valuesOf } from './attributes.js';
 import { CallError, CKF, CKR } from './constants.js';
 import { type Requests, SIGNATURE_BYTES, Signing } from './signing.js';
 import type { Token } from './token.js';
+import { Verifying } from './verifying.js';
 import { byteArray, type Field, type Fields, lengthOnly, NULL, ulong, ulongs } from './wire.js';
 
 /** Most sessions of one program. */
@@ -16,6 +17,7 @@ interface Session {
   /** The handles that a search has found, and not yet given out. */
   found?: number[] | undefined;
   signing?: Signing | undefined;
+  verifying?: Verifying | undefined;
 }
 
 /** The fields of an answer. Only a signature takes time. */
@@ -106,10 +108,7 @@ export class Application {
 
   beginSigning(fields: Fields): Answer {
     const session = this.#session(fields.ulong());
-    const mechanism = fields.uint32();
-    // Releases of p11-kit write "no parameters" as nothing, or as a null pointer. The key is the last field.
-    const parameters = fields.take(fields.left - 8);
-    const handle = fields.ulong();
+    const { mechanism, parameters, handle } = mechanismAndKey(fields);
     if (mechanism === NULL) {
       session.signing?.withdraw();
       session.signing = undefined;
@@ -156,6 +155,27 @@ export class Application {
     });
   }
 
+  beginVerifying(fields: Fields): Answer {
+    const session = this.#session(fields.ulong());
+    const { mechanism, handle } = mechanismAndKey(fields);
+    if (mechanism === NULL) session.verifying = undefined;
+    else if (session.verifying !== undefined) throw new CallError(CKR.OPERATION_ACTIVE);
+    else session.verifying = new Verifying(this.token.publicKey(handle), mechanism);
+    return [];
+  }
+
+  /** `C_Verify`, `C_VerifyUpdate` or `C_VerifyFinal`. Only a part that was added lets the operation go on. */
+  verify(fields: Fields, call: 'whole' | 'part' | 'final'): Answer {
+    const session = this.#session(fields.ulong());
+    const { verifying } = session;
+    if (verifying === undefined) throw new CallError(CKR.OPERATION_NOT_INITIALIZED);
+    session.verifying = undefined;
+    if (call !== 'final') verifying.add(fields.bytes());
+    if (call === 'part') session.verifying = verifying;
+    else verifying.check(fields.bytes());
+    return [];
+  }
+
   /** Carries out a call of a signing operation. A failure ends the operation, so no message is signed without one of its parts. */
   #step(fields: Fields, act: (session: Session, signing: Signing) => Answer): Answer {
     const session = this.#session(fields.ulong());
@@ -189,4 +209,9 @@ export class Application {
     if (session === undefined) throw new CallError(CKR.SESSION_HANDLE_INVALID);
     return session;
   }
+}
+
+/** Releases of p11-kit write "no parameters" as nothing, or as a null pointer. The key is the last field. */
+function mechanismAndKey(fields: Fields): { mechanism: number; parameters: Uint8Array; handle: number } {
+  return { mechanism: fields.uint32(), parameters: fields.take(fields.left - 8), handle: fields.ulong() };
 }

@@ -65,6 +65,8 @@ function ofKey(naming: Naming, certificate: Certificate): Attributes {
 export const ofPrivateKey = (naming: Naming, certificate: Certificate): Attributes => ({
   ...ofKey(naming, certificate),
   CLASS: CKO.PRIVATE_KEY,
+  // step-ca searches for this after a login. The key is visible without one, too.
+  PRIVATE: true,
   SIGN: true,
   SIGN_RECOVER: false,
   DECRYPT: false,

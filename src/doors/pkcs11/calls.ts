@@ -31,10 +31,9 @@ const TOKEN_INFO = [
   ...VERSIONS,
   padded('', 16),
 ];
+const EC_FLAGS = CKF.EC_F_P | CKF.EC_NAMEDCURVE | CKF.EC_UNCOMPRESS;
 /** Smallest and largest key in bits, and flags. */
-const MECHANISM_INFO = [256, 256, CKF.HW | CKF.SIGN | CKF.EC_F_P | CKF.EC_NAMEDCURVE | CKF.EC_UNCOMPRESS].map(
-  ulong,
-);
+const MECHANISM_INFO = [256, 256, CKF.HW | CKF.SIGN | CKF.VERIFY | EC_FLAGS].map(ulong);
 
 type Act = (application: Application, fields: Fields) => Answer;
 
@@ -92,6 +91,10 @@ const CALLS: Readonly<Record<number, readonly [name: string, types: string, act:
   43: ['C_Sign', 'uayfy', (application, fields) => application.signWhole(fields)],
   44: ['C_SignUpdate', 'uay', (application, fields) => application.addPart(fields)],
   45: ['C_SignFinal', 'ufy', (application, fields) => application.signParts(fields)],
+  48: ['C_VerifyInit', 'uMu', (application, fields) => application.beginVerifying(fields)],
+  49: ['C_Verify', 'uayay', (application, fields) => application.verify(fields, 'whole')],
+  50: ['C_VerifyUpdate', 'uay', (application, fields) => application.verify(fields, 'part')],
+  51: ['C_VerifyFinal', 'uay', (application, fields) => application.verify(fields, 'final')],
 };
 
 /** The functions that would change the token, or take a key out. */

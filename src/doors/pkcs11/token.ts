@@ -9,7 +9,7 @@ import { asMpcError } from '../../core/errors.js';
 import { publicKeyPem } from '../../crypto/curve/pem.js';
 import { inForce, isPending, newestOf } from '../../party/sharings.js';
 import { signsDigests, signsSha256 } from '../../service/sign-unnamed.js';
-import type { Keystore, ListedKey } from '../../storage/keystore/keystore.js';
+import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import { nameOf } from '../../storage/keystore/terms.js';
 import {
   type Attributes,
@@ -20,6 +20,7 @@ import {
   type Template,
 } from './attributes.js';
 import { type Certificate, readCertificates, standIn } from './certificates.js';
+import { CallError, CKR } from './constants.js';
 
 /** Most keys that a search without a label or id finds. */
 export const MAX_KEYS = 1024;
@@ -119,6 +120,13 @@ export class Token {
   key(handle: number): ListedKey | undefined {
     const target = this.#targets[handle - 1];
     return target?.part === 'private' ? this.#shown(target.id) : undefined;
+  }
+
+  /** The same for the handle of a public key. Throws {@link CallError} if there is none. */
+  publicKey(handle: number): StoredKey {
+    const target = this.#targets[handle - 1];
+    if (target?.part === 'public' && this.#shown(target.id)) return this.#store.key(target.id)!;
+    throw new CallError(CKR.KEY_HANDLE_INVALID);
   }
 
   /** A label or an id finds its key also among more than {@link MAX_KEYS}. */

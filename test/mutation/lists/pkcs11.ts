@@ -10,6 +10,13 @@ const mutant = (name: string, file: string, edit: Edit, named: string): Mutant =
 });
 
 export const mutants: readonly Mutant[] = [
+  {
+    name: 'C_Verify accepts any signature',
+    file: 'doors/pkcs11/verifying',
+    edits: [['!this.#isValid(digest, signature)', 'false']],
+    test: 'doors/pkcs11',
+    named: 'a public key verifies',
+  },
   mutant(
     'any key begins to sign a bare digest',
     'signing',

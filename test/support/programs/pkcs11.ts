@@ -13,7 +13,7 @@ export const missing = (path: string): string | false => !existsSync(path) && `t
 export const NO_PROVIDER = missing(MODULE) || lacks('openssl') || missing(PROVIDER);
 
 export const [ECDSA, ECDSA_SHA256] = [0x1041, 0x1044];
-export const [CLASS, LABEL, VALUE, SUBJECT, ID] = [0x0, 0x3, 0x11, 0x101, 0x102];
+export const [CLASS, PRIVATE, LABEL, VALUE, SUBJECT, ID] = [0x0, 0x2, 0x3, 0x11, 0x101, 0x102];
 export const [CERTIFICATE, PUBLIC_KEY, PRIVATE_KEY] = [1, 2, 3];
 
 const join = (...parts: readonly Uint8Array[]): Buffer => Buffer.concat(parts);
@@ -27,12 +27,14 @@ export const body = (call: number, types: string, ...fields: readonly Uint8Array
 export const frame = (tag: number, content: Uint8Array, options = 'client'): Buffer =>
   join(u32(tag), u32(options.length), u32(content.length), Buffer.from(options), content);
 
-type Wanted = readonly [type: number, value: number | string | Uint8Array];
+type Wanted = readonly [type: number, value: boolean | number | string | Uint8Array];
 
 const attribute = ([type, value]: Wanted): Buffer =>
-  typeof value === 'number'
-    ? join(u32(type), Buffer.of(1), u32(8), u64(value))
-    : join(u32(type), Buffer.of(1), u32(Buffer.byteLength(value)), sized(value));
+  typeof value === 'boolean'
+    ? join(u32(type), Buffer.of(1), u32(1), Buffer.of(Number(value)))
+    : typeof value === 'number'
+      ? join(u32(type), Buffer.of(1), u32(8), u64(value))
+      : join(u32(type), Buffer.of(1), u32(Buffer.byteLength(value)), sized(value));
 
 /** The bodies of calls. */
 export const calls = {
@@ -54,6 +56,12 @@ export const calls = {
     body(43, 'uayfy', u64(session), array(data), u32(room)),
   update: (session: number, data: Uint8Array | string) => body(44, 'uay', u64(session), array(data)),
   final: (session: number, room = 64) => body(45, 'ufy', u64(session), u32(room)),
+  verifyInit: (session: number, key: number, mechanism = ECDSA_SHA256) =>
+    body(48, 'uMu', u64(session), u32(mechanism), u64(key)),
+  verify: (session: number, data: Uint8Array | string, signature: Uint8Array) =>
+    body(49, 'uayay', u64(session), array(data), array(signature)),
+  verifyUpdate: (session: number, data: Uint8Array | string) => body(50, 'uay', u64(session), array(data)),
+  verifyFinal: (session: number, signature: Uint8Array) => body(51, 'uay', u64(session), array(signature)),
 };
 
 /** The return value of a failed call, or 0 and the fields of the answer. */

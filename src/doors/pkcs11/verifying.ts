@@ -1,0 +1,35 @@
+/** The verification of a session, from `C_VerifyInit` to its result. It needs only the public key, and makes no request. */
+import { createHash, type Hash } from 'node:crypto';
+import { concatBytes } from '../../core/bytes.js';
+import { isSignature } from '../../crypto/curve/ecdsa.js';
+import { inForce } from '../../party/sharings.js';
+import type { StoredKey } from '../../storage/keystore/keystore.js';
+import { CallError, CKM, CKR } from './constants.js';
+import { SIGNATURE_BYTES } from './signing.js';
+
+export class Verifying {
+  readonly #isValid: (digest: Uint8Array, signature: Uint8Array) => boolean;
+  readonly #hash: Hash | undefined;
+  #digest: Uint8Array = new Uint8Array();
+
+  constructor(key: StoredKey, mechanism: number) {
+    if (mechanism !== CKM.ECDSA && mechanism !== CKM.ECDSA_SHA256) throw new CallError(CKR.MECHANISM_INVALID);
+    const { curve, publicKey } = inForce(key).sharing;
+    this.#isValid = (digest, signature) => isSignature(curve, publicKey, digest, signature, 'compact');
+    this.#hash = mechanism === CKM.ECDSA ? undefined : createHash('sha256');
+  }
+
+  add(part: Uint8Array): void {
+    if (this.#hash !== undefined) this.#hash.update(part);
+    // ECDSA takes the first 32 bytes of a longer digest.
+    else this.#digest = concatBytes(this.#digest, part.subarray(0, 32 - this.#digest.length));
+  }
+
+  /** Throws {@link CallError} unless r ‖ s is valid. */
+  check(signature: Uint8Array): void {
+    const digest = this.#hash?.digest() ?? this.#digest;
+    if (digest.length < 32) throw new CallError(CKR.DATA_LEN_RANGE);
+    if (signature.length !== SIGNATURE_BYTES) throw new CallError(CKR.SIGNATURE_LEN_RANGE);
+    if (!this.#isValid(digest, signature)) throw new CallError(CKR.SIGNATURE_INVALID);
+  }
+}
