@@ -21,6 +21,7 @@ import { policyFile } from '../support/approvals/approvals.js';
 import { always, type Daemons, DaemonsWithKey, nobody } from '../support/daemons/daemons.js';
 import { handleLine } from '../support/daemons/orders.js';
 import { solanaTransfer } from '../support/input/solana.js';
+import { certificateContent, keyBlob, string } from '../support/programs/ssh.js';
 import { until } from '../support/until.js';
 
 process.env.AWS_EC2_METADATA_DISABLED = 'true';
@@ -334,6 +335,60 @@ test('a client makes a key, names it once, and signs with it', async () => {
   assert.equal(daemons.at('bob').keystore.find('release').length, 1);
   await assert.rejects(alias('alias/release'), { name: 'AlreadyExistsException' });
   await assert.rejects(alias('alias/second'), denied);
+});
+
+test('tags and a description are kept across a restart, and only a client with keygen changes them', async () => {
+  const client = maker();
+  let kms = kmsOf(client);
+  const tag = (TagKey: string, TagValue = '') => ({ TagKey, TagValue });
+  const { KeyMetadata } = await kms.createKey({
+    ...NEW_KEY,
+    Description: 'für Läden',
+    Tags: [tag('a', '1'), tag('b')],
+  });
+  const key = { KeyId: KeyMetadata!.KeyId! };
+  const labels = async () => [
+    (await kms.describeKey(key)).KeyMetadata!.Description,
+    (await kms.listResourceTags(key)).Tags,
+  ];
+  assert.deepEqual(await labels(), ['für Läden', [tag('a', '1'), tag('b')]]);
+  await kms.tagResource({ ...key, Tags: [tag('a', '2'), tag('c')] });
+  await kms.untagResource({ ...key, TagKeys: ['b', 'unknown'] });
+  await kms.updateKeyDescription({ ...key, Description: 'new' });
+
+  const untag = JSON.stringify({ ...key, TagKeys: ['b'] });
+  const headers = signed(client, 'UntagResource', untag);
+  assert.equal((await post(headers, untag)).status, 200);
+  assert.equal((await post(headers, untag)).body.__type, 'ThrottlingException');
+
+  const many = (length: number) => Array.from({ length }, (_, at) => tag(`t${at}`));
+  const count = countKeys();
+  await assert.rejects(kms.createKey({ ...NEW_KEY, Tags: many(51) }), { name: 'LimitExceededException' });
+  assert.equal(countKeys(), count);
+  for (const [by, Tags, name] of [
+    [kms, many(49), 'LimitExceededException'],
+    [kms, [tag('\ud800')], 'ValidationException'],
+    [kmsOf(clientOf([key.KeyId.replaceAll('-', '')])), many(1), 'AccessDeniedException'],
+    [kmsOf(maker()), many(1), 'NotFoundException'],
+  ] as const)
+    await assert.rejects(by.tagResource({ ...key, Tags: [...Tags] }), { name });
+  await daemons.restart('alice');
+  await serve();
+  kms = kmsOf(client);
+  assert.deepEqual(await labels(), ['new', [tag('a', '2'), tag('c')]]);
+});
+
+test('a key for digests among those of a client does not make its new keys blind', async () => {
+  const { KeyMetadata } = await kmsOf(clientOf(['hashes'], ['keygen'])).createKey(NEW_KEY);
+  assert.deepEqual(termsOf(KeyMetadata!.KeyId).kinds, ['bytes']);
+});
+
+test('a key for logins and SSH certificates says what is wrong with a certificate', async () => {
+  const { publicKey } = await order({ do: 'keygen', name: 'ssh-ca', kinds: ['ssh', 'ssh-certificate'] });
+  const Message = certificateContent(keyBlob(Buffer.from(publicKey!, 'hex')), { principals: string('') });
+  await assert.rejects(kmsOf(clientOf(['ssh-ca'])).sign({ ...HELLO, KeyId: 'alias/ssh-ca', Message }), {
+    message: /^the SSH certificate has no principal/,
+  });
 });
 
 test('a key on Ed25519 is made, signs and verifies by the names of AWS, and by no others', async () => {

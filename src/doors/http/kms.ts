@@ -7,6 +7,7 @@
 import type { ClientSession } from '../../service/clients/session.js';
 import { CreateAlias, CreateKey } from './kms/create.js';
 import { KmsError } from './kms/errors.js';
+import { LABEL_COMMANDS } from './kms/labels.js';
 import * as reading from './kms/read.js';
 import type { Attempt } from './kms/retries.js';
 import { Sign, Verify } from './kms/sign.js';
@@ -20,7 +21,14 @@ const SERVICE = 'TrentService.';
 
 type Handler = (session: ClientSession, input: unknown, attempt: Attempt) => object | Promise<object>;
 
-const HANDLERS: Readonly<Record<string, Handler>> = { ...reading, CreateAlias, CreateKey, Sign, Verify };
+const HANDLERS: Readonly<Record<string, Handler>> = {
+  ...reading,
+  ...LABEL_COMMANDS,
+  CreateAlias,
+  CreateKey,
+  Sign,
+  Verify,
+};
 
 /** An attempt that no signature proves, and that repeats no other. */
 const SINGLE: Attempt = {

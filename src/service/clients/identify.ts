@@ -53,9 +53,10 @@ const SSH = /^(?:000000|535348534947)/;
 
 /** The one of `kinds` that a message looks like. It chooses among refusals, and never what is signed. */
 function likelyKind(message: Uint8Array, kinds: readonly string[]): KindName | undefined {
+  const looks = kindByLooks(message);
   const kind =
     kinds.filter(isKindName).find((each) => (KINDS[each] as Kind).resembles?.(message)) ??
-    (SSH.test(toHex(message.subarray(0, 6))) ? 'ssh' : kindByLooks(message));
+    (looks !== 'ssh-certificate' && SSH.test(toHex(message.subarray(0, 6))) ? 'ssh' : looks);
   if (kind !== undefined && kinds.includes(kind)) return kind;
   return utf8(message) === undefined ? undefined : 'text';
 }

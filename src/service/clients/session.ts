@@ -25,6 +25,7 @@ import { successorOf } from '../successors.js';
 import { type Client, keyNamed, kindsOf, type Order, orderSchema } from './clients.js';
 import { dryRun } from './dry-run.js';
 import { identifyKind } from './identify.js';
+import { KeyLabels } from './key-labels.js';
 import { LastingClientRequest } from './lasting-request.js';
 import { checkPaths } from './paths.js';
 import {
@@ -62,6 +63,10 @@ export class ClientSession {
 
   get keys(): readonly ListedKey[] {
     return this.#view.keys;
+  }
+
+  get labels(): KeyLabels {
+    return new KeyLabels(this.#context.service.context);
   }
 
   get clock(): Clock {

@@ -3,6 +3,13 @@ import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [
   {
+    name: 'any client changes tags',
+    file: 'doors/http/kms/labels',
+    edits: [["checkRight(session.client, 'keygen');", '']],
+    test: 'doors/kms',
+    named: 'tags and a description are kept',
+  },
+  {
     name: 'the signature of a retry can be used again',
     file: 'doors/http/kms/retries',
     edits: [['attempt.noteUse();', ';']],

@@ -191,22 +191,26 @@ async function serveClients(daemons: DaemonProcesses, api: string): Promise<void
   const { accessKeyId, secretAccessKey } = await daemons.order('alice', 'add-client', {
     name: 'tools',
     keys: ['ecdsa'],
-    may: ['sign'],
+    may: ['sign', 'keygen'],
   });
   const { ethereum: from } = await daemons.order('alice', 'public-key', { key: 'ecdsa' });
   const fees = { gas: '0x5208', maxFeePerGas: '0x64', maxPriorityFeePerGas: '0x1' };
   const params = [{ from, to: PAYEE, value: '0x1', nonce: '0x0', ...fees }];
-  const call = request(`https://${api}/v1/ethereum/1`, {
-    method: 'POST',
-    ca: readFileSync(join(daemons.cwd, 'certs', 'rootCA.pem')),
-    headers: {
-      authorization: `Bearer ${accessKeyId}.${secretAccessKey}`,
-      'content-type': 'application/json',
-    },
-  });
-  call.end(JSON.stringify({ jsonrpc: '2.0', id: 1, method: 'eth_signTransaction', params }));
-  const [response] = await once(call, 'response');
-  assert.match(await text(response), /"result"/);
+  const post = async (path: string, body: object, headers = {}): Promise<string> => {
+    const call = request(`https://${api}${path}`, {
+      method: 'POST',
+      ca: readFileSync(join(daemons.cwd, 'certs', 'rootCA.pem')),
+      headers: { authorization: `Bearer ${accessKeyId}.${secretAccessKey}`, ...headers },
+    });
+    const [response] = await once(call.end(JSON.stringify(body)), 'response');
+    return await text(response);
+  };
+  assert.match(
+    await post('/v1/ethereum/1', { jsonrpc: '2.0', id: 1, method: 'eth_signTransaction', params }),
+    /"result"/,
+  );
+  const tagging = { KeyId: 'alias/ecdsa', Tags: [{ TagKey: 'team', TagValue: 'shop' }] };
+  assert.equal(await post('/', tagging, { 'x-amz-target': 'TrentService.TagResource' }), '{}');
 }
 
 /** Has the daemons work, ends them in the middle of it, and writes what they leave to `folder`. */

@@ -7,6 +7,7 @@ import { endedSchema, openSchema } from '#src/daemon/requests/lasting/store.js';
 import { entrySchema, givenUpSchema } from '#src/daemon/requests/stored-shares.js';
 import { relayedRejection } from '#src/daemon/statements/decisions.js';
 import { entrySchema as prohibitionEntry } from '#src/daemon/statements/prohibitions.js';
+import { labelsSchema } from '#src/service/clients/key-labels.js';
 import { storedSchema } from '#src/service/ethereum/transaction-store.js';
 
 export const SHELVES: Readonly<Record<string, z.ZodType>> = {
@@ -14,6 +15,7 @@ export const SHELVES: Readonly<Record<string, z.ZodType>> = {
   cancellations: z.literal(true),
   'ethereum transactions': storedSchema,
   'kept requests': keptSchema,
+  'key labels': labelsSchema,
   'lasting-ended': endedSchema,
   'lasting-open': openSchema,
   prohibitions: prohibitionEntry,

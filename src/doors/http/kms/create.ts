@@ -10,6 +10,7 @@ import { isKeyName } from '../../../storage/keystore/terms.js';
 import { KmsError, waitsForApproval } from './errors.js';
 import { membersOf } from './input.js';
 import { checkKept, KEY_SPECS, KEY_USAGE, keyIdMember, keyNamed, metadataOf, uuidOf } from './keys.js';
+import { descriptionMember, distinct, tagsMember } from './labels.js';
 import { type Attempt, answerOnce } from './retries.js';
 
 const text = z.string().optional();
@@ -18,11 +19,8 @@ const CREATE_KEY = {
   KeySpec: text,
   CustomerMasterKeySpec: text,
   KeyUsage: text,
-  // Descriptions and tags are not kept. They tell the calls of a client apart.
-  Description: z.string().max(8192).optional(),
-  Tags: z
-    .array(z.strictObject({ TagKey: z.string().min(1).max(128), TagValue: z.string().max(256) }))
-    .optional(),
+  Description: descriptionMember.optional(),
+  Tags: tagsMember.optional(),
   Origin: text,
   MultiRegion: z.boolean().optional(),
   Policy: text,
@@ -37,15 +35,20 @@ export async function CreateKey(session: ClientSession, input: unknown, attempt:
   const members = membersOf(CREATE_KEY, input);
   const curve = curveOf(members);
   checkSupported(members);
+  const labels = { description: members.Description || null, tags: distinct(members.Tags ?? []) };
   const order = { curve, kinds: kindsFor(session.client, curve) };
   const result = await answerOnce(session, attempt, members, () => session.make(order));
   if (result === undefined) throw waitsForApproval('the new key');
   const key = session.key(result.keyId!);
-  if (key !== undefined) return { KeyMetadata: await metadataOf(session, key) };
-  throw new KmsError(
-    'KMSInvalidStateException',
-    `the request has completed the key ${result.keyId}, which is not the client's: ask again for a new key`,
-  );
+  if (key === undefined)
+    throw new KmsError(
+      'KMSInvalidStateException',
+      `the request has completed the key ${result.keyId}, which is not the client's: ask again for a new key`,
+    );
+  // A late retry must not undo a change.
+  if ((labels.description !== null || labels.tags.length > 0) && session.labels.of(key) === undefined)
+    await session.labels.change(key, labels);
+  return { KeyMetadata: await metadataOf(session, key) };
 }
 
 const unsupported = (message: string): KmsError => new KmsError('UnsupportedOperationException', message);
@@ -72,11 +75,11 @@ function checkSupported({ KeyUsage, Origin = 'AWS_KMS', Policy, ...members }: Ke
 
 /**
  * What a new key signs. `CreateKey` cannot say that, so the client's kinds do. A key signs bare digests only for a client that
- * was given that kind.
+ * was given that kind with `--kinds`.
  */
 function kindsFor({ name, kinds, limitsMade }: Client, curve: CurveName): KindName[] {
-  if (kinds.includes('digest') && canSignAll(['digest'], curve)) return ['digest'];
   if (!limitsMade) return ['bytes'];
+  if (kinds.includes('digest') && canSignAll(['digest'], curve)) return ['digest'];
   const chosen: KindName[] = kinds.includes('bytes') ? ['bytes'] : [];
   for (const kind of kinds) if (canSignAll([...chosen, kind], curve)) chosen.push(kind);
   if (chosen.length > 0) return chosen;

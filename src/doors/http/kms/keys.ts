@@ -107,7 +107,7 @@ export async function metadataOf(session: ClientSession, key: StoredKey): Promis
     KeyId: uuidOf(key),
     Arn: arnOf(key),
     CreationDate: secondsOf(made!),
-    Description: name ?? '',
+    Description: session.labels.of(key)?.description ?? name ?? '',
     Enabled: state === 'enabled' && !isFrozen,
     KeyState: isFrozen ? 'Unavailable' : KEY_STATES[state],
     DeletionDate: deletedAt === null ? undefined : secondsOf(new Date(deletedAt)),

@@ -111,4 +111,9 @@ const listing =
 
 export const ListKeyPolicies = listing('PolicyNames', [POLICY_NAME]);
 export const ListGrants = listing('Grants', []);
-export const ListResourceTags = listing('Tags', []);
+
+export function ListResourceTags(session: ClientSession, input: unknown): object {
+  const tags = session.labels.of(keyIn(session, input))?.tags ?? [];
+  const { entries, more } = pageOf('Tags', tags, ({ TagKey }) => TagKey, input);
+  return { Tags: entries, ...more };
+}

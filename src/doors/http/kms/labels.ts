@@ -1,0 +1,48 @@
+/** The commands that change the description and the tags of a key, within the limits of AWS. */
+import { z } from 'zod';
+import type { Labels } from '../../../service/clients/key-labels.js';
+import { checkRight } from '../../../service/clients/rights.js';
+import type { ClientSession } from '../../../service/clients/session.js';
+import { KmsError } from './errors.js';
+import { membersOf } from './input.js';
+import { checkKept, keyIdMember, keyNamed } from './keys.js';
+import type { Attempt } from './retries.js';
+
+type Tags = Labels['tags'];
+const MAX_TAGS = 50;
+
+const text = z.string().regex(/^\P{Surrogate}*$/u, 'has half a character');
+export const descriptionMember = text.max(8192);
+export const tagsMember = z.array(z.strictObject({ TagKey: text.min(1).max(128), TagValue: text.max(256) }));
+
+/** The last tag with each `TagKey`. */
+export function distinct(tags: Tags): Tags {
+  const byKey = new Map(tags.map((tag) => [tag.TagKey, tag]));
+  if (byKey.size > MAX_TAGS)
+    throw new KmsError('LimitExceededException', `a key has at most ${MAX_TAGS} tags`);
+  return [...byKey.values()];
+}
+
+const changing =
+  <S extends z.ZodRawShape>(
+    shape: S,
+    change: (members: z.output<z.ZodObject<S>>, tags: Tags) => Partial<Labels>,
+  ) =>
+  async (session: ClientSession, input: unknown, attempt: Attempt): Promise<object> => {
+    checkRight(session.client, 'keygen');
+    const key = keyNamed(session, membersOf({ KeyId: keyIdMember }, input).KeyId);
+    checkKept(key);
+    await attempt.checkFresh();
+    await session.labels.change(key, change(membersOf(shape, input), session.labels.of(key)?.tags ?? []));
+    return {};
+  };
+
+export const LABEL_COMMANDS = {
+  UpdateKeyDescription: changing({ Description: descriptionMember }, ({ Description }) => ({
+    description: Description,
+  })),
+  TagResource: changing({ Tags: tagsMember }, ({ Tags }, tags) => ({ tags: distinct([...tags, ...Tags]) })),
+  UntagResource: changing({ TagKeys: z.array(text) }, ({ TagKeys }, tags) => ({
+    tags: tags.filter(({ TagKey }) => !TagKeys.includes(TagKey)),
+  })),
+};

@@ -1,0 +1,32 @@
+/** The descriptions and tags that KMS clients give to keys. They stay in this daemon's journal, and no rule reads them. */
+import { z } from 'zod';
+import { toHex } from '../../core/bytes.js';
+import type { Shelf } from '../../storage/journal/journal.js';
+import type { ListedKey } from '../../storage/keystore/keystore.js';
+import type { ServiceParts } from '../parts.js';
+
+export const labelsSchema = z.strictObject({
+  description: z.string().nullable(),
+  tags: z.array(z.strictObject({ TagKey: z.string(), TagValue: z.string() })),
+});
+export type Labels = z.output<typeof labelsSchema>;
+
+export class KeyLabels {
+  readonly #context: ServiceParts['context'];
+  readonly #shelf: Shelf<Labels>;
+
+  constructor(context: ServiceParts['context']) {
+    this.#context = context;
+    this.#shelf = context.journal.shelf('key labels', labelsSchema);
+  }
+
+  of({ keyId }: ListedKey): Labels | undefined {
+    return this.#shelf.get(toHex(keyId));
+  }
+
+  /** Resolves when the change is on the disk. */
+  async change(key: ListedKey, change: Partial<Labels>): Promise<void> {
+    this.#shelf.put(toHex(key.keyId), { description: null, tags: [], ...this.of(key), ...change });
+    await this.#context.synced();
+  }
+}
