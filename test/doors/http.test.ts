@@ -9,13 +9,15 @@ import { after, before, test } from 'node:test';
 import { connect } from 'node:tls';
 import { Sha256 } from '@smithy/core/checksum';
 import { SignatureV4 } from '@smithy/signature-v4';
+import { OPERATION_NAMES } from '#src/config/operations.js';
 import { toHex } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import { type ApiLimits, serveApplications } from '#src/doors/http/server.js';
 import { type Client, secretText } from '#src/service/clients/clients.js';
 import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
-import type { Status } from '#src/service/schemas.js';
+import { isForClients } from '#src/service/clients/rights.js';
+import { COMMANDS, type Status } from '#src/service/schemas.js';
 import { Service } from '#src/service/service.js';
 import { freePort, HOST } from '../network/node.js';
 import {
@@ -26,6 +28,7 @@ import {
   undecided,
 } from '../support/daemons/daemons.js';
 import { type Credentials, TestAuthority } from '../support/network/certs.js';
+import { mismatchOf } from '../support/network/openapi.js';
 
 const TIMEOUT = { timeout: 60_000 };
 const shared = new DaemonsWithKey(['alice', 'bob'], 2);
@@ -312,6 +315,47 @@ test('the description for programs says that each POST needs a body', TIMEOUT, a
   const paths: { post?: { requestBody: { required?: boolean } } }[] = Object.values(JSON.parse(text).paths);
   const required = paths.flatMap(({ post }) => (post === undefined ? [] : [post.requestBody.required]));
   assert.deepEqual(new Set(required), new Set([true]));
+});
+
+test('OpenAPI has every command for clients, and its own id for each operation', TIMEOUT, async () => {
+  const { paths } = JSON.parse((await respond(await serve(), 'GET', '/v1/openapi.json')).text);
+  for (const name of [...OPERATION_NAMES, ...Object.keys(COMMANDS)].filter(isForClients))
+    assert.ok(paths[`/v1/${name}`]?.post, name);
+  const ids = Object.values<object>(paths)
+    .flatMap(Object.values)
+    .map(({ operationId }) => operationId);
+  for (const id of ids) assert.match(id, /^[a-z][A-Za-z]+$/);
+  assert.equal(new Set(ids).size, ids.length);
+});
+
+test('the check of all answers notices those that OpenAPI does not allow', async () => {
+  for (const [path, status, body, why] of [
+    ['/v1/keys/any/jwks', 200, { keys: [{ kty: 'RSA' }] }, /keys\[0\]\.kty/],
+    ['/v1/keys/any/jwks', 200, { keys: [], more: true }, /"more"/],
+    ['/v1/requests/any', 202, { request: 'any', state: 'lost' }, /state/],
+    ['/v1/keys', 202, { code: 'USAGE', message: '' }, /not described/],
+    ['/v1/nonsense', 200, {}, /not described/],
+    ['/v1/nonsense', 404, { code: 'USAGE' }, /message/],
+  ] as const)
+    assert.match((await mismatchOf('GET', path, Response.json(body, { status })))!, why);
+});
+
+test('the answers about keys on Ed25519 and BIP-340 fit OpenAPI', TIMEOUT, async () => {
+  const port = await serve();
+  const headers = bearer(alice.clients.add({ name: 'schnorr', keys: [], may: ['keygen'] }));
+  for (const [name, curve, ofJwks] of [
+    ['edwards', 'Ed25519', 200],
+    ['taproot', 'BIP-340', 400],
+  ] as const) {
+    await call(port, '/v1/keygen', { headers, body: JSON.stringify({ name, curve }) });
+    await hasRequests(alice, 0);
+    for (const [path, status] of [
+      ['', 200],
+      [`/${name}`, 200],
+      [`/${name}/jwks`, ofJwks],
+    ])
+      assert.equal((await call(port, `/v1/keys${path}`, { method: 'GET', headers })).status, status);
+  }
 });
 
 test('an idle connection outlasts those of load balancers, and a flood of strangers', TIMEOUT, async () => {

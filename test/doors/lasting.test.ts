@@ -141,6 +141,39 @@ test('a signature of a request must cover its Idempotency-Key', async () => {
   assert.equal((await call('POST /v1/sign', order, await signed(key))).status, 202);
 });
 
+test('wait is read with its unit, and a query that would be misread is refused', async ({ mock }) => {
+  const pair = await LastingPair.of(shared);
+  const call = (await serve(pair))(pair.addClient('shop'));
+  const { request: id } = await call('POST /v1/sign', orderOf('1', { detach: true }));
+  const waiting = mock.method(ClientSession.prototype, 'answerTo', async () => undefined);
+  const seconds = {
+    '1m': 60,
+    '2h': 60,
+    '0m30s': 30,
+    '500ms': 0.5,
+    '1.5': 1.5,
+    '7sec': 7,
+    '0m': 0,
+    '-1': 0,
+    '': 0,
+    '5&_=123': 5,
+  };
+  for (const [wait, expected] of Object.entries(seconds)) {
+    assert.equal((await call(`GET /v1/requests/${id}?wait=${wait}`)).status, 202, wait);
+    assert.equal(waiting.mock.calls.at(-1)!.arguments[1], 1000 * expected, wait);
+  }
+  for (const [line, why] of [
+    [`GET /v1/requests/${id}?wait=5x`, /wait cannot be "5x"/],
+    [`GET /v1/requests/${id}?wait=1&wait=2`, /wait twice/],
+    [`GET /v1/keys/${pair.key}?paht=0/5`, /write path/],
+    [`GET /v1/keys/${pair.key}/jwks?path=0/5&path=0/6`, /path twice/],
+    ['GET /v1/keys?After=00', /write after/],
+    ['POST /v1/public-key?path=0/5', /give path in the body/],
+    ['POST /v1/messages?path=0/5', /give path in the body/],
+  ] as const)
+    assert.match(String((await call(line, line.startsWith('POST') ? {} : undefined)).message), why);
+});
+
 test('a client cancels its request, and learns the state from each error', async () => {
   const pair = await LastingPair.of(shared);
   const call = (await serve(pair))(pair.addClient('shop'));

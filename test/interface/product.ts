@@ -9,6 +9,7 @@ import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { text as readAll } from 'node:stream/consumers';
+import { REPOSITORY } from '../support/processes/command.js';
 import type { Json, Step, Transcript } from './transcript.js';
 
 // biome-ignore lint/suspicious/noExplicitAny: the script must not know the types of the product
@@ -127,7 +128,9 @@ export class Product implements Disposable {
   /** Starts the program with the words of `line`. */
   start(line: string, environment: Readonly<Record<string, string>> = {}): Started {
     const program = join(this.checkout, this.manifest.bin['ecdsa-mpc']);
-    const child = spawn(process.execPath, [program, ...wordsOf(line)], {
+    const isOwnDaemon = this.checkout === REPOSITORY && line.startsWith('serve ');
+    const checks = isOwnDaemon ? ['--import', import.meta.resolve('../support/network/openapi.js')] : [];
+    const child = spawn(process.execPath, [...checks, program, ...wordsOf(line)], {
       cwd: this.folder,
       env: { ...this.#environment, ...environment },
     });

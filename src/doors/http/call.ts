@@ -6,9 +6,11 @@ import type { HttpBindings } from '@hono/node-server';
 import type { Context } from 'hono';
 import { HTTPException } from 'hono/http-exception';
 import { CollectedBytes } from '../../core/collected-bytes.js';
+import { parsePeriod } from '../../core/duration.js';
 import { MpcError } from '../../core/errors.js';
 import { jsonOf } from '../../core/json.js';
 import { optionMeantBy } from '../../core/misspelling.js';
+import { similarNames } from '../../core/similar.js';
 import { quoted } from '../../core/untrusted.js';
 import type { EndState } from '../../daemon/requests/states.js';
 import { type Order, orderSchema } from '../../service/clients/clients.js';
@@ -93,10 +95,28 @@ export function queryOf(call: Call, names: readonly string[]): (string | undefin
   return names.map((name) => query[name]?.[0] || undefined);
 }
 
-/** The query of a command is passed over. An option there would let the client believe that a second try is safe. */
+/** The one field of a route that ignores others, such as cache busters. Refuses a misspelling of it, and two different values. */
+export function queryValue(call: Call, name: string): string | undefined {
+  const { [name]: values = [], ...others } = call.req.queries();
+  const misspelt = Object.keys(others).find((other) => similarNames(other, [name]).length > 0);
+  if (misspelt !== undefined) fail(400, `the query cannot have ${quoted(misspelt, 40)}: write ${name}`);
+  if (new Set(values).size > 1) fail(400, `the query has ${name} twice`);
+  return values[0];
+}
+
+/** The milliseconds of `?wait=`: seconds, or a duration. */
+export function waitOf(call: Call): number {
+  const text = queryValue(call, 'wait')?.trim() ?? '';
+  // Released programs may poll with `undefined` or a negative time, and could take an error for the end of their request.
+  if (text.startsWith('-') || !/[1-9]/.test(text)) return 0;
+  if (/^\d*\.?\d+ ?(?:s|secs?|seconds?)?$/i.test(text)) return Math.round(1000 * Number.parseFloat(text));
+  return parsePeriod(text) ?? fail(400, `wait cannot be ${quoted(text, 40)}: write 30, 30s, 500ms or 1m`);
+}
+
+/** The query of a command is ignored. An option there would let the client rely on a safe retry, or on a derived key. */
 export function checkNoOptionInQuery(call: Call): void {
   for (const name of Object.keys(call.req.query())) {
-    const meant = optionMeantBy(name);
+    const meant = name === 'path' ? name : optionMeantBy(name);
     if (meant !== undefined)
       fail(400, `the query cannot have ${quoted(name, 40)}: give ${meant} in the body`);
   }

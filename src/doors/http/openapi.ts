@@ -12,22 +12,26 @@ import { COMMANDS, type CommandName } from '../../service/schemas.js';
 import { MAX_BATCH } from './ethereum/calls.js';
 import { OWN_METHODS, READING_METHODS } from './ethereum/methods.js';
 
-/** `POST /v1/NAME`. Operations wait for approval and may be answered with 202. */
+/** `POST /v1/NAME`. Operations wait for approval and may be answered with 202. Their names are their operation ids. */
 const OPERATIONS = {
   sign: 'Sign up to 64 messages with one key',
   keygen: 'Make a key',
   refresh: 'Give all parties new shares of a key',
 } as const;
 
+/** Generated clients name their methods by the operation ids, so an id never changes. */
 const POSTED = {
-  backup: 'Back up the share of this party into the folder of its settings',
-  status: 'The state of the daemon, and of the keys of this client',
-  requests: 'The open requests for the keys of this client',
-  'request-state': 'The state of a lasting request of this client, with its result or error',
-  cancel: 'Withdraw a request of this client, and give a reason',
-  approve: 'Have this party take part in a request',
-  reject: 'Have this party take no part in a request',
-} as const satisfies Partial<Record<CommandName, string>>;
+  backup: ['createBackup', 'Back up the share of this party into the folder of its settings'],
+  status: ['getStatus', 'The state of the daemon, and of the keys of this client'],
+  keys: ['queryKeys', 'The keys of this client, or one of them'],
+  'public-key': ['queryPublicKey', 'The same as getPublicKey, with its parameters in the body'],
+  requests: ['listOpenRequests', 'The open requests for the keys of this client'],
+  'lasting-requests': ['queryRequests', 'The same as listRequests, with its parameters in the body'],
+  'request-state': ['getRequestState', 'The state of a durable request, with its result or error'],
+  cancel: ['cancelRequestWithReason', 'Withdraw a request of this client, and give a reason'],
+  approve: ['approveRequest', 'Have this party take part in a request'],
+  reject: ['rejectRequest', 'Have this party take no part in a request'],
+} as const satisfies Partial<Record<CommandName, readonly [operationId: string, summary: string]>>;
 
 /** Orders in which a client chooses less than the user of the daemon does. */
 const ORDERS: Readonly<Record<string, z.ZodType>> = {
@@ -41,10 +45,10 @@ export const announcement = itemOrder.extend({ key: z.string().max(80).optional(
 const jwks = z.strictObject({
   keys: z.array(
     z.strictObject({
-      kty: z.literal('EC'),
+      kty: z.enum(['EC', 'OKP']),
       crv: z.string(),
       x: z.string(),
-      y: z.string(),
+      y: z.string().optional().describe('only with the kty EC'),
       kid: z.string().describe('the thumbprint of RFC 7638, with SHA-256'),
       alg: z.string(),
       use: z.literal('sig'),
@@ -83,25 +87,24 @@ const idempotencyKey = parameter(
   schemaOf(idempotencyKeyField),
 );
 
+const text = { type: 'string' };
+const ACCEPTED = { type: 'object', properties: { request: text, state }, required: ['request'] };
+const culprits = { type: 'array', items: text };
+const FAILURE = {
+  type: 'object',
+  properties: { code: text, message: text, hint: text, culprits, request: text, state },
+  required: ['code', 'message'],
+};
+
+const named = (name: string): object => ({ $ref: `#/components/schemas/${name}` });
 const waiting = {
   description: 'the request is open or detached, and lasts: get its result at /v1/requests/ID',
-  ...json({ type: 'object', properties: { request: { type: 'string' }, state }, required: ['request'] }),
+  ...json(named('Accepted')),
 };
 const failed = {
   description:
     'an error; `request` and `state` tell that it has ended that request, or that it is too late to cancel it',
-  ...json({
-    type: 'object',
-    properties: {
-      code: { type: 'string' },
-      message: { type: 'string' },
-      hint: { type: 'string' },
-      culprits: { type: 'array', items: { type: 'string' } },
-      request: { type: 'string' },
-      state,
-    },
-    required: ['code', 'message'],
-  }),
+  ...json(named('Failure')),
 };
 
 const oneOrBatch = (schema: object) => ({
@@ -132,6 +135,7 @@ const rpcAnswer = {
 };
 
 const ethereum = {
+  operationId: 'callEthereum',
   summary: 'JSON-RPC for the tools of Ethereum: one call, or a batch',
   security: [{ bearer: [] }, { basic: [] }],
   parameters: [
@@ -161,23 +165,19 @@ const ethereum = {
 };
 
 export function openApi(version: string): object {
-  const result = { $ref: '#/components/schemas/Result' };
+  const result = named('Result');
   const operations = Object.entries(OPERATIONS).map(([name, summary]) => {
     const own = (ORDERS[name] ?? operationOf(name as keyof typeof OPERATIONS).order) as z.ZodObject;
-    const order = schemaOf(own.extend(askingSchema.shape), 'input');
+    const requestBody = body(schemaOf(own.extend(askingSchema.shape), 'input'));
     const responses = { 200: answer(result), 202: waiting, default: failed };
-    return [
-      `/v1/${name}`,
-      { post: { summary, parameters: [idempotencyKey], requestBody: body(order), responses } },
-    ];
+    const post = { operationId: name, summary, parameters: [idempotencyKey], requestBody, responses };
+    return [`/v1/${name}`, { post }];
   });
-  const commands = Object.entries(POSTED).map(([name, summary]): [string, object] => {
+  const commands = Object.entries(POSTED).map(([name, [operationId, summary]]): [string, object] => {
     const command = COMMANDS[name as keyof typeof POSTED];
+    const requestBody = body(schemaOf(ORDERS[name] ?? command.order, 'input'));
     const responses = { 200: answer(schemaOf(command.result)), default: failed };
-    return [
-      `/v1/${name}`,
-      { post: { summary, requestBody: body(schemaOf(ORDERS[name] ?? command.order, 'input')), responses } },
-    ];
+    return [`/v1/${name}`, { post: { operationId, summary, requestBody, responses } }];
   });
   const posted = Object.fromEntries(commands);
   return {
@@ -186,23 +186,28 @@ export function openApi(version: string): object {
     security: [{ bearer: [] }],
     paths: {
       ...Object.fromEntries(operations),
+      ...posted,
       '/v1/requests/{id}': {
         get: {
+          operationId: 'getRequest',
           summary: 'The result of a lasting request',
           parameters: [
             requestId,
-            parameter('wait', 'query', 'how many seconds to wait for the result, up to 60'),
+            parameter('wait', 'query', 'how long to wait, up to a minute: 30, 30s, 500ms or 1m'),
           ],
           responses: { 200: answer(result), 202: waiting, default: failed },
         },
         delete: {
+          operationId: 'cancelRequest',
           summary: 'Withdraw a request; the status is 409 when that is too late',
           parameters: [requestId],
           responses: { 200: answer(schemaOf(COMMANDS.cancel.result)), default: failed },
         },
       },
       '/v1/keys': {
+        ...posted['/v1/keys'],
         get: {
+          operationId: 'listKeys',
           summary: 'The keys of this client, at most 100 in one answer',
           parameters: [parameter('after', 'query', 'id of the last key of the answer before')],
           responses: { 200: answer(schemaOf(COMMANDS.keys.result)), default: failed },
@@ -210,6 +215,7 @@ export function openApi(version: string): object {
       },
       '/v1/keys/{key}': {
         get: {
+          operationId: 'getPublicKey',
           summary: 'A public key, in the formats that other programs read',
           parameters: [
             parameter('key', 'path', 'name or id of the key'),
@@ -220,6 +226,7 @@ export function openApi(version: string): object {
       },
       '/v1/keys/{key}/jwks': {
         get: {
+          operationId: 'getJwks',
           summary: 'A public key as a JSON Web Key Set; anybody may fetch those that `api.publicJwks` names',
           security: [{}, { bearer: [] }],
           parameters: [
@@ -231,6 +238,7 @@ export function openApi(version: string): object {
       },
       '/v1/messages': {
         post: {
+          operationId: 'announceMessage',
           summary: 'Announce the message whose digest an AWS client will ask to have signed',
           requestBody: body(schemaOf(announcement, 'input')),
           responses: {
@@ -243,10 +251,18 @@ export function openApi(version: string): object {
         },
       },
       '/v1/ethereum/{chain}': { post: ethereum },
-      ...posted,
+      '/v1/openapi.json': {
+        get: {
+          operationId: 'getOpenApi',
+          summary: 'This description',
+          security: [],
+          responses: { 200: answer({ type: 'object' }), default: failed },
+        },
+      },
       '/v1/requests': {
         ...posted['/v1/requests'],
         get: {
+          operationId: 'listRequests',
           summary: 'The lasting requests of this client, the oldest first, at most 100 in one answer',
           parameters: [
             parameter('state', 'query', 'only requests in this state', state),
@@ -258,7 +274,7 @@ export function openApi(version: string): object {
       },
     },
     components: {
-      schemas: { Result: schemaOf(operationResult) },
+      schemas: { Result: schemaOf(operationResult), Accepted: ACCEPTED, Failure: FAILURE },
       securitySchemes: {
         bearer: { type: 'http', scheme: 'bearer', description: 'ACCESS_KEY_ID.SECRET_ACCESS_KEY' },
         basic: {

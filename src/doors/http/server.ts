@@ -26,6 +26,8 @@ import {
   fail,
   orderIn,
   queryOf,
+  queryValue,
+  waitOf,
   withIdempotencyKey,
 } from './call.js';
 import { EthereumDoor } from './ethereum.js';
@@ -169,7 +171,7 @@ function appOf(
   app.all('/v1/openapi.json', only(READS));
   app.get(JWKS, (call, next) => {
     // Derived keys are for clients only.
-    const published = call.req.query('path') === undefined ? (address.publicJwks ?? []) : [];
+    const published = queryValue(call, 'path') === undefined ? (address.publicJwks ?? []) : [];
     const jwks = publishedJwks(store, published, call.req.param('key'));
     return jwks === undefined ? next() : call.json(jwks);
   });
@@ -201,10 +203,10 @@ function appOf(
     return call.body(asciiJson(await answerKms(session, target, input, attempt)), 200, KMS_TYPE);
   });
   app.get('/v1/keys', async (call) =>
-    call.json(await call.get('session').run('keys', { after: call.req.query('after') })),
+    call.json(await call.get('session').run('keys', { after: queryValue(call, 'after') })),
   );
   const publicKeyFor = (call: Call) =>
-    call.get('session').run('public-key', { key: call.req.param('key'), path: call.req.query('path') });
+    call.get('session').run('public-key', { key: call.req.param('key'), path: queryValue(call, 'path') });
   app.get('/v1/keys/:key', async (call) => call.json(await publicKeyFor(call)));
   app.get(JWKS, async (call) => call.json(jwksOf(await publicKeyFor(call))));
   app.get('/v1/requests', async (call) => {
@@ -212,17 +214,17 @@ function appOf(
     return call.json(await call.get('session').run('lasting-requests', { state, key, after }));
   });
   app.get('/v1/requests/:id', async (call) => {
-    const seconds = Number.parseInt(call.req.query('wait') ?? '0', 10) || 0;
     const request = requestOf(call, call.req.param('id'));
-    return await answer(call, request, Math.min(Math.max(0, 1000 * seconds), MAX_WAIT_MILLIS));
+    return await answer(call, request, Math.min(waitOf(call), MAX_WAIT_MILLIS));
   });
   app.delete('/v1/requests/:id', (call) => {
     queryOf(call, []);
     return cancel(call, requestOf(call, call.req.param('id')));
   });
-  app.post('/v1/messages', async (call) =>
-    call.json({ digests: await call.get('session').announce(orderIn(call)) }),
-  );
+  app.post('/v1/messages', async (call) => {
+    checkNoOptionInQuery(call);
+    return call.json({ digests: await call.get('session').announce(orderIn(call)) });
+  });
   // Some tools end every URL with a slash.
   const ethereumPaths = [`${ETHEREUM}:chain`, `${ETHEREUM}:chain/`];
   app.on('POST', ethereumPaths, async (call) => {

@@ -1,4 +1,5 @@
 /** Daemons in memory: parties with key stores and audit logs on disk, over a network in memory. */
+import '../network/openapi.js';
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -11,6 +11,8 @@ useStoredPrimes(process.argv);
 // Set by ../shortcuts.ts.
 if (process.env.ECDSA_MPC_TEST_OPEN_TRANSFERS !== undefined) await import('../shortcuts.js');
 
+if (process.argv.includes('serve')) await import('../network/openapi.js');
+
 // A party that is alive and never gets on with its work, from the beginning of a step: no job of it ever ends.
 const stuckIn = process.env[STUCK_IN];
 if (stuckIn !== undefined) {

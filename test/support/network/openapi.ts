@@ -1,0 +1,75 @@
+/**
+ * Importing this module has every answer of the HTTPS API in this process checked against the daemon's OpenAPI description.
+ * A mismatch is an uncaught exception: it fails the test, or ends the daemon. KMS has AWS's model instead, by which its SDK reads it.
+ */
+import { z } from 'zod';
+import { memoized } from '#src/core/memoized.js';
+import { HttpServer } from '#src/doors/http/http-server.js';
+
+interface Described {
+  readonly content?: Readonly<Record<string, { readonly schema: object }>>;
+}
+interface Operation {
+  readonly responses: Readonly<Record<string, Described>>;
+}
+interface Description {
+  readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>;
+  readonly components: { readonly schemas: object };
+}
+
+let description: Description;
+
+const validatorOf = memoized((schema: object): z.ZodType => {
+  const whole = JSON.stringify({ ...schema, $defs: description.components.schemas });
+  return z.fromJSONSchema(JSON.parse(whole.replaceAll('#/components/schemas/', '#/$defs/')));
+});
+
+const fits = (template: string, path: string): boolean =>
+  new RegExp(`^${template.replace(/\{\w+\}/g, '[^/]+')}/?$`).test(path);
+
+/** Why the description does not allow an answer, if it does not. */
+export async function mismatchOf(
+  method: string,
+  path: string,
+  response: Response,
+): Promise<string | undefined> {
+  const { openApi } = await import('#src/doors/http/openapi.js');
+  description ??= openApi('0.0.0') as Description;
+  const { paths } = description;
+  const [, route] = Object.entries(paths).find(([template]) => fits(template, path)) ?? [];
+  const operation = route?.[method === 'HEAD' ? 'get' : method.toLowerCase()];
+  // An unknown route can only fail, and does so like any other.
+  const failure =
+    response.status >= 400 ? (operation ?? paths['/v1/sign']!.post!).responses.default : undefined;
+  const described = operation?.responses[response.status] ?? failure;
+  if (described === undefined) return 'the route or its status is not described';
+  const text = await response.text();
+  if (described.content === undefined || method === 'HEAD')
+    return text === '' ? undefined : 'no body is described';
+  const content = described.content[response.headers.get('content-type') ?? ''];
+  if (content === undefined) return 'the content type is not described';
+  const { error } = validatorOf(content.schema).safeParse(JSON.parse(text));
+  return error && z.prettifyError(error);
+}
+
+async function checked({ method, url }: Request, response: Response): Promise<Response> {
+  if (response.headers.has('x-amzn-RequestId')) return response;
+  const { pathname } = new URL(url);
+  const body = response.body && (await response.arrayBuffer());
+  const mismatch = await mismatchOf(method, pathname, new Response(body, response)).catch(String);
+  if (mismatch === undefined) return new Response(body, response);
+  const message = `OpenAPI does not allow the answer ${response.status} to ${method} ${pathname}: ${mismatch}`;
+  process.nextTick(() => {
+    throw new Error(message);
+  });
+  return Response.json({ code: 'BUG', message }, { status: 500 });
+}
+
+const { listen } = HttpServer;
+HttpServer.listen = (options) => {
+  const { app, setting } = options;
+  const { fetch } = app;
+  if (setting === 'api')
+    app.fetch = async (request, ...rest) => checked(request, await fetch(request, ...rest));
+  return listen(options);
+};
