@@ -97,6 +97,8 @@ test('every file that declares rounds has its place in the table', () => {
     'party/freezes/carry.ts',
     // Its round has only a party's own word on its keys: test/daemon/lots/processes.test.ts runs it.
     'party/lots/one-shot.ts',
+    // Only daemons run its rounds: test/daemon/approvals/gate-records.test.ts falsifies them.
+    'party/operations/majority.ts',
     'party/operations/terms.ts',
     'protocol/agree-on-sharing.ts',
     'protocol/dealing.ts',

@@ -44,7 +44,10 @@ test('cluster.json, settings.json, certificates and TLS keys are read however th
   isSame('cluster.json', savedForms, () => loadCluster(path));
   isSame('settings.json', savedForms, () => loadSettings({ stateFolder: folder }));
   for (const name of ['ca.pem', 'ann.pem', 'ann.key'])
-    isSame(name, pemForms, () => loadIdentity(loadCluster(path), 'ann'));
+    isSame(name, pemForms, () => {
+      const { sign: _, authority, ...identity } = loadIdentity(loadCluster(path), 'ann');
+      return [identity, authority.raw];
+    });
 });
 
 test('a token is read however it was saved, and several lines are named', () => {
