@@ -1,11 +1,9 @@
-/** A request as an approver gets it, and the decision on it. */
-import type { Judgement } from '../../approvals/rules.js';
 import type { OperationName } from '../../config/operations.js';
 import { type GraveReading, graveOf } from '../../content/grave.js';
 import type { PartyName } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
 import type { ReadMessage } from '../../party/operations/operation.js';
-import { policyRefusal, type Refusal, reasonOf } from './why-not.js';
+import { type Refusal, reasonOf } from './why-not.js';
 
 export interface ApprovalRequest {
   /** 64 hex digits: the hash of the initiator and of the whole request. */
@@ -58,9 +56,6 @@ export const rejecting = (by: Decision['by'], refusal: Refusal): Decision => ({
   reason: reasonOf(refusal),
   refusal,
 });
-
-/** The decision on a request that the approval policy does not allow. */
-export const denial = (judgement: Judgement): Decision => rejecting('policy', policyRefusal(judgement));
 
 const REFUSERS = { user: 'operator', command: 'hook', rule: 'check', policy: 'check' } as const;
 

@@ -7,6 +7,7 @@ import { freezeRecord, type Lifting, liftingRecord, requestIdOf } from '#src/app
 import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
 import { randomBytes, toHex } from '#src/core/bytes.js';
 import { hasTakenEffect } from '#src/daemon/approvals/majority-inputs.js';
+import { lossesOf } from '#src/party/backups/losses.js';
 import { freezesOf, latestOf, MAX_KEPT_APPROVALS, MOST } from '#src/party/freezes/freezes.js';
 import { unfreeze } from '#src/party/operations/unfreeze.js';
 import { printId } from '#src/protocol/key-share.js';
@@ -15,6 +16,7 @@ import { policyFile } from '../../support/approvals/approvals.js';
 import { freezeAt, isFrozen, liftingOf, signedFreeze, tellFrozen } from '../../support/approvals/freezes.js';
 import { decisionAt, originOf, policyWith, waitingAt } from '../../support/approvals/people.js';
 import { giveFreeze, relay, relayDecisions } from '../../support/approvals/statements.js';
+import { TestClock } from '../../support/daemons/clock.js';
 import {
   ask,
   assertAgreement,
@@ -256,4 +258,48 @@ test('audit verify checks freezes and liftings again', async () => {
   );
   assert.match(faultOf({ ...lifting, freeze: 'ab'.repeat(16) })!, /that its request does not name/);
   assert.match(faultOf(liftingRecord(liftingOf(bob, freeze, {}, ['bea'])))!, /without enough approvals/);
+});
+
+test('one trusted peer brings the freeze of a removed approver, but only during a recovery', async ({
+  mock,
+}) => {
+  const { daemons, key, freeze } = await start('alice');
+  const alice = await daemons.restart('alice', { policy: WITHOUT_ANN });
+  const losses = lossesOf(alice.keystore);
+  for (const [trusted, stage, expected] of [
+    ['bob', undefined, false],
+    ['charlie', 'unverified', false],
+    ['bob', 'unverified', true],
+  ] as const) {
+    mock.getter(losses, 'trusted', () => [trusted]);
+    losses.setStage(key, stage);
+    tellFrozen(alice, 'bob', freeze);
+    assert.equal(isFrozen(alice, key), expected);
+  }
+});
+
+test('a relayed lifting counts if the hours of its rule hold when it was asked for, or now', async () => {
+  const HOUR = 3_600_000;
+  // In this zone it is between 12:00 and 13:00.
+  const behind = new Date().getUTCHours() - 12;
+  const zone = `Etc/GMT${behind < 0 ? '' : '+'}${behind}`;
+  for (const [opens, expected] of [
+    [12, false],
+    [18, false],
+    [15, true],
+  ] as const) {
+    const { daemons, sharing } = await shared.make();
+    const [clock, key] = [new TestClock(), printId(sharing.keyId)];
+    const policy = policyWith({
+      ...CHANGES,
+      hours: { from: `${opens}:00`, to: `${opens + 2}:00`, zone },
+    });
+    const charlie = await daemons.start('charlie', { policy, clock });
+    const freeze = freezeAt(charlie, 'ann', key);
+    giveFreeze(charlie, freeze);
+    const lifting = liftingOf(charlie, freeze);
+    clock.pass(6 * HOUR);
+    relay('bob', charlie, { type: 'unfreeze', lifting });
+    assert.equal(isFrozen(charlie, key), expected);
+  }
 });

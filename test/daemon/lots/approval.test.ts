@@ -351,3 +351,21 @@ test('the largest lot fits into a message, and each of its requests has a proof'
   assert.ok(entries.every((_, place) => isInLot(hex(place), tree.proofOf(place), tree.item)));
   assert.ok(!isInLot(hex(0), tree.proofOf(2), tree.item));
 });
+
+test('a batch operation that has begun does not go back to waiting: each key is judged by itself', async () => {
+  const holders = await start({ policy: policyWith(TWO, CHANGES) });
+  const [alice, bob] = [holders.at('alice'), holders.at('bob')];
+  let id = '';
+  let isApproved: boolean | undefined;
+  const emit = (event: PartyEvent): void => {
+    if (event.event === 'request') id = event.id;
+    if (event.event !== 'lot-key' || event.state !== 'done') return;
+    bob.context.statements.prohibitions.suspend('bea', true);
+    isApproved = bob.daemon.participant.find(id)?.isApproved;
+  };
+  const [{ code }] = await Promise.all([
+    failure(orderLot(alice, 'refresh-all', {}, emit)),
+    approveAt(alice, bob),
+  ]);
+  assert.deepEqual([isApproved, code], [true, 'REJECTED']);
+});

@@ -219,3 +219,21 @@ test('an approval reviews its own request, and a suspension reviews all, a few a
   clock.pass(10);
   assert.equal(mock.callCount(), 91);
 });
+
+test('a peer that waits and approves in turn does not fill the output', async () => {
+  const { sharing, alice, bob } = await start();
+  let decisions = 0;
+  const emit = ({ event }: { event: string }): void => {
+    if (event === 'decision') decisions += 1;
+  };
+  const ended = failure(alice.daemon.ask(signContent(sharing), { ...nobody(), emit }));
+  const id = await waitingAt(bob);
+  const { answers } = alice.daemon.initiator;
+  for (let turn = 0; turn < 500; turn += 1) {
+    answers.answer('bob', id, { id: Buffer.from(id, 'hex'), approved: true, reason: '' });
+    answers.waits('bob', id);
+  }
+  assert.ok(decisions > 1 && decisions < 100, String(decisions));
+  alice.daemon.initiator.cancel(id);
+  await ended;
+});
