@@ -13,7 +13,7 @@ import {
   mustBeOne,
 } from './comparisons.js';
 import { oneOf, text } from './fields.js';
-import type { Message, Part, Totals, Viewer } from './parts.js';
+import type { Message, Part, Replaced, SumName, Totals, Viewer } from './parts.js';
 
 /** What conditions see of a request. */
 export interface ReadRequest {
@@ -41,8 +41,7 @@ export interface Neighbours extends Viewer {
   readonly extensions?: readonly string[] | undefined;
 }
 
-/** The two sums that a rule can have over a day. */
-export type SumName = 'amount' | 'fee';
+export type { SumName };
 
 /** A request with all that the conditions of one rule judge it by. */
 export interface Judged {
@@ -58,6 +57,8 @@ export interface Judged {
   readonly now: Date | undefined;
   /** What counts for a rule in the last 24 hours, as a decimal number. */
   readonly spent: (rule: string, sum: SumName) => string;
+  /** For each message, the group of transactions that it replaces. */
+  readonly replaced?: readonly (Replaced | undefined)[] | undefined;
 }
 
 /** A field of rules, whose value is of the type `V`. The value is `undefined` in a rule without the field. */

@@ -11,14 +11,9 @@ import { contentRefusals, type Failure, isEmpty } from './refusals.js';
 /** What is the same for all rules. */
 export type Setting = Omit<Judged, 'rule' | 'parts' | 'totals'>;
 
-/** The parts that one rule takes. */
-export interface Share {
-  readonly parts: readonly Part[];
-  readonly totals: Totals;
-}
-
 export interface Division {
-  readonly shares: ReadonlyMap<Rule, Share>;
+  /** The parts that each rule takes. */
+  readonly shares: ReadonlyMap<Rule, readonly Part[]>;
   /** The first part that no rule takes, with the reasons of each rule. */
   readonly left?: { readonly part: Part; readonly reasons: (rule: Rule) => Iterable<Failure> } | undefined;
 }
@@ -70,8 +65,7 @@ export class Divider {
       .toSorted((a, b) => a.rules.length - b.rules.length);
     const taken = new Map<Rule, { readonly parts: Part[]; readonly tally: Tally }>();
     const takenBy = (rule: Rule) => taken.get(rule) ?? { parts: [], tally: new Tally(rule, this.setting) };
-    const shares = (): Division['shares'] =>
-      new Map(Array.from(taken, ([rule, { parts, tally }]) => [rule, { parts, totals: tally.totals }]));
+    const shares = (): Division['shares'] => new Map(Array.from(taken, ([rule, { parts }]) => [rule, parts]));
     for (const { part, rules } of choices) {
       const reasons = (rule: Rule): Iterable<Failure> => this.#refusals(rule, part, takenBy(rule).tally);
       const rule = rules.find((each) => isEmpty(reasons(each)));

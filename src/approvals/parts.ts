@@ -9,7 +9,7 @@ import type { Path } from '../crypto/curve/derivation.js';
 
 /** A message as it was read. */
 export interface Message
-  extends Pick<Reading, 'facts' | 'basicFacts' | 'grave' | 'calls' | 'signer' | 'change'> {
+  extends Pick<Reading, 'facts' | 'basicFacts' | 'grave' | 'calls' | 'signer' | 'change' | 'consumes'> {
   readonly kind: string;
   readonly digests?: readonly { readonly path: Path }[] | undefined;
 }
@@ -33,6 +33,7 @@ export interface Part {
 
 /** The fields of a rule that decide how it sees a part. */
 export interface Viewer {
+  readonly name?: string;
   readonly allow?: readonly GraveReading[] | undefined;
   readonly chain?: ChainId | undefined;
   readonly asset?: string | undefined;
@@ -74,25 +75,44 @@ export const isForCoin = ({ chain, asset }: Viewer, catalog: Pick<Catalog, 'chai
 
 export const hasCoin = ({ value = '0' }: Facts): boolean => /[1-9]/.test(value);
 
+/** The two sums that a rule can have over a day. */
+export type SumName = 'amount' | 'fee';
+export type Summed = SumName | 'value';
+type Daily = Readonly<Record<SumName, bigint>>;
+const daily = (of: (sum: SumName) => bigint): Daily => ({ amount: of('amount'), fee: of('fee') });
+const ZERO = daily(() => 0n);
+
 /** Sums in the units of `unitsOf`. `undefined`: a part lacks the fact. */
-export type Totals = Readonly<Record<'amount' | 'fee' | 'value', bigint | undefined>>;
+export interface Totals extends Readonly<Record<Summed, bigint | undefined>> {
+  /** The part of each sum that a daily limit counts already, for transactions that these replace. */
+  readonly counted: Daily;
+}
+
+/** What a rule has counted for a group of transactions that replace each other. All messages of a group share one function. */
+export type Replaced = (rule: string, sum: SumName) => bigint;
+
+interface TallySetting extends Pick<Catalog, 'chains'> {
+  readonly replaced?: readonly (Replaced | undefined)[] | undefined;
+}
 
 interface Purse {
   readonly amount: bigint;
   readonly value: bigint;
 }
 
-const unitsIn = memoized((facts: Facts, name: keyof Totals): bigint => unitsOf(facts[name] ?? '0'));
+const unitsIn = memoized((facts: Facts, name: Summed): bigint => unitsOf(facts[name] ?? '0'));
 
 /** Adds up the parts that one rule allows. */
 export class Tally {
-  #totals: Totals = { amount: 0n, fee: 0n, value: 0n };
-  readonly #messages = new Set<number>();
+  #totals: Totals = { amount: 0n, fee: 0n, value: 0n, counted: ZERO };
+  readonly #messages = new Map<number, Daily>();
+  /** The largest sums of a message in each group of replacements. */
+  readonly #largest = new Map<Replaced, Daily>();
   readonly #purses = new Map<string, Purse>();
 
   constructor(
     private readonly rule: Viewer,
-    private readonly catalog: Pick<Catalog, 'chains'>,
+    private readonly setting: TallySetting,
   ) {}
 
   get totals(): Totals {
@@ -101,22 +121,44 @@ export class Tally {
 
   /** The totals if `part` were added. */
   with(part: Part): Totals {
-    const { facts } = part;
-    const { amount, fee, value } = this.#totals;
-    const [before = { amount: 0n, value: 0n }, after] = [this.#purses.get(part.purse), this.#purseWith(part)];
-    const plus = (total: bigint | undefined, isKnown: boolean, more: bigint): bigint | undefined =>
-      total !== undefined && isKnown ? total + more : undefined;
-    return {
-      amount: plus(amount, facts.amount !== undefined, this.#moved(after) - this.#moved(before)),
-      fee: plus(fee, facts.fee !== undefined, this.#messages.has(part.message) ? 0n : unitsIn(facts, 'fee')),
-      value: plus(value, facts.value !== undefined, after.value - before.value),
-    };
+    return this.#after(part).totals;
   }
 
   add(part: Part): void {
-    this.#totals = this.with(part);
-    this.#purses.set(part.purse, this.#purseWith(part));
-    this.#messages.add(part.message);
+    const { totals, message, largest, purse } = this.#after(part);
+    const group = this.setting.replaced?.[part.message];
+    this.#totals = totals;
+    this.#purses.set(part.purse, purse);
+    this.#messages.set(part.message, message);
+    if (group !== undefined) this.#largest.set(group, largest);
+  }
+
+  #after(part: Part): { totals: Totals; message: Daily; largest: Daily; purse: Purse } {
+    const { facts } = part;
+    const [before = { amount: 0n, value: 0n }, purse] = [this.#purses.get(part.purse), this.#purseWith(part)];
+    const [earlier, group] = [this.#messages.get(part.message), this.setting.replaced?.[part.message]];
+    const more = {
+      amount: this.#moved(purse) - this.#moved(before),
+      fee: earlier ? 0n : unitsIn(facts, 'fee'),
+      value: purse.value - before.value,
+    };
+    const plus = (name: Summed): bigint | undefined => {
+      const total = this.#totals[name];
+      return total !== undefined && facts[name] !== undefined ? total + more[name] : undefined;
+    };
+    const message = daily((sum) => (earlier ?? ZERO)[sum] + more[sum]);
+    const top =
+      group === undefined
+        ? (earlier ?? ZERO)
+        : (this.#largest.get(group) ?? daily((sum) => group(this.rule.name ?? '', sum)));
+    const largest = daily((sum) => larger(top[sum], message[sum]));
+    const counted = daily((sum) => this.#totals.counted[sum] + more[sum] - (largest[sum] - top[sum]));
+    return {
+      totals: { amount: plus('amount'), fee: plus('fee'), value: plus('value'), counted },
+      message,
+      largest,
+      purse,
+    };
   }
 
   #purseWith({ purse, facts }: Part): Purse {
@@ -126,12 +168,12 @@ export class Tally {
 
   /** Attached coin counts as moved, whatever the arguments say. */
   #moved({ amount, value }: Purse): bigint {
-    return isForCoin(this.rule, this.catalog) ? larger(amount, value) : amount;
+    return isForCoin(this.rule, this.setting) ? larger(amount, value) : amount;
   }
 }
 
-export function totalsOf(parts: readonly Part[], rule: Viewer, catalog: Pick<Catalog, 'chains'>): Totals {
-  const tally = new Tally(rule, catalog);
+export function totalsOf(parts: readonly Part[], rule: Viewer, setting: TallySetting): Totals {
+  const tally = new Tally(rule, setting);
   for (const part of parts) tally.add(part);
   return tally.totals;
 }

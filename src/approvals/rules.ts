@@ -11,7 +11,7 @@ import { approversOf, consolesOf } from './checks.js';
 import type { Judged, ReadRequest, SumName } from './condition.js';
 import { Divider, hasDailyLimit, judgedBy, type Setting } from './division.js';
 import { guardedNames } from './key-names.js';
-import { type Part, partsOf, type Totals } from './parts.js';
+import { type Part, partsOf, Tally } from './parts.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 import {
   contentRefusals,
@@ -37,7 +37,7 @@ export interface Given {
   readonly console: PartyName;
 }
 
-export interface Circumstances extends Pick<Judged, 'now' | 'spent'> {
+export interface Circumstances extends Pick<Judged, 'now' | 'spent' | 'replaced'> {
   /** People whose approvals do not count. */
   readonly suspended?: ReadonlySet<string> | undefined;
 }
@@ -59,6 +59,9 @@ export interface Count {
   readonly amount: string;
   /** The most that the rule allows in 24 hours. */
   readonly perDay: string;
+  /** Of a transaction that can be replaced: its place in the request, and its nonce or inputs. */
+  readonly message?: number | undefined;
+  readonly consumes?: readonly string[] | undefined;
 }
 
 export interface Judgement {
@@ -96,16 +99,24 @@ export function judge(
   policy: ApprovalPolicy,
   request: JudgedRequest,
   given: readonly Given[],
-  { now, spent, suspended }: Circumstances,
+  { now, spent, suspended, replaced }: Circumstances,
 ): Judgement {
   // Each rule asks for its sums once for each call of the request.
   const once = memoized((_: JudgedRequest, rule: string, sum: SumName) => spent(rule, sum));
-  const asked: Case = { policy, request, given, now, spent: (...key) => once(request, ...key), suspended };
+  const asked: Case = {
+    policy,
+    request,
+    given,
+    now,
+    spent: (...key) => once(request, ...key),
+    suspended,
+    replaced,
+  };
   const judged = policy.rules.map((rule): Verdict => ({ rule, ...judgeBy(rule, asked) }));
   const allowing = judged.filter(({ state }) => state === 'allows').map(({ rule }) => rule);
   // A rule without a limit per day leaves those of others untouched.
   const chosen = allowing.find((rule) => !hasDailyLimit(rule)) ?? allowing[0];
-  if (chosen !== undefined) return approvedBy([[chosen, judgedBy(chosen, settingOf(asked)).totals]], judged);
+  if (chosen !== undefined) return approvedBy([[chosen, partsOf(request.messages, chosen)]], judged, asked);
   const hasCalls = request.messages.some(({ calls }) => calls !== undefined);
   return hasCalls && partsOf(request.messages, { allow: [] }).length > 1
     ? judgeCalls(asked, judged)
@@ -139,15 +150,35 @@ const refusing = ({ failures, distance }: Explanation): RuleJudgement => ({
   people: [],
 });
 
-function approvedBy(
-  shares: readonly (readonly [Rule, () => Totals])[],
-  judged: readonly Verdict[],
-): Judgement {
-  const counts = shares.flatMap(([{ name, perDay, feesPerDay }, totals]) => {
-    const count = (sum: SumName, most: string | undefined): Count[] =>
-      most === undefined ? [] : [{ rule: name, sum, amount: decimal(totals()[sum]!, DIGITS), perDay: most }];
-    return [...count('amount', perDay), ...count('fee', feesPerDay)];
+/** What a rule counts of its parts. Each transaction is counted by itself, since another may replace it. */
+function countsOf(rule: Rule, parts: readonly Part[], { request, policy }: Case): Count[] {
+  if (!hasDailyLimit(rule)) return [];
+  const tallies = new Map<number | undefined, Tally>();
+  for (const part of parts) {
+    const message = request.messages[part.message]!.consumes && part.message;
+    if (!tallies.has(message)) tallies.set(message, new Tally(rule, policy));
+    tallies.get(message)!.add(part);
+  }
+  return [...tallies].flatMap(([message, { totals }]) => {
+    const count = (sum: SumName, perDay: string | undefined): Count[] => {
+      if (perDay === undefined) return [];
+      const own = { rule: rule.name, sum, amount: decimal(totals[sum]!, DIGITS), perDay };
+      return [
+        message === undefined
+          ? own
+          : Object.assign(own, { message, consumes: request.messages[message]!.consumes }),
+      ];
+    };
+    return [...count('amount', rule.perDay), ...count('fee', rule.feesPerDay)];
   });
+}
+
+function approvedBy(
+  shares: readonly (readonly [Rule, readonly Part[]])[],
+  judged: readonly Verdict[],
+  asked: Case,
+): Judgement {
+  const counts = shares.flatMap(([rule, parts]) => countsOf(rule, parts, asked));
   const rules = shares.map(([{ name }]) => name);
   return {
     decision: 'approved',
@@ -207,16 +238,13 @@ function judgeCalls(asked: Case, whole: readonly Verdict[]): Judgement {
       }));
       return { rule, ...refusing({ failures: placed, distance }) };
     }
-    const parts = now.left === undefined ? (now.shares.get(rule)?.parts ?? []) : divider.partsFor(rule);
+    const parts = now.left === undefined ? (now.shares.get(rule) ?? []) : divider.partsFor(rule);
     return parts.length === 0
       ? verdict
       : { rule, ...own, reasons: [`only for ${placesOf(parts, asked)}`, ...own.reasons] };
   });
   if (now.left !== undefined) return notApproved(judged);
-  return approvedBy(
-    Array.from(now.shares, ([rule, { totals }]) => [rule, () => totals]),
-    judged,
-  );
+  return approvedBy([...now.shares], judged, asked);
 }
 
 /** Such as `call 2`, or `call 2 of message 1`. */
@@ -230,7 +258,8 @@ function placesOf(parts: readonly Part[], asked: Case): string {
   return `${places.join(', ')}${parts.length > places.length ? ` and ${parts.length - places.length} more` : ''}`;
 }
 
-const settingOf = ({ policy: { lists, chains }, request, now, spent }: Case): Setting => ({
+const settingOf = ({ policy: { lists, chains }, request, now, spent, replaced }: Case): Setting => ({
+  replaced,
   request,
   lists,
   chains,

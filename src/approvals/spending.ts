@@ -1,50 +1,62 @@
-/**
- * What this daemon has co-signed in the last 24 hours by each rule with a limit per day, and its fees. An amount is written to the state
- * folder before a share of its signature leaves, and survives restarts. It is taken back only when the signing has failed, or
- * was cut off, and no share has left: otherwise somebody may have the signature.
- */
-import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { DIGITS, decimal, sumOf, unitsOf } from '../content/amount.js';
-import { coinOf } from '../content/ethereum/assets.js';
-import { invariant, MpcError } from '../core/errors.js';
+import { MpcError } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
 import { checkedJson } from '../storage/files/checked-json.js';
 import { jsonIn, newerVersion } from '../storage/files/files.js';
 import type { SecretFolder } from '../storage/files/folder.js';
 import type { SumName } from './condition.js';
-import type { ApprovalPolicy, Rule } from './policy.js';
+import type { Replaced } from './parts.js';
+import type { ApprovalPolicy } from './policy.js';
+import { countedOf, type Group, type GroupTable, groupSchema, join, Replacements } from './replacements.js';
 import type { Count } from './rules.js';
+import {
+  accountOf,
+  accountsOf,
+  type Changes,
+  changed,
+  DAY_MILLIS,
+  type Entry,
+  entrySchema,
+  isSameAccount,
+  isSameSlot,
+  merged,
+  spentIn,
+} from './spend-entries.js';
 
 export const SPENDING_FILE = 'spending.json';
 const MAX_BYTES = 16 * 1024 * 1024;
-const VERSION = 3;
+const VERSION = 4;
 
-const DAY_MILLIS = 24 * 60 * 60 * 1000;
 /** Amounts of so many milliseconds are one entry, which counts until all of it is 24 hours old. */
 const SLOT_MILLIS = 10 * 60 * 1000;
 
-export const entrySchema = z.strictObject({
-  /** The title of the rule. */
-  rule: z.string(),
-  /** See `Account`. Entries from version 1 have neither. */
-  asset: z.string().optional(),
-  conditions: z.string().optional(),
-  /** When the entry ends: milliseconds since 1970. */
-  until: z.int(),
-  amount: z.string().regex(/^\d+(\.\d+)?$/),
-});
-export type Entry = Readonly<z.output<typeof entrySchema>>;
+/** An entry that ends more than this in the future was made by a wrong clock, or is read by one. */
+const AHEAD_MILLIS = 60 * 60 * 1000;
+/** Totals are computed for the beginning of each minute. */
+const CACHE_MILLIS = 60 * 1000;
 
-/** What one request has added to an entry. */
+/** `noticed`: when the entry was found to be in the future. */
+const ownEntrySchema = entrySchema.extend({ noticed: z.int().optional() });
+type OwnEntry = Readonly<z.output<typeof ownEntrySchema>>;
+
+/** What one request has added to an entry, or as a member of a group of replacements. */
 const additionSchema = entrySchema.extend({ id: z.string() });
-type Addition = Readonly<z.output<typeof additionSchema>>;
+const membershipSchema = z.strictObject({ id: z.string(), group: z.string(), member: z.string() });
+type Addition = Readonly<z.output<typeof additionSchema | typeof membershipSchema>>;
 
 /** The file in the state folder. */
 export const spendingSchema = z.strictObject({
   version: z.literal(VERSION),
-  entries: z.array(entrySchema),
+  entries: z.array(ownEntrySchema),
   /** The parts of `entries` whose record `signing` was not in the audit log yet when the file was written. */
+  unrecorded: z.array(z.union([membershipSchema, additionSchema])),
+  /** The groups of replacements that the journal may lack. */
+  groups: z.array(groupSchema),
+});
+const thirdSchema = z.strictObject({
+  version: z.literal(3),
+  entries: z.array(entrySchema),
   unrecorded: z.array(additionSchema),
 });
 const secondSchema = z.strictObject({ version: z.literal(2), entries: z.array(entrySchema) });
@@ -53,85 +65,9 @@ const firstSchema = z.strictObject({
   entries: z.array(entrySchema.omit({ asset: true, conditions: true })),
 });
 
-/** A rule, as entries know it. */
-interface Account {
-  readonly rule: string;
-  /**
-   * `BTC`, or the chain and then its coin or the address of a token: a token stays the same under another symbol. For fees, `BTC`
-   * or the chain, and then {@link FEES}.
-   */
-  readonly asset: string;
-  /** A hash of all of the rule but its title. It shows that a rule has got another title. */
-  readonly conditions: string;
-  readonly hasLimit: boolean;
-}
-
-const FEES = ' (fees)';
-
-const sumIn = ({ asset }: Entry): SumName => (asset?.endsWith(FEES) ? 'fee' : 'amount');
-
-/** The rules that can have the sum, by their titles. */
-const accountsOf = memoized(
-  ({ rules, tokens }: ApprovalPolicy, sum: SumName): ReadonlyMap<string, Account> => {
-    const assetOf = ({ chain, asset = '' }: Omit<Rule, 'name'>): string => {
-      if (sum === 'fee') return `${chain ?? asset}${FEES}`;
-      if (chain === undefined) return asset;
-      const token = tokens.find((each) => each.chain === chain && each.symbol === asset);
-      // The coin of a listed chain, too, stays the same under another symbol.
-      return `${chain} ${token?.address.toLowerCase() ?? coinOf(chain) ?? 'coin'}`;
-    };
-    const describe = ({ name, ...conditions }: Rule): Account => ({
-      rule: name,
-      asset: assetOf(conditions),
-      conditions: createHash('sha256').update(JSON.stringify(conditions)).digest('hex').slice(0, 16),
-      hasLimit: conditions[sum === 'fee' ? 'feesPerDay' : 'perDay'] !== undefined,
-    });
-    const hasSum = ({ asset, chain }: Rule): boolean =>
-      asset !== undefined || (sum === 'fee' && chain !== undefined);
-    return new Map(rules.filter(hasSum).map((rule) => [rule.name, describe(rule)]));
-  },
-);
-
-function accountOf(policy: ApprovalPolicy, rule: string, sum: SumName): Account {
-  const account = accountsOf(policy, sum).get(rule);
-  invariant(account !== undefined, 'a sum was asked of a rule without an asset');
-  return account;
-}
-
-/** Whether the rule that has made `entry` is still in the file, under its title and with a limit. */
-function hasRule(entry: Entry, policy: ApprovalPolicy): boolean {
-  const accounts = accountsOf(policy, sumIn(entry));
-  const titled = accounts.get(entry.rule);
-  if (!titled?.hasLimit) return false;
-  if (entry.asset === undefined) return true;
-  if (titled.asset !== entry.asset) return false;
-  const isSame = ({ conditions }: Account): boolean => conditions === entry.conditions;
-  // Other conditions mean that the rule was edited, unless it stands under another title.
-  return isSame(titled) || ![...accounts.values()].some(isSame);
-}
-
-/** An entry counts for its rule. If that rule is gone or renamed, it counts for every rule that may be about its asset. */
-function spentIn(entries: readonly Entry[], policy: ApprovalPolicy, rule: string, sum: SumName): string {
-  const { asset } = accountOf(policy, rule, sum);
-  const counts = (entry: Entry): boolean =>
-    sumIn(entry) === sum &&
-    (entry.asset ?? asset) === asset &&
-    (entry.rule === rule || !hasRule(entry, policy));
-  return sumOf(entries.filter(counts).map(({ amount }) => amount));
-}
-
-/** `entries` with an amount added (`sign` 1) or taken away (−1). */
-function changed(entries: readonly Entry[], { id: _, ...entry }: Addition, sign: bigint): readonly Entry[] {
-  const isSame = ({ rule, asset, conditions, until }: Entry): boolean =>
-    rule === entry.rule && asset === entry.asset && conditions === entry.conditions && until === entry.until;
-  const units = unitsOf(entries.find(isSame)?.amount ?? '0') + sign * unitsOf(entry.amount);
-  const others = entries.filter((each) => !isSame(each));
-  return units > 0n ? [...others, { ...entry, amount: decimal(units, DIGITS) }] : others;
-}
-
 /** Amounts that have been counted. */
 export interface Counted {
-  /** The records `signing` of the requests are on the disk. */
+  /** The records `signing` of the requests are on the disk, and so is the journal. */
   readonly recorded: () => void;
   /**
    * Takes the amounts back, because no share has left, but those of the requests that `isKept`. If that cannot be written, they
@@ -145,15 +81,26 @@ export interface RequestCount extends Count {
   readonly id: string;
 }
 
-const additionsOf = (policy: ApprovalPolicy, counts: readonly RequestCount[], until: number): Addition[] =>
-  counts.map(({ id, rule, sum = 'amount', amount }) => {
-    const { asset, conditions } = accountOf(policy, rule, sum);
-    return { id, rule, asset, conditions, until, amount };
-  });
+/** What counting some amounts would change. */
+interface Plan extends Changes {
+  readonly additions: Addition[];
+  readonly groups: readonly Group[];
+}
+
+/** Either time of an entry from the future may be right, so it counts for a day from each. */
+const countsAt = ({ until, noticed }: OwnEntry, time: number): boolean =>
+  time < until + DAY_MILLIS &&
+  (noticed === undefined || time < noticed + DAY_MILLIS || time >= until - AHEAD_MILLIS);
+
+const unitsFor = (entries: readonly Entry[], account: Pick<Entry, 'rule' | 'asset'>): bigint =>
+  entries.reduce((sum, each) => (isSameAccount(each, account) ? sum + unitsOf(each.amount) : sum), 0n);
 
 export class Spending {
   readonly #folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>;
-  #entries: readonly Entry[];
+  #entries: readonly OwnEntry[];
+  readonly #replacements: Replacements;
+  /** A payment is judged many times, and a day has 144 entries for each total. */
+  #totals: { time: number; of: (policy: ApprovalPolicy, rule: string, sum: SumName) => string } | undefined;
   readonly #unrecorded = new Set<Addition>();
   /** The amounts of running sessions that have not reached the gate. */
   readonly #reserved = new Set<readonly Entry[]>();
@@ -168,12 +115,16 @@ export class Spending {
   constructor(
     folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>,
     isUnsigned: (id: string) => boolean = () => false,
+    groups?: GroupTable,
   ) {
     this.#folder = folder;
+    this.#replacements = new Replacements(groups);
     const bytes = folder.read(SPENDING_FILE, MAX_BYTES, HINT);
     const file = bytes && fileIn(new TextDecoder().decode(bytes), folder.path);
     this.#entries = file?.entries ?? [];
-    if (file?.version === VERSION) this.#takeBack(file.unrecorded.filter(({ id }) => isUnsigned(id)));
+    if (file?.version === VERSION) this.#replacements.store(file.groups);
+    if (file !== undefined && 'unrecorded' in file)
+      this.#takeBack(file.unrecorded.filter(({ id }) => isUnsigned(id)));
   }
 
   /** What counts for `rule` of the 24 hours before `now`, as a decimal number. */
@@ -182,7 +133,25 @@ export class Spending {
       const limit = policy.rules.find(({ name }) => name === rule)?.[sum === 'fee' ? 'feesPerDay' : 'perDay'];
       if (limit !== undefined) return limit;
     }
-    return spentIn([...this.#since(now), ...this.#since(now, this.#inherited)], policy, rule, sum);
+    const time = now.getTime() - (now.getTime() % CACHE_MILLIS);
+    if (this.#totals?.time !== time) {
+      const entries = this.#entries.concat(this.#inherited).filter((each) => countsAt(each, time));
+      this.#totals = { time, of: memoized(spentIn.bind(undefined, entries)) };
+    }
+    return this.#totals.of(policy, rule, sum);
+  }
+
+  /** For each message, what is counted already of the transactions that it replaces. */
+  replacedBy(
+    policy: ApprovalPolicy,
+    messages: readonly Pick<Count, 'consumes'>[],
+    now: Date,
+  ): (Replaced | undefined)[] {
+    const replaced = memoized((group: Group): Replaced => {
+      const counted = countedOf(group);
+      return (rule, sum) => unitsFor(counted, accountsOf(policy, sum).get(rule) ?? { rule });
+    });
+    return this.#groupsOf(messages, now).map((group) => group && replaced(group));
   }
 
   get hasReservations(): boolean {
@@ -198,11 +167,8 @@ export class Spending {
   }
 
   /** Keeps amounts from other requests until the result is disposed. A restart ends all sessions, so nothing is written. */
-  reserve(policy: ApprovalPolicy, counts: readonly RequestCount[]): Disposable {
-    const entries = additionsOf(policy, counts, 0).reduce<readonly Entry[]>(
-      (all, each) => changed(all, each, 1n),
-      [],
-    );
+  reserve(policy: ApprovalPolicy, counts: readonly RequestCount[], now: Date): Disposable {
+    const entries = this.#excessOf(policy, counts, now);
     if (entries.length > 0) this.#reserved.add(entries);
     return { [Symbol.dispose]: () => void this.#reserved.delete(entries) };
   }
@@ -210,72 +176,158 @@ export class Spending {
   /** Counts `entries` beside this party's own. Until the time `unknownUntil` every limit counts as used up. */
   inherit(entries: readonly Entry[], unknownUntil: number): void {
     this.#inherited = entries;
+    this.#totals = undefined;
     this.#unknownUntil = unknownUntil;
   }
 
   /** This party's own entries that count, for a peer. If there are more than `most`, those of a rule become one. */
   recent(now: Date, most: number): readonly Entry[] {
-    const entries = this.#since(now);
-    if (entries.length <= most) return entries;
-    const until = now.getTime();
-    const merged = entries.reduce<readonly Entry[]>(
-      (all, each) => changed(all, { ...each, until, id: '' }, 1n),
-      [],
-    );
-    return merged.slice(0, most);
+    const time = now.getTime();
+    const entries = this.#entries
+      .filter((each) => countsAt(each, time))
+      .map(({ noticed, ...entry }) => (noticed === undefined ? entry : { ...entry, until: time }));
+    return entries.length <= most
+      ? entries
+      : merged(entries.map((each) => ({ ...each, until: time }))).slice(0, most);
   }
 
   /** Whether the limits of their rules allow all of these amounts together, beside the reserved ones. */
-  allows(policy: ApprovalPolicy, counts: readonly Count[], now: Date): boolean {
-    const totals = new Map<string, bigint>();
-    return counts.every(({ rule, sum = 'amount', amount, perDay }) => {
-      const name = `${sum} ${rule}`;
+  allows(policy: ApprovalPolicy, counts: readonly RequestCount[], now: Date): boolean {
+    const excess = this.#excessOf(policy, counts, now);
+    return counts.every(({ rule, sum = 'amount', perDay }) => {
       const total =
-        (totals.get(name) ?? unitsOf(this.spentOrReserved(policy, rule, now, sum))) + unitsOf(amount);
-      totals.set(name, total);
+        unitsOf(this.spentOrReserved(policy, rule, now, sum)) +
+        unitsFor(excess, accountOf(policy, rule, sum));
       return total <= unitsOf(perDay);
     });
   }
 
-  /** Counts amounts, durably. Throws `FILE` when they cannot be written; then nothing is counted, and nothing must be signed. */
-  count(policy: ApprovalPolicy, counts: readonly RequestCount[], now: Date): Counted {
+  /**
+   * Counts amounts, durably, and drops the entries that have expired at the time `settled`, too. Throws `FILE` when they cannot be
+   * written; then nothing must be signed.
+   */
+  count(
+    policy: ApprovalPolicy,
+    counts: readonly RequestCount[],
+    now: Date,
+    settled = now.getTime(),
+  ): Counted {
     if (counts.length === 0) return NOTHING_COUNTED;
-    const until = (Math.floor(now.getTime() / SLOT_MILLIS) + 1) * SLOT_MILLIS;
-    const added = additionsOf(policy, counts, until);
-    const entries = added.reduce((all, each) => changed(all, each, 1n), this.#since(now));
-    this.#write(entries, [...this.#unrecorded, ...added]);
-    for (const each of added) this.#unrecorded.add(each);
+    const plan = this.#plan(policy, counts, now);
+    const { additions } = plan;
+    const kept = this.#entries.filter((each) => countsAt(each, settled) || countsAt(each, now.getTime()));
+    const synced = this.#write(changed(kept, plan), plan.groups, additions);
+    for (const each of additions) this.#unrecorded.add(each);
     const forget = (): void => {
-      for (const each of added) this.#unrecorded.delete(each);
+      for (const each of additions) this.#unrecorded.delete(each);
     };
     return {
-      recorded: forget,
+      recorded: () => {
+        forget();
+        synced();
+      },
       takeBack: (isKept = () => false) => {
         forget();
-        this.#takeBack(added.filter(({ id }) => !isKept(id)));
+        this.#takeBack(additions.filter(({ id }) => !isKept(id)));
       },
     };
   }
 
-  #takeBack(added: readonly Addition[]): void {
-    if (added.length === 0) return;
-    const entries = added.reduce((all, each) => changed(all, each, -1n), this.#entries);
+  /** Lets entries from the future count for a day from `time`, so that a wrong clock does not block a limit for weeks. */
+  followClock(time: number): void {
+    const isNew = ({ until, noticed }: OwnEntry): boolean =>
+      noticed === undefined && until > time + AHEAD_MILLIS;
+    if (this.#entries.some(isNew))
+      this.#tryToWrite(
+        this.#entries.map((each) => (isNew(each) ? { ...each, noticed: time } : each)),
+        [],
+      );
+  }
+
+  #groupsOf(transactions: readonly Pick<Count, 'consumes'>[], now: Date): (Group | undefined)[] {
+    const isInTotals = (part: Entry): boolean =>
+      part.amount === '0' ||
+      this.#entries.some(
+        (each) =>
+          isSameSlot(each, part) &&
+          countsAt(each, now.getTime()) &&
+          unitsOf(each.amount) >= unitsOf(part.amount),
+      );
+    return this.#replacements.groupsOf(
+      transactions.map(({ consumes }) => consumes),
+      (group) => countedOf(group).every(isInTotals),
+    );
+  }
+
+  #plan(policy: ApprovalPolicy, counts: readonly RequestCount[], now: Date): Plan {
+    const until = (Math.floor(now.getTime() / SLOT_MILLIS) + 1) * SLOT_MILLIS;
+    const messages = new Map<string, Pick<RequestCount, 'id' | 'consumes'> & { entries: Entry[] }>();
+    for (const { id, message, consumes, rule, sum = 'amount', amount } of counts) {
+      const { asset, conditions } = accountOf(policy, rule, sum);
+      const name = `${id} ${message}`;
+      if (!messages.has(name)) messages.set(name, { id, consumes, entries: [] });
+      messages.get(name)!.entries.push({ rule, asset, conditions, until, amount });
+    }
+    const found = this.#groupsOf([...messages.values()], now);
+    const groups = [...new Set(found)].filter((group) => group !== undefined);
+    const plan: Plan = { groups, additions: [], added: [], removed: groups.flatMap(countedOf) };
+    for (const [i, [name, { id, entries }]] of [...messages].entries()) {
+      const group = found[i];
+      if (group === undefined) {
+        plan.added.push(...entries);
+        plan.additions.push(...entries.map((entry) => ({ id, ...entry })));
+      } else {
+        join(group, { name, entries });
+        plan.additions.push({ id, group: group.key, member: name });
+      }
+    }
+    plan.added.push(...groups.flatMap(countedOf));
+    return plan;
+  }
+
+  /** By how much the amounts would raise each total. */
+  #excessOf(policy: ApprovalPolicy, counts: readonly RequestCount[], now: Date): readonly Entry[] {
+    const { added, removed } = this.#plan(policy, counts, now);
+    const accounts = counts.map(({ rule, sum = 'amount' }) => accountOf(policy, rule, sum));
+    return Array.from(new Set(accounts), (account) => {
+      const { rule, asset, conditions } = account;
+      const units = unitsFor(added, account) - unitsFor(removed, account);
+      return { rule, asset, conditions, until: 0, amount: decimal(units, DIGITS) };
+    });
+  }
+
+  #takeBack(additions: readonly Addition[]): void {
+    if (additions.length === 0) return;
+    const memberships = additions.filter((each) => 'group' in each);
+    const groups = [...new Set(memberships.map(({ group }) => group))].flatMap(
+      (key) => this.#replacements.get(key) ?? [],
+    );
+    const removed = [...additions.filter((each) => 'amount' in each), ...groups.flatMap(countedOf)];
+    for (const { group, member } of memberships) {
+      const { members = [] } = groups.find(({ key }) => key === group) ?? {};
+      const at = members.findLastIndex(({ name }) => name === member);
+      if (at >= 0) members.splice(at, 1);
+    }
+    this.#tryToWrite(changed(this.#entries, { added: groups.flatMap(countedOf), removed }), groups);
+  }
+
+  /** For changes that only lower the totals. */
+  #tryToWrite(entries: readonly OwnEntry[], groups: readonly Group[]): void {
     try {
-      this.#write(entries, [...this.#unrecorded]);
+      this.#write(entries, groups, []);
     } catch (error) {
       if (!(error instanceof MpcError)) throw error;
     }
   }
 
-  #write(entries: readonly Entry[], unrecorded: readonly Addition[]): void {
-    const file = { version: VERSION, entries, unrecorded };
+  /** Returns what {@link Replacements.store} returns. */
+  #write(entries: readonly OwnEntry[], groups: readonly Group[], additions: readonly Addition[]): () => void {
+    const unrecorded = [...this.#unrecorded, ...additions];
+    const file = { version: VERSION, entries, unrecorded, groups: this.#replacements.unsyncedWith(groups) };
     this.#folder.replace(SPENDING_FILE, checkedJson(SPENDING_FILE, spendingSchema, MAX_BYTES, file));
     this.#entries = entries;
-  }
-
-  /** Entries of the future count, too: the clock may have been set back. */
-  #since(now: Date, entries = this.#entries): readonly Entry[] {
-    return entries.filter(({ until }) => until > now.getTime() - DAY_MILLIS);
+    this.#totals = undefined;
+    return this.#replacements.store(groups);
   }
 }
 
@@ -283,7 +335,7 @@ const NOTHING_COUNTED: Counted = { recorded: () => {}, takeBack: () => {} };
 
 const HINT = 'restore the file; without it the limits per day begin anew';
 
-const anyVersion = z.union([spendingSchema, secondSchema, firstSchema]);
+const anyVersion = z.union([spendingSchema, thirdSchema, secondSchema, firstSchema]);
 
 function fileIn(text: string, folder: string): z.output<typeof anyVersion> {
   const path = `${folder}/${SPENDING_FILE}`;

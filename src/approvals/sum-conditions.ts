@@ -2,9 +2,9 @@
 import { DIGITS, decimal, unitsOf } from '../content/amount.js';
 import { condition, type Judged, ofEach, type SumName } from './condition.js';
 import { amount } from './fields.js';
-import { hasCoin, isForCoin, type Totals } from './parts.js';
+import { hasCoin, isForCoin, type Summed } from './parts.js';
 
-const TITLES: Readonly<Record<keyof Totals, string>> = {
+const TITLES: Readonly<Record<Summed, string>> = {
   amount: 'amount',
   fee: 'fee',
   value: 'attached coin',
@@ -13,7 +13,7 @@ const TITLES: Readonly<Record<keyof Totals, string>> = {
 const coversAmount = (wide: string | undefined, narrow: string | undefined): boolean =>
   wide === undefined || (narrow !== undefined && unitsOf(narrow) <= unitsOf(wide));
 
-function* mustNotExceed(fact: keyof Totals, most: string | undefined, judged: Judged): Generator<string> {
+function* mustNotExceed(fact: Summed, most: string | undefined, judged: Judged): Generator<string> {
   if (most === undefined) return;
   const sum = judged.totals()[fact];
   if (sum === undefined) yield `the ${TITLES[fact]} is not known`;
@@ -37,10 +37,10 @@ export const dailySum = (fact: SumName, description: string) =>
     schema: amount.optional().describe(description),
     *refusals(most, { rule, totals, spent }) {
       if (most === undefined) return;
-      const sum = totals()[fact];
+      const { [fact]: sum, counted } = totals();
       if (sum === undefined) yield `the ${fact} is not known`;
       else {
-        const total = sum + unitsOf(spent(rule.name, fact));
+        const total = sum - counted[fact] + unitsOf(spent(rule.name, fact));
         if (total > unitsOf(most))
           yield `the ${fact} ${decimal(sum, DIGITS)} would make ${decimal(total, DIGITS)} in 24 hours, above ${most}`;
       }

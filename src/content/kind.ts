@@ -156,6 +156,8 @@ export interface Reading {
   readonly calls?: readonly InnerCall[] | undefined;
   /** The address of the key that signs, on Ethereum or Solana. */
   readonly signer?: string | undefined;
+  /** The nonce or the inputs of a transaction. Of all transactions that share one of these, the chain takes only one. */
+  readonly consumes?: readonly string[] | undefined;
   /** The derived keys to which change returns. */
   readonly change?: readonly Path[] | undefined;
   readonly digests: readonly Digest[];

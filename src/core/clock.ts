@@ -8,6 +8,24 @@ export interface Clock {
   millis(): number;
   /** Calls `act` after so many milliseconds, unless the timer is disposed before. It keeps no process alive. */
   after(millis: number, act: () => void): Disposable;
+  /** Of a clock that may doubt its time: see {@link boundsOf}. */
+  bounds?(): TimeBounds;
+}
+
+/** The time of day, for what must not expire too soon. Milliseconds since 1970. */
+export interface TimeBounds {
+  /** What ends before this time has expired. */
+  readonly earliest: number;
+  /** A lifetime that begins now counts from this time. */
+  readonly latest: number;
+  /** What ends before this time may be deleted. */
+  readonly settled: number;
+}
+
+export function boundsOf(clock: Pick<Clock, 'now' | 'bounds'>): TimeBounds {
+  if (clock.bounds !== undefined) return clock.bounds();
+  const now = clock.now().getTime();
+  return { earliest: now, latest: now, settled: now };
 }
 
 export const systemClock: Clock = {

@@ -96,6 +96,7 @@ export function assemble(parts: DaemonParts): Assembled {
         return peers.cluster;
       },
       approvalMode: () => (assembled?.context.settings ?? settings).approval?.by,
+      journal: parts.journal,
       identity: peers.identity,
       isBehind: (peer) => assembled?.daemon.exchange.isBehind(peer) ?? false,
       statements: (): Statements => statements,

@@ -219,6 +219,8 @@ export const CONTROL_SCHEMAS = {
   certificate: z.strictObject({ sharing: recordField, certificate: confirmationSchema }),
   /** The days of a deleted key ended `at` this time, milliseconds since 1970, by the sender's clock. Does the receiver agree? */
   deletion: z.strictObject({ id, key: keyIdField, at: timeField }),
+  /** The time of the sender's system clock. */
+  time: z.strictObject({ time: timeField, wantsAnswer: z.boolean() }),
   /** The sender agrees. Or it is too `early` by its own clock or terms, or its terms say that the key is `kept`. */
   'deletion-answer': z.strictObject({ id, key: keyIdField, answer: z.enum(['agreed', 'early', 'kept']) }),
   ...STATEMENT_SCHEMAS,

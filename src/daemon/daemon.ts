@@ -14,6 +14,7 @@ import type { Outcome } from '../party/operations/operation.js';
 import { operationOf, type Request } from '../party/operations/table.js';
 import type { Approval } from './approvals/approval-request.js';
 import { ApprovalExchange } from './approvals/exchange.js';
+import { ClockReports } from './clock-reports.js';
 import type { DaemonContext } from './context.js';
 import { type ControlBody, type ControlMessage, decodeControl, type Subject } from './control-messages.js';
 import { AttributeDifferences } from './keys/attribute-differences.js';
@@ -60,12 +61,14 @@ export class Daemon implements Disposable {
   readonly refreshPreviews: RefreshPreviews;
   readonly deletions: Deletions;
   readonly recovery: Recovery;
+  readonly clocks: ClockReports;
   readonly #options: DaemonOptions;
   readonly #refiller: PoolRefiller;
 
   constructor(options: DaemonOptions) {
     const { context, approval, logger, version, console } = options;
     this.#options = options;
+    this.clocks = new ClockReports(context, logger);
     this.epochs = new Epochs(context);
     this.attributes = new AttributeDifferences(context);
     this.initiator = new Initiator(context, (peer) => this.epochs.differsInAny(peer), {
@@ -183,7 +186,8 @@ export class Daemon implements Disposable {
   linkUp(peer: PartyName): void {
     const { self, disks, post } = this.#options.context;
     if (disks.isStalled(self)) post(peer, 'disk', { stalled: true });
-    // First: the greeting may lead to the removal of an approver who has frozen a key before.
+    this.clocks.report(peer);
+    // Before the greeting, which may lead to the removal of an approver who has frozen a key before.
     this.#options.context.statements.linkUp(peer);
     this.exchange.linkUp(peer);
     this.recovery.linkUp(peer);
@@ -202,6 +206,7 @@ export class Daemon implements Disposable {
   lost(peer: PartyName, error: MpcError): void {
     this.#guard(() => {
       this.#options.context.disks.told(peer, false);
+      this.clocks.lost(peer);
       this.exchange.lost(peer);
       this.epochs.lost(peer);
       this.#options.context.pool.dropPeer(peer);
@@ -273,6 +278,7 @@ export class Daemon implements Disposable {
       if (this.#options.context.statements.received(from, body)) this.recovery.reconciled(from);
     },
     'statements-wanted': (from) => this.#options.context.statements.wanted(from),
+    time: (from, body) => this.clocks.heard(from, body),
     greeting: (from, body) => this.exchange.greeted(from, body),
     waits: (from, body) => this.initiator.answers.waits(from, toHex(body.id)),
     'approvals-wanted': (from, body) => this.participant.approvalsWanted(from, toHex(body.id), body.by),

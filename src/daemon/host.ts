@@ -5,7 +5,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { type ClusterConfig, clusterParty, partiesOf } from '../config/cluster.js';
 import type { Settings } from '../config/settings.js';
 import { fromHex, randomBytes } from '../core/bytes.js';
-import { pause, systemClock } from '../core/clock.js';
+import { pause } from '../core/clock.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { Throttle } from '../network/throttle.js';
 import type { PartyEvent } from '../party/events.js';
@@ -31,8 +31,11 @@ import { Backups } from './keys/backups.js';
 import { Recorder } from './recorder.js';
 import { Renewal } from './renewal.js';
 
+/** How often the daemon looks for a step of the system clock. */
+const CLOCK_MILLIS = 500;
+
 export interface HostOptions
-  extends Pick<DaemonParts, 'self' | 'version' | 'logger' | 'emit' | 'operationMillis' | 'took'> {
+  extends Pick<DaemonParts, 'self' | 'version' | 'logger' | 'emit' | 'operationMillis' | 'took' | 'clock'> {
   readonly settings: Settings;
   readonly store: Keystore;
   readonly audit: AuditLog;
@@ -53,6 +56,7 @@ export class Host implements Disposable {
   readonly history: HistoryWriter;
   readonly #options: HostOptions;
   readonly #notifier: Notifier;
+  readonly #clockTimer: NodeJS.Timeout;
   #settings: Settings;
   #approval!: Approval;
 
@@ -75,7 +79,7 @@ export class Host implements Disposable {
         return n;
       },
       nameOf: (key) => nameOfKey(store, key),
-      clock: systemClock,
+      clock: options.clock,
       failed: ({ message }) => logger.warn({ reason: message }, 'the history is not written for now'),
     });
     const fatal = (error: MpcError): void => end.abort(error);
@@ -99,7 +103,6 @@ export class Host implements Disposable {
       },
       console: settings.console?.origin,
       signal: end.signal,
-      clock: systemClock,
       random: randomBytes,
     }));
     this.renewal = new Renewal({
@@ -108,6 +111,7 @@ export class Host implements Disposable {
       unfit: ({ message }) => logger.warn({ reason: message }, 'the certificate on disk is not used'),
     });
     this.#hearPeers();
+    this.#clockTimer = setInterval(() => this.daemon.clocks.check(), CLOCK_MILLIS).unref();
     void this.#probeDisk().catch(() => {});
   }
 
@@ -149,8 +153,8 @@ export class Host implements Disposable {
   }
 
   [Symbol.dispose](): void {
+    clearInterval(this.#clockTimer);
     this.daemon[Symbol.dispose]();
-
     this.context.kept[Symbol.dispose]();
   }
 

@@ -14,6 +14,7 @@ import { cutOff } from '../daemon/assemble.js';
 import { Host, type HostOptions, recordedSettings } from '../daemon/host.js';
 import { checkKeys } from '../daemon/keys/check-keys.js';
 import type { RefreshSchedule } from '../daemon/keys/refresh-schedule.js';
+import { SteadyClock } from '../daemon/steady-clock.js';
 import { freezesOf } from '../party/freezes/freezes.js';
 import { type Party, type PartyOptions, withParty } from '../party/party.js';
 import { sharesSince } from '../party/share-age.js';
@@ -69,10 +70,11 @@ export interface ServiceControl {
 export async function serve(options: ServeOptions): Promise<void> {
   const { cluster, store, self, version } = options;
   checkClusterUnalterable(cluster, self);
+  const clock = new SteadyClock(systemClock);
   using journal = Journal.open({
     folder: growingFolderOnDisk(store.folder),
     deriveKey: (purpose) => store.deriveKey(purpose),
-    clock: systemClock,
+    clock,
     pause: () => setImmediate(),
     warn: ({ message, hint }) =>
       options.logger.warn({ reason: `${message}: ${hint}` }, 'the journal cannot be compacted'),
@@ -92,7 +94,7 @@ export async function serve(options: ServeOptions): Promise<void> {
   // Aborted when nothing may go on: after a stop that took too long, or when something cannot be recorded.
   const end = new AbortController();
   await withParty({ ...options, connectTimeoutMillis: 0, signal: end.signal }, async (party) => {
-    const server = new Server(options, { audit, journal, party, end });
+    const server = new Server(options, { audit, journal, party, end, clock });
     try {
       await server.run();
     } finally {
@@ -117,7 +119,10 @@ class Server implements ServiceControl {
   #schedule: RefreshSchedule | undefined;
   #reloaded: Promise<unknown> = Promise.resolve();
 
-  constructor(options: ServeOptions, parts: Pick<HostOptions, 'audit' | 'journal' | 'party' | 'end'>) {
+  constructor(
+    options: ServeOptions,
+    parts: Pick<HostOptions, 'audit' | 'journal' | 'party' | 'end' | 'clock'>,
+  ) {
     this.#options = options;
     this.#party = parts.party;
     this.#host = new Host({

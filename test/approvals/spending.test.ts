@@ -171,7 +171,7 @@ test('a file that cannot be read is no empty one', () => {
   };
   refused('', /spending\.json is damaged$/);
   refused(sound.slice(0, -10), /is damaged$/);
-  refused(sound.replace('"version":3', '"version":4'), /newer version/);
+  refused(sound.replace('"version":4', '"version":5'), /newer version/);
 });
 
 test('amounts are judged together', () => {
@@ -216,4 +216,34 @@ test('totals that could not be read again are neither written nor counted', () =
   assert.throws(() => spending.count(policy, [large], NOW), { code: 'FILE', message: /would be larger/ });
   assert.throws(() => spending.count(policy, [payment('1')], new Date(Number.NaN)), { code: 'BUG' });
   assert.deepEqual([folder.list(), sums(spending, policy)], [[], []]);
+});
+
+test('a file of version 3 opens whole', () => {
+  const folder = folderInMemory();
+  const entry = { rule: 'payments', asset: '1 ETH', conditions: '00', until: NOW.getTime() };
+  const file = {
+    version: 3,
+    entries: [{ ...entry, amount: '5' }],
+    unrecorded: [{ ...entry, amount: '2', id: 'one' }],
+  };
+  folder.replace(SPENDING_FILE, Buffer.from(JSON.stringify(file)));
+  assert.deepEqual(sums(new Spending(folder), policy), ['payments 5']);
+  assert.deepEqual(sums(new Spending(folder, () => true), policy), ['payments 3']);
+});
+
+test('a clock that was ahead forgets no amount, and what it has counted ends a day after its correction', () => {
+  const folder = folderInMemory();
+  const spending = new Spending(folder);
+  spending.count(policy, [payment('1')], NOW);
+  spending.count(policy, [payment('2')], at('30T10:00'), NOW.getTime());
+  spending.followClock(at('02T11:00').getTime());
+  const spent = (time: string): string => new Spending(folder).spent(policy, 'payments', at(time));
+  assert.deepEqual(['02T11:00', '03T10:30', '03T11:00'].map(spent), ['3', '2', '0']);
+});
+
+test('a clock that was behind shortens no amount', () => {
+  const spending = new Spending(folderInMemory());
+  spending.count(policy, [payment('1')], at('30T10:00'));
+  spending.followClock(NOW.getTime());
+  assert.equal(spending.spent(policy, 'payments', at('31T10:00')), '1');
 });

@@ -16,6 +16,7 @@ import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import { type Assembled, assemble, cutOff, type DaemonParts } from '#src/daemon/assemble.js';
 import { Recorder } from '#src/daemon/recorder.js';
+import { SteadyClock } from '#src/daemon/steady-clock.js';
 import type { PartyEvent } from '#src/party/events.js';
 import type { SessionContext } from '#src/party/session.js';
 import { inlineCompute } from '#src/protocol/compute/inline.js';
@@ -132,7 +133,7 @@ export class Machine {
   readonly disk: Disk;
   life: Life | undefined;
   /** How far the time of day is off. */
-  clockOff = 0;
+  #clockOff = 0;
   /** The machine ends at one of its next writes: before it, or after it. */
   crash: { writes: number; readonly isAfter: boolean; readonly ended: () => void } | undefined;
   diskFault: DiskFault | undefined;
@@ -167,6 +168,17 @@ export class Machine {
     return this.#images.length;
   }
 
+  get clockOff(): number {
+    return this.#clockOff;
+  }
+
+  /** A real daemon notices a step within a second. */
+  set clockOff(millis: number) {
+    this.#clockOff = millis;
+    const { life } = this;
+    life?.clock.after(500, () => life.daemon.clocks.check());
+  }
+
   /** Starts a daemon, unless one runs. The machine may end again before the daemon is up. */
   start(): void {
     if (this.#end !== undefined) return;
@@ -186,11 +198,11 @@ export class Machine {
       this.#options;
     const { deployment } = this.#options;
     const isAlive = () => !end.signal.aborted;
-    const clock: Clock = {
+    const clock = new SteadyClock({
       now: this.#now,
       millis: () => world.time,
       after: (millis, act) => world.after(millis, () => isAlive() && unlessEnded(end, act)),
-    };
+    });
     const store = this.openStore(isAlive);
     end.signal.addEventListener('abort', () => store[Symbol.dispose]());
     const later = (): Promise<void> =>

@@ -28,6 +28,7 @@ export function readPsbt(psbt: Uint8Array, context: Context): Reading {
     },
     grave: isPlain ? [] : ['other-scripts'],
     change: change.flatMap(({ paths }) => paths),
+    consumes: inputs.map(({ name }) => name),
     digests: inputs.map(({ digest, path }) => ({ digest, path })),
   };
 }

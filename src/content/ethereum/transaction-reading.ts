@@ -44,6 +44,7 @@ export async function readTransaction(message: Uint8Array, context: Context): Pr
     grave,
     calls,
     signer,
+    consumes: [`${chain} ${signer} ${transaction.nonce}`],
     digests: one(keccak_256(message), context),
   };
 }

@@ -8,11 +8,13 @@ import type { SumName } from '../../approvals/condition.js';
 import { type KeyNames, namesOf } from '../../approvals/key-names.js';
 import { type FirstUse, People } from '../../approvals/people.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
+import { storedGroupSchema } from '../../approvals/replacements.js';
 import type { Judgement } from '../../approvals/rules.js';
 import { type Counted, Spending } from '../../approvals/spending.js';
 import { isForPeopleOnly } from '../../config/operations.js';
 import { type Catalog, catalogOf } from '../../content/catalog.js';
 import { fromHex } from '../../core/bytes.js';
+import { boundsOf } from '../../core/clock.js';
 import { MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
 import { refused } from '../../party/operations/fields.js';
@@ -57,7 +59,11 @@ export class PolicyApprovals {
     this.people = new People(context, folder);
     // The file may have been changed while no daemon ran.
     if (this.file.policy !== undefined) this.people.begin(this.file.policy);
-    this.#spending = new Spending(folder, (id) => context.audit.unfinished().get(id)?.hasBegun === false);
+    this.#spending = new Spending(
+      folder,
+      (id) => context.audit.unfinished().get(id)?.hasBegun === false,
+      context.journal.shelf('replacements', storedGroupSchema),
+    );
     this.#waiting = waiting;
     const state: PolicyState = {
       file: this.file,
@@ -166,6 +172,12 @@ export class PolicyApprovals {
     return this.#spending.spent(this.#policy(), rule, this.#context.clock.now(), sum);
   }
 
+  /** See {@link Spending.followClock}. */
+  followClock(): void {
+    const { earliest, latest } = boundsOf(this.#context.clock);
+    if (earliest === latest) this.#spending.followClock(latest);
+  }
+
   /** Puts in force what an approved request wants. A peer that was faster may have sent it already. */
   change(id: string, text: string, change: PolicyChange): void {
     if (text === this.file.policy?.text || this.file.hasApplied(id, text)) return;
@@ -183,6 +195,7 @@ export class PolicyApprovals {
     const policy = this.#policy();
     const spending = this.#spending;
     const now = this.#context.clock.now();
+    const { earliest } = boundsOf(this.#context.clock);
     const { decisions, suspended } = this.#context.statements();
     return verdictOf({
       request,
@@ -195,9 +208,11 @@ export class PolicyApprovals {
       rejection: decisions.rejectionOf(request.id)?.approval,
       suspended,
       spent: (rule, sum) => spending.spent(policy, rule, now, sum),
-      spentOrReserved: spending.hasReservations
-        ? (rule, sum) => spending.spentOrReserved(policy, rule, now, sum)
-        : undefined,
+      replaced: spending.replacedBy(policy, request.messages, now),
+      spentOrReserved:
+        spending.hasReservations || earliest < now.getTime()
+          ? (rule, sum) => spending.spentOrReserved(policy, rule, new Date(earliest), sum)
+          : undefined,
       now,
     });
   }
@@ -244,15 +259,17 @@ export class PolicyApprovals {
     const counts = judgements.flatMap((each, i) =>
       each.counts.map((count) => ({ ...count, id: requests[i]!.id })),
     );
-    const [policy, now] = [this.#policy(), this.#context.clock.now()];
+    const policy = this.#policy();
+    const { earliest, latest, settled } = boundsOf(this.#context.clock);
+    const now = new Date(earliest);
     if (!this.#spending.allows(policy, counts, now))
       throw refused('together the requests of the session would exceed a limit per day');
-    const reservation = this.#spending.reserve(policy, counts);
+    const reservation = this.#spending.reserve(policy, counts, now);
     return {
       judgements,
       count: () => {
         using _ended = reservation;
-        return this.#spending.count(policy, counts, now);
+        return this.#spending.count(policy, counts, new Date(latest), settled);
       },
       [Symbol.dispose]: () => reservation[Symbol.dispose](),
     };

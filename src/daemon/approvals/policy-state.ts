@@ -7,6 +7,7 @@ import type { Settings } from '../../config/settings.js';
 import type { Clock } from '../../core/clock.js';
 import type { PartyName } from '../../core/errors.js';
 import type { PartyIdentity } from '../../network/party-signature.js';
+import type { Journal } from '../../storage/journal/journal.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
 import type { Statements } from '../statements/statements.js';
 import type { PolicyFile, PolicyFileContext } from './policy-file.js';
@@ -16,6 +17,7 @@ export interface PolicyContext extends PolicyFileContext {
   readonly store: Keystore;
   readonly identity: PartyIdentity;
   readonly clock: Clock;
+  readonly journal: Pick<Journal, 'shelf'>;
   readonly approvalMode: () => Settings['approval']['by'] | undefined;
   /** Whether this party may still get a policy change from `peer` that it has missed. */
   readonly isBehind: (peer: PartyName) => boolean;

@@ -23,7 +23,8 @@ export interface VerdictInputs {
   readonly rejection: PersonalApproval | undefined;
   readonly suspended: ReadonlySet<string>;
   readonly spent: Circumstances['spent'];
-  /** The same with what other requests have reserved, if they have. */
+  readonly replaced?: Circumstances['replaced'];
+  /** Where it may be more: `spent` with what other requests have reserved, and with what has expired only by an unconfirmed clock. */
   readonly spentOrReserved: Circumstances['spent'] | undefined;
   readonly now: Date;
 }
@@ -40,23 +41,24 @@ export type Verdict = { readonly judgement: Judgement } & (
 
 /** A suspension, a reservation and a missed policy change only delay a request. They never deny it. */
 export function verdictOf(inputs: VerdictInputs): Verdict {
-  const { request, policy, key, approvals, rejection, suspended, spent, spentOrReserved, now } = inputs;
+  const { request, policy, key, approvals, rejection, suspended, spent, spentOrReserved, replaced, now } =
+    inputs;
   const judgeWith = (circumstances: Circumstances): Judgement => {
     const judgeOne = (one: JudgedRequest): Judgement => judge(policy, one, approvals, circumstances);
     return request.keys ? judgeLot(request, judgeOne) : judgeOne({ ...request, ...key });
   };
-  const strict = judgeWith({ now, suspended, spent: spentOrReserved ?? spent });
+  const strict = judgeWith({ now, replaced, suspended, spent: spentOrReserved ?? spent });
   if (rejection !== undefined) return { is: 'deny', refusal: personRefusal(rejection), judgement: strict };
   if (strict.decision === 'approved') return { is: 'allow', judgement: strict };
 
-  const judgement = spentOrReserved === undefined ? strict : judgeWith({ now, suspended, spent });
+  const judgement = spentOrReserved === undefined ? strict : judgeWith({ now, replaced, suspended, spent });
   if (judgement.decision === 'approved') return { is: 'wait', until: 'reservation ended', judgement };
   const deny = (): Verdict => ({ is: 'deny', refusal: policyRefusal(judgement), judgement });
   // Approvers decide on a batch operation as a whole, and are not asked for its keys.
   if (request.lot !== undefined) return deny();
   if (judgement.decision === 'waiting') return { is: 'wait', until: 'approved', judgement };
   if (suspended.size > 0) {
-    const unsuspended = judgeWith({ now, spent });
+    const unsuspended = judgeWith({ now, replaced, spent });
     if (unsuspended.decision !== 'rejected') {
       const people = unsuspended.people.filter((person) => !suspended.has(person));
       // The reasons of these rules name the suspended approvers.

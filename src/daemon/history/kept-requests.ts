@@ -3,6 +3,7 @@
 import { z } from 'zod';
 import { markSchema } from '../../content/mark-schema.js';
 import type { Clock } from '../../core/clock.js';
+import { boundsOf } from '../../core/clock.js';
 import type { Journal, Shelf } from '../../storage/journal/journal.js';
 import { describeReading } from '../approvals/approval-request.js';
 import type { ValidRequest } from '../requests/validate-request.js';
@@ -82,8 +83,9 @@ export class KeptRequests implements Disposable {
 
   /** Deletes the requests whose time is over by the settings in force. */
   sweep(): void {
+    const { settled } = boundsOf(this.#clock);
     for (const [id, since] of this.#since) {
-      if (!this.#isOver(since)) continue;
+      if (!this.#isOver(since, settled)) continue;
       this.#shelf.delete(shelfKey(id, since));
       this.#since.delete(id);
     }
@@ -98,8 +100,8 @@ export class KeptRequests implements Disposable {
     return this.#setting() ?? Number.POSITIVE_INFINITY;
   }
 
-  #isOver(since: number): boolean {
-    return this.#keepMillis === 0 || since + this.#keepMillis <= this.#clock.now().getTime();
+  #isOver(since: number, time = this.#clock.now().getTime()): boolean {
+    return this.#keepMillis === 0 || since + this.#keepMillis <= time;
   }
 
   #planSweep(): void {

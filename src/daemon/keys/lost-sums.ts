@@ -2,7 +2,7 @@
  * What a party that has lost its state folder counts for the limits per day. Every request that it has signed was signed by other
  * parties, too, and stands in their sums. So these give an upper bound.
  */
-import type { Entry } from '../../approvals/spending.js';
+import type { Entry } from '../../approvals/spend-entries.js';
 import { DIGITS, decimal, unitsOf } from '../../content/amount.js';
 import type { PartyName } from '../../core/errors.js';
 import { isSatisfied, type PolicyNode } from '../../crypto/access/policy.js';

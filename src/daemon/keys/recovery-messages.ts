@@ -1,6 +1,6 @@
 /** The control messages by which a party with recovered shares asks for what it has lost (docs/protocol.md §12). */
 import { z } from 'zod';
-import { entrySchema } from '../../approvals/spending.js';
+import { entrySchema } from '../../approvals/spend-entries.js';
 import { bytesField } from '../../core/codec.js';
 import { dateField, timeField } from '../../core/time-fields.js';
 import { keyIdField } from '../../party/operations/fields.js';

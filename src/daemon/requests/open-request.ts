@@ -10,6 +10,7 @@
 import { anyOf, type CombinedSignal } from '../../core/abort-signal.js';
 import { fromHex } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
+import { boundsOf } from '../../core/clock.js';
 import { Condition } from '../../core/condition.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
 import type { UnfinishedRequest } from '../../storage/audit/request-tracker.js';
@@ -216,6 +217,13 @@ export const expiryOf = (
 /** Calls `act` at `time`, in milliseconds since 1970. */
 export const at = (clock: Clock, time: number, act: () => void): Disposable =>
   clock.after(Math.max(0, time - clock.now().getTime()), act);
+
+/** Whether `time` has passed only by a clock that no peer has confirmed since the start. */
+export const isPastInDoubt = (clock: Clock, time: number): boolean =>
+  time <= clock.now().getTime() && boundsOf(clock).earliest < time;
+
+/** How often a request of an earlier daemon looks whether that doubt is over. */
+export const DOUBT_MILLIS = 1_000;
 
 /** Requests that run together, until the batch is disposed. */
 export class Batch implements Disposable {

@@ -46,7 +46,7 @@ export interface SignInContext {
   readonly self: PartyName;
   /** That of this console. */
   readonly origin: string;
-  readonly clock: Pick<Clock, 'now'>;
+  readonly clock: Pick<Clock, 'now' | 'millis'>;
   readonly random: Random;
   readonly policy: () => ApprovalPolicy | undefined;
   readonly isSuspended: (person: string) => boolean;
@@ -55,6 +55,8 @@ export interface SignInContext {
 export class SignIn {
   readonly #context: SignInContext;
   readonly #secret: Uint8Array;
+  /** Tickets age by the monotonic clock. This hides how long the daemon has run. */
+  readonly #epoch: number;
   /** The time of the newest ticket, in microseconds. No two tickets have the same time. */
   #issued = 0;
   /** The time of the last ticket that each person has used. That ticket and all older ones are void. */
@@ -63,6 +65,7 @@ export class SignIn {
   constructor(context: SignInContext) {
     this.#context = context;
     this.#secret = context.random(32);
+    this.#epoch = context.clock.now().getTime() - context.clock.millis();
   }
 
   /** Throws `USAGE` for an order without a name. */
@@ -136,7 +139,7 @@ export class SignIn {
   }
 
   #micros(): number {
-    return this.#context.clock.now().getTime() * 1000;
+    return Math.floor(this.#epoch + this.#context.clock.millis()) * 1000;
   }
 
   #ticket(person: string, issued: number): string {

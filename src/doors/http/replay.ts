@@ -52,8 +52,8 @@ type Context = Pick<DaemonContext, 'clock' | 'journal' | 'synced'>;
 export class ReplayGuard {
   readonly #context: Context;
   readonly #most: number;
-  /** When this daemon began. */
-  readonly #since: Date;
+  /** When this daemon began, by the monotonic clock: the time of day may have been wrong then. */
+  readonly #began: number;
   readonly #seconds: Shelf<null>;
   readonly #clients = new Map<string, Remembered>();
   #count = 0;
@@ -62,8 +62,7 @@ export class ReplayGuard {
     this.#context = context;
     this.#most = most;
     this.#seconds = context.journal.shelf('signed seconds', z.null());
-    // A signature tells its time in whole seconds.
-    this.#since = new Date(Math.floor(context.clock.now().getTime() / 1000) * 1000);
+    this.#began = context.clock.millis();
   }
 
   of(session: ClientSession, signed: Signed | undefined): Guard {
@@ -77,8 +76,10 @@ export class ReplayGuard {
 
   /** Throws {@link AuthenticationError} for a command that may have been carried out before. */
   use(client: string, signed: Signed): void {
-    // The last daemon may have been of a version without a journal.
-    if (signed.time < this.#since) throw carriedOut();
+    const { clock } = this.#context;
+    const since = clock.now().getTime() - (clock.millis() - this.#began);
+    // The last daemon may have been of a version without a journal. A signature tells its time in whole seconds.
+    if (signed.time.getTime() < Math.floor(since / 1000) * 1000) throw carriedOut();
     const [second, name] = [this.#secondOf(client, signed), nameOf(signed)];
     if (second.uses.has(name)) throw carriedOut();
     this.#add(client, second, name, undefined);

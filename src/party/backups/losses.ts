@@ -3,7 +3,7 @@
  * daemon asks its peers for it (daemon/keys/recovery.ts).
  */
 import { z } from 'zod';
-import { entrySchema } from '../../approvals/spending.js';
+import { entrySchema } from '../../approvals/spend-entries.js';
 import { Secret } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';

@@ -8,6 +8,7 @@
 
 import type { z } from 'zod';
 import type { Clock } from '../../core/clock.js';
+import { boundsOf } from '../../core/clock.js';
 import { decodeOwn, encodeAs } from '../../core/codec.js';
 import { asMpcError, invariant, type MpcError } from '../../core/errors.js';
 import { isTransient } from '../files/files.js';
@@ -56,6 +57,8 @@ const FULL_BYTES = 4 * 2 ** 20;
 export const COMPACTION_MILLIS = 3_600_000;
 /** The first compaction comes sooner: a daemon may never run for an hour. */
 const FIRST_COMPACTION_MILLIS = 60_000;
+/** So does the next one, if the clock was too new to delete by. */
+const UNSETTLED_MILLIS = 600_000;
 /** So many full files are compacted at once: their many frames are slow to read at a start. */
 const MAX_LOOSE_FILES = 4;
 
@@ -93,7 +96,7 @@ export class Journal implements Disposable {
     invariant(/^[\x20-\x7e]{1,64}$/.test(name), 'not a name for a shelf');
     const files = this.#files;
     const entries = files.entries.of(name);
-    const now = (): number => this.#options.clock.now().getTime();
+    const now = (): number => boundsOf(this.#options.clock).earliest;
     const find = (key: string): Entry | undefined => {
       const entry = entries.get(key);
       return entry !== undefined && entry.until > now() ? entry : undefined;
@@ -162,11 +165,12 @@ export class Journal implements Disposable {
 
   async #compact(): Promise<void> {
     const { clock, pause, warn } = this.#options;
+    const wasSettled = boundsOf(clock).settled > 0;
     const files = this.#files;
     try {
       await pause();
       this.#compactedAt = this.#lastFile;
-      if (!files.isClosed) await compact(files, clock.now().getTime(), pause);
+      if (!files.isClosed) await compact(files, boundsOf(clock).settled, pause);
     } catch (error) {
       if (files.isClosed) return;
       warn(asMpcError(error));
@@ -175,7 +179,7 @@ export class Journal implements Disposable {
       this.#compacting = undefined;
     }
     if (files.entries.mayExpire || files.segments.some(({ unneeded }) => unneeded > 0))
-      this.#plan(COMPACTION_MILLIS);
+      this.#plan(wasSettled ? COMPACTION_MILLIS : UNSETTLED_MILLIS);
   }
 
   get #lastFile(): number {

@@ -5,6 +5,8 @@ import { after, test } from 'node:test';
 import { encodeFunctionData, erc20Abi, hexToBytes, parseEther, serializeTransaction } from 'viem';
 import { Spending } from '#src/approvals/spending.js';
 import { readContent } from '#src/content/content.js';
+import { signingKeyOf } from '#src/content/signing-key.js';
+import { systemClock } from '#src/core/clock.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
@@ -55,8 +57,9 @@ async function start(...rules: Record<string, unknown>[]) {
     const { keystore } = daemons.at(self);
     keystore.changeTerms(sharing.keyId, { ...keystore.key(sharing.keyId)!.terms, kinds: ['ethereum'] });
   }
-  const pay = (eth: string, receivers = ['alice'], initiator = 'alice') => {
-    const message = hexToBytes(serializeTransaction({ ...TRANSACTION, value: parseEther(eth) }));
+  let next = 0;
+  const pay = (eth: string, receivers = ['alice'], initiator = 'alice', nonce = next++) => {
+    const message = hexToBytes(serializeTransaction({ ...TRANSACTION, nonce, value: parseEther(eth) }));
     const content = signContent(sharing, { items: [{ kind: 'ethereum', path: [], message }], receivers });
     return daemons.at(initiator).daemon.ask(content, nobody());
   };
@@ -218,4 +221,56 @@ test('no coin gets past the sums by being attached to a call', async () => {
   assert.deepEqual([asset, amount], ['ETH', '5']);
   const data = encodeFunctionData({ abi: erc20Abi, functionName: 'transfer', args: [PAYEE, 1n] });
   await assert.rejects(read({ data }), /the call of USDC attaches 5 ETH/);
+});
+
+test('a transaction with the same nonce counts once at every signer, also after a restart', async () => {
+  const { daemons, pay, spent } = await start();
+  await pay('0.6');
+  await pay('0.3');
+  await spent();
+  for (const self of PARTIES) await daemons.restart(self, { policy: policyWith(SMALL) });
+  await pay('0.7', ['alice'], 'alice', 0);
+  assert.deepEqual(await spent(), ['1', '1']);
+  assert.match((await failure(pay('0.4', ['alice'], 'alice', 1))).message, /would make 1.1 in 24 hours/);
+});
+
+test('only Ethereum transactions of one chain, signer and nonce replace each other', async () => {
+  const consumed = async (fields: object, path: number[] = []) => {
+    const message = hexToBytes(serializeTransaction({ ...TRANSACTION, ...fields }));
+    return (await readContent('ethereum', message, { key, path })).consumes?.join();
+  };
+  const { publicKey, history } = await generated;
+  const key = signingKeyOf(publicKey, history?.chainCode, undefined);
+  const all = await Promise.all([
+    consumed({}),
+    consumed({ value: 1n }),
+    consumed({ nonce: 1 }),
+    consumed({ chainId: 10 }),
+    consumed({}, [1]),
+  ]);
+  assert.deepEqual(
+    all.map((each) => all.indexOf(each)),
+    [0, 0, 2, 3, 4],
+  );
+});
+
+test('an amount that has expired only by an unconfirmed clock delays a payment, and does not deny it', async () => {
+  const { daemons, pay, spent } = await start();
+  await pay('0.6');
+  await spent();
+  const [earliest, latest] = [Date.now(), Date.now() + 2 * 86_400_000];
+  const clock = {
+    ...systemClock,
+    now: () => new Date(latest),
+    bounds: () => ({ earliest, latest, settled: 0 }),
+  };
+  const { context } = await daemons.restart('bob', { policy: policyWith(SMALL), clock });
+  const message = hexToBytes(serializeTransaction({ ...TRANSACTION, value: parseEther('0.6') }));
+  const read = await readContent('ethereum', message, { key: keyOn('secp256k1') });
+  const messages = [{ kind: 'ethereum' as const, path: [], message, ...read }];
+  assert.equal(
+    context.policyApprovals.verdictOn({ id: '00', from: 'alice', operation: 'sign', summary: '', messages })
+      .is,
+    'wait',
+  );
 });

@@ -138,7 +138,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'fees are not counted',
     file: 'approvals/rules',
-    edits: [["...count('fee', feesPerDay)", '']],
+    edits: [["...count('fee', rule.feesPerDay)", '']],
     test: 'approvals/calls',
     named: 'fees per day counts',
   },

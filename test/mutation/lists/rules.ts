@@ -131,7 +131,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'what was spent is not added',
     file: 'approvals/sum-conditions',
-    edits: [['sum + unitsOf(spent(rule.name, fact))', 'sum']],
+    edits: [['+ unitsOf(spent(rule.name, fact))', '']],
     test: 'approvals/rules',
     named: 'a limit per day counts what was signed before',
   },

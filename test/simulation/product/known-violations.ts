@@ -20,22 +20,4 @@ export interface KnownViolation {
 }
 
 /** The first entry that fits a violation names it. */
-export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {
-  // Requests and approvals
-
-  // Disks and clocks
-
-  /** A clock that is ahead for a moment forgets idempotency keys and spend totals, or blocks the daily limit for weeks. */
-  'clock-ahead': {
-    symptoms: {
-      'G6 once': /idempotency key|same client/,
-      'G7 daily limit': /in a day/,
-      'G8 service': /end: sign: .*(did not approve|in 24 hours)/,
-      'G2 recovery': /recovery: sign: .*(did not approve|in 24 hours)/,
-    },
-    after: [['jump-clock']],
-    where: ({ steps }, { type, party }) =>
-      steps.some((step) => step.action === 'jump-clock' && (type === 'probed' || step.party === party)),
-    seed: 133,
-  },
-};
+export const KNOWN_VIOLATIONS: Readonly<Record<string, KnownViolation>> = {};

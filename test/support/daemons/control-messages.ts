@@ -140,6 +140,7 @@ export const STATEMENTS: { readonly [T in Statement['type']]: StatementOf<T> } =
 };
 
 export const BODIES: { readonly [S in Subject]: ControlBody<S> } = {
+  time: { time: 1_800_000_000_000, wantsAnswer: true },
   greeting: { version: '0.2.0', policy: null, console: null },
   request: { content: REQUESTS.sign, lasts: true, toAll: true },
   lasting: { id },

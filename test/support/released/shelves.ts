@@ -1,6 +1,7 @@
 /** All shelves of the journal, with the schemas of their values. */
 
 import { z } from 'zod';
+import { storedGroupSchema } from '#src/approvals/replacements.js';
 import { earlierRejectionSchema } from '#src/daemon/history/earlier-rejections.js';
 import { keptSchema } from '#src/daemon/history/kept-requests.js';
 import { endedSchema, openSchema } from '#src/daemon/requests/lasting/store.js';
@@ -21,6 +22,7 @@ export const SHELVES: Readonly<Record<string, z.ZodType>> = {
   prohibitions: prohibitionEntry,
   'rejected messages': earlierRejectionSchema,
   rejections: relayedRejection,
+  replacements: storedGroupSchema,
   'shares of signatures': entrySchema,
   'signed seconds': z.null(),
   webhooks: z.null(),

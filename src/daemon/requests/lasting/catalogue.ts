@@ -71,6 +71,7 @@ const SWEEP_MILLIS = 60_000;
 
 export class Catalogue {
   readonly #now: () => number;
+  readonly #settled: () => number;
   readonly #limits: Limits;
   readonly #byId = new Map<string, Entry>();
   readonly #byName = new Map<string, Entry>();
@@ -80,11 +81,12 @@ export class Catalogue {
   readonly #owners = new Map<string | undefined, Limits>();
   #sweptAt: number;
 
-  /** `now` gives milliseconds since 1970. Of two entries with one id, the later one counts. */
-  constructor(entries: readonly Entry[], now: () => number, limits: Limits = LIMITS) {
+  /** `now` gives milliseconds since 1970, and `settled` the time by which entries are dropped. Of two entries with one id, the later one counts. */
+  constructor(entries: readonly Entry[], now: () => number, limits: Limits = LIMITS, settled = now) {
+    this.#settled = settled;
     this.#now = now;
     this.#limits = limits;
-    this.#sweptAt = now();
+    this.#sweptAt = settled();
     for (const entry of entries.toSorted((one, other) => one.number - other.number)) this.set(entry);
   }
 
@@ -161,7 +163,7 @@ export class Catalogue {
   }
 
   #sweep(): void {
-    const now = this.#now();
+    const now = this.#settled();
     if (Math.abs(now - this.#sweptAt) < SWEEP_MILLIS) return;
     this.#sweptAt = now;
     for (const entry of this.#entries) if (isExpired(entry, now)) this.#forget(entry);

@@ -4,6 +4,7 @@
  */
 
 import { whenAborted } from '../../../core/abort-signal.js';
+import { boundsOf } from '../../../core/clock.js';
 import { Semaphore } from '../../../core/condition.js';
 import { asMpcError, invariant, MpcError } from '../../../core/errors.js';
 import type { KeyMaker } from '../../../party/operations/operation.js';
@@ -165,7 +166,7 @@ export class LastingRequests {
   millisSinceEnd(id: string, at: number): number {
     const { clock } = this.#context;
     const ended = this.#endedAt.get(this.entry(id)!);
-    return ended === undefined ? clock.now().getTime() - at : clock.millis() - ended;
+    return ended === undefined ? Math.max(0, boundsOf(clock).earliest - at) : clock.millis() - ended;
   }
 
   isOpen(id: string): boolean {
@@ -322,7 +323,10 @@ export class LastingRequests {
     const open = this.entry(id);
     if (open === undefined || open.until !== undefined) return;
     const at = clock.now().getTime();
-    this.#tell(open, this.#store.end(open, state, { at, ...end }, at + settings.keepResultsMillis));
+    this.#tell(
+      open,
+      this.#store.end(open, state, { at, ...end }, boundsOf(clock).latest + settings.keepResultsMillis),
+    );
     const ended = this.entry(id);
     if (ended?.name !== undefined) this.#endedAt.set(ended, clock.millis());
   }

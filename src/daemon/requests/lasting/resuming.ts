@@ -1,6 +1,7 @@
 /** Takes up the lasting requests of an earlier daemon, one in each turn of the event loop: new requests are served in between. */
 
 import { setImmediate } from 'node:timers/promises';
+import { pause } from '../../../core/clock.js';
 import { Condition } from '../../../core/condition.js';
 import { formatDuration } from '../../../core/duration.js';
 import { asMpcError, invariant, MpcError } from '../../../core/errors.js';
@@ -11,7 +12,7 @@ import type { Request } from '../../../party/operations/table.js';
 import { isTransient } from '../../../storage/files/files.js';
 import type { DaemonContext } from '../../context.js';
 import type { Initiator } from '../initiator.js';
-import { at, expiryOf } from '../open-request.js';
+import { at, DOUBT_MILLIS, expiryOf, isPastInDoubt } from '../open-request.js';
 import type { Caller, OwnRequest } from '../own-request.js';
 import { notDone, timedOut } from '../request-errors.js';
 import type { ValidRequest } from '../validate-request.js';
@@ -92,6 +93,12 @@ export class Resuming {
     if (!isOpen()) return;
     try {
       const { content, caller, deadline } = this.#read(entry);
+      // A start with a wrong clock must not expire the requests that wait.
+      const expiry = expiryOf({ made: timeOf(content.nonce) }, context);
+      while (isPastInDoubt(context.clock, expiry)) {
+        next();
+        await pause(context.clock, DOUBT_MILLIS, this.#stop.signal);
+      }
       await this.#linked(entry.id, content, next, deadline);
       const request = await daemon.read(content);
       if (!isOpen()) return;

@@ -1,6 +1,7 @@
 /** Lasting requests in the journal: one shelf for those that are open, and one for their ends. */
 import { z } from 'zod';
 import { toHex } from '../../../core/bytes.js';
+import { boundsOf } from '../../../core/clock.js';
 import { decodeAs } from '../../../core/codec.js';
 import { ERROR_CODES, type ErrorCode, MpcError } from '../../../core/errors.js';
 import { hash } from '../../../core/transcript.js';
@@ -93,7 +94,12 @@ export class LastingStore {
     this.#open = journal.shelf('lasting-open', openSchema);
     this.#ended = journal.shelf('lasting-ended', endedSchema);
     const [open, ended] = [this.#open.keys().map(entryOf), this.#ended.keys().map(entryOf)];
-    this.catalogue = new Catalogue([...open, ...ended], () => clock.now().getTime(), limits);
+    this.catalogue = new Catalogue(
+      [...open, ...ended],
+      () => boundsOf(clock).earliest,
+      limits,
+      () => boundsOf(clock).settled,
+    );
     this.leftOver = open.filter((entry) => this.catalogue.get(entry.id) !== entry);
   }
 

@@ -1,0 +1,128 @@
+/** The entries of the spend totals, and the rules for which each counts. */
+import { createHash } from 'node:crypto';
+import { z } from 'zod';
+import { DIGITS, decimal, sumOf, unitsOf } from '../content/amount.js';
+import { coinOf } from '../content/ethereum/assets.js';
+import { invariant } from '../core/errors.js';
+import { memoized } from '../core/memoized.js';
+import type { SumName } from './condition.js';
+import type { ApprovalPolicy, Rule } from './policy.js';
+
+export const DAY_MILLIS = 24 * 60 * 60 * 1000;
+
+export const entrySchema = z.strictObject({
+  /** The title of the rule. */
+  rule: z.string(),
+  /** See `Account`. Entries from version 1 have neither. */
+  asset: z.string().optional(),
+  conditions: z.string().optional(),
+  /** When the entry ends: milliseconds since 1970. */
+  until: z.int(),
+  amount: z.string().regex(/^\d+(\.\d+)?$/),
+});
+export type Entry = Readonly<z.output<typeof entrySchema>>;
+
+/** A rule, as entries know it. */
+interface Account {
+  readonly rule: string;
+  /**
+   * `BTC`, or the chain and then its coin or the address of a token: a token stays the same under another symbol. For fees, `BTC`
+   * or the chain, and then {@link FEES}.
+   */
+  readonly asset: string;
+  /** A hash of all of the rule but its title. It shows that a rule has got another title. */
+  readonly conditions: string;
+  readonly hasLimit: boolean;
+}
+
+const FEES = ' (fees)';
+
+const sumIn = ({ asset }: Entry): SumName => (asset?.endsWith(FEES) ? 'fee' : 'amount');
+
+/** The rules that can have the sum, by their titles. */
+export const accountsOf = memoized(
+  ({ rules, tokens }: ApprovalPolicy, sum: SumName): ReadonlyMap<string, Account> => {
+    const assetOf = ({ chain, asset = '' }: Omit<Rule, 'name'>): string => {
+      if (sum === 'fee') return `${chain ?? asset}${FEES}`;
+      if (chain === undefined) return asset;
+      const token = tokens.find((each) => each.chain === chain && each.symbol === asset);
+      // The coin of a listed chain, too, stays the same under another symbol.
+      return `${chain} ${token?.address.toLowerCase() ?? coinOf(chain) ?? 'coin'}`;
+    };
+    const describe = ({ name, ...conditions }: Rule): Account => ({
+      rule: name,
+      asset: assetOf(conditions),
+      conditions: createHash('sha256').update(JSON.stringify(conditions)).digest('hex').slice(0, 16),
+      hasLimit: conditions[sum === 'fee' ? 'feesPerDay' : 'perDay'] !== undefined,
+    });
+    const hasSum = ({ asset, chain }: Rule): boolean =>
+      asset !== undefined || (sum === 'fee' && chain !== undefined);
+    return new Map(rules.filter(hasSum).map((rule) => [rule.name, describe(rule)]));
+  },
+);
+
+export function accountOf(policy: ApprovalPolicy, rule: string, sum: SumName): Account {
+  const account = accountsOf(policy, sum).get(rule);
+  invariant(account !== undefined, 'a sum was asked of a rule without an asset');
+  return account;
+}
+
+/** Whether the rule that has made `entry` is still in the file, under its title and with a limit. */
+function hasRule(entry: Entry, policy: ApprovalPolicy): boolean {
+  const accounts = accountsOf(policy, sumIn(entry));
+  const titled = accounts.get(entry.rule);
+  if (!titled?.hasLimit) return false;
+  if (entry.asset === undefined) return true;
+  if (titled.asset !== entry.asset) return false;
+  const isSame = ({ conditions }: Account): boolean => conditions === entry.conditions;
+  // Other conditions mean that the rule was edited, unless it stands under another title.
+  return isSame(titled) || ![...accounts.values()].some(isSame);
+}
+
+/** An entry counts for its rule. If that rule is gone or renamed, it counts for every rule that may be about its asset. */
+export function spentIn(
+  entries: readonly Entry[],
+  policy: ApprovalPolicy,
+  rule: string,
+  sum: SumName,
+): string {
+  const { asset } = accountOf(policy, rule, sum);
+  const counts = (entry: Entry): boolean =>
+    sumIn(entry) === sum &&
+    (entry.asset ?? asset) === asset &&
+    (entry.rule === rule || !hasRule(entry, policy));
+  return sumOf(entries.filter(counts).map(({ amount }) => amount));
+}
+
+type Named = Pick<Entry, 'rule' | 'asset'>;
+
+export const isSameAccount = (one: Named, other: Named): boolean =>
+  one.rule === other.rule && one.asset === other.asset;
+
+export const isSameSlot = (one: Entry, other: Entry): boolean =>
+  one.until === other.until && isSameAccount(one, other) && one.conditions === other.conditions;
+
+function withChange(entries: readonly Entry[], change: Entry, sign: bigint): readonly Entry[] {
+  const { rule, asset, conditions, until } = change;
+  const before = entries.findLast((each) => isSameSlot(each, change));
+  const units = unitsOf(before?.amount ?? '0') + sign * unitsOf(change.amount);
+  const others = entries.filter((each) => each !== before);
+  return units > 0n
+    ? [...others, { rule, asset, conditions, until, amount: decimal(units, DIGITS) }]
+    : others;
+}
+
+/** One entry for each slot. */
+export const merged = (entries: readonly Entry[]): readonly Entry[] =>
+  entries.reduce<readonly Entry[]>((all, each) => withChange(all, each, 1n), []);
+
+export interface Changes {
+  readonly added: Entry[];
+  readonly removed: Entry[];
+}
+
+export const changed = (entries: readonly Entry[], { added, removed }: Changes): readonly Entry[] =>
+  merged(removed).reduce(
+    (all, each) => withChange(all, each, -1n),
+    merged(added).reduce((all, each) => withChange(all, each, 1n), entries),
+  );

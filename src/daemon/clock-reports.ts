@@ -1,0 +1,69 @@
+/** Exchanges the time of the system clock with peers, for {@link SteadyClock}, and warns when the clocks differ. */
+import { partiesOf } from '../config/cluster.js';
+import type { PartyName } from '../core/errors.js';
+import { timeField } from '../core/time-fields.js';
+import type { TransportLogger } from '../network/log.js';
+import type { DaemonContext } from './context.js';
+import type { ControlBody } from './control-messages.js';
+import { AGREEMENT_MILLIS, SteadyClock } from './steady-clock.js';
+
+/** Clocks drift, and a report may have been delayed. */
+const REPORT_MILLIS = 60_000;
+
+export class ClockReports {
+  readonly #context: DaemonContext;
+  readonly #logger: TransportLogger;
+  /** A daemon with another kind of clock trusts it. */
+  readonly #clock: SteadyClock | undefined;
+  readonly #warnedOf = new Set<PartyName>();
+  #steppedAt: number | undefined;
+  #reportedAt: number;
+
+  constructor(context: DaemonContext, logger: TransportLogger) {
+    this.#context = context;
+    this.#logger = logger;
+    this.#clock = context.clock instanceof SteadyClock ? context.clock : undefined;
+    this.#steppedAt = this.#clock?.system().steppedAt;
+    this.#reportedAt = context.clock.millis();
+  }
+
+  /** Call it often: the system does not announce a step of its clock. */
+  check(): void {
+    const { self, clock, isUp, policyApprovals } = this.#context;
+    const steppedAt = this.#clock?.system().steppedAt;
+    const hasStepped = steppedAt !== this.#steppedAt;
+    policyApprovals.followClock();
+    if (!hasStepped && clock.millis() - this.#reportedAt < REPORT_MILLIS) return;
+    this.#steppedAt = steppedAt;
+    this.#reportedAt = clock.millis();
+    for (const peer of partiesOf(this.#context.cluster)) {
+      if (this.differenceTo(peer) === undefined) this.#warnedOf.delete(peer);
+      if (peer !== self && isUp(peer)) this.report(peer, hasStepped);
+    }
+  }
+
+  report(peer: PartyName, wantsAnswer = false): void {
+    const { data: time } = timeField.safeParse(this.#clock?.system().time);
+    if (time !== undefined) this.#context.post(peer, 'time', { time, wantsAnswer });
+  }
+
+  heard(peer: PartyName, { time, wantsAnswer }: ControlBody<'time'>): void {
+    this.#clock?.heard(peer, time);
+    if (wantsAnswer) this.report(peer);
+    const seconds = this.differenceTo(peer);
+    if (seconds === undefined || this.#warnedOf.has(peer)) return;
+    this.#warnedOf.add(peer);
+    const reason = `its clock is ${Math.abs(seconds)} s ${seconds > 0 ? 'ahead of' : 'behind'} this machine's: set the wrong one`;
+    this.#logger.warn({ peer, reason }, 'the clocks differ');
+  }
+
+  lost(peer: PartyName): void {
+    this.#clock?.forget(peer);
+  }
+
+  /** How many seconds the clock of `peer` is ahead, unless the two clocks agree. */
+  differenceTo(peer: PartyName): number | undefined {
+    const lead = this.#clock?.leadOf(peer) ?? 0;
+    return Math.abs(lead) > AGREEMENT_MILLIS ? Math.round(lead / 1000) : undefined;
+  }
+}

@@ -1,0 +1,189 @@
+// Transactions of which the chain can take only one count once for a daily limit.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import fc from 'fast-check';
+import { parseApprovalPolicy } from '#src/approvals/parse.js';
+import type { Group } from '#src/approvals/replacements.js';
+import { judge } from '#src/approvals/rules.js';
+import { SPENDING_FILE, Spending } from '#src/approvals/spending.js';
+import { folderInMemory } from '#src/storage/files/folder.js';
+import { policyFile } from '../support/approvals/approvals.js';
+
+const RULE = { name: 'pay', operation: 'sign', asset: 'BTC', perDay: '10', feesPerDay: '100', approvals: 0 };
+const policyOf = (more: object = {}) =>
+  parseApprovalPolicy(JSON.stringify({ ...policyFile(), rules: [{ ...RULE, ...more }] }), 'it');
+
+/** Each letter is an input. */
+type Transaction = readonly [inputs: string, amount: number, fee?: number];
+
+class Party {
+  policy = policyOf();
+  hours = 0;
+  readonly folder = folderInMemory();
+  journal = new Map<string, Group | string>();
+  #synced = new Map(this.journal);
+  readonly #unrecorded = new Set<string>();
+  #requests = 0;
+  spending = this.#open();
+
+  get now(): Date {
+    return new Date(1.8e12 + this.hours * 3_600_000);
+  }
+
+  get totals(): number[] {
+    return (['amount', 'fee'] as const).map((sum) =>
+      Number(this.spending.spent(this.policy, 'pay', this.now, sum)),
+    );
+  }
+
+  /** No counts if the rule denies the request. */
+  countsOf(...transactions: Transaction[]) {
+    const { policy, now, spending } = this;
+    const messages = transactions.map(([inputs, amount, fee = 1]) => ({
+      kind: 'bitcoin',
+      consumes: inputs ? [...inputs] : undefined,
+      facts: { asset: 'BTC', function: 'transfer', amount: String(amount), fee: String(fee) },
+    }));
+    const id = String(++this.#requests);
+    const { counts } = judge(policy, { from: 'alice', operation: 'sign', messages }, [], {
+      now,
+      spent: (rule, sum) => spending.spentOrReserved(policy, rule, now, sum),
+      replaced: spending.replacedBy(policy, messages, now),
+    });
+    return counts.map((count) => ({ ...count, id }));
+  }
+
+  count(...transactions: Transaction[]) {
+    const counts = this.countsOf(...transactions);
+    if (counts.length === 0) return undefined;
+    assert.ok(this.spending.allows(this.policy, counts, this.now));
+    const { recorded, takeBack } = this.spending.count(this.policy, counts, this.now);
+    this.#unrecorded.add(counts[0]!.id);
+    const record = (): void => {
+      this.#synced = new Map(this.journal);
+      this.#unrecorded.delete(counts[0]!.id);
+      recorded();
+    };
+    return { record, takeBack };
+  }
+
+  sign(...transactions: Transaction[]): boolean {
+    const counted = this.count(...transactions);
+    counted?.record();
+    return counted !== undefined;
+  }
+
+  crash(losesWrites = true): void {
+    if (losesWrites) this.journal = new Map(this.#synced);
+    this.spending = this.#open();
+  }
+
+  #open(): Spending {
+    return new Spending(this.folder, (id) => this.#unrecorded.has(id), {
+      get: (key) => this.journal.get(key),
+      put: (key, value) => void this.journal.set(key, structuredClone(value)),
+    });
+  }
+}
+
+test('a group counts its largest amount and its largest fee, from the time of the newest', () => {
+  const party = new Party();
+  assert.ok(party.sign(['a', 7, 1]) && party.sign(['b', 3, 1]));
+  party.crash();
+  party.hours = 20;
+  party.policy = policyOf({ fee: '9' });
+  assert.ok(party.sign(['a', 0, 5]) && party.sign(['a', 7, 2]) && !party.sign(['a', 8]));
+  assert.deepEqual(party.totals, [10, 6]);
+  party.hours = 43;
+  assert.deepEqual(party.totals, [7, 5]);
+  assert.ok(party.sign(['c', 3]) && !party.sign(['b', 3]), 'an expired transaction gives no room');
+});
+
+test('all transactions of a group spend one common input, in one request or in several', () => {
+  const chain: Transaction[] = [
+    ['ab', 4],
+    ['bc', 4],
+    ['cd', 4],
+    ['xb', 5],
+    ['', 1],
+  ];
+  const [together, apart] = [new Party(), new Party()];
+  assert.ok(!together.sign(...chain, ['a', 1]) && !together.sign(...chain, ['', 1]));
+  assert.ok(together.sign(...chain) && chain.every((each) => apart.sign(each)));
+  for (const party of [together, apart]) {
+    assert.deepEqual(party.totals, [10, 3]);
+    assert.ok(party.sign(['d', 4]) && !party.sign(['a', 1]));
+  }
+});
+
+test('a replacement reserves and releases only its excess', () => {
+  const party = new Party();
+  const first = party.count(['a', 6])!;
+  {
+    using _reserved = party.spending.reserve(party.policy, party.countsOf(['a', 8]), party.now);
+    assert.equal(party.spending.spentOrReserved(party.policy, 'pay', party.now, 'amount'), '8');
+  }
+  party.count(['a', 8, 2])!.takeBack();
+  assert.deepEqual(party.totals, [6, 1]);
+  party.sign(['a', 5]);
+  first.takeBack();
+  assert.deepEqual(party.totals, [5, 1]);
+});
+
+test('a group that the totals lack gives no room, also after a crash', () => {
+  const party = new Party();
+  const failed = party.count(['a', 5])!;
+  failed.record();
+  party.sign(['b', 5]);
+  failed.takeBack();
+  party.crash();
+  assert.ok(party.sign(['c', 5]) && !party.sign(['a', 5]));
+});
+
+test('neither the file nor a group grows with the number of payments', () => {
+  const party = new Party();
+  party.sign(['a', 9]);
+  for (let i = 0; i < 200; i += 1)
+    assert.ok(party.sign(['a', 1]) && party.sign([String.fromCharCode(300 + i), 0, 0]));
+  assert.ok(party.folder.read(SPENDING_FILE, 1e6, '')!.length < 1_000);
+  assert.equal((party.journal.get('a') as Group).members.length, 64);
+  assert.deepEqual(party.totals, [9, 1]);
+});
+
+/** The most that the chain can take of these transactions. */
+const mostOf = ([first, ...others]: readonly Transaction[]): number =>
+  first === undefined
+    ? 0
+    : Math.max(
+        mostOf(others),
+        first[1] + mostOf(others.filter(([inputs]) => ![...inputs].some((each) => first[0].includes(each)))),
+      );
+
+test('whatever fails, the chain can take no more than is counted', () => {
+  const inputs = fc.shuffledSubarray([...'abcde'], { minLength: 1, maxLength: 3 }).map((all) => all.join(''));
+  const request = fc.array(fc.tuple(inputs, fc.nat(6)), { minLength: 1, maxLength: 3 });
+  const end = fc.constantFrom('signed', 'signed', 'runs', 'fails', 'kill', 'power cut');
+  const histories = fc.property(
+    fc.array(fc.tuple(request, end, fc.nat(1)), { maxLength: 14, size: 'max' }),
+    (steps) => {
+      const party = new Party();
+      const signed: Transaction[] = [];
+      const running: ReturnType<Party['count']>[] = [];
+      for (const [transactions, end, hours] of steps) {
+        party.hours += hours;
+        const counted = party.count(...transactions);
+        if (end === 'kill' || end === 'power cut') {
+          running.length = 0;
+          party.crash(end === 'power cut');
+        } else {
+          counted?.record();
+          if (end !== 'signed') running.push(counted);
+          else if (counted) signed.push(...transactions);
+          if (end === 'fails') running.shift()?.takeBack();
+        }
+        assert.ok(mostOf(signed) <= party.totals[0]! && party.totals[0]! <= 10);
+      }
+    },
+  );
+  fc.assert(histories, { seed: 1, numRuns: 300 });
+});

@@ -1,0 +1,172 @@
+// A wrong system clock expires nothing, and a right one is followed.
+import '../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { type Clock, systemClock } from '#src/core/clock.js';
+import { SteadyClock } from '#src/daemon/steady-clock.js';
+import { Service } from '#src/service/service.js';
+import type { Journal } from '#src/storage/journal/journal.js';
+import { TestClock } from '../support/daemons/clock.js';
+import { type DaemonSettings, DaemonsWithKey, hasRequests, nobody } from '../support/daemons/daemons.js';
+import { orderOf } from '../support/daemons/lasting.js';
+import { settled } from '../support/settled.js';
+import { until } from '../support/until.js';
+
+const MINUTE = 60_000;
+const DAY = 1440 * MINUTE;
+
+const shifted = (real: Clock, shift: () => number): SteadyClock =>
+  new SteadyClock({
+    now: () => new Date(real.now().getTime() + shift()),
+    millis: () => real.millis(),
+    after: (millis, act) => real.after(millis, act),
+  });
+
+/** All times are days ahead of the real time. */
+function machine(ahead = 0) {
+  const real = new TestClock();
+  const clock = shifted(real, () => ahead * DAY);
+  const days = (time: number) => (time === 0 ? 'never' : (time - real.now().getTime()) / DAY);
+  return {
+    real,
+    set(days: number) {
+      ahead = days;
+    },
+    hear: (peer: string, days: number) => clock.heard(peer, real.now().getTime() + days * DAY),
+    now: () => days(clock.now().getTime()),
+    bounds: () => Object.values(clock.bounds()).map(days),
+  };
+}
+
+function running() {
+  const own = machine();
+  for (const peer of ['bob', 'carol']) own.hear(peer, 0);
+  own.real.pass(10 * MINUTE);
+  return own;
+}
+
+test('a step of one clock is ignored until it has lasted an hour', () => {
+  for (const days of [30, -30]) {
+    const own = running();
+    for (const [ahead, minutes, expected] of [
+      [days, 59, 0],
+      [0, 1, 0],
+      [days, 59, 0],
+      [days, 1, days],
+    ] as const) {
+      own.set(ahead);
+      assert.equal(own.now(), 0);
+      own.real.pass(minutes * MINUTE);
+      assert.deepEqual(own.bounds(), [expected, expected, expected]);
+    }
+  }
+});
+
+test('peers confirm a step only together, and cannot cause one', () => {
+  const own = running();
+  for (const peer of ['bob', 'carol']) own.hear(peer, 30);
+  assert.equal(own.now(), 0);
+  own.set(2);
+  assert.equal(own.now(), 0, 'no peer agrees');
+  own.hear('carol', 0);
+  own.set(30);
+  assert.equal(own.now(), 0, 'one peer has the old time');
+  own.hear('carol', 30);
+  assert.deepEqual(own.bounds(), [30, 30, 0]);
+  own.real.pass(10 * MINUTE);
+  assert.deepEqual(own.bounds(), [30, 30, 30]);
+});
+
+test('after a start, the time is in doubt until a peer agrees', () => {
+  const own = machine(30);
+  assert.deepEqual(own.bounds(), ['never', 30, 'never']);
+  own.hear('bob', 0);
+  own.hear('carol', 9000);
+  assert.deepEqual(own.bounds(), [0, 61, 'never']);
+  own.set(0);
+  assert.deepEqual(own.bounds(), [0, 0, 'never']);
+});
+
+const shared = new DaemonsWithKey(['alice', 'bob'], 2);
+after(() => shared[Symbol.dispose]());
+
+async function pair(bob: DaemonSettings = {}) {
+  const { daemons } = await shared.make();
+  const ahead = { alice: 0, bob: 0 };
+  const warnings: string[] = [];
+  const start = (self: 'alice' | 'bob', more?: DaemonSettings) =>
+    daemons.start(self, {
+      clock: shifted(systemClock, () => ahead[self] * DAY),
+      resumes: true,
+      warned: (reason) => warnings.push(reason),
+      ...more,
+    });
+  const set = async (alice: number, bob: number): Promise<void> => {
+    Object.assign(ahead, { alice, bob });
+    for (const self of ['alice', 'bob']) daemons.at(self).daemon.clocks.check();
+    const lead = (self: string, peer: string) =>
+      Math.round((daemons.at(self).context.clock as SteadyClock).leadOf(peer)! / DAY);
+    await until(
+      () => lead('alice', 'bob') === bob - alice && lead('bob', 'alice') === alice - bob,
+      'the reports',
+    );
+  };
+  const ask = (idempotencyKey: string, detach = false) => {
+    const alice = daemons.at('alice');
+    const service = new Service({ ...alice, approvals: alice.waiting, status: () => assert.fail() });
+    return service.ask('sign', orderOf('pay', { idempotencyKey, detach }), {
+      ...nobody(),
+      authorise: (all) => all,
+    });
+  };
+  const sign = async (key: string): Promise<string> => {
+    const { id, outcome } = await ask(key);
+    await outcome;
+    return id;
+  };
+  const compact = () => (daemons.at('alice').context.journal as Journal).compact();
+  await start('alice');
+  await start('bob', bob);
+  await set(0, 0);
+  return { daemons, ahead, warnings, start, set, ask, sign, compact };
+}
+
+test('an idempotency key outlasts one wrong clock, all wrong clocks, and a start with a wrong clock', async () => {
+  const { daemons, ahead, warnings, start, set, sign, compact } = await pair();
+  const id = await sign('first');
+  await set(30, 0);
+  assert.equal(await sign('first'), id);
+  assert.match(warnings.join(), /its clock is 259\d{4} s behind this machine's/);
+  await set(30, 30);
+  assert.equal(daemons.at('alice').daemon.lasting.entry(id), undefined);
+  await sign('second');
+  await compact();
+  await set(0, 0);
+  assert.equal(await sign('first'), id);
+  daemons.kill('alice');
+  ahead.alice = 30;
+  await start('alice');
+  await compact();
+  assert.equal(await sign('first'), id);
+});
+
+test('a start with a wrong clock expires no waiting request, and a right clock does', async () => {
+  for (const [days, state] of [
+    [0, 'done'],
+    [30, 'expired'],
+  ] as const) {
+    const { daemons, ahead, start, set, ask } = await pair({ approval: () => new Promise(() => {}) });
+    const { id } = await ask('waits', true);
+    await hasRequests(daemons.at('bob'), 1);
+    for (const self of ['alice', 'bob']) {
+      await daemons.at(self).context.synced();
+      daemons.kill(self);
+    }
+    Object.assign(ahead, { alice: 30, bob: 60 });
+    const [alice, bob] = [await start('alice'), await start('bob')];
+    await settled();
+    assert.ok(alice.daemon.lasting.isOpen(id) && bob.context.audit.unfinished().has(id));
+    await set(days, days);
+    await until(() => alice.daemon.lasting.entry(id)?.state === state, state);
+  }
+});

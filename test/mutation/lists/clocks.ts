@@ -1,0 +1,47 @@
+/** A wrong clock expires nothing. */
+import type { Mutant } from '../mutant.js';
+
+export const mutants: readonly Mutant[] = [
+  {
+    name: 'one peer confirms a step',
+    file: 'daemon/steady-clock',
+    edits: [['peers.every(', 'peers.some(']],
+    test: 'daemon/steady-clock',
+    named: 'only together',
+  },
+  {
+    name: 'a peer with another wrong time confirms a step',
+    file: 'daemon/steady-clock',
+    edits: [['<= AGREEMENT_MILLIS', '>= 0']],
+    test: 'daemon/steady-clock',
+    named: 'only together',
+  },
+  {
+    name: 'the journal deletes by a new time',
+    file: 'storage/journal/journal',
+    edits: [['compact(files, boundsOf(clock).settled', 'compact(files, boundsOf(clock).earliest']],
+    test: 'daemon/steady-clock',
+    named: 'an idempotency key outlasts',
+  },
+  {
+    name: 'a start expires requests at once',
+    file: 'daemon/requests/open-request',
+    edits: [['boundsOf(clock).earliest < time', 'false']],
+    test: 'daemon/steady-clock',
+    named: 'expires no waiting request',
+  },
+  {
+    name: 'spend is dropped by a new time',
+    file: 'approvals/spending',
+    edits: [['countsAt(each, settled) ||', '']],
+    test: 'approvals/spending',
+    named: 'forgets no amount',
+  },
+  {
+    name: 'spend expires by an unconfirmed clock',
+    file: 'daemon/approvals/policy-approvals',
+    edits: [['|| earliest < now.getTime()', '']],
+    test: 'daemon/approvals/sums',
+    named: 'unconfirmed clock',
+  },
+];
