@@ -24,7 +24,7 @@ export interface Outflow {
   readonly qualifier?: 'probably' | 'a permission for' | undefined;
 }
 
-/** All that one recipient gets of an asset. The largest of the `parts` is first. */
+/** All that one recipient gets of an asset. The first of the `parts` is the largest with its qualifier. */
 export type Total<T> = Outflow & { readonly parts: readonly T[] };
 
 const bySize = (a: Outflow, b: Outflow): number => Number(unitsOf(b.amount) - unitsOf(a.amount));
@@ -44,13 +44,19 @@ export function grouped<T>(items: readonly T[], keyOf: (item: T) => unknown): T[
  * Prices are unknown, so different assets are ordered by their numbers.
  */
 export function largestOutflows<T extends Outflow>(outflows: readonly T[]): Total<T>[] {
-  const totals = grouped(outflows.toSorted(bySize), (each) => groupOf(each) + each.to.address)
+  const keyOf = (each: Outflow): string => groupOf(each) + each.to.address;
+  const groups = new Map(grouped(outflows.toSorted(bySize), keyOf).map((parts) => [keyOf(parts[0]!), parts]));
+  // A guessed total includes what its recipient certainly gets.
+  const certain = (each: T): T[] =>
+    (each.qualifier === 'probably' && groups.get(keyOf({ ...each, qualifier: undefined }))) || [];
+  const totals = Array.from(groups.values(), (parts) => [...parts, ...certain(parts[0]!)])
     .map((parts): Total<T> => ({ ...parts[0]!, amount: sumOf(parts.map(({ amount }) => amount)), parts }))
     .sort((a, b) => Number(!b.to.isOwn) - Number(!a.to.isOwn) || bySize(a, b));
-  const largestOf = (all: Total<T>[]): Total<T>[] => grouped(all, groupOf).map(([first]) => first!);
+  const largestOf = (all: Total<T>[], by = groupOf): Total<T>[] => grouped(all, by).map(([first]) => first!);
   const [largest, losses] = [largestOf(totals), largestOf(totals.filter(({ to }) => to.loss))];
   const unlisted = largest.filter(({ to }) => !to.name && !to.loss && !to.isOwn);
-  return [...new Set([...losses.slice(0, 1), ...unlisted.slice(0, 1), ...largest, ...losses])];
+  const ofAssets = largestOf(largest, ({ asset }) => asset);
+  return [...new Set([...losses.slice(0, 1), ...unlisted.slice(0, 1), ...ofAssets, ...largest, ...losses])];
 }
 
 export const recipientText = ({ address, name, loss }: Recipient): string =>

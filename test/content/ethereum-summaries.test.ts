@@ -191,7 +191,7 @@ test('guessed amounts name their largest recipient, and neither hide nor are hid
   for (const summary of [await alone(send), await batch(swap(OTHER), usdc(10n ** 6n), send)])
     assert.ok(summary.includes(`probably 800 USDC to ${BOB}`), summary);
   const summary = await batch(swap(OTHER), swapFor(BOB), usdc(7n), ether(9n));
-  for (const text of ['probably 50000', 'of 7'])
+  for (const text of ['probably 50000', 'of 7', 'with other calls probably 50007'])
     assert.ok(summary.includes(`${text} USDC to ${BOB}`), summary);
 });
 
