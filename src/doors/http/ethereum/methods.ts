@@ -1,4 +1,6 @@
 /** The methods of JSON-RPC that the daemon serves. What is in neither list is refused. */
+
+import { signedObject } from '../../../content/ethereum/signed-object.js';
 import { quoted } from '../../../core/untrusted.js';
 import type { ClientsContext } from '../../../service/clients/session.js';
 import { type Accounts, type Choice, type EthereumKind, keysOf } from '../../../service/ethereum/accounts.js';
@@ -16,7 +18,6 @@ import {
   typedDataIn,
   withExactIntegers,
 } from './parameters.js';
-import { signedObject } from './signed-object.js';
 
 /** Who calls, at which URL, and what the daemon has for the call. */
 export interface Scene {

@@ -1,5 +1,5 @@
 /** The result of `eth_signTransaction` as geth gives it, and as web3.py expects it: `{raw, tx}`. */
-import { transactionHash } from '../../../content/ethereum/unsigned.js';
+import { transactionHash } from './unsigned.js';
 
 /** `raw` is a signed transaction in hex. Every field of `tx` is decoded from it. */
 export async function signedObject(raw: string): Promise<object> {
@@ -19,8 +19,12 @@ export async function signedObject(raw: string): Promise<object> {
     yParity: isLegacy ? undefined : yParity,
     hash: await transactionHash(raw),
   };
-  return JSON.parse(JSON.stringify({ raw, tx }, numbersInHex));
+  return { raw, tx: numbersInHex(tx) };
 }
 
-const numbersInHex = (_name: string, value: unknown): unknown =>
-  typeof value === 'bigint' || typeof value === 'number' ? `0x${value.toString(16)}` : value;
+function numbersInHex(value: unknown): unknown {
+  if (typeof value === 'bigint' || typeof value === 'number') return `0x${value.toString(16)}`;
+  if (Array.isArray(value)) return value.map(numbersInHex);
+  if (typeof value !== 'object' || value === null) return value;
+  return Object.fromEntries(Object.entries(value).map(([name, each]) => [name, numbersInHex(each)]));
+}
