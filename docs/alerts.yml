@@ -46,6 +46,10 @@ groups:
       - alert: BackupsFailing
         expr: ecdsa_mpc_backup_problems > 0
         for: 15m
+      # The disk of the state folder confirms no writes. Peers sign without this party if they can.
+      - alert: DiskStalled
+        expr: ecdsa_mpc_disk_stalled > 0
+        for: 1m
       # A share of some party, not only of this one, has no verified backup.
       - alert: SharesWithoutBackup
         expr: sum without (state) (ecdsa_mpc_keys) > ecdsa_mpc_keys_backed_up

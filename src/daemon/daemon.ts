@@ -12,6 +12,7 @@ import type { TransportLogger } from '../network/log.js';
 import { lossesOf } from '../party/backups/losses.js';
 import type { Outcome } from '../party/operations/operation.js';
 import { operationOf, type Request } from '../party/operations/table.js';
+import { isTransient } from '../storage/files/files.js';
 import type { Approval } from './approvals/approval-request.js';
 import { ApprovalExchange } from './approvals/exchange.js';
 import { ClockReports } from './clock-reports.js';
@@ -123,6 +124,7 @@ export class Daemon implements Disposable {
       if (key !== undefined && quorum !== undefined) this.epochs.checkOwn(key);
       return request;
     } catch (error) {
+      this.#endIfModuleFailed(asMpcError(error));
       this.#ended(content, false);
       throw error;
     }
@@ -352,8 +354,19 @@ export class Daemon implements Disposable {
    * `from`, and if this machine is at fault.
    */
   #reportFailure(from: PartyName, error: MpcError): void {
+    this.#endIfModuleFailed(error);
     const what = FAILURES[error.code];
     if (what !== undefined) this.#options.logger.warn({ peer: from, reason: withHint(error) }, what);
+  }
+
+  /** Decoders are loaded at their first use. Node.js never retries a failed import, so only a restart brings the decoder back. */
+  #endIfModuleFailed({ code, message, cause }: MpcError): void {
+    if (code === 'BUG' && (isTransient(cause) || /MODULE_NOT_FOUND$/.test(Object(cause).code)))
+      this.#options.fatal(
+        new MpcError('FILE', `a module cannot be loaded: ${message}`, {
+          hint: 'check the disk and the limit of open files, and start again',
+        }),
+      );
   }
 
   /** Runs what a peer has set off. An error that it throws is this party's own. */

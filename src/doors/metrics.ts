@@ -141,6 +141,9 @@ export class Metrics {
     gauge('key_attribute_differences', 'Keys with other attributes at a peer', [], (status, set) =>
       set(status.differentAttributes?.length ?? 0, {}),
     );
+    gauge('disk_stalled', 'Whether the disk of the state folder hangs', [], ({ isDiskStalled }, set) =>
+      set(Number(isDiskStalled), {}),
+    );
     gauge('keys_frozen', 'Stored keys that are frozen at this party', [], ({ frozen }, set) =>
       set(frozen, {}),
     );
@@ -208,6 +211,7 @@ export interface Measured extends Status {
   readonly damaged: number;
   /** How many keys are frozen at this party. */
   readonly frozen: number;
+  readonly isDiskStalled: boolean;
 }
 
 /** Reads values, each with its labels. */

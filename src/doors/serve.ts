@@ -278,7 +278,13 @@ class Server implements ServiceControl {
       ageSeconds: Math.max(0, (systemClock.now().getTime() - sharesSince(store, key).getTime()) / 1000),
     }));
     const frozen = allKeys.filter(({ keyId }) => freezesOf(store).isFrozen(keyId)).length;
-    return { ...this.#status(), allKeys, damaged: store.faults.length, frozen };
+    return {
+      ...this.#status(),
+      allKeys,
+      damaged: store.faults.length,
+      frozen,
+      isDiskStalled: this.#host.context.disks.isStalled(store.party),
+    };
   }
 }
 

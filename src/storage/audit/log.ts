@@ -13,9 +13,9 @@ import { invariant, MpcError, type PartyName } from '../../core/errors.js';
 import { AppendedFile, type Line } from '../files/append.js';
 import { BlockFile } from '../files/blocks.js';
 import { displayPath, listFolder, newerVersion } from '../files/files.js';
+import { LastWrite } from '../files/last-write.js';
 import type { BegunRequests } from './begun-requests.js';
 import { Chain } from './chain.js';
-import { LastWrite } from './last-write.js';
 import {
   type AuditEvent,
   type AuditRecord,

@@ -4,10 +4,10 @@
  */
 import * as fs from 'node:fs';
 import { join } from 'node:path';
-import { exists, putInPlace, READ_HINT, SECRET, WRITE_HINT, withFile } from '../files/files.js';
-import { readPrivate } from '../files/private.js';
+import { exists, putInPlace, READ_HINT, SECRET, WRITE_HINT, withFile } from './files.js';
+import { readPrivate } from './private.js';
 
-export const LAST_WRITE_FILE = 'last-write';
+const LAST_WRITE_FILE = 'last-write';
 
 export class LastWrite implements Disposable {
   readonly #path: string;
