@@ -35,6 +35,9 @@ export const allow = condition({
       (rules.wide.contract !== undefined || !narrow.includes('delegations'))),
 });
 
+/** Any account, or any code. */
+export const ANY = '*';
+
 /** The limits of a rule are about the key's own money, unless the rule says whose else. */
 export const account = {
   fact: 'account' as const,
@@ -42,9 +45,10 @@ export const account = {
   ...condition({
     schema: oneOf(text)
       .optional()
-      .describe('who pays, such as a Safe; by default the key itself, which is `@own`'),
+      .describe('who pays, such as a Safe; by default the key itself, which is `@own`; `*`: any account'),
     refusals: (wanted, judged) =>
       ofEach(judged, ({ facts, own }) => {
+        if (own !== undefined && wanted?.includes(ANY)) return [];
         if (wanted !== undefined)
           return mustBeOne('account', own, wanted, judged.lists, asAddress, facts.account ? undefined : own);
         return facts.account === undefined
@@ -80,12 +84,10 @@ export const calledFunction = {
   }),
 };
 
-const ANY_CODE = '*';
-
 const hash = textField(
-  (value) => value === ANY_CODE || /^0x[0-9a-fA-F]{64}$/.test(value),
+  (value) => value === ANY || /^0x[0-9a-fA-F]{64}$/.test(value),
   'is not a hash',
-  `write 0x and 64 hex digits, as the approver reads them, or "${ANY_CODE}" for any new contract`,
+  `write 0x and 64 hex digits, as the approver reads them, or "${ANY}" for any new contract`,
 );
 
 export const codeHash = {
@@ -99,11 +101,11 @@ export const codeHash = {
       ),
     refusals: (wanted, judged) =>
       ofEach(judged, ({ facts }) =>
-        facts.codeHash !== undefined && wanted?.includes(ANY_CODE)
+        facts.codeHash !== undefined && wanted?.includes(ANY)
           ? []
           : mustBeOne('hash of the code', facts.codeHash, wanted, judged.lists, asValue),
       ),
-    covers: (wide, narrow) => (wide?.includes(ANY_CODE) ? narrow !== undefined : coversTexts(wide, narrow)),
+    covers: (wide, narrow) => (wide?.includes(ANY) ? narrow !== undefined : coversTexts(wide, narrow)),
   }),
 };
 

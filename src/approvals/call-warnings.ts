@@ -14,7 +14,8 @@ import { some } from './wording.js';
 export function* warningsOfCalls(rule: Rule, policy: ApprovalPolicy): Generator<string> {
   const { allow, account, codeHash, contract, kind, asset, value, approvals } = rule;
   const isOfOthers = account?.some((text) => !meansOwn(text, policy.lists));
-  if (allow === undefined && isOfOthers)
+  const isByAllowance = rule.function?.every((name) => name === 'transferFrom' || name === 'permit');
+  if (allow === undefined && isOfOthers && !isByAllowance)
     yield 'sees no calls of other accounts: add allow, which may be empty';
   if (allow === undefined && contract !== undefined && kind?.join() === 'ethereum')
     yield 'sees no contract of a transaction: add allow, which may be empty';

@@ -8,7 +8,7 @@ import { plainAddress } from '../content/addresses.js';
 import { hasWrongChecksum } from '../content/checksums.js';
 import { coinOf } from '../content/ethereum/assets.js';
 import { memoized } from '../core/memoized.js';
-import { BASIC_FUNCTIONS } from './call-conditions.js';
+import { ANY, BASIC_FUNCTIONS } from './call-conditions.js';
 import { expand, itemsOf, meansOwn } from './comparisons.js';
 import { CONTENT_ROWS, type ConditionName } from './conditions.js';
 import type { ApprovalPolicy, Passkey, Rule } from './policy.js';
@@ -295,7 +295,8 @@ function* referenceFaults(rule: Rule, field: string, policy: ApprovalPolicy): Ge
           hint: 'correct the name',
         };
   for (const name of ADDRESSES) {
-    const other = itemsOf(textsOf(rule, name), lists).find((text) => plainAddress(text) === undefined);
+    const texts = textsOf(rule, name).filter((text) => name !== 'account' || text !== ANY);
+    const other = itemsOf(texts, lists).find((text) => plainAddress(text) === undefined);
     if (other !== undefined)
       yield {
         what: `${field}.${name} has ${show(other)}, which is no address`,

@@ -30,6 +30,7 @@ export interface ReadRequest {
 /** The fields of a rule that change the meaning of another field. */
 export interface Neighbours extends Viewer {
   readonly name: string;
+  readonly approvals?: number;
   readonly kind?: readonly string[] | undefined;
   readonly type?: readonly string[] | undefined;
   readonly days?: number | undefined;

@@ -233,6 +233,22 @@ export const CONTENT_CONDITIONS = {
       covers: (wide, narrow) => wide || !narrow,
     }),
   },
+  // Whoever breaks the key can use the certificate. Approvers read of that in the summary.
+  weakKey: {
+    fact: 'weakKey',
+    example: z.boolean().optional(),
+    ...condition({
+      schema: z
+        .literal(true)
+        .optional()
+        .describe('`true`: allow certificates for [weak keys](#certificates) without a person'),
+      refusals: (allowed, judged) =>
+        ofEach(judged, ({ facts }) =>
+          facts.weakKey && !allowed && !judged.rule.approvals ? ['the certificate is for a weak key'] : [],
+        ),
+      covers: (wide, narrow) => wide === true || !narrow,
+    }),
+  },
   days: {
     fact: 'days',
     example: z.int().min(0).optional(),

@@ -3,6 +3,7 @@ import type { RuleOperation } from '../config/operations.js';
 import { plainAddress } from '../content/addresses.js';
 import { chainText, coinName } from '../content/ethereum/assets.js';
 import type { GraveReading } from '../content/grave.js';
+import { ANY } from './call-conditions.js';
 import { approversOf, consolesOf } from './checks.js';
 import { meansOwn } from './comparisons.js';
 import type { ConditionName } from './conditions.js';
@@ -114,6 +115,7 @@ const WIDENING = {
       ? 'messages of which only the full reading meets these conditions, such as calls inside a batch'
       : joined(names.map((name) => `${GRAVE[name]} (${name})`)),
   ca: () => 'certificates that make their holder a CA',
+  weakKey: () => 'certificates for weak keys',
   wildcards: () => 'certificates for wildcards',
 } satisfies { readonly [K in ConditionName]?: Words<K> };
 
@@ -123,7 +125,8 @@ const CLAUSES = {
   client: (clients) => `the client is ${either(clients)}`,
   kind: (kinds) => `the message is of the kind ${either(kinds)}`,
   path: (paths) => `the derived key has the path ${either(paths)}`,
-  account: is('the account that pays'),
+  account: (texts, place) =>
+    `the account that pays is ${texts.includes(ANY) ? 'any account' : listed(texts, place)}`,
   contract: is('the contract'),
   function: (names) => `the function is ${either(names)}`,
   arguments: (all, place) =>

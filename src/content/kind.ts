@@ -80,6 +80,8 @@ export interface Facts {
   readonly days?: number | undefined;
   /** Whether the holder of a certificate may issue others. */
   readonly ca?: boolean | undefined;
+  /** Present if the holder's key in an X.509 or SSH certificate is weak. */
+  readonly weakKey?: boolean | undefined;
   /** What the holder of a certificate may use it for, or asks for: the names of purposes.ts, else object identifiers. */
   readonly purposes?: readonly string[] | undefined;
   /** What a revocation list or an OCSP answer says of certificates: the names of x509/statuses.ts. */

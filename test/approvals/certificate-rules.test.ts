@@ -37,6 +37,7 @@ interface Wanted {
   readonly purposes?: readonly string[] | null;
   readonly usage?: number;
   readonly ca?: boolean;
+  readonly key?: x509.SubjectPublicKeyInfo;
   /** Milliseconds from now. */
   readonly begins?: number;
   readonly days?: number;
@@ -48,6 +49,7 @@ function derOf({
   purposes = [SERVER],
   usage,
   ca,
+  key = keyInfo,
   begins = 0,
   days = 90,
 }: Wanted): ArrayBuffer {
@@ -84,7 +86,7 @@ function derOf({
       issuer: subject,
       subject,
       validity: new x509.Validity({ notBefore: new Date(from), notAfter: new Date(from + days * DAY) }),
-      subjectPublicKeyInfo: keyInfo,
+      subjectPublicKeyInfo: key,
       extensions,
     }),
   );
@@ -217,4 +219,15 @@ test('DNS names have no case, and the names of users have', async () => {
     ['Admin', 'admin', both, /is not/],
   ] as const)
     assert.match(await said({ names }, { name, purposes }), answer, name);
+});
+
+test('a weak key needs an approver, or a rule that names it', async () => {
+  const der = generateKeyPairSync('rsa', { modulusLength: 512 }).publicKey.export({
+    type: 'spki',
+    format: 'der',
+  });
+  const weak = { key: AsnConvert.parse(der, x509.SubjectPublicKeyInfo) };
+  assert.equal(await said(SERVERS, weak), 'the certificate is for a weak key');
+  assert.equal(await said({ ...SERVERS, weakKey: true }, weak), 'approved');
+  assert.match(await said({ ...SERVERS, approvals: 2 }, weak), /^waits for 2/);
 });

@@ -67,6 +67,14 @@ const SPELLINGS: Readonly<Record<string, readonly [like: string, reason: string]
 type Losses = Readonly<Record<string, readonly [rules: string, reason: string]>>;
 
 const STRICTER: Losses = {
+  'a permit of another owner': [
+    'all typed chain payees permissions contracts usdc usdc-small',
+    'a rule must name the owner',
+  ],
+  'a transferFrom': [
+    'all transactions chain payees permissions usdc usdc-small',
+    'a rule must name the owner',
+  ],
   'a certificate for a wildcard': ['names', 'a rule must allow wildcards'],
   'a certificate for code': ['all names days cas', 'a rule must name purposes other than TLS'],
   'a certificate for any purpose': ['all names days cas', 'a rule must name purposes other than TLS'],

@@ -36,6 +36,7 @@ import {
   TAKEOVER,
   typedOperation,
   UNKNOWN,
+  USDC,
   usdc,
   WALLET,
   without,
@@ -178,4 +179,37 @@ test('a payment carries no delegation past its rule, nor a delegation a payment'
     allow: ['calls'],
   });
   await refuses(readSent(executeBatch(KEY, usdc(1n))), OWN);
+});
+
+test('a rule must name the account out of which transferFrom pays', async () => {
+  const outOf = (owner: string): Sent => call(USDC, 'transferFrom(address,address,uint256)', owner, BOB, 1n);
+  for (const allow of [undefined, []]) {
+    const rule = { ...OWN, function: undefined, allow };
+    await allows(readSent(outOf(KEY)), rule);
+    for (const account of [undefined, '@own', OTHER_SAFE])
+      await refuses(readSent(outOf(SAFE)), { ...rule, account });
+    for (const account of [SAFE, '*']) await allows(readSent(outOf(SAFE)), { ...rule, account });
+  }
+  const ofSafe = { ...PAYMENTS, function: undefined };
+  await allows(signed(outOf(SAFE)), ofSafe);
+  for (const owner of [OTHER_SAFE, KEY]) await refuses(signed(outOf(owner)), ofSafe, { allow: [] });
+});
+
+test('a rule must name the owner of items and of vault shares', async () => {
+  const other = 'withdraw(uint256 amount, address token, address to)';
+  const redeem = 'redeem(uint256,address,address)';
+  const context = {
+    ...CONTEXT,
+    contracts: [{ chain: 1, address: ROUTER, name: 'Vault', functions: [{ abi: redeem }, { abi: other }] }],
+  };
+  await allows(readSent(call(ROUTER, other, 1n, USDC, BOB), context), { allow: ['calls'] });
+  for (const outOf of [
+    (owner: string) => call(ROUTER, 'safeTransferFrom(address,address,uint256)', owner, BOB, 1n),
+    (owner: string) => call(ROUTER, redeem, 1n, BOB, owner),
+  ]) {
+    await allows(readSent(outOf(KEY), context), { allow: ['calls'] });
+    await refuses(readSent(outOf(SAFE), context), { allow: ['calls'] });
+    await allows(readSent(outOf(SAFE), context), { allow: ['calls'], account: SAFE });
+    await assert.rejects(readSent({ ...outOf(SAFE), value: 1n }, context), /attaches coin of/);
+  }
 });

@@ -254,6 +254,11 @@ const AT_START: readonly Gap[] = [
     /any address as params.tokenIn of buy, .* ETH/,
     { arguments: { 'params.tokenIn': WETH } },
   ],
+  [
+    { ...ETHER, asset: 'USDC', function: 'transferFrom', feesPerDay: '1' },
+    /only out of the key's own/,
+    { account: ROUTER },
+  ],
   [{ statuses: 'revoked', days: 7 }, /allows no full CRL/, { kind: 'ocsp' }],
 ];
 

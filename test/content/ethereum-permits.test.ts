@@ -81,7 +81,8 @@ test('a permission of EIP-2612 is read in the units of its token, for all rules'
 test('an owner other than the key is the account', async () => {
   const reading = await read(PERMIT, at(USDC), { ...permit, owner: OTHER });
   assert.match(reading.summary, new RegExp(`2.5 USDC out of ${OTHER} on`));
-  assert.deepEqual([added(reading.facts), basic(reading)], [{ ...permitted, account: OTHER }, permitted]);
+  for (const facts of [added(reading.facts), basic(reading)])
+    assert.deepEqual(facts, { ...permitted, account: OTHER });
 });
 
 test('a permission is known by its whole type, at a listed token only', async () => {

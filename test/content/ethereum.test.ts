@@ -130,6 +130,7 @@ test('calls of listed tokens are read in the units of the list', async () => {
   assert.deepEqual(others.facts, {
     ...facts,
     function: 'transferFrom',
+    account: carol,
     to: [bob],
     amount: '0.000005',
     arguments: { from: [carol], to: [bob], amount: ['5'] },

@@ -103,6 +103,10 @@ test('a summary tells what is dangerous', async () => {
     [dsa, /of a weak key \(DSA\)/],
   ] as const)
     assert.match((await read(changes)).summary, summary);
+  assert.deepEqual(
+    [(await read(dsa)).facts.weakKey, (await read(rsa(3, 257))).facts.weakKey],
+    [true, undefined],
+  );
 });
 
 test('what servers could read otherwise, or what has no bounds, is refused', async () => {

@@ -38,7 +38,7 @@ for (const [name, version, schema] of [
   ['bundle', bundleSchema.shape.version.value, bundleSchema],
   ['clients', clientsSchema.shape.version.value, clientsSchema],
   // Its files say version 1: it has only gained fields that can be left out.
-  ['approval-policy', 3, approvalPolicySchema],
+  ['approval-policy', 4, approvalPolicySchema],
   ['approval-policy-change', storedChange.shape.version.value, storedChange],
   ['freezes', freezesSchema.shape.version.value, freezesSchema],
   ['history', HISTORY_VERSION, lineSchema],

@@ -1,4 +1,5 @@
 /** One call: a payment, a function of a listed token or contract, or a function that is built in. */
+import { toHex } from '../../core/bytes.js';
 import type { MpcError } from '../../core/errors.js';
 import type { ListedFunction } from '../catalog.js';
 import { countOf, refusal } from '../kind.js';
@@ -21,10 +22,39 @@ export function readCall(call: Call, scene: Scene): Action {
   const token = tokenAt(context.tokens, chain, call.to);
   const contract = contractAt(context.contracts, chain, call.to);
   const name = contractName(context.contracts, chain, call.to) ?? token?.symbol;
-  if (name !== undefined) return readFunction(call, { name, token, contract }, scene);
+  if (name !== undefined) return withOwner(readFunction(call, { name, token, contract }, scene), call, scene);
   const reference = call.value === 0n ? undefined : referenceIn(call.data);
   if (reference === undefined) throw unlistedContract(call, scene);
   return readCoinPayment(call, reference, scene);
+}
+
+/** The standard functions that spend by an allowance (ERC-20, 721, 1155, 4626, Permit2), with the place of the owner. */
+const OWNER_ARGUMENTS: ReadonlyMap<string, number> = new Map(
+  Object.entries({
+    'transferFrom(address,address,uint256)': 0,
+    'transferFrom(address,address,uint160,address)': 0,
+    'burnFrom(address,uint256)': 0,
+    'safeTransferFrom(address,address,uint256)': 0,
+    'safeTransferFrom(address,address,uint256,bytes)': 0,
+    'safeTransferFrom(address,address,uint256,uint256,bytes)': 0,
+    'safeBatchTransferFrom(address,address,uint256[],uint256[],bytes)': 0,
+    'withdraw(uint256,address,address)': 2,
+    'redeem(uint256,address,address)': 2,
+  }).map(([abi, place]) => [signatureOf({ abi }).selector, place]),
+);
+
+/** `action` with the fact `account`, if the call spends what another account than the caller owns. */
+function withOwner(action: Action, { data, value }: Call, { account, library }: Scene): Action {
+  const place = OWNER_ARGUMENTS.get(selectorOf(data));
+  if (place === undefined || data.length < 36 + 32 * place) return action;
+  // Other functions have the signatures of a vault's, with another meaning.
+  const name = Object.keys(action.facts.arguments ?? {})[place] ?? '';
+  if (place > 0 && /^_*(to|token|asset|receiver|recipient)_*$/.test(name)) return action;
+  const owner = library.addr.addChecksum(toHex(data.subarray(16 + 32 * place, 36 + 32 * place)));
+  if (owner === account) return action;
+  if (value !== 0n)
+    throw refusal(`the call spends from ${owner}, and attaches coin of ${account}`, 'set the value to 0');
+  return { ...action, facts: { ...action.facts, account: owner } };
 }
 
 function readFunction(call: Call, callee: Callee, scene: Scene): Action {

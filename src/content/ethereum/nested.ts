@@ -215,7 +215,7 @@ export class CallReader {
       this.#show(label, [{ name: 'by', value: addressText(account, this.scene) }]);
     this.#lastPayer = account;
     this.#show(label, fields);
-    const paid = account === this.scene.signer ? facts : { ...facts, account };
+    const paid = account === this.scene.signer ? facts : { ...facts, account: facts.account ?? account };
     // A wrapper around the call can be a self-call, too.
     const isWarned = grave.includes('self-calls') && !isWarning;
     const text = isWarned ? `a self-call with ${what}` : what;

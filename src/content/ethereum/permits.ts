@@ -111,8 +111,7 @@ export const TOKEN_TYPES: readonly KnownType[] = [
     'Permit(address owner,address spender,uint256 value,uint256 nonce,uint256 deadline)',
     (message, token, scene) => {
       const meaning = permit(message, token, scene);
-      const { account: _, ...basicFacts } = meaning.facts;
-      return { ...meaning, basicFacts };
+      return { ...meaning, basicFacts: meaning.facts };
     },
   ),
   // DAI permits all or nothing, and takes the expiry 0 for none.

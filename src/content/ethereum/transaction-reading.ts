@@ -32,7 +32,13 @@ export async function readTransaction(message: Uint8Array, context: Context): Pr
     steps = [],
   }: Calls = to === undefined ? readDeployment(transaction, scene) : readCalls(transaction, to, whole, scene);
   // Only a payment, or a function that every token has, is not grave.
-  const basic = { asset: facts.asset, function: facts.function, to: facts.to, amount: facts.amount };
+  const basic = {
+    asset: facts.asset,
+    function: facts.function,
+    to: facts.to,
+    amount: facts.amount,
+    ...(facts.account !== undefined && { account: facts.account }),
+  };
   const phrase = { what: `${what} on ${chainName(chain, context)}`, isWarning };
   const { summary, gist } = summaryOf(phrase, steps, scene, highFee(fee, value, scene));
   return {

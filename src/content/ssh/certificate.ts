@@ -91,6 +91,7 @@ function read(message: Uint8Array, context: Context): Reading {
       forceCommand: critical.get(FORCE_COMMAND),
       sourceAddress: critical.get(SOURCE_ADDRESS)?.split(','),
       extensions: optionTexts(extensions),
+      ...(holder.weakness !== undefined && { weakKey: true }),
     },
     digests: one(sha256(message), context),
   };

@@ -64,7 +64,14 @@ export const certificate: Kind = {
         { name: 'serial number', value: serial },
         hashField(message),
       ],
-      facts: { names, days, expires: until / 1000, ca, purposes: [...purposes] },
+      facts: {
+        names,
+        days,
+        expires: until / 1000,
+        ca,
+        purposes: [...purposes],
+        ...(key.isWeak && { weakKey: true }),
+      },
       grave,
       digests: one(sha256(message), context),
     };

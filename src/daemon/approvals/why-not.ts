@@ -27,6 +27,7 @@ const REMEDIES: Readonly<Record<Failure['field'], string>> = {
   ...each('lower the fee', 'fee'),
   ...each('ask for less, or wait until earlier requests have left the 24-hour limit', 'perDay', 'feesPerDay'),
   ...each('ask for a shorter lifetime', 'days', 'minutes'),
+  ...each('create a stronger key, such as P-256 or RSA with 3072 bits', 'weakKey'),
   ...each('see who can approve: ecdsa-mpc approvals show', 'approvals'),
   ...each(
     'see what the rule allows: ecdsa-mpc approvals show',

@@ -142,4 +142,18 @@ export const mutants: readonly Mutant[] = [
     test: 'approvals/calls',
     named: 'fees per day counts',
   },
+  {
+    name: 'transferFrom has no owner',
+    file: 'content/ethereum/call',
+    edits: [['owner === account', 'true']],
+    test: 'approvals/smart-accounts',
+    named: 'out of which transferFrom pays',
+  },
+  {
+    name: 'transferFrom of a Safe has no owner',
+    file: 'content/ethereum/nested',
+    edits: [['facts.account ?? account', 'account']],
+    test: 'approvals/smart-accounts',
+    named: 'out of which transferFrom pays',
+  },
 ];

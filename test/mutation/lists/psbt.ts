@@ -121,4 +121,18 @@ export const mutants: readonly Mutant[] = [
     test: 'content/bitcoin-multisig',
     named: 'a faulty descriptor',
   },
+  {
+    name: 'an unusual branch gains change',
+    file: 'content/bitcoin/outputs',
+    edits: [['surplus.get(place.branch) < 0n', 'false']],
+    test: 'approvals/bitcoin-balance',
+    named: 'costs the wallet no more',
+  },
+  {
+    name: 'an unusual branch mixes script types',
+    file: 'content/bitcoin/outputs',
+    edits: [['${script.length} ', '']],
+    test: 'approvals/bitcoin-balance',
+    named: 'costs the wallet no more',
+  },
 ];

@@ -51,4 +51,11 @@ export const mutants: readonly Mutant[] = [
     edits: [['isAhead(facts.revokedFrom, judged.now)', 'false']],
     named: 'still to come',
   },
+  {
+    name: 'a full CRL says nothing of what it omits',
+    file: 'content/x509/crl',
+    edits: [['!isDelta ||', '']],
+    test: 'approvals/revocation-rules',
+    named: 'statuses limits',
+  },
 ];

@@ -77,7 +77,7 @@ export const mutants: readonly Mutant[] = [
     [
       'the key seems to pay for a Safe',
       'nested',
-      ['{ ...facts, account }', 'facts'],
+      ['{ ...facts, account: facts.account ?? account }', 'facts'],
       'the payment in a SafeTx',
     ],
     [
