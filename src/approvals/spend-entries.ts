@@ -1,7 +1,7 @@
 /** The entries of the spend totals, and the rules for which each counts. */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
-import { DIGITS, decimal, sumOf, unitsOf } from '../content/amount.js';
+import { DIGITS, decimal, unitsOf } from '../content/amount.js';
 import { coinOf } from '../content/ethereum/assets.js';
 import { invariant } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
@@ -79,6 +79,8 @@ function hasRule(entry: Entry, policy: ApprovalPolicy): boolean {
   return isSame(titled) || ![...accounts.values()].some(isSame);
 }
 
+const unitsIn = memoized(({ amount }: Entry): bigint => unitsOf(amount));
+
 /** An entry counts for its rule. If that rule is gone or renamed, it counts for every rule that may be about its asset. */
 export function spentIn(
   entries: readonly Entry[],
@@ -91,7 +93,10 @@ export function spentIn(
     sumIn(entry) === sum &&
     (entry.asset ?? asset) === asset &&
     (entry.rule === rule || !hasRule(entry, policy));
-  return sumOf(entries.filter(counts).map(({ amount }) => amount));
+  return decimal(
+    entries.reduce((total, entry) => (counts(entry) ? total + unitsIn(entry) : total), 0n),
+    DIGITS,
+  );
 }
 
 type Named = Pick<Entry, 'rule' | 'asset'>;
