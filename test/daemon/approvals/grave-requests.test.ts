@@ -74,7 +74,10 @@ test('the wallets of the approval policy are read, and their payments need other
   await assert.rejects(sign(pair, payment), /does not allow other-scripts/);
   await restart(pair, { wallets, rules: [{ ...rule, allow: ['other-scripts'] }] });
   assert.equal((await sign(pair, payment)).signatures?.length, 1);
-  await assert.rejects(sign(pair, payment), /would make 0.6 in 24 hours/);
+  // The same input counts once.
+  await sign(pair, payment);
+  const message = psbtOf([shared('m/0/4', shape)], outputs).toBuffer();
+  await assert.rejects(sign(pair, { ...payment, message }), /would make 0.6 in 24 hours/);
   await assertAgreement(pair.daemons);
 });
 
@@ -115,7 +118,10 @@ test('fees and the amounts of several rules stay counted at each daemon after a 
   for (const self of ['alice', 'bob']) {
     const refused = (message: Message, why: string) =>
       assert.rejects(sign(pair, message), new RegExp(`${self} does not take part: .*${why}`));
-    await refused(payment, 'the fee 0.001 would make 0.002 in 24 hours');
+    await refused(
+      transaction({ to: PAYEE, value: 1n, nonce: 99 }),
+      'the fee 0.001 would make 0.002 in 24 hours',
+    );
     await refused(batch(3n, 1n), 'would make 4 in 24 hours');
     await refused(batch(1n, 4n), 'would make 9 in 24 hours');
     // From here on alice has no limits, and only bob's sums decide.

@@ -33,12 +33,13 @@ const file = {
   ],
 };
 
+let nonce = 0;
 const payment = (amount: bigint): Uint8Array =>
   hexToBytes(
     serializeTransaction({
       type: 'eip1559',
       chainId: 1,
-      nonce: 0,
+      nonce: nonce++,
       to: TOKEN,
       data: encodeFunctionData({
         abi: erc20Abi,

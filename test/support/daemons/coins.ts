@@ -20,6 +20,9 @@ export interface Coin {
   isSigned(key: Uint8Array, payment: Uint8Array, signature: Uint8Array): boolean;
 }
 
+/** Each payment has a nonce or an input of its own, so that none replaces another. */
+let serial = 0;
+
 const ether: Coin = {
   kind: 'ethereum',
   rule: { chain: 1, asset: 'ETH' },
@@ -28,6 +31,7 @@ const ether: Coin = {
       serializeTransaction({
         ...{ type: 'eip1559', chainId: 1, to: PAYEE, gas: 21_000n, maxFeePerGas: 1n },
         value: parseEther(amount),
+        nonce: serial++,
       }),
     ),
   isSigned: (key, payment, signature) =>
@@ -75,7 +79,7 @@ const bitcoin: Coin = {
   rule: { asset: 'BTC' },
   payment(key, amount) {
     const value = parseUnits(amount, 8);
-    const coin = { script: scriptOf(key), claimed: value + 200n };
+    const coin = { script: scriptOf(key), claimed: value + 200n, value: BigInt(serial++) };
     return psbtOf([coin], [{ address: BITCOIN_PAYEE, value }]).toBuffer();
   },
   isSigned(key, payment, signature) {
