@@ -50,6 +50,10 @@ groups:
       - alert: DiskStalled
         expr: ecdsa_mpc_disk_stalled > 0
         for: 1m
+      # An Ethereum account has a nonce gap, or a transaction that is not mined. `ecdsa-mpc status` names it.
+      - alert: TransactionsStuck
+        expr: ecdsa_mpc_outbox_problems > 0
+        for: 5m
       # A share of some party, not only of this one, has no verified backup.
       - alert: SharesWithoutBackup
         expr: sum without (state) (ecdsa_mpc_keys) > ecdsa_mpc_keys_backed_up

@@ -147,6 +147,8 @@ const WORDS: readonly (readonly [what: string, word: RegExp, ...owners: string[]
     'doors/http/kms/input.ts',
     'cli/cosign/call.ts',
     'service/clients/clients.ts',
+    // Receipts and blocks have other fields on each chain.
+    'service/ethereum/chain-queries.ts',
     // The package may meet a later daemon.
     'library/https.ts',
   ],

@@ -1,6 +1,8 @@
 /** Ended requests as lines for people. Words of others are folded, so that they cannot draw lines of their own. */
+
 import { graveLines } from '../content/grave-words.js';
 import { countOf } from '../content/kind.js';
+import { transactionLines } from '../core/sent-transaction.js';
 import { folded, printable, quoted } from '../core/untrusted.js';
 import type { Entry } from '../storage/history/entry.js';
 import {
@@ -75,6 +77,7 @@ export function listedLines(entry: Entry, payee?: string): string[] {
     messages.length > LISTED && `and ${messages.length - LISTED} more messages`,
     note !== undefined && `note of the asker: ${quoted(note)}`,
     decisionsText(entry),
+    ...(entry.transaction ? transactionLines(entry.transaction) : []),
     reason !== undefined && `${code}: ${printable(reason)}`,
   ];
   return [
@@ -97,6 +100,9 @@ export function wholeLines(entry: Entry): string[] {
   const fields: readonly (readonly [name: string, value: string | undefined])[] = [
     ['State', entry.unneeded ? `${entry.state}, without this party` : entry.state],
     ['Reason', code && (reason === undefined ? code : `${code}: ${printable(reason, WHOLE)}`)],
+    ...(entry.transaction ? transactionLines(entry.transaction) : []).map(
+      (line) => ['Sending', line] as const,
+    ),
     ['Operation', entry.operation],
     ['Key', keyName === undefined ? key : `${keyName} (${key ?? 'not made'})`],
     ['Asked by', askerOf(entry)],

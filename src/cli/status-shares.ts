@@ -1,4 +1,4 @@
-/** The lines of `status` about missing, recovered and old shares, each as a name and a text. */
+/** The lines of `status` about missing, recovered and old shares and stuck transactions, each as a name and a text. */
 import { formatPeriod } from '../core/duration.js';
 import type { Status } from '../service/schemas.js';
 
@@ -16,6 +16,7 @@ export function shareLines(status: Status): Line[] {
     ...[...groups.values()].map(staleLine),
     ...(moreStaleShares === undefined ? [] : [['Stale share', `and ${moreStaleShares} more`] as const]),
     ...differentAttributes.map(({ message, hint }): Line => ['Attributes', `${message}: ${hint}`]),
+    ...(status.outboxProblems ?? []).map((text): Line => ['Outbox', text]),
     ...recovery.map((text): Line => ['Recovery', text]),
     ...(refresh === undefined ? [] : [refreshText(refresh), ...refresh.problems]).map(
       (text): Line => ['Refresh', text],

@@ -144,6 +144,9 @@ export class Metrics {
     gauge('disk_stalled', 'Whether the disk of the state folder hangs', [], ({ isDiskStalled }, set) =>
       set(Number(isDiskStalled), {}),
     );
+    gauge('outbox_problems', 'Ethereum accounts with a nonce gap or a stuck transaction', [], (status, set) =>
+      set(status.outboxProblems?.length ?? 0, {}),
+    );
     gauge('keys_frozen', 'Stored keys that are frozen at this party', [], ({ frozen }, set) =>
       set(frozen, {}),
     );

@@ -300,7 +300,8 @@ function signaturesOf({ signatures }: Signed): Signature[] {
 /** The fields of a lasting request, without those of the answer that has brought it. */
 function lastingOf(request: LastingRequest): LastingRequest {
   const { id, state, operation, summary, key, client, note, idempotencyKey, since, ended, until } = request;
-  return { id, state, operation, summary, key, client, note, idempotencyKey, since, ended, until };
+  const lasting = { id, state, operation, summary, key, client, note, idempotencyKey, since, ended, until };
+  return request.transaction === undefined ? lasting : { ...lasting, transaction: request.transaction };
 }
 
 /** The entry of an order for a message. `path` is that of the key that signs. */

@@ -1,5 +1,7 @@
 /** What the package needs of a way to a daemon. The types stand alone, so that a user's compiler reads no inner ones. */
+
 import type { REQUEST_STATES } from '../core/request-states.js';
+import type { SentTransaction } from '../core/sent-transaction.js';
 
 export interface Door {
   publicKey(key: string | undefined, path: string | undefined): Promise<KeyFacts>;
@@ -45,6 +47,8 @@ export interface LastingRequest extends DetachedRequest {
   readonly ended?: string | undefined;
   /** When the daemon forgets the ended request. */
   readonly until?: string | undefined;
+  /** Of a request of `eth_sendTransaction`, once it is signed. */
+  readonly transaction?: SentTransaction | undefined;
 }
 
 export interface RequestFilter {

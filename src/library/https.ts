@@ -7,6 +7,7 @@ import { CollectedBytes } from '../core/collected-bytes.js';
 import { ERROR_CODES, type ErrorCode, MpcError } from '../core/errors.js';
 import { jsonOf } from '../core/json.js';
 import { REQUEST_STATES } from '../core/request-states.js';
+import { TRANSACTION_STATES } from '../core/sent-transaction.js';
 import { printable } from '../core/untrusted.js';
 import { CURVE_NAMES } from '../crypto/curve/names.js';
 import { AWAY_MILLIS, keepAsking } from '../doors/keep-asking.js';
@@ -69,6 +70,9 @@ const detached = z.object({ request: requestId, state });
 const lastingRequest = z.object({
   ...{ id: requestId, state, operation: z.string(), summary: z.string(), since: z.string() },
   ...{ key: text, client: text, note: text, idempotencyKey: text, ended: text, until: text },
+  transaction: z
+    .looseObject({ hash: z.string(), nonce: z.number(), state: z.enum(TRANSACTION_STATES) })
+    .optional(),
 });
 const lastingList = z.object({ requests: z.array(lastingRequest), more: z.literal(true).optional() });
 const cancelled = z.object({ event: z.literal('cancelled') });

@@ -33,6 +33,7 @@ import { printId, type Sharing } from '../protocol/key-share.js';
 import type { Keystore, ListedKey, ListedSharing, StoredKey } from '../storage/keystore/keystore.js';
 import { backupHints } from './backup-hints.js';
 import { describeFrozen } from './describe-frozen.js';
+import { transactionsOf } from './ethereum/transaction-store.js';
 import { awaitsApprovers, findRequest, type ListedRequest, listRequests, notOpen } from './open-requests.js';
 import {
   type CommandResult,
@@ -237,6 +238,7 @@ export function describeRequest(listed: ListedRequest): RequestDescription {
     grave: graveIn(messages),
     until: until?.toISOString(),
     keyTakenBy,
+    predecessors: facts.predecessors,
   };
 }
 
@@ -299,6 +301,7 @@ export function describeStatus({
   const listed = store.list();
   const different = daemon.attributes.list();
   const stale = daemon.epochs.stale(Number.POSITIVE_INFINITY);
+  const stuck = [...transactionsOf(context).problems.values()];
   const recovery = daemon.recovery.problems();
   return {
     event: 'status',
@@ -333,6 +336,7 @@ export function describeStatus({
     staleShares: stale.length > 0 ? stale.slice(0, MAX_STALE) : undefined,
     moreStaleShares: stale.length > MAX_STALE ? stale.length - MAX_STALE : undefined,
     recovery: recovery.length > 0 ? recovery : undefined,
+    outboxProblems: stuck.length > 0 ? stuck.slice(0, MAX_STALE) : undefined,
     refresh: schedule?.status(),
     backups: describeBackupStatus({ context, daemon }, listed),
     presignatures: pool

@@ -1,7 +1,9 @@
 /** What users may ask about lasting requests, and what the daemon answers. schemas.ts has these commands in its table. */
+
 import { z } from 'zod';
 import { REQUEST_STATES } from '../daemon/requests/states.js';
 import { noteField } from '../party/operations/fields.js';
+import { transactionField } from '../storage/audit/fields.js';
 
 /** Require the full id: an attacker can craft two requests whose ids share a prefix. */
 export const requestIdField = z
@@ -59,6 +61,8 @@ const lastingRequest = z.strictObject({
   /** When the request has ended, and until when its end is kept. */
   ended: time.optional(),
   until: time.optional(),
+  /** Of `eth_sendTransaction`, once it is signed. */
+  transaction: transactionField.optional(),
 });
 export type LastingDescription = z.output<typeof lastingRequest>;
 

@@ -14,6 +14,7 @@ import { chooseKey } from '../party/choose-key.js';
 import { printId } from '../protocol/key-share.js';
 import { INTERNAL } from './clients/client-errors.js';
 import { REMEMBERED_MILLIS } from './clients/requests.js';
+import { transactionsOf } from './ethereum/transaction-store.js';
 import { type LastingDescription, MAX_LISTED } from './lasting-schemas.js';
 import type { ServiceParts, User } from './parts.js';
 import type { CommandOrder, CommandResult, OperationResult } from './schemas.js';
@@ -167,7 +168,8 @@ export async function requestState(
 ): Promise<CommandResult<'request-state'>> {
   const request = await daemon.lasting.wait(id, { signal, millis: wait });
   if (request === undefined) throw notKept();
-  return describeLasting(context.self, request, { isForClient: client !== undefined, messages });
+  const described = describeLasting(context.self, request, { isForClient: client !== undefined, messages });
+  return { ...described, transaction: transactionsOf(context).describe(id) };
 }
 
 export async function cancel(
@@ -207,7 +209,8 @@ export function listLasting(
     if (state !== undefined && lasting.stateOf(entry) !== state) continue;
     if (requests.length === MAX_LISTED) return { ...page, more: true };
     const request = lasting.find(entry.id);
-    if (request !== undefined) requests.push(describeHead(request));
+    if (request !== undefined)
+      requests.push({ ...describeHead(request), transaction: transactionsOf(context).describe(entry.id) });
   }
   return page;
 }

@@ -36,6 +36,8 @@ export interface Asker extends User, Pick<Caller, 'maker'> {
   readonly checkRead?: ((messages: readonly ReadMessage[]) => void) | undefined;
   /** The access key id of the client: another client may get the name of one that was removed. Missing for the operator. */
   readonly owner?: string | undefined;
+  /** The requests whose place this one takes. */
+  readonly predecessors?: string[] | undefined;
   /** What finds the request again, once it lasts. */
   readonly repetition?: Repetition | undefined;
   /** Set when the request lasts from its first moment, with the hashes of its order. */

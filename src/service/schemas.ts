@@ -62,6 +62,8 @@ const requestDescription = z.strictObject({
   /** All that is grave about the messages; see docs/deciding.md. Missing if nothing is. */
   grave: z.array(z.string()).optional(),
   earlierRejections,
+  /** The requests for the same payment with other nonces, as `from` tells. A rejection of one of them rejects this one. */
+  predecessors: z.array(z.string()).optional(),
   /** The messages, for the user of the daemon; see party/one-message.ts. `shortened`: the list has no room for the last two. */
   items: z.array(z.string()).optional(),
   messageHash: z.string().optional(),

@@ -120,6 +120,8 @@ export const status = z.strictObject({
   waitingHere: z.int(),
   ...keyList,
   ...sharesStatus,
+  /** The first Ethereum accounts whose transactions are stuck, and why. Missing when there are none, and for clients. */
+  outboxProblems: z.array(z.string()).optional(),
   /** The backups, as the parties report them. */
   backups: z.strictObject({
     keys: z.int(),

@@ -2,6 +2,8 @@
  * The daemon may withdraw a client's request, and ask again in its place: see ethereum/transactions.ts. Users still have the first
  * id, so a cancellation goes on to each successor.
  */
+import { asMpcError, MpcError } from '../core/errors.js';
+import { isOpen, isPending, transactionsOf } from './ethereum/transaction-store.js';
 import type { ServiceParts } from './parts.js';
 
 type Parts = Pick<ServiceParts, 'context' | 'daemon'>;
@@ -28,7 +30,25 @@ export async function cancelWithSuccessors(
   const { lasting } = parts.daemon;
   const owner = lasting.entry(id)?.owner;
   using _turn = owner === undefined ? undefined : await turnToEnd(parts, owner, id);
-  await lasting.cancel(id, reason);
+  await lasting.cancel(id, reason).catch((cause: unknown) => stopSending(parts, id, asMpcError(cause)));
   const next = successorOf(parts, id);
   if (next !== undefined) await cancelWithSuccessors(parts, next, reason);
+}
+
+/** Ends the sending of a transaction that is signed, or is being signed. Throws unless its bytes have never left. */
+function stopSending({ context, daemon }: Parts, id: string, tooLate: MpcError): void {
+  const store = transactionsOf(context);
+  const ordered = store.ofRequest(id);
+  if (tooLate.code !== 'USAGE' || !ordered?.head.sends) throw tooLate;
+  if (isOpen(ordered) || isPending(ordered)) store.stop(ordered);
+  const { state, hash, nonce, offered } = ordered.head;
+  if (state === 'withdrawn' || (!offered && daemon.lasting.entry(id)?.state === 'done')) return;
+  if (!isPending(ordered)) throw tooLate;
+  throw new MpcError(
+    'USAGE',
+    `the cancellation is too late: the daemon no longer sends the transaction ${hash}, but a node may have it`,
+    {
+      hint: `to keep it from being mined, send another transaction with the nonce ${nonce} and higher fees`,
+    },
+  );
 }

@@ -34,7 +34,7 @@ export async function wayOfRequest<N extends OperationName>(
   using privateKey = operation.privateKey?.(order);
 
   // 3. Read. The order becomes a request with a quorum. This party reads each message as its peers will.
-  const content = operation.requestOf(order, requester(parts, client, asking.note));
+  const content = operation.requestOf(order, requester(parts, client, asking.note, asker.predecessors));
   emit(commandEvent(context, name, operation.participants(content, context), operation.facts(content)));
   const target = operation.backupTarget?.(order);
   if (target !== undefined) context.backups.check(target);
@@ -71,6 +71,7 @@ export function requester(
   { context, daemon }: ServiceParts,
   client: string | undefined,
   note?: string,
+  predecessors?: string[],
 ): Requester {
   const { cluster, store, policyApprovals, fingerprintOf, clock, random } = context;
   return {
@@ -82,6 +83,7 @@ export function requester(
     random,
     client,
     note,
+    predecessors,
     isUp: context.isUp,
     failuresOf: (peer) => daemon.initiator.failuresOf(peer),
   };

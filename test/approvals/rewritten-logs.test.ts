@@ -231,6 +231,10 @@ test('a party that was not needed has no signature', async () => {
   assert.match(await faultsOf(unneeded), /^is done, and this party takes part in the signing/);
 });
 
+test('the predecessors of a request are those in its id', async () => {
+  assert.match(await faultsOf(changed({ requested: { predecessors: [id] } })), /^names other predecessors/);
+});
+
 test('nothing is signed after a person has rejected it', async () => {
   const rejected = inserted('signing', [{ event: 'approval', id, ...REJECTION }]);
   assert.match(await faultsOf(rejected), /^signs \w+, which cleo has rejected$/);

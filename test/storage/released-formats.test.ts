@@ -18,7 +18,7 @@ import { requestSchema } from '#src/party/operations/table.js';
 import { FORMAT_VERSION as BACKUP_VERSION, backupSchema } from '#src/protocol/backup/backup-file.js';
 import { clientsSchema } from '#src/service/clients/clients.js';
 import { FORMAT_VERSION as AUDIT_VERSION, recordSchema } from '#src/storage/audit/record.js';
-import { HISTORY_VERSION, lineSchema } from '#src/storage/history/entry.js';
+import { anyLineSchema, HISTORY_VERSION } from '#src/storage/history/entry.js';
 import { JOURNAL_VERSION } from '#src/storage/journal/format.js';
 import { HEADER_VERSION, headerSchema } from '#src/storage/keystore/header.js';
 import { holderSchema, LOCK_VERSION } from '#src/storage/keystore/lock.js';
@@ -41,7 +41,7 @@ for (const [name, version, schema] of [
   ['approval-policy', 4, approvalPolicySchema],
   ['approval-policy-change', storedChange.shape.version.value, storedChange],
   ['freezes', freezesSchema.shape.version.value, freezesSchema],
-  ['history', HISTORY_VERSION, lineSchema],
+  ['history', HISTORY_VERSION, anyLineSchema],
   ['lock', LOCK_VERSION, holderSchema],
   ['losses', lossesSchema.shape.version.value, lossesSchema],
   ['unfinished-lot', noteSchema.shape.version.value, noteSchema],

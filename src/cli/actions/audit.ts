@@ -161,8 +161,8 @@ export async function show(
   const [records, ids] = [[] as AuditRecord[], new Set<string>()];
   try {
     await eachRecord(paths, signal, (record) => {
-      if (!('id' in record && isOf(record, named))) return;
-      if (ids.size < MAX_CANDIDATES && ids.add(record.id).size === 1) records.push(record);
+      if (!isOf(record, named)) return;
+      if (ids.size < MAX_CANDIDATES && ids.add(idOf(record)!).size === 1) records.push(record);
     });
   } finally {
     if (ids.size === 1) records.forEach(print);
@@ -172,8 +172,11 @@ export async function show(
 
 const MAX_CANDIDATES = 10;
 
+const idOf = (record: AuditRecord): string | undefined =>
+  record.event === 'transaction' ? record.request : 'id' in record ? record.id : undefined;
+
 const isOf = (record: AuditRecord, request: string | undefined): boolean =>
-  request === undefined || ('id' in record && record.id.startsWith(request.toLowerCase()));
+  request === undefined || idOf(record)?.startsWith(request.toLowerCase()) === true;
 
 /** Throws `FILE` at the first faulty line. */
 async function eachRecord(
@@ -238,7 +241,7 @@ function lineOf(record: AuditRecord): string {
     .flatMap(([name, value]) =>
       record.event === 'facts' && name === 'facts'
         ? factsText(record)
-        : `${name}=${TEXTS.has(name) ? JSON.stringify(value) : String(value)}`,
+        : `${name}=${TEXTS.has(name) || name === 'transaction' ? JSON.stringify(value) : String(value)}`,
     );
   return [n, time, event, ...told].join(' ');
 }

@@ -1,6 +1,7 @@
 /** `ecdsa-mpc requests --lasting`, `requests cancel`, and ended requests: what this party has asked for, and what became of it. */
 
 import { MpcError } from '../../core/errors.js';
+import { transactionLines } from '../../core/sent-transaction.js';
 import { folded, printable, quoted } from '../../core/untrusted.js';
 import type { RequestState } from '../../daemon/requests/states.js';
 import type { LastingDescription } from '../../service/lasting-schemas.js';
@@ -101,5 +102,8 @@ function lastingLines(from: string, request: LastingDescription): string[] {
       ? []
       : folded(quoted(idempotencyKey, 1000), '  idempotency key: ', '    > ')),
     ended === undefined ? `  ${state}, since ${since}` : `  ${state} at ${ended}, kept until ${until}`,
+    ...(request.transaction ? transactionLines(request.transaction) : []).flatMap((line) =>
+      folded(line, '  ', '    > ', 120),
+    ),
   ];
 }

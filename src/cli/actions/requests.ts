@@ -160,6 +160,7 @@ const requestLines = (request: RequestDescription, options: SharedOptions): stri
   ...askedLines(request, options),
   `  ${stateText(request)}, since ${request.since}`,
   ...earlierRejectionLines(request, '  '),
+  ...(request.predecessors ?? []).map((id) => `  moved to another nonce from the request ${id}`),
   ...contentLines(request),
 ];
 

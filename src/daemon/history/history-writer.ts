@@ -7,9 +7,9 @@ import type { Clock } from '../../core/clock.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
 import { appendLines, sizeOf } from '../../storage/files/blocks.js';
 import { makeFolder } from '../../storage/files/files.js';
-import type { KeyNames, NewLine } from '../../storage/history/ends.js';
+import type { KeyNames } from '../../storage/history/ends.js';
 import { checkedTextOf } from '../../storage/history/entry.js';
-import { LogFollower } from '../../storage/history/from-logs.js';
+import { LogFollower, type NewLine } from '../../storage/history/from-logs.js';
 import { historyFolder, monthFile, monthOf, newestLine } from '../../storage/history/months.js';
 
 /** Records of so many milliseconds are read together. */
@@ -114,7 +114,13 @@ export class HistoryWriter {
   #textOf(line: NewLine, place: Place): string {
     const text = checkedTextOf({ ...line, n: place.n + 1 });
     if (text !== undefined) place.n += 1;
-    else this.#options.failed(new MpcError('BUG', `the history entry of the request ${line.id} is invalid`));
+    else
+      this.#options.failed(
+        new MpcError(
+          'BUG',
+          `the history entry of the request ${'id' in line ? line.id : line.updateOf} is invalid`,
+        ),
+      );
     return text ?? '';
   }
 

@@ -126,7 +126,7 @@ export class Initiator {
     if (kind !== undefined && settings.presignatures !== 0) pool.want(kind);
     if (!caller.isResumed || !audit.unfinished().has(id)) recordRequested(this.#context, request);
     recordFacts(this.#context, request);
-    const decisions = statements.decisions.open(id, operation.name);
+    const decisions = statements.decisions.open(id, operation.name, request);
     const own = new OwnRequest(this.#chooser.canvass(request), caller, clock.millis(), decisions, self);
     this.#own.set(id, own);
     this.#scheduler.add(own);
@@ -140,6 +140,8 @@ export class Initiator {
       else own.followCaller();
       this.#tell(own, requestEvent(self, request));
       if (caller.isResumed) this.#resume(own);
+      const rejection = statements.decisions.rejectionOf(id)?.approval;
+      if (rejection && !own.ending && !own.isCommitted) this.refuse(id, rejection);
       if (own.ending === undefined) this.#ask(own);
     } catch (cause) {
       // The request is on record, so its end must be recorded, too.

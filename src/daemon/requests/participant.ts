@@ -15,7 +15,7 @@ import {
   rejecting,
 } from '../approvals/approval-request.js';
 import { OTHER_DECIDER } from '../approvals/manual-approvals.js';
-import { personRefusal, type Refusal, rejectionReason } from '../approvals/why-not.js';
+import { personRefusal, type Refusal, reasonOf, rejectionReason } from '../approvals/why-not.js';
 import {
   type ControlBody,
   failureToTell,
@@ -356,6 +356,7 @@ export class Participant implements Disposable {
       recordFacts(this.#context, valid);
       // The stored share says with which quorum it can be sent again.
       if (open.isReleased) return this.#approved(open, true);
+      if (this.#rejectsAsSuccessor(open)) return;
       if (this.#keepsApproval(open)) return this.#approved(open, false);
       // No operator or program is asked for a quorum without this party.
       if (policyApprovals.decides(valid.operation.name) || valid.participants.parties.includes(self)) {
@@ -377,6 +378,24 @@ export class Participant implements Disposable {
     if (decision !== undefined) return this.#decide(open, decision);
     open.decide(undefined);
     this.#takeNext(open);
+  }
+
+  /** Ends a request if an approver or this party's operator has rejected one of its predecessors. */
+  #rejectsAsSuccessor(open: PeerRequest): boolean {
+    const { audit, statements } = this.#context;
+    const { id, from, facts } = open.request;
+    if (facts.predecessors === undefined) return false;
+    const rejection = statements.decisions.rejectionOf(id)?.approval;
+    const earlier = facts.predecessors.find((each) =>
+      ['refused', 'rejected'].includes(audit.begun(from).endOf(each) ?? ''),
+    );
+    if (rejection === undefined && earlier === undefined) return false;
+    const refusal: Refusal = rejection
+      ? personRefusal(rejection)
+      : { type: 'operator', reason: `the same payment was rejected as the request ${earlier}` };
+    this.#requests.end(open, { error: new MpcError('REJECTED', reasonOf(refusal)), state: 'rejected' });
+    this.#refuse(open.request, refusal);
+    return true;
   }
 
   /** Reads the request under the approval policy in force. A failure does not count while a missed policy change may still come. */

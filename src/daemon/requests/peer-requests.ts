@@ -63,7 +63,7 @@ export class PeerRequests {
       isToAll,
       clock.now(),
       new Date(until),
-      statements.decisions.open(id, operation.name),
+      statements.decisions.open(id, operation.name, request),
       at(clock, until, () => this.#expire(open)),
     );
     this.#open.set(id, open);

@@ -31,6 +31,7 @@ export function recordRequested(
     id,
     made,
     ...identityOf(request),
+    predecessors: facts.predecessors,
     keyName,
     newName,
     lot: facts.lot,

@@ -75,7 +75,7 @@ export function identityOf({
   from,
   content,
   operation,
-  facts: { client, note, key, quorum, receivers, receiver, items },
+  facts: { client, note, key, quorum, receivers, receiver, items, predecessors },
 }: Pick<AnyRequest, 'from' | 'content' | 'operation' | 'facts'>): Identity &
   Omit<AuditEventOf<'requested'>, 'event' | 'id'> {
   return {
@@ -89,7 +89,9 @@ export function identityOf({
     receiver,
     items,
     noteHash: note === undefined ? undefined : hashOfContent(note),
-    details: operation.isToldByFacts ? undefined : hashOfContent(encodeRequest(content)),
+    details: operation.isToldByFacts
+      ? predecessors && hashOfContent(predecessors.join())
+      : hashOfContent(encodeRequest(content)),
   };
 }
 

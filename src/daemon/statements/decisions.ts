@@ -2,6 +2,7 @@
  * Approvals and rejections. The audit log stores both. An approval lives as long as its request. A rejection is relayed for 31 days, also
  * to holders that never saw the request: otherwise its initiator could show them the approvals alone.
  */
+
 import { z } from 'zod';
 import {
   checkPersonalApproval,
@@ -12,8 +13,10 @@ import {
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { partiesOf } from '../../config/cluster.js';
 import { ruleOperationOf } from '../../config/operations.js';
+import { boundsOf } from '../../core/clock.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { partiesField } from '../../party/operations/fields.js';
+import type { RequestFacts } from '../../party/operations/operation.js';
 import { madeOf, requestId } from '../../storage/audit/request-id.js';
 import type { Shelf } from '../../storage/journal/journal.js';
 import { MAX_APPROVALS } from '../control-messages.js';
@@ -59,6 +62,8 @@ export class Decisions {
   readonly #requests: DecidedRequests;
   readonly #prohibitions: Prohibitions;
   readonly #open = new Map<string, Open>();
+  /** The predecessors of the open requests that have some. */
+  readonly #predecessors = new Map<string, readonly string[]>();
   /** By the id of the request. */
   readonly #relayed: Shelf<z.output<typeof relayedRejection>>;
   /** By approver: when this daemon stored or read each of those, the oldest first. */
@@ -90,17 +95,34 @@ export class Decisions {
       ),
     apply: ({ id, approval }, isNew) => {
       const rejection = isNew ? approval : this.rejectionOf(id)?.approval;
-      if (rejection !== undefined) this.#requests.refuse(id, rejection);
+      if (rejection === undefined) return;
+      for (const successor of this.#successorsOf(id))
+        if (!this.#context.audit.unfinished().get(successor)?.isCommitted)
+          this.#requests.refuse(successor, rejection);
+      this.#requests.refuse(id, rejection);
     },
   };
 
-  /** Decisions on the request are taken until the result is disposed. */
-  open(id: string, operation: string): Disposable {
+  /** Decisions on the request are taken until the result is disposed. It inherits the rejections of its predecessors. */
+  open(
+    id: string,
+    operation: string,
+    asked?: { readonly from: PartyName; readonly facts: RequestFacts },
+  ): Disposable {
     const open: Open = { operation, policy: this.#context.policyApprovals.file.policy, isLogged: false };
     this.#open.set(id, open);
+    if (asked?.facts.predecessors !== undefined) {
+      this.#predecessors.set(id, asked.facts.predecessors);
+      const [approval] = asked.facts.predecessors.flatMap(
+        (each) => this.#storedRejection(asked.from, each) ?? [],
+      );
+      if (approval !== undefined) open.rejection = { approval, console: this.#context.self };
+    }
     return {
       [Symbol.dispose]: () => {
-        if (this.#open.get(id) === open) this.#open.delete(id);
+        if (this.#open.get(id) !== open) return;
+        this.#open.delete(id);
+        this.#predecessors.delete(id);
       },
     };
   }
@@ -137,6 +159,16 @@ export class Decisions {
       const relayed = this.#relayed.get(id);
       return relayed === undefined ? [] : [{ type: 'rejection', id, ...relayed.message }];
     });
+  }
+
+  #storedRejection(from: PartyName, id: string): PersonalApproval | undefined {
+    return (
+      this.#context.audit.begun(from).rejections.get(id) ?? this.#relayed.getIfIntact(id)?.message.approval
+    );
+  }
+
+  #successorsOf(id: string): string[] {
+    return [...this.#predecessors].flatMap(([successor, ids]) => (ids.includes(id) ? successor : []));
   }
 
   #whyNot(approval: PersonalApproval): string | undefined {
@@ -215,6 +247,8 @@ export class Decisions {
       open.rejection = { approval, console };
       emit({ event: 'approval', party: self, id, person, console, decision });
     }
+    for (const successor of this.#successorsOf(id))
+      this.#open.get(successor)!.rejection ??= { approval, console };
     if (audit.unfinished().has(id)) this.#record(id, approval);
     else if (open === undefined)
       this.#context.record({
@@ -227,12 +261,18 @@ export class Decisions {
     return true;
   }
 
-  /** Whether a request that is not open here can never begin here. */
+  /** Whether a request that is not open here can never begin here, and neither can a successor that its rejection would stop. */
   #hasEnded({ id, request }: StatementOf<'rejection'>): boolean {
-    const { audit, cluster } = this.#context;
+    const { audit, cluster, clock, settings } = this.#context;
     if (request === undefined || !partiesOf(cluster).includes(request.from)) return true;
     const begun = audit.begun(request.from);
-    return begun.has(id) || madeOf(request.nonce) <= begun.forgotten;
+    const [end, made] = [begun.endOf(id), madeOf(request.nonce)];
+    if (end === undefined && made > begun.forgotten) return false;
+    if (end === 'done' || end === 'signing' || this.#storedRejection(request.from, id)) return true;
+    // Only the transactions of clients are moved, and a successor expires when the first request would have.
+    const isMovable = request.client !== undefined && request.items?.[0]?.startsWith('ethereum ');
+    const mayFollow = isMovable && boundsOf(clock).earliest < made + settings.requestTimeoutMillis;
+    return !mayFollow && this.#successorsOf(id).length === 0;
   }
 
   /** A peer with one passkey could fill the log with rejections of invented requests. */

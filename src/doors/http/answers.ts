@@ -14,7 +14,9 @@ export const requestOf = (call: Call, id: string): ClientRequest =>
 export async function answer(call: Call, request: ClientRequest, millis?: number): Promise<Response> {
   try {
     const result = await call.get('session').answerOrKeep(request, millis);
-    return result === undefined ? accepted(call, request) : call.json(result);
+    if (result === undefined) return accepted(call, request);
+    const transaction = call.get('session').transactionOf(request);
+    return call.json(transaction === undefined ? result : { ...result, transaction });
   } catch (error) {
     const { state } = request;
     // Any other error tells nothing of the request.
@@ -36,7 +38,8 @@ export async function cancel(call: Call, request: ClientRequest): Promise<Respon
     const { id, state } = call.get('session').latest(request);
     const message = `it is too late to cancel the request: its state is ${state}`;
     const hint = `get its result: GET /v1/requests/${id}?wait=30`;
-    return call.json({ code: 'USAGE', message, hint, culprits: [], request: id, state }, 409);
+    const transaction = call.get('session').transactionOf({ id });
+    return call.json({ code: 'USAGE', message, hint, culprits: [], request: id, state, transaction }, 409);
   }
 }
 

@@ -1,4 +1,5 @@
 /** The door for Ethereum's tools: JSON-RPC at `POST /v1/ethereum/CHAIN`. A call that waits for people is held open. */
+
 import type { HttpBindings } from '@hono/node-server';
 import type { NodeAddress } from '../../config/node-list.js';
 import { anyOf } from '../../core/abort-signal.js';
@@ -9,6 +10,7 @@ import { Room, type RoomLimits } from '../../service/clients/room.js';
 import type { ClientSession, ClientsContext } from '../../service/clients/session.js';
 import { Accounts, type Choice } from '../../service/ethereum/accounts.js';
 import { RequestError } from '../../service/ethereum/signing.js';
+import { transactionsOf } from '../../service/ethereum/transaction-store.js';
 import { Transactions } from '../../service/ethereum/transactions.js';
 import { IDEMPOTENCY_HEADER } from './authenticate.js';
 import { type Call, callsIn, errorAnswer, resultAnswer } from './ethereum/calls.js';
@@ -117,12 +119,11 @@ export class EthereumDoor {
     } catch (cause) {
       const error = asMpcError(cause);
       if (error.code === 'BUG') this.#options.failed(cause instanceof Error ? cause : error);
-      const goesOn = error instanceof RequestError && error.goesOn;
-      return errorAnswer(
-        call.id,
-        error,
-        goesOn ? { rate: { backoff_seconds: this.#pauseFor(error.request) } } : {},
-      );
+      if (!(error instanceof RequestError)) return errorAnswer(call.id, error);
+      return errorAnswer(call.id, error, {
+        transaction: transactionsOf(scene.context.service.context).describe(error.request),
+        rate: error.goesOn ? { backoff_seconds: this.#pauseFor(error.request) } : undefined,
+      });
     }
   }
 

@@ -9,6 +9,7 @@ import { clientBackupField, clientBackupOrder } from '../../service/clients/back
 import { askingSchema, idempotencyKeyField } from '../../service/lasting-schemas.js';
 import { operationResult } from '../../service/operation-result.js';
 import { COMMANDS, type CommandName } from '../../service/schemas.js';
+import { transactionField } from '../../storage/audit/fields.js';
 import { MAX_BATCH } from './ethereum/calls.js';
 import { OWN_METHODS, READING_METHODS } from './ethereum/methods.js';
 
@@ -92,7 +93,15 @@ const ACCEPTED = { type: 'object', properties: { request: text, state }, require
 const culprits = { type: 'array', items: text };
 const FAILURE = {
   type: 'object',
-  properties: { code: text, message: text, hint: text, culprits, request: text, state },
+  properties: {
+    code: text,
+    message: text,
+    hint: text,
+    culprits,
+    request: text,
+    state,
+    transaction: schemaOf(transactionField),
+  },
   required: ['code', 'message'],
 };
 
@@ -274,7 +283,11 @@ export function openApi(version: string): object {
       },
     },
     components: {
-      schemas: { Result: schemaOf(operationResult), Accepted: ACCEPTED, Failure: FAILURE },
+      schemas: {
+        Result: schemaOf(operationResult.extend({ transaction: transactionField.optional() })),
+        Accepted: ACCEPTED,
+        Failure: FAILURE,
+      },
       securitySchemes: {
         bearer: { type: 'http', scheme: 'bearer', description: 'ACCESS_KEY_ID.SECRET_ACCESS_KEY' },
         basic: {

@@ -139,6 +139,8 @@ export interface Requester extends KeyHolder, Partial<PeerState> {
   readonly client?: string | undefined;
   /** The asker's own word on the request. */
   readonly note?: string | undefined;
+  /** The requests whose place this one takes. */
+  readonly predecessors?: string[] | undefined;
 }
 
 export interface Participants extends KeyKind {
@@ -158,6 +160,8 @@ export interface RequestFacts {
   readonly client?: string | undefined;
   /** The asker's own word on the request. */
   readonly note?: string | undefined;
+  /** The requests whose place this one takes. */
+  readonly predecessors?: string[] | undefined;
   /** The id of the lot whose approval serves the request. It is outside the request's id. */
   readonly lot?: string | undefined;
   /** Id of the stored key, hex. */

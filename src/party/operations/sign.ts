@@ -10,6 +10,7 @@ import { messageDigest } from '../../crypto/curve/digest.js';
 import { describeSignature, signatureField } from '../../crypto/signatures/described.js';
 import { printId } from '../../protocol/key-share.js';
 import { MAX_ITEMS } from '../../protocol/sign.js';
+import { predecessorsField } from '../../storage/audit/fields.js';
 import type { StoredKey } from '../../storage/keystore/keystore.js';
 import { checkNoPayment } from '../backups/recovered-terms.js';
 import { checkComplete, checkEnabled, checkParties, chooseKey } from '../choose-key.js';
@@ -73,6 +74,7 @@ const request = z.strictObject({
   /** Set when any quorum may sign: a party that each quorum must contain, or `all`. Then `quorum` and `receivers` are a proposal. */
   receiver: partyField.exactOptional(),
   items: z.array(itemField).min(1).max(MAX_ITEMS),
+  predecessors: predecessorsField.exactOptional(),
 });
 export type SignRequest = z.output<typeof request>;
 
@@ -103,7 +105,7 @@ export const sign: OrderedOperation<z.output<typeof order>, SignRequest, typeof 
 
   requestOf(
     { key, items, quorum: wanted, receiver },
-    { cluster, store, clock, random, client, note, isUp, failuresOf },
+    { cluster, store, clock, random, client, note, predecessors, isUp, failuresOf },
   ) {
     const stored = chooseKey(store, key);
     const { sharing } = newestOf(stored);
@@ -130,6 +132,7 @@ export const sign: OrderedOperation<z.output<typeof order>, SignRequest, typeof 
       receivers: [...receivers],
       // One-shot commands have no initiator who could choose.
       ...(isUp !== undefined && wanted === undefined && { receiver: receiver ?? store.party }),
+      ...(predecessors && { predecessors }),
       items: items.map((item) => orderedItem(item, kindOf(item, kinds, sharing.curve.name))),
     };
   },
@@ -168,11 +171,11 @@ export const sign: OrderedOperation<z.output<typeof order>, SignRequest, typeof 
         : { ...asked, quorum: [...quorum], receivers: receiversOf(quorum, asked.receiver) },
   },
 
-  facts({ key: keyId, quorum, receivers, receiver, items }) {
+  facts({ key: keyId, quorum, receivers, receiver, items, predecessors }) {
     const key = printId(keyId);
     const kinds = [...new Set(items.map(({ kind }) => kind))].join(', ');
     const summary = `sign ${items.length === 1 ? 'a message' : `${items.length} messages`} (${kinds}) with the key ${key}`;
-    return { summary, key, quorum, receivers, receiver, items: items.map(describeItem) };
+    return { summary, key, quorum, receivers, receiver, items: items.map(describeItem), predecessors };
   },
 
   read: ({ key, items }, { cluster, store }) => readItems(items, inForce(store.key(key)!).sharing, cluster),

@@ -6,6 +6,7 @@ import { fromHex, toHex } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
+import type { SentTransaction } from '../../core/sent-transaction.js';
 import { messageDigest } from '../../crypto/curve/digest.js';
 import { KeyDates } from '../../party/key-dates.js';
 import type { ReadMessage } from '../../party/operations/operation.js';
@@ -15,6 +16,7 @@ import { printId } from '../../protocol/key-share.js';
 import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import { splitOrder } from '../asking.js';
 import { describeFrozen } from '../describe-frozen.js';
+import { transactionsOf } from '../ethereum/transaction-store.js';
 import { sorted } from '../idempotency.js';
 import { recentLasting, undecided } from '../lasting.js';
 import { parse } from '../parse.js';
@@ -110,6 +112,14 @@ export class ClientSession {
     return await this.#ask(operation, asked, (order) => permitted(this.#view, operation, order));
   }
 
+  /** Asks for a signing with an idempotency key. A rejection of one of `predecessors` rejects it. */
+  async signInPlaceOf(predecessors: string[] | undefined, asked: Order): Promise<ClientRequest<'sign'>> {
+    return await this.#askLasting('sign', asked, {
+      authorise: (order) => permitted(this.#view, 'sign', order),
+      predecessors,
+    });
+  }
+
   /** Asks for a new key, even if a request for an equal one is open. */
   async make(asked: Order): Promise<ClientRequest<'keygen'>> {
     return await this.#ask('keygen', asked, (order) => permitted(this.#view, 'keygen', order), randomUUID());
@@ -176,6 +186,10 @@ export class ClientSession {
     return service.daemon.lasting.entry(id)?.owner === accessKeyId
       ? this.#lasting(id)
       : requests.find(accessKeyId, id);
+  }
+
+  transactionOf({ id }: Pick<ClientRequest, 'id'>): SentTransaction | undefined {
+    return transactionsOf(this.#context.service.context).describe(id);
   }
 
   /** The request itself, or the last one that has taken its place. */
@@ -281,7 +295,7 @@ export class ClientSession {
   async #askLasting<N extends OperationName>(
     operation: N,
     order: Order,
-    asker: Pick<Asker, 'authorise' | 'repetition'>,
+    asker: Pick<Asker, 'authorise' | 'repetition' | 'predecessors'>,
   ): Promise<ClientRequest<N>> {
     using user = this.#user();
     const { id } = await this.#askService(operation, order, { ...user, ...asker });

@@ -3,12 +3,21 @@ import { anyOf } from '../../core/abort-signal.js';
 import type { Clock } from '../../core/clock.js';
 import { MpcError } from '../../core/errors.js';
 import { askNumber, type ChainNode, isKnownTo } from './chain-node.js';
-import { isOpen, type OrderedTransaction } from './transaction-store.js';
+import { isOpen, isWatched, type OrderedTransaction } from './transaction-store.js';
 
-/** For so long a signed transaction holds its nonce although the node does not know it: a node may be several machines. */
+/** For so long a transaction outside the outbox holds its nonce although the node does not know it. */
 const SPREADING_MILLIS = 10_000;
 /** Rules decide within this time. People take longer, and get the further transactions of the account meanwhile. */
 export const HEAD_START_MILLIS = 2_000;
+
+export function byNonce(all: readonly OrderedTransaction[]): Map<bigint, OrderedTransaction[]> {
+  const nonces = new Map<bigint, OrderedTransaction[]>();
+  for (const each of all) {
+    const nonce = BigInt(each.head.nonce);
+    nonces.set(nonce, [...(nonces.get(nonce) ?? []), each]);
+  }
+  return nonces;
+}
 
 /** `all` are the transactions of the account `from`. */
 export async function freeNonce(
@@ -17,16 +26,12 @@ export async function freeNonce(
   all: readonly OrderedTransaction[],
   clock: Clock,
 ): Promise<bigint> {
-  const byNonce = new Map<string, OrderedTransaction[]>();
-  for (const each of all) {
-    const same = byNonce.get(each.head.nonce) ?? [];
-    byNonce.set(each.head.nonce, same);
-    same.push(each);
-  }
+  const nonces = byNonce(all);
   const isTaken = async (nonce: bigint): Promise<boolean> => {
-    for (const { head } of byNonce.get(String(nonce)) ?? []) {
-      if (head.ended === undefined) return true;
-      if (head.hash === undefined) continue;
+    for (const each of nonces.get(nonce) ?? []) {
+      const { head } = each;
+      if (head.ended === undefined || isWatched(each)) return true;
+      if (head.hash === undefined || head.state === 'refused' || head.state === 'withdrawn') continue;
       if (clock.now().getTime() < head.ended + SPREADING_MILLIS || (await isKnownTo(node, head.hash)))
         return true;
     }

@@ -32,6 +32,22 @@ export const stillOpen = (request: string): RequestError =>
     true,
   );
 
+/** The error for a client whose transaction is signed, while no node is known to have it. */
+export const stillQueued = (
+  request: string,
+  { hash, nonce }: { readonly hash?: string | undefined; readonly nonce: string },
+  why: string,
+): RequestError =>
+  new RequestError(
+    request,
+    {
+      code: 'UNREACHABLE',
+      message: `the transaction ${hash} is signed, but ${why}`,
+      hint: `do not pay again: the daemon keeps sending it with the nonce ${nonce}, and the same call gets the result`,
+    },
+    true,
+  );
+
 export const signingOrder = (
   { key, path }: Pick<Account, 'key' | 'path'>,
   kind: EthereumKind,

@@ -1,10 +1,18 @@
 /** The transactions that clients have ordered by JSON-RPC, in the journal. Messages and results stay on the disk. */
+
 import { z } from 'zod';
+import { boundsOf } from '../../core/clock.js';
 import { Condition } from '../../core/condition.js';
-import { ERROR_CODES, type ErrorCode } from '../../core/errors.js';
+import { ERROR_CODES, type ErrorCode, type MpcError } from '../../core/errors.js';
+import { memoized } from '../../core/memoized.js';
+import {
+  type SentTransaction,
+  TRANSACTION_STATES,
+  type TransactionState,
+} from '../../core/sent-transaction.js';
 import type { DaemonContext } from '../../daemon/context.js';
+import { transactionField } from '../../storage/audit/fields.js';
 import type { Shelf } from '../../storage/journal/journal.js';
-import type { RequestError } from './signing.js';
 
 const headSchema = z.strictObject({
   /** The access key id of the client, and the hash by which its repeated call finds the transaction. */
@@ -23,12 +31,25 @@ const headSchema = z.strictObject({
   nonceIs: z.enum(['given', 'filled', 'movable']),
   /** Finds the lasting request. */
   idempotencyKey: z.string(),
+  /** The id of its latest request, and of those with other nonces before it. */
+  request: z.string().optional(),
+  predecessors: z.array(z.string()).optional(),
   /** Milliseconds since 1970: when it was ordered, when it has ended, and when a client was first told the end. */
   since: z.int(),
   ended: z.int().optional(),
   told: z.int().optional(),
-  /** Set when the node has taken the signed transaction, or the client is given it. */
+  /** Of the signed transaction. With `state`, it has entered the outbox. */
   hash: z.string().optional(),
+  state: z.enum(TRANSACTION_STATES).optional(),
+  /** Whether the signed bytes may have left. Version 0.3.0 did not record that. */
+  offered: z.boolean().optional(),
+  /** The daemon never sends them again. */
+  stopped: z.literal(true).optional(),
+  /** The block that has used the nonce, and for which other transaction. */
+  block: z.int().optional(),
+  replacedBy: z.string().optional(),
+  /** The outbox no longer watches the transaction. */
+  final: z.boolean().optional(),
 });
 export type Head = z.output<typeof headSchema>;
 
@@ -48,13 +69,18 @@ const bodySchema = z.union([
 /** The unsigned transaction while the order is open, and then its end. */
 export type Body = z.output<typeof bodySchema>;
 
-export const storedSchema = z.strictObject({ head: headSchema, body: bodySchema });
+export const storedSchema = z.strictObject({
+  head: headSchema,
+  body: bodySchema,
+  signed: z.string().optional(),
+});
 
 export class OrderedTransaction {
-  /** The id of its latest request. */
-  request = '';
+  behind: SentTransaction['behind'];
+  nodeError: string | undefined;
+  expiry: Disposable | undefined;
   /** Why the node does not have the signed transaction yet. */
-  trouble: RequestError | undefined;
+  trouble: MpcError | undefined;
   /** Settles when a request with a lower nonce has taken the place of the earlier one, or cannot. */
   moving: Promise<void> | undefined;
   /** Changes with `trouble`, and at the end. */
@@ -64,34 +90,55 @@ export class OrderedTransaction {
     readonly id: string,
     public head: Head,
   ) {}
+
+  get request(): string {
+    return this.head.request ?? '';
+  }
 }
 
-/** How long an end is kept. A node keeps a transaction whose nonce is not due for so long. */
+/** How long an end is kept that a caller has received. A node keeps a transaction whose nonce is not due for so long. */
 const KEPT_MILLIS = 3 * 3_600_000;
 
 /** The transactions of one account share their nonces, whichever client orders them. */
 export const accountOf = ({ chain, from }: Pick<Head, 'chain' | 'from'>): string => `${chain} ${from}`;
 
 export class TransactionStore {
-  readonly #clock: DaemonContext['clock'];
+  /** The alerts of the outboxes, by account. */
+  readonly problems = new Map<string, string>();
+  readonly #context: DaemonContext;
   readonly #shelf: Shelf<z.output<typeof storedSchema>>;
+  /** The last states of transactions, by the ids of their requests. They outlast the orders. */
+  readonly #outcomes: Shelf<SentTransaction>;
   readonly #byName = new Map<string, OrderedTransaction>();
+  readonly #byRequest = new Map<string, OrderedTransaction>();
   readonly #byAccount = new Map<string, Set<OrderedTransaction>>();
 
-  constructor({ journal, clock }: Pick<DaemonContext, 'journal' | 'clock'>) {
-    this.#clock = clock;
-    this.#shelf = journal.shelf('ethereum transactions', storedSchema);
+  constructor(context: DaemonContext) {
+    this.#context = context;
+    this.#shelf = context.journal.shelf('ethereum transactions', storedSchema);
+    this.#outcomes = context.journal.shelf('ethereum outcomes', transactionField);
     for (const id of this.#shelf.keys()) {
       const head = this.#shelf.get(id)?.head;
-      if (head === undefined) continue;
-      const ordered = this.#index(new OrderedTransaction(id, head));
-      if (head.ended !== undefined) this.#forgetLater(ordered, head.ended);
+      if (head !== undefined) this.#track(this.#index(new OrderedTransaction(id, head)));
     }
   }
 
-  /** Those that have not ended. */
-  get open(): OrderedTransaction[] {
-    return [...this.#byAccount.values()].flatMap((all) => [...all].filter(isOpen));
+  get all(): OrderedTransaction[] {
+    return [...this.#byAccount.values()].flatMap((all) => [...all]);
+  }
+
+  ofRequest(id: string): OrderedTransaction | undefined {
+    return this.#byRequest.get(id);
+  }
+
+  /** The field `transaction` of the request `id`. */
+  describe(id: string): SentTransaction | undefined {
+    const ordered = this.ofRequest(id);
+    if (ordered === undefined || !isWatched(ordered)) return this.#outcomes.getIfIntact(id);
+    const { head, behind, nodeError } = ordered;
+    return isPending(ordered)
+      ? { ...summaryOf(head), stopped: head.stopped, behind, nodeError }
+      : summaryOf(head);
   }
 
   /** The latest transaction of that name. */
@@ -114,17 +161,53 @@ export class TransactionStore {
     return this.#index(new OrderedTransaction(head.idempotencyKey, head));
   }
 
-  change(ordered: OrderedTransaction, fields: Partial<Head>, body = this.bodyOf(ordered)): void {
-    if (body === undefined) return;
+  /** The signed transaction in hex, while the outbox watches it. */
+  signedOf({ id }: OrderedTransaction): string | undefined {
+    return this.#shelf.get(id)?.signed;
+  }
+
+  change(ordered: OrderedTransaction, fields: Partial<Head>, body?: Body, signed?: string): void {
+    const stored = this.#shelf.get(ordered.id);
+    if (stored === undefined) return;
     const head = { ...ordered.head, ...fields };
-    this.#shelf.put(
-      ordered.id,
-      { head, body },
-      head.ended === undefined ? undefined : head.ended + KEPT_MILLIS,
-    );
+    const kept = isWatched({ head }) ? (signed ?? stored.signed) : undefined;
+    this.#shelf.put(ordered.id, { head, body: body ?? stored.body, signed: kept }, this.#keptUntil(head));
+    const isNews = head.state !== ordered.head.state || head.replacedBy !== ordered.head.replacedBy;
+    this.#byRequest.delete(ordered.request);
     ordered.head = head;
-    if (fields.ended !== undefined) this.#forgetLater(ordered, fields.ended);
+    this.#track(ordered);
+    if (isNews)
+      this.#context.record({ event: 'transaction', request: ordered.request, transaction: summaryOf(head) });
     ordered.news.changed();
+  }
+
+  /** Moves a transaction of the outbox to `state`, and ends its order with the answer that follows from it. */
+  advance(ordered: OrderedTransaction, state: TransactionState, fields: Partial<Head> = {}): void {
+    if (state === ordered.head.state && Object.keys(fields).length === 0) return;
+    const { request } = ordered;
+    const head = { ...ordered.head, ...fields, state };
+    const nodeError = state === 'refused' ? ordered.nodeError : undefined;
+    const error = failureOf(head, nodeError);
+    if (!isWatched({ head }))
+      this.#outcomes.put(
+        request,
+        { ...summaryOf(head), nodeError },
+        this.#now + this.#context.settings.keepResultsMillis,
+      );
+    const body = error === undefined ? { result: head.hash! } : { request, error, isByRules: false };
+    this.change(ordered, { ...head, ended: head.ended ?? this.#now }, body);
+  }
+
+  /** Ends the sending. A transaction whose bytes never left is withdrawn, now or when it is signed. */
+  stop(ordered: OrderedTransaction): void {
+    if (ordered.head.state === 'queued' && !ordered.head.offered) this.advance(ordered, 'withdrawn');
+    else this.change(ordered, { stopped: true });
+  }
+
+  /** Gives up on a transaction that is no longer sent, and about whose used nonce the node tells nothing. */
+  abandonIfOld(ordered: OrderedTransaction): void {
+    if (boundsOf(this.#context.clock).settled > ordered.head.since + this.#context.settings.keepResultsMillis)
+      this.advance(ordered, ordered.head.state!, { final: true });
   }
 
   /** Forgets a transaction for which nobody was asked. */
@@ -140,17 +223,72 @@ export class TransactionStore {
     return ordered;
   }
 
-  #forgetLater(ordered: OrderedTransaction, ended: number): void {
-    const left = Math.min(ended + KEPT_MILLIS - this.#clock.now().getTime(), KEPT_MILLIS);
-    this.#clock.after(left, () => this.#forget(ordered));
+  #keptUntil(head: Head): number | undefined {
+    if (head.ended === undefined || isWatched({ head })) return undefined;
+    const isUnheard = head.told === undefined && head.hash !== undefined;
+    return head.ended + Math.max(KEPT_MILLIS, isUnheard ? this.#context.settings.keepResultsMillis : 0);
+  }
+
+  /** Keeps the order in memory for as long as the journal has it. */
+  #track(ordered: OrderedTransaction): void {
+    this.#byRequest.set(ordered.request, ordered);
+    ordered.expiry?.[Symbol.dispose]();
+    if (this.#keptUntil(ordered.head) === undefined) return;
+    ordered.expiry = this.#context.clock.after(KEPT_MILLIS, () =>
+      this.#shelf.has(ordered.id) ? this.#track(ordered) : this.#forget(ordered),
+    );
+  }
+
+  get #now(): number {
+    return boundsOf(this.#context.clock).latest;
   }
 
   #forget(ordered: OrderedTransaction): void {
     const [{ name }, account] = [ordered.head, accountOf(ordered.head)];
     if (this.#byName.get(name) === ordered) this.#byName.delete(name);
+    this.#byRequest.delete(ordered.request);
     const all = this.#byAccount.get(account);
     if (all?.delete(ordered) && all.size === 0) this.#byAccount.delete(account);
   }
 }
 
 export const isOpen = ({ head }: OrderedTransaction): boolean => head.ended === undefined;
+
+/** Whether the transaction is in the outbox, and its nonce is not known to be used. */
+export const isPending = ({ head }: Pick<OrderedTransaction, 'head'>): boolean =>
+  !head.final && (head.state === 'queued' || head.state === 'sent');
+
+/** Whether the transaction is in the outbox. */
+export const isWatched = ({ head: { state, final } }: Pick<OrderedTransaction, 'head'>): boolean =>
+  !final && state !== undefined && state !== 'refused' && state !== 'withdrawn';
+
+/** The store of a daemon. It serves `cancel` and `requests` also while the settings name no API. */
+export const transactionsOf = memoized((context: DaemonContext) => new TransactionStore(context));
+
+const summaryOf = ({ hash, nonce, state, replacedBy }: Head): SentTransaction => ({
+  hash: hash!,
+  nonce: Number(nonce),
+  state: state!,
+  replacedBy,
+});
+
+/** The error that callers get in the place of the hash. */
+export function failureOf(
+  { state, hash, nonce, stopped, replacedBy = 'another transaction' }: Head,
+  nodeError?: string,
+): { code: ErrorCode; message: string; hint: string } | undefined {
+  const but = `the transaction ${hash} is signed, but`;
+  const hint = `the transaction stays valid until the account has used the nonce ${nonce}: give that nonce when you order it again`;
+  if (state === 'refused')
+    return { code: 'UNREACHABLE', message: `${but} the node refuses it: ${nodeError}`, hint };
+  if (state === 'withdrawn')
+    return { code: 'INTERRUPTED', message: `${but} was withdrawn before it was sent`, hint };
+  if (state === 'replaced')
+    return {
+      code: 'DISAGREEMENT',
+      message: `${but} ${replacedBy} has used its nonce ${nonce}`,
+      hint: 'look at that transaction before you pay again',
+    };
+  if (!stopped || (state !== 'queued' && state !== 'sent')) return undefined;
+  return { code: 'UNDECIDED', message: `${but} its sending was stopped, and a node may have it`, hint };
+}

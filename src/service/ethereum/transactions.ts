@@ -1,33 +1,42 @@
 /**
  * The transactions that clients order by their fields. Tools give up while people decide, and call again. So equal calls of a client
  * are one order until a caller has been told its end, and nonce, gas and fees are filled once. An order goes on without its callers,
- * also after a restart: it is in the journal before its lasting request is made.
+ * also after a restart: it is in the journal before its lasting request is made. The outbox sends what is signed.
  */
+
 import { createHash, randomUUID } from 'node:crypto';
 import { transactionHash, unsignedTransaction, withNonce } from '../../content/ethereum/unsigned.js';
+import { boundsOf, pause } from '../../core/clock.js';
 import { Semaphore } from '../../core/condition.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
+import { behindText } from '../../core/sent-transaction.js';
+import { MAX_PREDECESSORS } from '../../storage/audit/fields.js';
 import { INTERNAL } from '../clients/client-errors.js';
-import { REMEMBERED_MILLIS } from '../clients/requests.js';
 import { ClientSession, type ClientsContext } from '../clients/session.js';
-import { notKept } from '../lasting.js';
+import { notKept, undecided } from '../lasting.js';
 import { successorKey, turnToEnd } from '../successors.js';
 import type { Account } from './accounts.js';
-import { broadcast } from './broadcast.js';
 import type { ChainNode } from './chain-node.js';
 import { feesOf, gasOf, nodeFor, type TransactionOrder } from './fill.js';
 import { checkUnused, freeNonce, giveHeadStart } from './nonces.js';
-import { RequestError, signedBy, signingOrder, stillOpen } from './signing.js';
+import { Outbox, TICK_MILLIS } from './outbox.js';
+import { RequestError, signedBy, signingOrder, stillOpen, stillQueued } from './signing.js';
 import {
   accountOf,
+  failureOf,
   type Head,
   isOpen,
+  isPending,
+  isWatched,
   type OrderedTransaction,
-  TransactionStore,
+  type TransactionStore,
+  transactionsOf,
 } from './transaction-store.js';
 
 /** After any error forge repeats a call four times within ten seconds. People are not to be asked each time. */
 const ECHO_MILLIS = 15_000;
+/** How long an end that no caller has received answers equal calls. */
+const UNHEARD_MILLIS = 3_600_000;
 
 export interface TransactionsOptions {
   readonly context: ClientsContext;
@@ -38,7 +47,7 @@ export interface TransactionsOptions {
   readonly warn: (error: MpcError) => void;
 }
 
-/** One who waits for the end of an order. */
+/** One who waits for the end of an order. The calls of a batch have the same caller. */
 export interface Caller {
   readonly session: ClientSession;
   /** Ends the waiting, and not the order. */
@@ -55,18 +64,33 @@ export class Transactions {
   readonly #beginning = new Map<string, Promise<OrderedTransaction>>();
   /** By account: one at a time chooses a nonce. */
   readonly #turns = new Map<string, Semaphore>();
+  readonly #outboxes = new Map<string, Outbox>();
+  /** The names of the payments without a nonce in each batch. */
+  readonly #batches = new WeakMap<Caller, Set<string>>();
 
   /** Takes up the orders that the journal has. */
   constructor(options: TransactionsOptions) {
     this.#options = options;
     this.#service = options.context.service;
-    this.#store = new TransactionStore(this.#service.context);
-    for (const ordered of this.#store.open) {
-      const { owner, idempotencyKey } = ordered.head;
-      ordered.request = this.#service.daemon.lasting.repeated(owner, { idempotencyKey })?.id ?? '';
-      if (ordered.request === '') this.#store.remove(ordered);
-      else this.#follow(ordered);
+    this.#store = transactionsOf(this.#service.context);
+    for (const ordered of this.#store.all) this.#resume(ordered);
+  }
+
+  #resume(ordered: OrderedTransaction): void {
+    const { owner, idempotencyKey, sends, hash, state, offered } = ordered.head;
+    if (state === undefined && (isOpen(ordered) || (sends && hash !== undefined))) {
+      const lasting = this.#service.daemon.lasting.repeated(owner, { idempotencyKey });
+      // Version 0.3.0 sent at once what was signed, and kept no bytes when a node had them.
+      if (lasting !== undefined)
+        this.#store.change(ordered, {
+          request: lasting.id,
+          offered: offered ?? lasting.state === 'done',
+          state: hash === undefined ? undefined : 'sent',
+        });
     }
+    if (!isOpen(ordered)) this.#watch(ordered);
+    else if (ordered.request === '') this.#store.remove(ordered);
+    else this.#follow(ordered);
   }
 
   /** The signed transaction, or with `sends` its hash once the node has it. Throws {@link RequestError} once there is a request. */
@@ -77,40 +101,80 @@ export class Transactions {
       typeof value === 'bigint' ? String(value) : value,
     );
     const name = createHash('sha256').update(text.toLowerCase()).digest('hex');
-    let same = this.#beginning.get(name) ?? this.#answering(name);
-    if (same === undefined) {
-      same = this.#begin({ owner, name, chain, from, key, path, sends }, order).finally(() =>
-        this.#beginning.delete(name),
-      );
-      this.#beginning.set(name, same);
+    if (sends && order.nonce === undefined) this.#checkBatch(caller, name);
+    try {
+      let same = this.#beginning.get(name) ?? this.#answering(name);
+      if (same === undefined) {
+        same = this.#begin({ owner, name, chain, from, key, path, sends }, order).finally(() =>
+          this.#beginning.delete(name),
+        );
+        this.#beginning.set(name, same);
+      }
+      return await this.#endOf(await same, caller);
+    } catch (cause) {
+      if (cause instanceof RequestError) throw cause;
+      return undecided(this.#store.named(name)?.head.request)(cause);
     }
-    return await this.#endOf(await same, caller);
+  }
+
+  /** Equal calls in one batch are no repetition, and a later repetition could not tell them apart. */
+  #checkBatch(caller: Caller, name: string): void {
+    const names = this.#batches.get(caller) ?? new Set<string>();
+    if (names.has(name))
+      throw new MpcError(
+        'USAGE',
+        'the batch has an equal payment before this one, and only that one is made',
+        {
+          hint: 'send equal payments one after the other, or give each a nonce',
+        },
+      );
+    this.#batches.set(caller, names.add(name));
   }
 
   /** The earlier order that answers an equal call. */
   #answering(name: string): OrderedTransaction | undefined {
     const ordered = this.#store.named(name);
-    if (ordered?.head.ended === undefined) return ordered;
-    const { ended, told, nonceIs } = ordered.head;
+    if (ordered === undefined) return undefined;
+    const { ended, told, nonceIs, hash, stopped } = ordered.head;
+    // A node would refuse a second signature of the same transaction, and mine the first.
+    if (nonceIs === 'given' && isPending(ordered)) return stopped ? undefined : ordered;
+    if (ended === undefined) return ordered;
     // Two equal calls without a nonce, one after the other, are two payments.
-    const until =
-      told === undefined ? ended + REMEMBERED_MILLIS : nonceIs === 'given' ? told + ECHO_MILLIS : undefined;
-    if (until === undefined || this.#now >= until) return undefined;
-    const body = this.#store.bodyOf(ordered);
+    const answers =
+      told === undefined
+        ? hash !== undefined || !this.#isOver(ended + UNHEARD_MILLIS)
+        : nonceIs === 'given' && !this.#isOver(told + ECHO_MILLIS);
+    const body = answers ? this.#store.bodyOf(ordered) : undefined;
     return body === undefined || ('error' in body && body.isByRules) ? undefined : ordered;
   }
 
   async #endOf(ordered: OrderedTransaction, { signal, whenTold }: Caller): Promise<string> {
     const { trouble } = ordered;
-    await ordered.news.until(() => !isOpen(ordered) || ordered.trouble !== trouble, signal).catch(() => {});
-    if (isOpen(ordered)) throw ordered.trouble ?? stillOpen(ordered.request);
+    const isUndecided = (): boolean => isPending(ordered) && ordered.head.stopped === true;
+    await ordered.news
+      .until(() => !isOpen(ordered) || isUndecided() || ordered.trouble !== trouble, signal)
+      .catch(() => {});
+    const { request, head, behind } = ordered;
+    // Equal calls get this error until the nonce is used, so a program that retries does not pay twice.
+    if (isUndecided()) throw new RequestError(request, failureOf(head)!);
+    if (head.ended === undefined) {
+      if (head.state === undefined) throw stillOpen(request);
+      if (behind !== undefined) throw stillQueued(request, head, `it ${behindText(behind)}`);
+      throw ordered.trouble ?? stillQueued(request, head, 'no node has it yet');
+    }
+    const body = this.#store.bodyOf(ordered);
     await this.#service.context.synced();
     whenTold(() => {
       if (ordered.head.told === undefined) this.#store.change(ordered, { told: this.#now });
     });
-    const body = this.#store.bodyOf(ordered);
     if (body === undefined || 'message' in body) throw notKept();
     if ('error' in body) throw new RequestError(body.request, body.error);
+    if (head.told === undefined && this.#isOver(head.ended + UNHEARD_MILLIS))
+      throw new RequestError(request, {
+        code: 'DISAGREEMENT',
+        message: `an equal call has made the transaction ${head.hash} more than an hour ago, and no caller has received its result`,
+        hint: 'look at that transaction: the next equal call is a new payment',
+      });
     return body.result;
   }
 
@@ -144,14 +208,16 @@ export class Transactions {
         nonce: String(nonce),
         nonceIs,
         idempotencyKey: `json-rpc-${randomUUID()}`,
-        since: this.#now,
+        since: clock.now().getTime(),
+        offered: false,
       },
       message,
     );
     try {
       await this.#ask(ordered, message);
     } catch (error) {
-      this.#store.remove(ordered);
+      // The storage has failed, and the next start may find the request.
+      if (asMpcError(error).code !== 'UNDECIDED') this.#store.remove(ordered);
       throw error;
     }
     this.#follow(ordered);
@@ -159,47 +225,68 @@ export class Transactions {
   }
 
   async #ask(ordered: OrderedTransaction, message: Uint8Array, timeout?: number): Promise<void> {
-    const { owner, idempotencyKey, key, path } = ordered.head;
+    const { owner, idempotencyKey, key, path, predecessors } = ordered.head;
     const order = {
       ...signingOrder({ key, path }, 'ethereum', message),
       idempotencyKey,
       detach: true,
       timeout,
     };
-    ordered.request = (await this.#sessionOf(owner).ask('sign', order)).id;
+    const { id } = await this.#sessionOf(owner).signInPlaceOf(predecessors, order);
+    this.#store.change(ordered, { request: id });
   }
 
   /** Brings an order to its end, unless the daemon ends first. */
   #follow(ordered: OrderedTransaction): void {
     const { signal } = this.#service.context;
-    void this.#carryOut(ordered)
-      .catch((cause: unknown) => (signal.aborted ? undefined : this.#fail(ordered, asMpcError(cause))))
-      .catch((cause: unknown) => signal.aborted || this.#options.warn(asMpcError(cause)));
+    this.#carryOut(ordered).catch(
+      (cause: unknown) => signal.aborted || this.#options.warn(asMpcError(cause)),
+    );
   }
 
-  async #carryOut(ordered: OrderedTransaction): Promise<void> {
-    const { nodeOf, warn } = this.#options;
+  async #carryOut(ordered: OrderedTransaction, tries = 3): Promise<void> {
+    const { clock, signal } = this.#service.context;
+    try {
+      if (ordered.head.state === undefined) await this.#sign(ordered);
+    } catch (cause) {
+      signal.throwIfAborted();
+      const isSigned = this.#service.daemon.lasting.entry(ordered.request)?.state === 'done';
+      if (!isSigned || tries === 1) return await this.#fail(ordered, asMpcError(cause));
+      // One failed read of the journal must not drop an approved payment.
+      await pause(clock, TICK_MILLIS, signal);
+      return await this.#carryOut(ordered, tries - 1);
+    }
+    this.#watch(ordered);
+    while (isOpen(ordered)) await ordered.news.next();
+    if (ordered.head.state === 'refused' || ordered.head.state === 'withdrawn')
+      await this.#closeGap(ordered.head);
+  }
+
+  async #sign(ordered: OrderedTransaction): Promise<void> {
     const signed = await this.#signed(ordered);
     const hash = await transactionHash(signed);
-    const { request, head } = ordered;
-    if (head.sends)
-      await broadcast(
-        nodeOf(head.chain),
-        { request, signed, hash, nonce: head.nonce },
-        this.#service.context,
-        (error) => {
-          if (ordered.trouble === undefined) warn(error);
-          ordered.trouble = error;
-          ordered.news.changed();
-        },
-      );
-    this.#store.change(ordered, { ended: this.#now, hash }, { result: head.sends ? hash : signed });
+    if (ordered.head.sends) this.#store.change(ordered, { hash, state: 'queued' }, { result: hash }, signed);
+    else this.#store.change(ordered, { ended: this.#now, hash }, { result: signed });
+  }
+
+  /** Hands a signed transaction to the outbox of its account. */
+  #watch(ordered: OrderedTransaction): void {
+    if (isPending(ordered) && ordered.head.stopped) this.#store.stop(ordered);
+    if (!isWatched(ordered)) return;
+    const [{ chain, from }, account] = [ordered.head, accountOf(ordered.head)];
+    const { nodeOf, warn } = this.#options;
+    const emptied = (): void => void this.#outboxes.delete(account);
+    const outbox =
+      this.#outboxes.get(account) ??
+      new Outbox({ service: this.#service, chain, from, node: nodeOf(chain), warn, emptied });
+    this.#outboxes.set(account, outbox);
+    outbox.wake();
   }
 
   async #signed(ordered: OrderedTransaction): Promise<string> {
     for (;;) {
       const { request } = ordered;
-      const client = this.#sessionOf(ordered.head.owner).client.name;
+      const client = this.#service.clients.withId(ordered.head.owner)?.name ?? 'removed';
       const signing = { request, client, kind: 'ethereum', message: this.#messageOf(ordered) } as const;
       try {
         return await signedBy(this.#service, signing, this.#service.context.signal);
@@ -234,6 +321,7 @@ export class Transactions {
       daemon.lasting.isOpen(request) && daemon.lasting.stateOf(daemon.lasting.entry(request)!) === 'waiting';
     const [last] = all
       .filter((each) => each.head.nonceIs === 'movable' && isWaiting(each))
+      .filter(({ head: { predecessors = [] } }) => predecessors.length < MAX_PREDECESSORS)
       .sort((one, other) => Number(BigInt(other.head.nonce) - BigInt(one.head.nonce)));
     if (node === undefined || last === undefined) return;
     const nonce = await freeNonce(node, ended.from, all, context.clock);
@@ -254,9 +342,15 @@ export class Transactions {
       return;
     }
     const message = await withNonce(this.#messageOf(ordered), nonce);
-    this.#store.change(ordered, { nonce: String(nonce), idempotencyKey: successorKey(request) }, { message });
-    const left = head.since + this.#service.context.settings.requestTimeoutMillis - this.#now;
-    await this.#ask(ordered, message, Math.max(1, left));
+    const predecessors = [...(head.predecessors ?? []), request];
+    this.#store.change(
+      ordered,
+      { nonce: String(nonce), idempotencyKey: successorKey(request), predecessors },
+      { message },
+    );
+    const { clock, settings } = this.#service.context;
+    const left = head.since + settings.requestTimeoutMillis - boundsOf(clock).earliest;
+    await this.#ask(ordered, message, Math.min(Math.max(1, Math.round(left)), settings.requestTimeoutMillis));
   }
 
   async #turnOf(account: string): Promise<Disposable> {
@@ -283,7 +377,11 @@ export class Transactions {
     return new ClientSession(this.#options.context, client);
   }
 
+  #isOver(time: number): boolean {
+    return boundsOf(this.#service.context.clock).earliest >= time;
+  }
+
   get #now(): number {
-    return this.#service.context.clock.now().getTime();
+    return boundsOf(this.#service.context.clock).latest;
   }
 }

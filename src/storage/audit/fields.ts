@@ -1,5 +1,7 @@
 /** The fields that the records of an audit log are made of (record.ts). */
+
 import { z } from 'zod';
+import { TRANSACTION_STATES } from '../../core/sent-transaction.js';
 import { MAX_TIME } from '../../core/time-fields.js';
 import { isPartyName, MAX_PARTIES } from '../../crypto/access/policy.js';
 
@@ -85,6 +87,24 @@ export const personalDecision = { ...personalApproval, reason: reason.min(1).max
 
 export { FAILED_STATES } from '../../core/request-states.js';
 
+const transactionHash = z.string().regex(/^0x[0-9a-f]{64}$/, 'not the hash of a transaction');
+/** See `SentTransaction`. */
+export const recordedTransaction = z.strictObject({
+  hash: transactionHash,
+  nonce: z.number().min(0),
+  state: z.enum(TRANSACTION_STATES),
+  replacedBy: transactionHash.optional(),
+});
+export const transactionField = recordedTransaction.extend({
+  stopped: z.literal(true).optional(),
+  behind: z.strictObject({ nonce: z.number(), request: z.string().optional() }).optional(),
+  nodeError: z.string().optional(),
+});
+
+export const MAX_PREDECESSORS = 64;
+/** The ids of the requests that have asked for the same payment with other nonces, the oldest first. */
+export const predecessorsField = z.array(digest).min(1).max(MAX_PREDECESSORS);
+
 /** What a request asks for. From format 4 on, request-id.ts computes the id from these fields. */
 export const request = {
   id,
@@ -107,6 +127,8 @@ export const request = {
   receiver: party.optional(),
   noteHash: digest.optional(),
   details: digest.optional(),
+  /** `details` is their hash. */
+  predecessors: predecessorsField.optional(),
   /** The name of the key at this party, or the name of a new key. Both names are outside the id. */
   keyName: keyName.optional(),
   /** The name that the request gives a stored key. */

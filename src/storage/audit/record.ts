@@ -40,6 +40,7 @@ import {
   reading,
   reason,
   recordable,
+  recordedTransaction,
   request,
   rule,
   rules,
@@ -58,7 +59,7 @@ export { FAILED_STATES, personalApproval, personalDecision, request } from './fi
  * that continue an earlier one, and approvals of people. Format 3 added every erasure of a share with its reason, void set-ups,
  * suspensions, and the client that decides. Format 4 added all that the id of a request is computed from, several quorums for one id,
  * lasting requests, final ends, settings, facts, the terms and holders of keys, and clients. Format 5 added a gate record for every
- * operation, with the rule and the approvers that counted, and commands without a daemon.
+ * operation, with the rule and the approvers that counted, commands without a daemon, predecessors, and sent transactions.
  */
 export const FORMAT_VERSION = 5;
 
@@ -233,6 +234,8 @@ export const recordSchema = z.discriminatedUnion('event', [
    * only other parties have passed theirs, as the initiator says.
    */
   record('undecided', { id, reason, unneeded: z.literal(true).optional() }),
+  /** The transaction that this party sends for a request has a new state. */
+  record('transaction', { request: id, transaction: recordedTransaction }),
   /** All holders have confirmed their shares of a new key, or of a key that was reshared. This party is one of them. */
   record('holders', {
     key,

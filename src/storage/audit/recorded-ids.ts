@@ -57,6 +57,8 @@ function faultOfId(asked: Asked, needsNonce: boolean): string | undefined {
       : undefined;
   if (requestId({ ...asked, nonce }) !== id || (messageHash ?? messageBytes) !== undefined)
     return `tells of another request than ${id}: the id does not fit its fields`;
+  if (asked.predecessors !== undefined && hashOfContent(asked.predecessors.join()) !== details)
+    return `names other predecessors than those in the id ${id}`;
   return made === madeOf(nonce) ? undefined : `says that ${id} was made at another time than its nonce`;
 }
 

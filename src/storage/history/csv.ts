@@ -117,6 +117,8 @@ const COLUMNS: Readonly<Record<string, (row: Row) => string>> = {
   call: ({ call }) => (call === undefined ? '' : String(call + 1)),
   account: fact('account'),
   grave: ({ grave }) => textCell(grave),
+  transactionHash: ({ entry }) => textCell(entry.transaction?.hash),
+  transactionState: ({ entry }) => textCell(entry.transaction?.state),
 };
 
 export const CSV_HEAD = `${Object.keys(COLUMNS).join(',')}\r\n`;

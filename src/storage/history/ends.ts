@@ -3,7 +3,7 @@
 import { unpackCalls } from '../audit/facts.js';
 import { clampedDate } from '../audit/fields.js';
 import type { AuditRecord } from '../audit/record.js';
-import { type Entry, HISTORY_VERSION, type Line } from './entry.js';
+import { type Entry, HISTORY_VERSION, LINE_VERSION, type Line, type Update } from './entry.js';
 
 type RecordOf<E extends AuditRecord['event']> = Extract<AuditRecord, { event: E }>;
 type Asked = RecordOf<'requested' | 'carried' | 'rejection'>;
@@ -16,12 +16,22 @@ type Draft = Omit<Entry, keyof End | 'time'> &
 /** A line that has no place in a file yet. */
 export type NewLine = Omit<Line, 'n'>;
 
+export type NewUpdate = Omit<Update, 'n'>;
+
+export const updateOf = ({ time, request, transaction, n, hash }: RecordOf<'transaction'>): NewUpdate => ({
+  version: HISTORY_VERSION,
+  time,
+  updateOf: request,
+  transaction,
+  record: [n, hash.slice(0, 16)],
+});
+
 /** The present name of a key, for records that tell none. */
 export type KeyNames = (key: string) => string | undefined;
 
-/** Finds a record that ends a request in the text of a log. */
+/** Finds a record that makes a line in the text of a log. */
 export const ENDING =
-  /"event":"(?:done|signed|refreshed|generated|failed|undecided|rejection)"|"decision":"rejected"/;
+  /"event":"(?:done|signed|refreshed|generated|failed|undecided|rejection|transaction)"|"decision":"rejected"/;
 
 /** So many ended requests are remembered, and so many with all that was known of them. */
 const REMEMBERED = 50_000;
@@ -144,7 +154,7 @@ export class Ends {
       .flatMap((message) => [message, ...(message.calls ?? [])])
       .flatMap(({ facts }) => (Array.isArray(facts?.to) ? facts.to : []));
     return {
-      version: HISTORY_VERSION,
+      version: LINE_VERSION,
       time,
       since: draft.since,
       id,

@@ -5,9 +5,12 @@ import { compiled } from '../../core/codec.js';
 import { jsonOf } from '../../core/json.js';
 import { END_STATES } from '../../core/request-states.js';
 import { asciiJson } from '../../core/untrusted.js';
+import { recordedTransaction } from '../audit/fields.js';
 import { MAX_BLOCK_BYTES } from '../files/blocks.js';
 
-export const HISTORY_VERSION = 1;
+export const HISTORY_VERSION = 2;
+/** Version 2 has only added updates, so the lines of requests still have version 1. */
+export const LINE_VERSION = 1;
 
 export { END_STATES };
 export type EndState = (typeof END_STATES)[number];
@@ -69,11 +72,13 @@ export const entrySchema = z.strictObject({
   lacksFacts: flag,
   /** DER, hex. Only receivers have them. */
   signatures: texts,
+  /** What has become of the transaction that this party has sent. It is stored in updates. */
+  transaction: recordedTransaction.optional(),
 });
 export type Entry = z.output<typeof entrySchema>;
 
 export const lineSchema = z.strictObject({
-  version: z.literal(HISTORY_VERSION),
+  version: z.literal(LINE_VERSION),
   ...entrySchema.shape,
   /** The payees of all messages and their calls in lower case, so that a search need not parse a line. */
   payees: texts,
@@ -88,23 +93,37 @@ export const lineSchema = z.strictObject({
 });
 export type Line = z.output<typeof lineSchema>;
 
-/** How each line begins, up to its time. */
-export const LINE_START = `{"version":${HISTORY_VERSION},"time":"`;
+/** A line with a new state of the transaction of an earlier request. */
+const updateSchema = z.strictObject({
+  version: z.literal(HISTORY_VERSION),
+  time,
+  updateOf: z.string(),
+  transaction: recordedTransaction,
+  record: lineSchema.shape.record,
+  n: z.number(),
+});
+export type Update = z.output<typeof updateSchema>;
 
-export const textOf = (line: Line): string => `${asciiJson(line)}\n`;
+export const anyLineSchema = z.discriminatedUnion('version', [lineSchema, updateSchema]);
+export type AnyLine = Line | Update;
+
+/** How the line of a request begins, up to its time. */
+export const LINE_START = `{"version":${LINE_VERSION},"time":"`;
+
+export const textOf = (line: AnyLine): string => `${asciiJson(line)}\n`;
 
 /** The text of a line, or `undefined` if readers would take it for a damaged one. */
-export function checkedTextOf(line: Line): string | undefined {
+export function checkedTextOf(line: AnyLine): string | undefined {
   const text = textOf(line);
-  return text.length < MAX_BLOCK_BYTES && compiled(lineSchema).safeParse(line).success ? text : undefined;
+  return text.length < MAX_BLOCK_BYTES && compiled(anyLineSchema).safeParse(line).success ? text : undefined;
 }
 
 /** The line in `text`, or `undefined` for a damaged one. */
-export function lineIn(text: string): Line | undefined {
+export function lineIn(text: string): AnyLine | undefined {
   try {
     // A byte order mark may stand before the brace.
     const json = jsonOf(text.slice(Math.max(0, text.indexOf('{'))), 'the history', 'FILE');
-    return compiled(lineSchema).safeParse(json).data;
+    return compiled(anyLineSchema).safeParse(json).data;
   } catch {
     return undefined;
   }

@@ -8,8 +8,10 @@ import { AUDIT_FILE, auditFiles } from '../audit/log.js';
 import type { AuditRecord } from '../audit/record.js';
 import { BlockFile } from '../files/blocks.js';
 import { exists } from '../files/files.js';
-import { ENDING, Ends, type KeyNames, type NewLine } from './ends.js';
+import { ENDING, Ends, type KeyNames, type NewLine as NewEnd, type NewUpdate, updateOf } from './ends.js';
 import type { Line } from './entry.js';
+
+export type NewLine = NewEnd | NewUpdate;
 
 /** The newest line of the history. */
 type Mark = Pick<Line, 'time' | 'record'>;
@@ -92,7 +94,7 @@ function* filesAfter(
 
 function lineOf(ends: Ends, record: AuditRecord): NewLine | undefined {
   try {
-    return ends.take(record);
+    return record.event === 'transaction' ? updateOf(record) : ends.take(record);
   } catch {
     // A kept file may be damaged.
     return undefined;

@@ -2,7 +2,7 @@
 import { join } from 'node:path';
 import { BlockFile } from '../files/blocks.js';
 import { exists, listFolder } from '../files/files.js';
-import { type Line, lineIn } from './entry.js';
+import { type AnyLine, lineIn } from './entry.js';
 
 export const historyFolder = (stateFolder: string): string => join(stateFolder, 'history');
 
@@ -31,7 +31,7 @@ export function monthsIn(stateFolder: string, unreadable: Unreadable): string[] 
 }
 
 /** The last sound line of a file. Throws `FILE`. */
-function lastLineOf(path: string): Line | undefined {
+function lastLineOf(path: string): AnyLine | undefined {
   using file = new BlockFile(path);
   for (const block of file.backwards())
     for (const text of block.toString().split('\n').reverse()) {
@@ -42,8 +42,8 @@ function lastLineOf(path: string): Line | undefined {
 }
 
 /** The line that was written last. */
-export function newestLine(stateFolder: string, unreadable: Unreadable): Line | undefined {
-  let newest: Line | undefined;
+export function newestLine(stateFolder: string, unreadable: Unreadable): AnyLine | undefined {
+  let newest: AnyLine | undefined;
   for (const month of monthsIn(stateFolder, unreadable))
     try {
       const last = lastLineOf(monthFile(stateFolder, month));

@@ -7,7 +7,7 @@ import { asMpcError, throwIfAborted } from '../../core/errors.js';
 import { BlockFile } from '../files/blocks.js';
 import { displayPath } from '../files/files.js';
 import type { KeyNames } from './ends.js';
-import { type Entry, entryOf, LINE_START, type Line, lineIn, textOf } from './entry.js';
+import { type AnyLine, type Entry, entryOf, LINE_START, type Line, lineIn, textOf } from './entry.js';
 import { type Filter, isKeyId } from './filter.js';
 import { unwrittenLines } from './from-logs.js';
 import { monthFile, monthOf, monthsIn, newestLine } from './months.js';
@@ -34,6 +34,7 @@ type Needles = readonly (readonly string[])[];
 const field = (name: keyof Line | 'person', value: string): string => `"${name}":"${value}`;
 /** A short needle that begins with a rare letter is found ten times faster than the whole name of a field. */
 const flag = (name: 'replacesEarlier' | 'lacksFacts'): string => name.slice(name.search(/[A-Z]/));
+const UPDATES = [['Of":"']];
 const REPLACES = [[flag('replacesEarlier')]];
 
 /** The requests that match the filter. Throws the reason of the signal. */
@@ -103,16 +104,23 @@ async function* linesWith(
   const newest = newestLine(source.folder, () => {});
   /** For requests with several lines, what tells the newest line. */
   const latest = new Map<string, string>();
-  for (const { block, path } of blocksOf(newest, times, source)) {
+  /** The updates of requests whose own lines are still to come. */
+  const updates = new Map<string, string[]>();
+  for (const { block, path, isLater } of blocksOf(newest, times, source)) {
     await setImmediate();
     throwIfAborted(source.signal);
     // Another program may have written the JSON anew, with spaces.
-    const isAsWritten = block.subarray(0, 2 * LINE_START.length).includes(LINE_START);
+    const isAsWritten = /\{"version":\d,"time":"/.test(block.toString('latin1', 0, 2 * LINE_START.length));
+    for (const text of textsWith(block, isAsWritten ? UPDATES : [], {}).reverse()) {
+      const id = /"updateOf":\s*"(\w+)"/.exec(text)?.[1];
+      if (id !== undefined) updates.set(id, [...(updates.get(id) ?? []), text]);
+    }
     const linesOf = function* (wanted: Needles, within: Filter): Generator<Line> {
+      if (isLater) return;
       for (const text of textsWith(block, isAsWritten ? wanted : [], within).reverse()) {
         const line = lineIn(text);
         // A daemon may have written lines since this search has read their records in the audit log.
-        if (line !== undefined && line.n <= (newest?.n ?? 0)) yield line;
+        if (line !== undefined && 'id' in line && line.n <= (newest?.n ?? 0)) yield line;
         // The daemon may be writing the last line.
         if (line === undefined && /\w/.test(text) && text.endsWith('\n'))
           source.warn(`${displayPath(path)} has damaged lines, which were passed over`);
@@ -122,19 +130,32 @@ async function* linesWith(
       for (const { id, record, replacesEarlier } of linesOf(REPLACES, {}))
         if (replacesEarlier && !latest.has(id)) latest.set(id, record[1]);
     for (const line of linesOf(needles(), times))
-      if ((latest.get(line.id) ?? line.record[1]) === line.record[1]) yield line;
+      if ((latest.get(line.id) ?? line.record[1]) === line.record[1])
+        yield updated(line, updates.get(line.id));
+    if (updates.size > 0)
+      for (const [, id] of block.toString('latin1').matchAll(/"id":"(\w+)"/g)) updates.delete(id!);
   }
 }
 
-/** Blocks of lines, the newest first: what only the audit log tells so far, and then the files of the months. */
+/** The line with the newest state of its transaction. Updates that only the audit log has are the newest, and have the number 0. */
+function updated(line: Line, texts: readonly string[] | undefined): Line {
+  if (texts === undefined) return line;
+  const place = ({ n }: AnyLine): number => n || Number.MAX_SAFE_INTEGER;
+  const [newest] = texts
+    .flatMap((text) => lineIn(text) ?? [])
+    .sort((one, other) => place(other) - place(one));
+  return { ...line, transaction: newest?.transaction };
+}
+
+/** Blocks of lines, the newest first: what only the audit log tells so far, and then the files of the months. Of later months only updates count. */
 function* blocksOf(
-  newest: Line | undefined,
+  newest: AnyLine | undefined,
   { since, until }: Filter,
   { folder, warn, nameOf }: SearchOptions,
-): Generator<{ readonly block: Buffer; readonly path: string }> {
+): Generator<{ readonly block: Buffer; readonly path: string; readonly isLater?: boolean }> {
   const unreadable = (error: unknown): void => warn(`${asMpcError(error).message}, and was passed over`);
   const months = monthsIn(folder, unreadable).filter((month) =>
-    isWithin(month, { since: since && monthOf(since), until: until && monthOf(until) }),
+    isWithin(month, { since: since && monthOf(since) }),
   );
   try {
     for (const lines of unwrittenLines(folder, newest, nameOf)) {
@@ -144,13 +165,15 @@ function* blocksOf(
   } catch (error) {
     unreadable(error);
   }
-  for (const path of months.map((month) => monthFile(folder, month)))
+  for (const month of months) {
+    const [path, isLater] = [monthFile(folder, month), month > monthOf(until ?? month)];
     try {
       using file = new BlockFile(path);
-      for (const block of file.backwards()) yield { block, path };
+      for (const block of file.backwards()) yield { block, path, isLater };
     } catch (error) {
       unreadable(error);
     }
+  }
 }
 
 /** The lines of a block that have the needles, and whose times are not plainly outside those of the filter. */

@@ -17,6 +17,7 @@ import { relay } from '../../support/approvals/statements.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import {
   assertAgreement,
+  type Daemons,
   DaemonsWithKey,
   failure,
   hasRequests,
@@ -151,4 +152,76 @@ test('a peer with a passkey cannot fill the log with rejections of invented requ
   assert.equal(recordsOf(daemons, 'charlie', 'rejection').length, MAX_RELAYED + 1, 'ann has her own quota');
   await send('alice', charlie, 'request', { content });
   assert.equal(charlie.audit.begun('alice').endOf(surplus.id), 'rejected');
+});
+
+/** A request that takes the place of `first`, which alice makes and then cancels. */
+async function moved(daemons: Daemons, first: Request): Promise<Request> {
+  const alice = daemons.at('alice').daemon;
+  const cancelled = failure(alice.ask(first, nobody()));
+  const id = await waitingAt(daemons.at('bob'));
+  await alice.lasting.cancel(id);
+  await cancelled;
+  await hasRequests(daemons.at('bob'), 0);
+  return { ...first, nonce: first.nonce.with(15, first.nonce[15]! ^ 1), predecessors: [id] } as Request;
+}
+
+test('a late rejection of a predecessor ends its successor, and no initiator gets another one past a peer', async () => {
+  const { daemons, sharing } = await shared.make();
+  await daemons.startAll({ policy });
+  const first = signContent(sharing, ANY);
+  const second = await moved(daemons, first);
+  assert.notEqual(
+    describeRequest('alice', second).id,
+    describeRequest('alice', { ...first, nonce: second.nonce }).id,
+  );
+  const asked = failure(daemons.at('alice').daemon.ask(second, nobody()));
+  const id = await waitingAt(daemons.at('bob'));
+  relay('charlie', daemons.at('bob'), messageOf(daemons.at('bob'), first));
+  await settled();
+  assert.equal(daemons.at('bob').audit.unfinished().has(id), false);
+  assert.match((await asked).message, /cleo has rejected the request/);
+  await daemons.at('bob').context.synced();
+  const bob = await daemons.restart('bob');
+  const third = { ...second, nonce: signContent(sharing).nonce };
+  await send('alice', bob, 'request', { content: third, toAll: true });
+  await settled();
+  assert.equal(bob.audit.begun('alice').endOf(describeRequest('alice', third).id), 'rejected');
+});
+
+test("the rejection of a client's cancelled transaction is kept for a successor that is still to come", async () => {
+  const { daemons, sharing } = await shared.make();
+  const bob = await daemons.start('bob', { policy });
+  const items = [{ kind: 'ethereum', path: [], message: Uint8Array.of(1) }];
+  const first = { ...signContent(sharing, ANY), client: 'tools', items } as Request;
+  const { id, made } = describeRequest('alice', first);
+  bob.context.record({
+    event: 'begun',
+    from: 'alice',
+    forgotten: 0,
+    requests: [`${id.slice(0, 32)} ${made} cancelled`],
+  });
+  for (const _ of [1, 2]) relay('charlie', bob, messageOf(bob, first));
+  const { decisions } = bob.context.statements;
+  using _open = decisions.open('successor', 'sign', {
+    from: 'alice',
+    facts: { summary: '', predecessors: [id] },
+  });
+  await bob.context.synced();
+  assert.deepEqual(
+    [decisions.rejectionOf('successor')?.approval.person, recordsOf(daemons, 'bob', 'rejection').length],
+    ['cleo', 1],
+  );
+});
+
+test("an operator's rejection holds for the successors of the request", async () => {
+  const { daemons, sharing } = await shared.make();
+  let asked = 0;
+  await daemons.start('bob', {
+    approval: async () => ({ decision: asked++ === 0 ? 'rejected' : 'approved', by: 'user' }),
+  });
+  const { daemon } = await daemons.start('alice');
+  const first = signContent(sharing);
+  await failure(daemon.ask(first, nobody()));
+  const second = { ...signContent(sharing), predecessors: [describeRequest('alice', first).id] };
+  assert.match((await failure(daemon.ask(second, nobody()))).message, /the same payment was rejected/);
 });

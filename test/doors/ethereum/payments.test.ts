@@ -6,7 +6,7 @@ import { Transaction } from 'ethers';
 import { FOUNDRY_MILLIS } from '#src/doors/http/ethereum.js';
 import { HEAD_START_MILLIS } from '#src/service/ethereum/nonces.js';
 import { nobody } from '../../support/daemons/daemons.js';
-import { JsonRpcDoor, PAYEE, REJECTED, type Way } from '../../support/daemons/json-rpc.js';
+import { type Answer, JsonRpcDoor, PAYEE, REJECTED, type Way } from '../../support/daemons/json-rpc.js';
 import { APPROVED } from '../../support/daemons/lasting.js';
 import { until } from '../../support/until.js';
 
@@ -174,16 +174,51 @@ test('a caller of a batch that hangs up is not told of the payment that has ende
   assert.deepEqual(paid(), ['0: 1', '2: 3', '1: 2']);
 });
 
-test('an end that nobody has fetched answers equal calls for ten minutes only', async (t) => {
+test('an end that nobody has fetched answers equal calls for an hour only', async (t) => {
   door.decide(await abandon(1), REJECTED);
   await door.open(0);
   t.after(() => Object.assign(pair, { ahead: 0 }));
   // The end is stored when a further payment gets the nonce.
   door.decision = APPROVED;
   await pay(2);
-  pair.ahead = 10 * 60_000;
+  pair.ahead = 60 * 60_000;
   await pay(1);
   assert.equal(asked(), 3);
+});
+
+test('a hash that nobody has fetched answers for an hour; later an error names it, and then the call is new', async (t) => {
+  t.after(() => Object.assign(pair, { ahead: 0 }));
+  for (const value of [1, 2]) {
+    const id = await abandon(value);
+    door.decide(id);
+    await until(async () => (await pair.stateOf(id)).transaction?.state === 'mined', 'the payment is mined');
+  }
+  const [first, second] = node.of(account.from).map(({ hash }) => hash);
+  // The system clock is ahead, and at most 55 minutes are known to have passed.
+  pair.ahead = 5 * 3_600_000;
+  clock.bounds = () => ({ earliest: Date.now() + 55 * 60_000, latest: Date.now() + pair.ahead, settled: 0 });
+  const { result } = await pay(1);
+  delete clock.bounds;
+  assert.equal(result, first);
+  assert.match((await pay(2)).error!.message, new RegExp(`has made the transaction ${second}`));
+  door.decision = APPROVED;
+  await pay(2);
+  assert.deepEqual(paid(), ['0: 1', '1: 2', '2: 2']);
+});
+
+test('of equal payments without a nonce in one batch, only the first is made', async () => {
+  door.decision = APPROVED;
+  const batch = [1, 1, 2, 1].map((value, id) => ({
+    jsonrpc: '2.0',
+    id,
+    method: 'eth_sendTransaction',
+    params: [{ from: account.from, to: PAYEE, value }],
+  }));
+  const answers: Answer[] = JSON.parse((await door.post(JSON.stringify(batch), account)).text);
+  assert.deepEqual(
+    [answers.map(({ error }) => error?.code), asked()],
+    [[undefined, -32602, undefined, -32602], 2],
+  );
 });
 
 test('a call with a nonce gets its rejection again for some seconds, as forge repeats it', async (t) => {
@@ -268,7 +303,8 @@ test('the id that a caller was told withdraws its payment, also after the paymen
   const [, moved] = await door.open(2);
   door.decide(first, REJECTED);
   await pair.endOf(moved!);
-  await door.open(1);
+  const [last = ''] = await door.open(1);
+  assert.deepEqual(pair.bob.audit.unfinished().get(last)?.request.predecessors, [third, moved]);
   await pair.sessionOf(door.client).run('cancel', { id: third });
   assert.deepEqual(door.openNow, []);
   assert.match((await calls[2]!).error!.message, /the client tools has withdrawn it/);
@@ -303,7 +339,7 @@ test('the withdrawal of a moved payment that is signed is too late', async () =>
   door.decision = APPROVED;
   door.decide(first, REJECTED);
   await Promise.all(calls);
-  await assert.rejects(pair.run('cancel', { id: second }, nobody()), /too late: .* is done/);
+  await assert.rejects(pair.run('cancel', { id: second }, nobody()), /too late/);
   const { status, text } = await door.post('', { withdraws: second });
   assert.deepEqual([status, JSON.parse(text).state], [409, 'done']);
 });
@@ -359,14 +395,14 @@ test("a node's refusal ends a payment and frees its nonce, unless the node has t
 test('a payment that the node calls known is sent, also if the node does not find it', async () => {
   door.decision = APPROVED;
   const words = ['already known', 'AlreadyKnown', 'Known transaction', 'transaction already imported'];
-  const answer = (value: number, message: string) => {
+  const answer = (value: number, message: string, fields?: object) => {
     node.instead = (method, response) =>
       method === 'eth_sendRawTransaction' &&
       response.end(JSON.stringify({ error: { code: -32000, message } }));
-    return pay(value);
+    return pay(value, fields);
   };
   for (const [at, message] of words.entries()) assert.match(`${(await answer(at, message)).result}`, /^0x/);
-  assert.equal((await answer(9, 'unknown transaction type')).error?.code, -32000);
+  assert.equal((await answer(9, 'unknown transaction type', { nonce: 0 })).error?.code, -32005);
 });
 
 test('a node that limits its calls has refused nothing, and has made no order', async () => {

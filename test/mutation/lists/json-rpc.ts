@@ -12,6 +12,11 @@ const inTest =
   });
 const [call, payment] = [inTest('doors/ethereum/calls'), inTest('doors/ethereum/payments')];
 
+const [outbox, rejection] = [
+  inTest('doors/ethereum/outbox'),
+  inTest('daemon/approvals/rejections-everywhere'),
+];
+
 const [DOOR, SERVICE] = ['doors/http/ethereum', 'service/ethereum'];
 
 export const mutants: readonly Mutant[] = [
@@ -84,13 +89,13 @@ export const mutants: readonly Mutant[] = [
   payment(
     'an end that nobody has got answers no call',
     `${SERVICE}/transactions`,
-    ['ended + REMEMBERED_MILLIS', 'undefined'],
+    ['hash !== undefined || !this.#isOver(ended + UNHEARD_MILLIS)', 'false'],
     'a payment goes on without its caller',
   ),
   payment(
     'a second equal payment is the first',
     `${SERVICE}/transactions`,
-    ["nonceIs === 'given'", 'true'],
+    [": nonceIs === 'given'", ': true'],
     'a payment goes on without its caller',
   ),
   payment(
@@ -102,7 +107,7 @@ export const mutants: readonly Mutant[] = [
   payment(
     'an open payment holds no nonce',
     `${SERVICE}/nonces`,
-    ['if (head.ended === undefined) return true;', ';'],
+    ['head.ended === undefined || isWatched(each)', 'isWatched(each)'],
     'payments at the same time get different nonces',
   ),
   payment(
@@ -116,5 +121,47 @@ export const mutants: readonly Mutant[] = [
     'service/successors',
     ['order: `end ', 'order: Math.random() + `end '],
     'withdrawn while it is moved',
+  ),
+  outbox(
+    'outbox: any attempt can be refused',
+    `${SERVICE}/outbox`,
+    ['isFirst && isDefinite', 'isDefinite'],
+    'only on the first attempt',
+  ),
+  outbox(
+    'outbox: a broken connection hides an attempt',
+    `${DOOR}/node`,
+    ['mayRepeat && request', 'request'],
+    'only on the first attempt',
+  ),
+  outbox(
+    'outbox: a frozen key sends',
+    `${SERVICE}/outbox`,
+    ['frozen !== undefined', 'false'],
+    'a freeze pauses',
+  ),
+  outbox(
+    'outbox: a used nonce proves a replacement',
+    `${SERVICE}/outbox`,
+    ['if (!offered)', 'if (true)'],
+    'only when the other transaction is seen',
+  ),
+  outbox(
+    'outbox: bytes that have left are withdrawn',
+    `${SERVICE}/transaction-store`,
+    ['!ordered.head.offered', 'true'],
+    'a cancellation after an attempt',
+  ),
+  outbox(
+    'outbox: a start sends before it hears of a freeze',
+    `${SERVICE}/outbox`,
+    ['this.#ticks >= START_TICKS', 'true'],
+    'peers get a moment',
+  ),
+  rejection(
+    'a successor inherits no rejection',
+    'daemon/statements/decisions',
+    ['asked?.facts.predecessors !== undefined', 'false'],
+    'a late rejection of a predecessor',
   ),
 ];

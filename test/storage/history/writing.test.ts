@@ -263,3 +263,21 @@ test('logs of earlier versions give their history, with the present names of key
   assert.deepEqual(numbersWritten(second), upTo(5));
   assert.equal(readdirSync(historyFolder(second)).length, 1);
 });
+
+test('a request has the newest state of its transaction, also from a later month or only from the audit log', async () => {
+  const { folder, log } = paid(2);
+  const update = (state: 'queued' | 'sent' | 'mined'): AuditEvent => ({
+    event: 'transaction',
+    request: requestId(1),
+    transaction: { hash: `0x${'ab'.repeat(32)}`, nonce: 0, state },
+  });
+  const states = async () =>
+    (await found(folder, { until: '2026-05' })).entries.map(({ transaction }) => transaction?.state);
+  // The clock is ahead for a moment.
+  log('2026-09-01T10:00:00.000Z', update('queued'));
+  log('2026-06-01T10:00:00.000Z', update('sent'));
+  await writerIn(folder).write();
+  assert.deepEqual(await states(), [undefined, 'sent']);
+  log('2026-06-01T10:01:00.000Z', update('mined'));
+  assert.deepEqual(await states(), [undefined, 'mined']);
+});

@@ -1,10 +1,15 @@
 /** A node of Ethereum that a test controls. It mines the transactions whose nonces are due, and keeps the others. */
+
 import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { Transaction } from 'ethers';
+import { memoized } from '#src/core/memoized.js';
 
 export const API_KEY = 'k3y-of-the-provider';
+
+/** ethers recovers the sender anew each time. */
+const senderOf = memoized(({ from }: Transaction) => from!.toLowerCase());
 
 export class TestNode {
   /** The method and the parameters of each call, as JSON. */
@@ -36,7 +41,7 @@ export class TestNode {
 
   /** The transactions of an account, in the order in which the node has taken them. */
   of(address: string): Transaction[] {
-    return this.taken.filter(({ from }) => from?.toLowerCase() === address.toLowerCase());
+    return this.taken.filter((each) => senderOf(each) === address.toLowerCase());
   }
 
   #nextNonce(address: string): number {
@@ -63,6 +68,11 @@ export class TestNode {
         return { result: { baseFeePerGas: this.baseFee && hex(this.baseFee).result } };
       case 'eth_getTransactionByHash':
         return { result: this.taken.some(({ hash }) => hash === first) ? { hash: first } : null };
+      case 'eth_getTransactionReceipt': {
+        const found = this.taken.find(({ hash }) => hash === first);
+        const isMined = found !== undefined && found.nonce < this.#nextNonce(senderOf(found));
+        return { result: isMined ? { blockNumber: '0x1', status: '0x1' } : null };
+      }
       case 'eth_sendRawTransaction': {
         const transaction = Transaction.from(first);
         if (this.of(transaction.from!).some(({ nonce }) => nonce === transaction.nonce))

@@ -10,10 +10,12 @@ import { relayedRejection } from '#src/daemon/statements/decisions.js';
 import { entrySchema as prohibitionEntry } from '#src/daemon/statements/prohibitions.js';
 import { labelsSchema } from '#src/service/clients/key-labels.js';
 import { storedSchema } from '#src/service/ethereum/transaction-store.js';
+import { transactionField } from '#src/storage/audit/fields.js';
 
 export const SHELVES: Readonly<Record<string, z.ZodType>> = {
   'attempts given up': givenUpSchema,
   cancellations: z.literal(true),
+  'ethereum outcomes': transactionField,
   'ethereum transactions': storedSchema,
   'kept requests': keptSchema,
   'key labels': labelsSchema,

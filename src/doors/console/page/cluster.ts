@@ -31,6 +31,7 @@ export const CLUSTER: Page<Chart> = {
     const span = spanOf(query);
     return [
       head('Cluster', [`As ${status.party} sees it, running since `, time(status.since)]),
+      status.outboxProblems?.map((problem) => notice('caution', problem)),
       figures(
         figure('Parties up', `${up + 1} of ${links.length + 1}`, up < links.length),
         figure(`Signed in ${SPAN_WORDS[span]}`, chart ? number(chart.whole.signed) : '…'),

@@ -7,7 +7,7 @@ import { button, buttons, card, empty, field, head, notice, table } from './comp
 import { element, type Part } from './elements.js';
 import { askerOf, keyOf } from './messages.js';
 import { addressOf, type Page, type Visit } from './page.js';
-import { STATES, stateBadge, story, titleOf } from './story.js';
+import { STATES, stateBadges, story, titleOf } from './story.js';
 import { readable } from './text.js';
 import { capital, list, time } from './words.js';
 
@@ -183,7 +183,7 @@ function line(row: Row): { readonly id: string; readonly cells: readonly Part[] 
           : undefined,
       ],
       keyOf(row),
-      stateBadge(row.state),
+      stateBadges(row),
       time(row.time),
     ],
   };

@@ -70,6 +70,8 @@ function sentence(record: AuditRecord, words: Words): string {
       return record.quorum === undefined ? 'asked again' : `asked again, for ${list(record.quorum)}`;
     case 'rejection':
       return `${record.person} has rejected the request${because(record)}`;
+    case 'transaction':
+      return `the transaction of the request ${record.request.slice(0, 8)} is ${record.transaction.state}`;
     case 'holders':
       return `the key ${record.name ?? record.key.slice(0, 8)} is held by ${list(record.holders)}`;
     case 'terms':

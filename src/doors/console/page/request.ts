@@ -41,6 +41,14 @@ export function content(request: Request, messages: Messages | undefined): Part 
   return [
     graveNotices(request.warnings),
     earlierRejections(request),
+    request.predecessors?.map((id) =>
+      notice(
+        'plain',
+        `${request.from} has moved this payment to another nonce, from `,
+        element('a', { href: addressOf(`history/${id}`) }, `the request ${id.slice(0, 8)}`),
+        '.',
+      ),
+    ),
     messages === undefined
       ? element('p', { class: 'quiet' }, 'Reading…')
       : messagesOf(messages, request.isSpelt),

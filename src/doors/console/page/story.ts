@@ -27,7 +27,20 @@ const DECIDERS: Readonly<Record<string, string>> = {
 
 const EXACT = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'long' });
 
-export const stateBadge = (state: EndState): HTMLElement => badge(capital(state), STATES[state]);
+const SENDING: Readonly<Record<NonNullable<Row['transaction']>['state'], Tone>> = {
+  queued: 'caution',
+  sent: 'caution',
+  mined: 'good',
+  reverted: 'bad',
+  replaced: 'plain',
+  refused: 'bad',
+  withdrawn: 'plain',
+};
+
+export const stateBadges = ({ state, transaction }: Row): Part => [
+  badge(capital(state), STATES[state]),
+  transaction && [' ', badge(capital(transaction.state), SENDING[transaction.state])],
+];
 
 export const titleOf = (row: Row): Part =>
   drawn(
@@ -48,7 +61,7 @@ export function story(told: Story | undefined): Part {
       'div',
       { class: 'story' },
       head(titleOf(told), [
-        stateBadge(told.state),
+        stateBadges(told),
         key && [' ', badge(['key ', element('strong', {}, keyOf(told))])],
       ]),
       section('What happened', card(element('ol', { class: 'steps' }, steps(told)))),
@@ -117,6 +130,7 @@ function steps(told: Story): Part {
         )
       : decider && step('plain', decider, undefined),
     step(STATES[told.state], endOf(told), told.time, reasonOf(told)),
+    told.sending.map((line) => step(SENDING[told.transaction?.state ?? 'queued'], capital(line), undefined)),
   ];
 }
 

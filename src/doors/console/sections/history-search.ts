@@ -65,7 +65,20 @@ const valuesOf = (value: unknown): unknown[] =>
 function textOf(context: DaemonContext, entry: Entry): string {
   const { id, from, client, operation, state, reason, rule, rules, note, people = [], messages = [] } = entry;
   return valuesOf([
-    [id, from, client, operation, keyNameOf(context, entry), state, reason, rule, rules, note],
+    [
+      id,
+      from,
+      client,
+      operation,
+      keyNameOf(context, entry),
+      state,
+      reason,
+      rule,
+      rules,
+      note,
+      entry.transaction?.hash,
+      entry.transaction?.state,
+    ],
     people.map((each) => [each.person, each.reason]),
     messages.map(({ kind, facts, calls }) => [kind, facts, calls]),
     payeeNames(context, entry),

@@ -8,10 +8,12 @@ import { type Mark, marked, summaryMarks, withMarks } from '../../../content/mar
 import { labelled } from '../../../content/names.js';
 import { fromHex } from '../../../core/bytes.js';
 import { asMpcError } from '../../../core/errors.js';
+import { transactionLines } from '../../../core/sent-transaction.js';
 import { printable, visible } from '../../../core/untrusted.js';
 import type { DaemonContext } from '../../../daemon/context.js';
 import type { KeptRequest } from '../../../daemon/history/kept-requests.js';
 import { operationOf } from '../../../party/operations/table.js';
+import { transactionsOf } from '../../../service/ethereum/transaction-store.js';
 import type { Entry } from '../../../storage/history/entry.js';
 import { actionText, type Message, namedValues, payeesOf } from '../../../storage/history/words.js';
 import { hasOwnEscapes } from '../escapes.js';
@@ -21,7 +23,7 @@ import { withLotTitle } from '../lot-title.js';
 export interface Row
   extends Pick<
     Entry,
-    'id' | 'time' | 'from' | 'client' | 'operation' | 'state' | 'key' | 'keyName' | 'note'
+    'id' | 'time' | 'from' | 'client' | 'operation' | 'state' | 'key' | 'keyName' | 'note' | 'transaction'
   > {
   readonly title: string;
   readonly marks: readonly Mark[];
@@ -47,6 +49,8 @@ export interface Story extends Row, Omit<Entry, keyof Row | 'messages'> {
   /** Whether `messages` is what people saw. Otherwise it has the facts of the audit log. */
   readonly isKept: boolean;
   readonly messages: readonly ShownMessage[];
+  /** What has become of the transaction, in words. */
+  readonly sending: readonly string[];
   readonly hashes: readonly string[];
   readonly warnings: readonly string[];
 }
@@ -119,6 +123,7 @@ export function rowOf(
     state,
     key,
     keyName: keyNameOf(context, entry),
+    transaction: entry.transaction,
     note: note && visible(note),
     title: whole(summary),
     marks: summaryMarks(summary, marks),
@@ -163,8 +168,10 @@ export function storyOf(context: DaemonContext, entry: Entry): Story {
       grave,
       message: kind === 'approvals' ? Buffer.from(message).toString('base64') : undefined,
     })) ?? (entry.messages ?? []).map((each) => recorded(context, each));
+  const transaction = transactionsOf(context).describe(entry.id) ?? entry.transaction;
   return {
     ...entry,
+    sending: transaction ? transactionLines(transaction) : [],
     ...rowOf(context, entry, undefined, kept),
     reason: entry.reason && whole(entry.reason),
     isKept: kept !== undefined,

@@ -91,7 +91,7 @@ p.searching:has(+ [role='alert']) { display: none; }
 .steps li.good::after { background: var(--accent); }
 .steps li.caution::after { background: var(--caution); }
 .steps li.bad::after { background: var(--warning); }
-.steps p { margin: 0; }
+.steps p { margin: 0; overflow-wrap: anywhere; }
 .steps blockquote { margin-top: 0.25rem; }
 @media (max-width: 40rem) {
   .ended tbody tr { display: flex; flex-wrap: wrap; align-items: baseline; gap: 0.25rem 0.75rem; }

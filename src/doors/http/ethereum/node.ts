@@ -23,6 +23,8 @@ const CHECKED_MILLIS = 60_000;
 const MAX_CONNECTIONS = 32;
 /** The codes with which a node says nothing about a call: it has had too many. */
 const TOO_MANY_CALLS = [-32005, 429];
+/** Only the outbox repeats this call: it must know which attempt is the first. */
+const SEND = 'eth_sendRawTransaction';
 /** A shorter part of a URL, such as `v3`, is no key. */
 const MIN_SECRET = 8;
 
@@ -57,7 +59,8 @@ export class HttpNode implements ChainNode {
 
   async call(method: string, ...params: readonly unknown[]): Promise<unknown> {
     const result = await this.pass(method, JSON.stringify(params)).catch((error: unknown) => {
-      const isBusy = error instanceof NodeRefusal && TOO_MANY_CALLS.includes(error.number);
+      // Besu also has -32005 for a transaction with too much gas.
+      const isBusy = method !== SEND && error instanceof NodeRefusal && TOO_MANY_CALLS.includes(error.number);
       throw isBusy ? this.#fault(`limits its calls: ${error.message}`) : error;
     });
     return valueIn(result);
@@ -93,7 +96,7 @@ export class HttpNode implements ChainNode {
       ending.abort(this.#fault(`gives no answer within ${NODE_MILLIS / 1000} seconds`)),
     );
     const call = `{"jsonrpc":"2.0","id":1,"method":${JSON.stringify(method)},"params":${params}}`;
-    const { status, text } = await this.#post(call, ending, reader);
+    const { status, text } = await this.#post(call, ending, reader, method !== SEND);
     const fields = isJson(text) ? fieldsIn(text) : undefined;
     const [result, error] = [fields?.get('result'), fieldsIn(fields?.get('error') ?? 'null')];
     const [number, message] = ['code', 'message'].map((name) => valueIn(error?.get(name) ?? 'null'));
@@ -111,6 +114,7 @@ export class HttpNode implements ChainNode {
     call: string,
     { signal, abort }: CombinedSignal,
     reader: Reader | undefined,
+    mayRepeat: boolean,
   ): Promise<{ readonly status: number; readonly text: string }> {
     return new Promise((resolve, reject) => {
       const send = (): void => {
@@ -128,7 +132,14 @@ export class HttpNode implements ChainNode {
           reject(this.#fault(`cannot be reached (${code})`));
         request.on('error', (error: NodeJS.ErrnoException) => {
           // The node has closed an idle connection at this moment.
-          if (request.reusedSocket && error.code === 'ECONNRESET' && !isAnswered && !signal.aborted) send();
+          if (
+            mayRepeat &&
+            request.reusedSocket &&
+            error.code === 'ECONNRESET' &&
+            !isAnswered &&
+            !signal.aborted
+          )
+            send();
           else fail(error);
         });
         request.on('response', (response) => {
