@@ -58,7 +58,7 @@ test('the pool grows with a rush, and shrinks at all signers when it is idle', a
   await using distant = await Distant.start();
   assert.deepEqual(poolOf(distant), { ready: 4, wanted: 4, held: 4 });
   for (let i = 0; i < 60; i += 1) distant.ask();
-  await distant.pass(5_000);
+  await distant.pass(10_000);
   assert.deepEqual(poolOf(distant), { ready: 64, wanted: 64, held: 64 });
   await distant.pass(90_000);
   assert.deepEqual(poolOf(distant), { ready: 32, wanted: 32, held: 32 });
@@ -66,6 +66,19 @@ test('the pool grows with a rush, and shrinks at all signers when it is idle', a
   assert.deepEqual(poolOf(distant), { ready: 4, wanted: 4, held: 4 });
   assert.equal(await distant.timeOf(distant.ask({})), 3 * ROUND_TRIP);
   assert.deepEqual(distant.said('bob', 'failed'), []);
+});
+
+test('a steady trickle of signatures refills the pool in batches, and never finds it empty', async () => {
+  await using distant = await Distant.start({ roundTrip: 2 });
+  for (let i = 0; i < 80; i += 1) {
+    assert.ok(poolOf(distant).ready > 0);
+    distant.ask();
+    await distant.pass(400);
+  }
+  const counts = distant.said('alice', 'presign').map(({ count }) => count);
+  assert.deepEqual(counts.slice(-3), [16, 16, 16]);
+  await distant.pass(6_000);
+  assert.deepEqual(poolOf(distant), { ready: 32, wanted: 32, held: 32 });
 });
 
 test('neither a rush nor a rest changes a pool whose size is set', async () => {

@@ -25,6 +25,9 @@ const AHEAD = 8;
 /** A kind is quiet when nobody has asked for a signature for so long. */
 const QUIET_MILLIS = 250;
 
+/** The same for a refill that is worth postponing. Longer than the average gap between requests that make a pool grow. */
+const LONG_QUIET_MILLIS = 5_000;
+
 /** Batches that a peer may ask for at a time: half of them wait while this party finishes the others. */
 const MAX_HELPING = 2 * MAX_FLIGHTS;
 
@@ -146,22 +149,26 @@ export class PoolRefiller implements Disposable {
    * the processors mostly wait, and a refill takes long: it begins when half of the pool is used up.
    */
   #isDue(kind: PresignatureKind): boolean {
-    const { pool, flights, settings, running } = this.#context;
+    const { pool, flights, settings, running, cluster } = this.#context;
     const [size, level, missing] = [
       pool.size(kind, settings.presignatures),
       pool.level(kind),
       this.#missing(kind),
     ];
+    const isSmall = missing < Math.min(BATCH, size / 2);
     if (pool.hasRunDry(kind) && missing >= BATCH) return true;
     if (
       flights.areFar(kind.quorum) &&
       2 * level <= size &&
-      missing >= Math.min(BATCH, size / 2) &&
+      !isSmall &&
       (size >= BATCH || !pool.hasRunDry(kind))
     )
       return true;
     if (!running.isIdle || this.#listeners.isBusy()) return false;
-    return pool.quietFor(kind) >= QUIET_MILLIS || 4 * level < size;
+    // With `ot`, a batch of one costs as much as several presignatures of a large batch. A pool that has grown expects more requests.
+    const hasGrown = settings.presignatures === undefined && size > LEAST_SIZE;
+    const canWait = isSmall && hasGrown && cluster.multiplication === 'ot';
+    return pool.quietFor(kind) >= (canWait ? LONG_QUIET_MILLIS : QUIET_MILLIS) || 4 * level < size;
   }
 
   #lookLater(): void {
