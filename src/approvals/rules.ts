@@ -112,11 +112,18 @@ export function judge(
     suspended,
     replaced,
   };
-  const judged = policy.rules.map((rule): Verdict => ({ rule, ...judgeBy(rule, asked) }));
-  const allowing = judged.filter(({ state }) => state === 'allows').map(({ rule }) => rule);
+  const met = policy.rules
+    .filter((rule) => isEmpty(refusals(rule, asked)))
+    .map((rule): Verdict => ({ rule, ...judgePeople(rule, asked) }));
+  // Finding all reasons of the other rules costs more than deciding, and few callers read them for an approved request.
+  const explained = (): Verdict[] =>
+    policy.rules.map((rule) => met.find((each) => each.rule === rule) ?? { rule, ...judgeBy(rule, asked) });
+  const allowing = met.filter(({ state }) => state === 'allows').map(({ rule }) => rule);
   // A rule without a limit per day leaves those of others untouched.
   const chosen = allowing.find((rule) => !hasDailyLimit(rule)) ?? allowing[0];
-  if (chosen !== undefined) return approvedBy([[chosen, partsOf(request.messages, chosen)]], judged, asked);
+  if (chosen !== undefined)
+    return approvedBy([[chosen, partsOf(request.messages, chosen)]], met, asked, explained);
+  const judged = explained();
   const hasCalls = request.messages.some(({ calls }) => calls !== undefined);
   return hasCalls && partsOf(request.messages, { allow: [] }).length > 1
     ? judgeCalls(asked, judged)
@@ -177,6 +184,7 @@ function approvedBy(
   shares: readonly (readonly [Rule, readonly Part[]])[],
   judged: readonly Verdict[],
   asked: Case,
+  explained = (): readonly Verdict[] => judged,
 ): Judgement {
   const counts = shares.flatMap(([rule, parts]) => countsOf(rule, parts, asked));
   const rules = shares.map(([{ name }]) => name);
@@ -185,7 +193,9 @@ function approvedBy(
     rule: rules[0],
     rules,
     counts,
-    verdicts: verdictsOf(judged),
+    get verdicts() {
+      return verdictsOf(explained());
+    },
     nearest: [],
     approvers: [
       ...new Set(judged.flatMap(({ rule, approvers = [] }) => (rules.includes(rule.name) ? approvers : []))),
@@ -294,6 +304,11 @@ function lackOfAllow(rule: Rule, asked: Case): Explanation | undefined {
 function judgeBy(rule: Rule, asked: Case): RuleJudgement {
   const refused = explain(rule, refusals(rule, asked));
   if (refused.failures.length > 0) return refusing(lackOfAllow(rule, asked) ?? refused);
+  return judgePeople(rule, asked);
+}
+
+/** The verdict of a rule whose conditions hold. */
+function judgePeople(rule: Rule, asked: Case): RuleJudgement {
   const own = judgeApprovals(rule, asked);
   const names = guardedNames(asked.policy, rule, asked.request.names);
   if (names.length === 0) return own;

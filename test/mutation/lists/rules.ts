@@ -5,7 +5,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'conditions do not refuse',
     file: 'approvals/rules',
-    edits: [['if (refused.failures.length > 0)', 'if (false)']],
+    edits: [['=> isEmpty(refusals(rule, asked))', '=> true']],
     test: 'approvals/rules',
     named: 'every condition must hold',
   },
