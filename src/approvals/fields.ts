@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { rule } from '../config/json-file.js';
 import { DIGITS } from '../content/amount.js';
-import { isKindName } from '../content/content.js';
+import { isKindName } from '../content/kind-names.js';
 import { isPurpose, PURPOSE_NAMES } from '../content/x509/purposes.js';
 import { isPartyName } from '../crypto/access/policy.js';
 import { isKeyName } from '../storage/keystore/terms.js';

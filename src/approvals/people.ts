@@ -12,11 +12,12 @@ import { hash } from '../core/transcript.js';
 import { checkedJson } from '../storage/files/checked-json.js';
 import { jsonIn, newerVersion } from '../storage/files/files.js';
 import type { SecretFolder } from '../storage/files/folder.js';
-import { checkPersonalApproval, personalApprovalSchema } from './assertion.js';
+import { checkPersonalApproval } from './assertion.js';
 import { keyOf } from './checks.js';
+import { firstUse, passkeyField, personField } from './people-fields.js';
 import type { ApprovalPolicy, Passkey } from './policy.js';
 
-export const personField = z.string().regex(/^[a-z][a-z0-9-]{0,39}$/, 'is not the name of a person');
+export { firstUse, passkeyField, personField };
 
 /** A suspension as versions up to 0.3 have stored it. `times` counts its repetitions; `lifted` and `ignored` are by this party's operator. */
 const suspensionSchema = z.strictObject({
@@ -34,24 +35,10 @@ const MAX_USES = 100;
 /** Their largest size together. The first uses of 64 parties fill at most half of the file. */
 const MAX_USES_BYTES = 128 * 1024;
 
-export const passkeyField: z.ZodType<Passkey> = z.strictObject({
-  /** Credential id, base64url. */
-  id: z.string().regex(/^[\w-]{1,1364}$/),
-  algorithm: z.literal([-7, -257, -8]),
-  /** SubjectPublicKeyInfo, DER in base64url. */
-  key: z.string().regex(/^[\w-]{1,1024}$/),
-});
-
 /** What a person proves with a new passkey: an approval of this id is the proof. 64 hex digits, also for people to compare. */
 export const enrolmentId = (person: string, { id, algorithm, key }: Passkey): string =>
   toHex(hash('enrolment', [person, id, BigInt(-algorithm), key]));
 
-/** The first use of a new passkey at a console: `proof` is an approval of {@link enrolmentId}. */
-export const firstUse = z.strictObject({
-  person: personField,
-  passkey: passkeyField,
-  proof: personalApprovalSchema,
-});
 export type FirstUse = z.output<typeof firstUse>;
 
 /** First uses of a passkey, by the party at whose console they were. */

@@ -3,10 +3,10 @@
 import { safeEncode } from 'zod';
 import { MpcError } from '../core/errors.js';
 import { type ClientOptions, runCommand } from '../doors/control/client.js';
-import { requestOperation } from '../doors/control/operations.js';
+import { requestOperation, schemasOf } from '../doors/control/operations.js';
 import type { EventSink } from '../party/events.js';
 import { noteField } from '../party/operations/fields.js';
-import { type OperationName, type OrderOf, operationOf } from '../party/operations/table.js';
+import type { OperationName, OrderOf } from '../party/operations/table.js';
 import { idempotencyKeyField } from '../service/lasting-schemas.js';
 import type { OperationResult } from '../service/schemas.js';
 import { askingFlagOf } from './asking.js';
@@ -82,7 +82,7 @@ export async function runOperation<N extends OperationName>(
   order: OrderOf<N>,
   how: OperationOptions<OrderOf<N>>,
 ): Promise<OperationResult<N> | undefined> {
-  checkOrder(name, order);
+  await checkOrder(name, order);
   checkAsking(how.options);
   return await withDaemonOrStore(how, async (party) => {
     const result = await party.operate(name, (await how.complete?.(party.findKey)) ?? order);
@@ -104,8 +104,8 @@ function checkAsking({ note, idempotencyKey }: SharedOptions): void {
 }
 
 /** Throws `USAGE` when the operation does not accept the value of an option. */
-function checkOrder<N extends OperationName>(name: N, order: OrderOf<N>): void {
-  const [issue] = safeEncode(operationOf(name).order, order).error?.issues ?? [];
+async function checkOrder<N extends OperationName>(name: N, order: OrderOf<N>): Promise<void> {
+  const [issue] = safeEncode((await schemasOf(name)).order, order).error?.issues ?? [];
   if (issue === undefined) return;
   const field = issue.path.findLast((key) => typeof key === 'string');
   throw new MpcError('USAGE', `the ${field} ${issue.message}`);

@@ -77,7 +77,7 @@ export async function requestLasting<N extends OperationName>(
     // A daemon that is up ends the request at its time limits. They also limit the waiting for a daemon that is away.
     const { timeout = Number.POSITIVE_INFINITY, connectTimeout = AWAY_MILLIS } = asking;
     const left = Math.min(connectTimeout, began + timeout - performance.now());
-    result = resultOfEnded<N>(await follow(client.socket, id, access, { connectTimeout: left }));
+    result = await resultOfEnded<N>(await follow(client.socket, id, access, { connectTimeout: left }));
   }
   if (!isTold && name !== 'sign' && !access.options.json)
     tellResult(result, doneLines(result, access.options), {});

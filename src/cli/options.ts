@@ -2,6 +2,7 @@
 
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { KindName } from '../content/content.js';
+import { isKindName, KIND_NAMES } from '../content/kind-names.js';
 import type { NetworkName } from '../core/bitcoin-networks.js';
 import { parseDuration } from '../core/duration.js';
 import { MpcError } from '../core/errors.js';
@@ -17,28 +18,6 @@ export type LogLevel = (typeof LOG_LEVELS)[number];
 export const isForDevelopers = (level: LogLevel): boolean => level === 'debug' || level === 'trace';
 
 const MULTIPLICATIONS: readonly Multiplication['name'][] = ['paillier', 'ot'];
-
-/** All kinds of content, without their readers: help needs the names only. */
-export const KIND_NAMES = Object.keys({
-  bytes: true,
-  text: true,
-  jwt: true,
-  dsse: true,
-  certificate: true,
-  'certificate-request': true,
-  crl: true,
-  ocsp: true,
-  ssh: true,
-  'ssh-certificate': true,
-  ethereum: true,
-  'ethereum-message': true,
-  'ethereum-typed-data': true,
-  'ethereum-authorization': true,
-  bitcoin: true,
-  'bitcoin-message': true,
-  solana: true,
-  digest: true,
-} satisfies Record<KindName, true>) as readonly KindName[];
 
 /** The variable of the environment that stands for `--self`. */
 export const SELF_VARIABLE = 'ECDSA_MPC_SELF';
@@ -200,7 +179,7 @@ export const LISTED_ENDS = 20;
 
 function kindsArgument(text: string): readonly KindName[] {
   const names = namesOption(text);
-  if (names.every((name): name is KindName => (KIND_NAMES as readonly string[]).includes(name))) return names;
+  if (names.every(isKindName)) return names;
   throw new InvalidArgumentError(`choose from ${KIND_NAMES.join(', ')}`);
 }
 

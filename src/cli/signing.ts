@@ -6,9 +6,8 @@ import { fromHex } from '../core/bytes.js';
 import { invariant, type MpcError } from '../core/errors.js';
 import { isEcdsa } from '../crypto/curve/names.js';
 import { compressed } from '../crypto/curve/public-key.js';
-import { noSuchForm } from '../crypto/schnorr/signature.js';
-import { signatureOf, usualHex } from '../crypto/signatures/described.js';
-import { kindOf } from '../party/operations/sign.js';
+import { noSuchForm } from '../crypto/schnorr/no-such-form.js';
+import { usualHex } from '../crypto/signatures/fields.js';
 import type { OrderOf } from '../party/operations/table.js';
 import type { DescribedSignature } from '../service/schemas.js';
 import { type MessageOptions, messagesOf } from './messages.js';
@@ -65,6 +64,7 @@ export function signedWriter(kind: KindName, messages: readonly Uint8Array[], pu
   const finish = finisherOf(kind, messages);
   const isBinary = isSignedInBinary(kind);
   return async (signatures) => {
+    const { signatureOf } = await import('../crypto/signatures/described.js');
     const texts = await finish(signatures.map(signatureOf), compressed(fromHex(publicKey)!));
     return texts.map((text) => ({ text, bytes: Buffer.from(text, isBinary ? 'base64' : 'utf8'), isBinary }));
   };
@@ -104,6 +104,7 @@ export class Signing {
       return this.order;
     }
     const { keyId, kinds, curve, publicKey } = await findKey(this.#options.key, this.#options.derive);
+    const { kindOf } = await import('../party/operations/sign.js');
     const kind = kindOf(this.order.items[0]!, kinds, curve);
     const order = this.#orderOf(keyId, kind);
     const messages = order.items.map(({ message }) => message);

@@ -28,6 +28,7 @@ import { ethereumTypedData } from './ethereum/typed-data.js';
 import { decoded, faultOf, textIn } from './forms.js';
 import { jwt } from './jwt.js';
 import { type Context, type Forms, type Kind, type Reading, refusal } from './kind.js';
+import type { KindName } from './kind-names.js';
 import { withMarks } from './marks.js';
 import { solana } from './solana/kind.js';
 import { sshCertificate } from './ssh/certificate.js';
@@ -40,6 +41,7 @@ import { ocsp } from './x509/ocsp.js';
 
 export type { Token } from './catalog.js';
 export type { Context, Digest, Facts, Field, Kind, Reading, SigningKey } from './kind.js';
+export { isKindName, type KindName } from './kind-names.js';
 
 export const KINDS = {
   bytes,
@@ -60,9 +62,7 @@ export const KINDS = {
   'bitcoin-message': bitcoinMessage,
   solana,
   digest,
-} satisfies Readonly<Record<string, Kind>>;
-
-export type KindName = keyof typeof KINDS;
+} satisfies Readonly<Record<KindName, Kind>>;
 
 /** What a key signs unless its users say otherwise, and what keys of version 0.1.0 sign. */
 export const DEFAULT_KINDS: readonly KindName[] = ['bytes'];
@@ -73,8 +73,6 @@ export const defaultKindsOn = (curve: CurveName): KindName[] =>
 export const curvesOf = ({ curves = ECDSA_CURVES }: Kind): readonly CurveName[] => curves;
 
 const ALL = Object.entries(KINDS) as readonly (readonly [KindName, Kind])[];
-
-export const isKindName = (name: string): name is KindName => Object.hasOwn(KINDS, name);
 
 /**
  * The bytes of a message of kind `name` that a tool has written in one of its forms, such as hex. Any other message comes

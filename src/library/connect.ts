@@ -306,7 +306,8 @@ function lastingOf(request: LastingRequest): LastingRequest {
 
 /** The entry of an order for a message. `path` is that of the key that signs. */
 function itemOf(given: Message, path: string | undefined): SignOrder['items'][number] {
-  const message = bytesOf(given?.message);
+  // A copy, because the caller may reuse its buffer before the request is sent.
+  const message = new Uint8Array(bytesOf(given?.message));
   const kind = given.kind;
   checkArgument(
     kind === undefined || typeof kind === 'string',

@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import { receivedDecisionSchema } from '../approvals/assertion.js';
-import { firstUse, passkeyField, personField } from '../approvals/people.js';
+import { firstUse, passkeyField, personField } from '../approvals/people-fields.js';
 import { earlierRejections } from './history-schemas.js';
 import { requestIdField as id } from './lasting-schemas.js';
 

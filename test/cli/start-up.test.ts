@@ -23,6 +23,7 @@ test('help loads nothing but the command line', async () => {
   assert.deepEqual(packagesIn(stdout), ['commander']);
   const others = modulesIn(stdout).filter((name) => !/^cli\/(commands\/)?[^/]+$/.test(name));
   assert.deepEqual(others.sort(), [
+    'content/kind-names',
     'core/bytes',
     'core/duration',
     'core/errors',
@@ -85,7 +86,23 @@ test('a command that asks a daemon loads no keystore, and no protocol unless it 
     assert.ok(!modulesIn(status).includes(name), name);
   // `import` needs a daemon, and loads what `sign` loads to ask one.
   const operation = modulesIn(await loadedBy('import', 'key.pem'));
-  assert.ok(operation.includes('party/operations/table'));
+  assert.ok(operation.includes('doors/control/operations'));
   for (const name of ['party/one-shot', 'storage/keystore/keystore'])
     assert.ok(!operation.includes(name), name);
+});
+
+test('everyday commands and the SDK load no protocol, and only `sign` loads the decoders', async () => {
+  const unneeded = {
+    'cli/actions/status': ['crypto/curve/curve', 'content/content'],
+    'cli/actions/keys': ['crypto/curve/curve', 'content/content'],
+    'cli/actions/sign': ['crypto/curve/curve'],
+    'library/connect': ['content/content'],
+  };
+  for (const [entry, names] of Object.entries(unneeded)) {
+    const args = ['--import', HOOKS, '--import', import.meta.resolve(`#src/${entry}.js`), '-e', ''];
+    const loaded = modulesIn((await start(process.execPath, args).ended).stdout);
+    assert.ok(loaded.includes('doors/control/client'), entry);
+    for (const name of [...names, 'protocol/sign', 'approvals/conditions'])
+      assert.ok(!loaded.includes(name), `${entry} loads ${name}`);
+  }
 });

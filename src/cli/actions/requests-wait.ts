@@ -61,7 +61,7 @@ export async function wait(digits: string, options: WaitOptions, context: Comman
           throw new MpcError('USAGE', `a request for ${request.operation} has no signature`, {
             hint: 'leave out --format and --out',
           });
-        const result = resultOfEnded<'refresh'>(await end());
+        const result = await resultOfEnded<'refresh'>(await end());
         if (!options.json)
           await warnOfMissingBackups(request.operation, result, (asked) =>
             runCommand(client, 'backup-status', asked),
@@ -72,7 +72,7 @@ export async function wait(digits: string, options: WaitOptions, context: Comman
         format === 'signed' ? await writerOf(request, findKeyAt(client)) : signatureWriter(format);
       checkOutputFiles(out, request.items?.length ?? 1);
       const ended = await end();
-      const result = resultOfEnded<'sign'>(ended);
+      const result = await resultOfEnded<'sign'>(ended);
       const event = signatureEvent(result, ended.parties ?? []);
       if (options.json && event !== undefined) emit(event);
       await tellSignatures(result, write, options);

@@ -1,9 +1,10 @@
 /** Flags and help of `ecdsa-mpc sign`. */
 
 import { Command, Option } from 'commander';
+import { KIND_NAMES } from '../../content/kind-names.js';
 import { withAskingOptions } from '../asking.js';
 import { addExamples } from '../help.js';
-import { type CommandContext, KIND_NAMES, keyOption, quorumOption, receiverOption } from '../options.js';
+import { type CommandContext, keyOption, quorumOption, receiverOption } from '../options.js';
 import type { Format } from '../signing.js';
 
 const FORMATS = Object.keys({ der: true, compact: true, ethereum: true, signed: true } satisfies Record<

@@ -1,8 +1,9 @@
 /** What can be typed after each command, as the tree of commands says. */
 import type { Argument, Command, Option } from 'commander';
+import { KIND_NAMES } from '../../content/kind-names.js';
 import { pathOf, sharedOptionsOf, treeOf } from '../command-tree.js';
 import { RIGHTS } from '../commands/clients.js';
-import { KIND_NAMES, NETWORK_NAMES } from '../options.js';
+import { NETWORK_NAMES } from '../options.js';
 import { TOPIC_NAMES } from '../program-help.js';
 import { STATE_NAMES } from '../state-option.js';
 

@@ -1,11 +1,7 @@
 /** Schnorr signatures as the rest of the program, and programs that use the package, see them. */
 import { bytesToBigint } from '../../core/bytes.js';
-import { MpcError } from '../../core/errors.js';
 import { Signature } from '../curve/ecdsa.js';
-
-/** The error for a form that only ECDSA has. */
-export const noSuchForm = (form: string, hint: string): MpcError =>
-  new MpcError('USAGE', `a Schnorr signature has no form ${form}: it is 64 bytes`, { hint });
+import { noSuchForm } from './no-such-form.js';
 
 /** A signature of Ed25519 or BIP-340. `r` and `s` are its two halves, read as big-endian numbers. `recovery` is always 0. */
 export class SchnorrSignature extends Signature {

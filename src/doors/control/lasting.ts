@@ -1,6 +1,7 @@
 /** Waits at the control socket for the end of a lasting request, also while the daemon restarts. */
+
+import { signResult } from '../../party/operations/sign-schemas.js';
 import type { OperationName } from '../../party/operations/table.js';
-import { operationResult } from '../../service/operation-result.js';
 import type { CommandResult, OperationResult } from '../../service/schemas.js';
 import { AWAY_MILLIS, keepAsking, type Patience } from '../keep-asking.js';
 import { type ClientOptions, errorOf, runCommand, strangeAnswer } from './client.js';
@@ -33,8 +34,15 @@ export function waitForEnd(options: WaitOptions, id: string): Promise<RequestFac
 }
 
 /** The result of an ended request for the operation `N`. Throws the error that the request has ended with. */
-export function resultOfEnded<N extends OperationName>({ result, error }: RequestFacts): OperationResult<N> {
+export async function resultOfEnded<N extends OperationName>({
+  result,
+  error,
+}: RequestFacts): Promise<OperationResult<N>> {
   if (error !== undefined) throw errorOf(error);
+  const signed = signResult.safeParse(result);
+  if (signed.success) return signed.data as OperationResult<N>;
+  // The schemas of other results load all protocols.
+  const { operationResult } = await import('../../service/operation-result.js');
   const parsed = operationResult.safeParse(result);
   if (!parsed.success) throw strangeAnswer(parsed.error);
   return parsed.data as OperationResult<N>;

@@ -1,11 +1,11 @@
-/** Asks a daemon for operations on keys. client.ts does not import the operations, so that other commands start sooner. */
+/** Asks a daemon for operations on keys. */
 import { z } from 'zod';
-import { KINDS } from '../../content/content.js';
+import { KIND_NAMES } from '../../content/kind-names.js';
 import { MpcError } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
-import { type OperationName, type OrderOf, operationOf } from '../../party/operations/table.js';
+import { signOrder, signResult } from '../../party/operations/sign-schemas.js';
+import type { OperationName, OrderOf } from '../../party/operations/table.js';
 import { type Detached, detachedSchema } from '../../service/lasting-schemas.js';
-import { resultSchemaOf } from '../../service/operation-result.js';
 import type { OperationResult } from '../../service/schemas.js';
 import { ask, type ClientOptions } from './client.js';
 
@@ -18,6 +18,14 @@ export interface Asking {
   readonly idempotencyKey?: string | undefined;
 }
 
+/** The schemas of an operation. Signing is frequent, so it avoids the table of operations, which loads all protocols. */
+export async function schemasOf(name: OperationName): Promise<Record<'order' | 'result', z.ZodType>> {
+  if (name === 'sign') return { order: signOrder, result: signResult };
+  const { operationOf } = await import('../../party/operations/table.js');
+  const { resultSchemaOf } = await import('../../service/operation-result.js');
+  return { order: operationOf(name).order, result: resultSchemaOf(name) };
+}
+
 /** Asks for an operation on keys, and waits for its result. */
 export async function requestOperation<N extends OperationName>(
   options: ClientOptions,
@@ -25,7 +33,8 @@ export async function requestOperation<N extends OperationName>(
   order: OrderOf<N>,
   asking: Asking = {},
 ): Promise<OperationResult<N>> {
-  return await ask(options, { ...lineOf(name, order), ...asking }, resultSchemaOf(name));
+  const result = (await schemasOf(name)).result as z.ZodType<OperationResult<N>>;
+  return await ask(options, { ...(await lineOf(name, order)), ...asking }, result);
 }
 
 /** Makes a lasting request for an operation on keys, and returns once the request is on the daemon's disk. */
@@ -35,17 +44,16 @@ export async function detachOperation<N extends OperationName>(
   order: OrderOf<N>,
   asking: Asking = {},
 ): Promise<Detached> {
-  return await ask(options, { ...lineOf(name, order), ...asking, detach: true }, detachedSchema);
+  return await ask(options, { ...(await lineOf(name, order)), ...asking, detach: true }, detachedSchema);
 }
 
-function lineOf<N extends OperationName>(name: N, order: OrderOf<N>): object {
-  const encoded = z.safeEncode(operationOf(name).order, order);
+async function lineOf<N extends OperationName>(name: N, order: OrderOf<N>): Promise<object> {
+  const encoded = z.safeEncode((await schemasOf(name)).order, order);
   if (!encoded.success) throw faultyOrder(encoded.error.issues[0]!);
   return { do: name, ...(encoded.data as object) };
 }
 
 const faultyOrder = ({ path, message }: z.core.$ZodIssue): MpcError =>
   new MpcError('USAGE', `the command is not valid: ${printable(`${path.join('.')} ${message}`.trim())}`, {
-    hint:
-      path.at(-1) === 'kind' ? `name one of ${Object.keys(KINDS).join(', ')}` : 'see docs/control-socket.md',
+    hint: path.at(-1) === 'kind' ? `name one of ${KIND_NAMES.join(', ')}` : 'see docs/control-socket.md',
   });

@@ -1,7 +1,7 @@
 /** Fields that the requests and orders of several operations have. */
 
 import { z } from 'zod';
-import { isKindName } from '../../content/content.js';
+import { isKindName } from '../../content/kind-names.js';
 import {
   MAIN_NETWORK,
   NETWORK_NAMES,

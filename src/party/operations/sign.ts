@@ -7,7 +7,7 @@ import { toHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { MAX_PATH_LENGTH, parsePath } from '../../crypto/curve/derivation.js';
 import { messageDigest } from '../../crypto/curve/digest.js';
-import { describeSignature, signatureField } from '../../crypto/signatures/described.js';
+import { describeSignature } from '../../crypto/signatures/described.js';
 import { printId } from '../../protocol/key-share.js';
 import { MAX_ITEMS } from '../../protocol/sign.js';
 import { predecessorsField } from '../../storage/audit/fields.js';
@@ -22,39 +22,12 @@ import { type Item, readItem, readItems } from '../signing/messages.js';
 import type { SignOutcome } from '../signing/scheme.js';
 import { schemeFor } from '../signing/schemes.js';
 import { signStored } from '../signing/stored.js';
-import {
-  askedBy,
-  askedFields,
-  base64Field,
-  keyField,
-  keyIdField,
-  kindField,
-  partiesField,
-  partyField,
-  refused,
-} from './fields.js';
+import { askedBy, askedFields, keyIdField, kindField, partiesField, partyField, refused } from './fields.js';
 import { gated } from './gate.js';
 import type { OrderedOperation, ReadMessage, SignInputs } from './operation.js';
 import { signersOf } from './presign.js';
-import { resultOf, sharingFields } from './results.js';
-
-/** A message to sign, as orders have it. */
-export const itemOrder = z.strictObject({
-  /** Default: the one kind that the key signs, or `bytes`. */
-  kind: kindField.optional(),
-  message: base64Field,
-  /** The path of a derived key, such as `0/5`. */
-  path: z.string().max(120).optional(),
-});
-
-const order = z.strictObject({
-  key: keyField,
-  items: z.array(itemOrder).min(1).max(MAX_ITEMS),
-  /** Default: as many parties as the policy needs. */
-  quorum: z.array(z.string()).max(64).optional(),
-  /** A member of the quorum, or `all` of it. */
-  receiver: z.string().max(80).optional(),
-});
+import { resultOf } from './results.js';
+import { itemOrder, signOrder as order, signedFields } from './sign-schemas.js';
 
 const itemField = z.strictObject({
   kind: kindField,
@@ -62,7 +35,7 @@ const itemField = z.strictObject({
   message: z.custom<Uint8Array>((value) => value instanceof Uint8Array, 'not a message'),
 });
 
-export type { Item };
+export { type Item, itemOrder };
 
 const request = z.strictObject({
   operation: z.literal('sign'),
@@ -78,20 +51,11 @@ const request = z.strictObject({
 });
 export type SignRequest = z.output<typeof request>;
 
-const result = resultOf(
-  {
-    ...sharingFields,
-    /** The parties that got the signatures. Undefined at a party outside the quorum. */
-    receivers: z.array(z.string()).optional(),
-    /** One signature for each digest. Undefined at a party that is no receiver: released programs refuse an empty list. */
-    signatures: z.array(signatureField).optional(),
-  },
-  ({ sharing, receivers, signatures }: SignOutcome) => ({
-    ...factsOf(sharing),
-    receivers: receivers && [...receivers],
-    signatures: signatures?.map(describeSignature),
-  }),
-);
+const result = resultOf(signedFields, ({ sharing, receivers, signatures }: SignOutcome) => ({
+  ...factsOf(sharing),
+  receivers: receivers && [...receivers],
+  signatures: signatures?.map(describeSignature),
+}));
 
 export const sign: OrderedOperation<z.output<typeof order>, SignRequest, typeof result, SignInputs> = {
   name: 'sign',

@@ -1,0 +1,21 @@
+/** Schemas of approvers and their passkeys. Clients of a daemon load these without the rules. */
+import { z } from 'zod';
+import { personalApprovalSchema } from './assertion.js';
+import type { Passkey } from './policy.js';
+
+export const personField = z.string().regex(/^[a-z][a-z0-9-]{0,39}$/, 'is not the name of a person');
+
+export const passkeyField: z.ZodType<Passkey> = z.strictObject({
+  /** Credential id, base64url. */
+  id: z.string().regex(/^[\w-]{1,1364}$/),
+  algorithm: z.literal([-7, -257, -8]),
+  /** SubjectPublicKeyInfo, DER in base64url. */
+  key: z.string().regex(/^[\w-]{1,1024}$/),
+});
+
+/** The first use of a new passkey at a console: `proof` is an approval of `enrolmentId`. */
+export const firstUse = z.strictObject({
+  person: personField,
+  passkey: passkeyField,
+  proof: personalApprovalSchema,
+});
