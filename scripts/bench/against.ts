@@ -11,6 +11,7 @@ import type { CurveName } from '#src/crypto/curve/curve.js';
 import { COMMANDS, costOf, nameOf } from './commands.js';
 import type { Answer, Question, Step } from './costs.js';
 import { Daemons, type Setting } from './daemons.js';
+import { WORKLOADS } from './everyday.js';
 import { duration, middle, printTable, QUICK, ROOT, rounded } from './measure.js';
 import { FAR, loadAt, policyOf, SINGLES, STEADY_MILLIS, TURNS, WALLET, warmUp } from './service.js';
 import { COUNTS, fillTo, prepare, SETTING } from './waiting.js';
@@ -168,6 +169,7 @@ async function measureCpu(roots: Both<string>, curve: CurveName): Promise<void> 
       for (let turn = 0; turn < TURNS; turn += 1) {
         const loads = await atOnce((daemons) => daemons.steady(STEADY_MILLIS, atATime));
         cpus.add(`signature, ${atATime} at a time`, figureOf(loads, 'cpu'));
+        cpus.add(`main thread, ${atATime} at a time`, figureOf(loads, 'mainThread'));
         memory.add('largest daemon', await atOnce(largest));
       }
     for (let turn = 0; turn < TURNS; turn += 1)
@@ -222,6 +224,20 @@ async function compareWaiting(roots: Both<string>): Promise<void> {
   memory.print('Memory of the largest daemon', (megabytes) => `${megabytes} MB`);
 }
 
+/** Both versions have their default pools. */
+async function compareEveryday(roots: Both<string>): Promise<void> {
+  const cpus = new Samples();
+  for (const { name, setting, prepare, measure } of WORKLOADS) {
+    await using earlier = await Daemons.start(setting, roots[0]);
+    await using present = await Daemons.start(setting, roots[1]);
+    await Promise.all([prepare(earlier), prepare(present)]);
+    const loads = await Promise.all([measure(earlier), measure(present)]);
+    cpus.add(name, figureOf(loads, 'cpu'));
+    cpus.add(`${name}, main thread`, figureOf(loads, 'mainThread'));
+  }
+  cpus.print('CPU of a signature: a ratio below 1 is a gain');
+}
+
 async function compareServices(roots: Both<string>): Promise<void> {
   for (const compare of [compareWallet, compareDelayed, compareNist]) await compare(roots);
 }
@@ -233,13 +249,14 @@ const WHOLE: Comparisons = {
   commands: compareCommands,
   service: compareServices,
 };
-/** The parts of `service` can be named alone. `waiting` needs version 0.3 or later. */
+/** The parts of `service` can be named alone. `waiting` and `everyday` need version 0.3 or later. */
 const COMPARISONS: Comparisons = {
   ...WHOLE,
   wallet: compareWallet,
   delay: compareDelayed,
   nist: compareNist,
   waiting: compareWaiting,
+  everyday: compareEveryday,
 };
 
 const [ref, ...named] = process.argv.slice(2);

@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { randomBytes } from '#src/core/bytes.js';
 import type { CurveName } from '#src/crypto/curve/curve.js';
+import { connect as connectSdk, type Key } from '#src/library/connect.js';
 import { freePorts } from '#src/network/free-ports.js';
 import { type Running, start } from '#test/support/processes/command.js';
 import type { MultiplicationName } from '#test/support/protocol/protocols.js';
@@ -39,6 +40,8 @@ export interface Setting {
   readonly delay?: number;
   /** The text of an approval policy. Default: the daemons approve everything. */
   readonly policy?: string;
+  /** Whether the first daemon serves HTTPS. */
+  readonly https?: boolean;
 }
 
 /** What some signatures took. */
@@ -104,6 +107,14 @@ export class Daemons implements AsyncDisposable {
   askers: readonly string[] = ['alice'];
   /** Makes the next message. */
   message = (): Uint8Array => randomBytes(MESSAGE_BYTES);
+  /** Requests one signature. */
+  send = (party: string | undefined): Promise<unknown> =>
+    this.ask(
+      { do: 'sign', key: this.#key, items: [{ message: Buffer.from(this.message()).toString('base64') }] },
+      party,
+    );
+  /** The pause of a client after each signature, milliseconds. */
+  gap = 0;
 
   private constructor(cwd: string, daemons: readonly Running[], links: AsyncDisposable) {
     this.#links = links;
@@ -127,11 +138,12 @@ export class Daemons implements AsyncDisposable {
         { cwd, env },
       );
     await Promise.all(of.map((party) => run(party, 'init').ended));
-    const ports = await freePorts('127.0.0.1', parties);
+    const ports = await freePorts('127.0.0.1', parties + 1);
     for (const [i, party] of of.entries()) {
       const name = join('state', party, 'settings.json');
       const settings = JSON.parse(readFileSync(join(cwd, name), 'utf8'));
       settings.console.address = `127.0.0.1:${ports[i]}`;
+      if (setting.https && i === 0) settings.api = { address: `127.0.0.1:${ports[parties]}` };
       write(
         name,
         JSON.stringify({ ...settings, approval: policy === undefined ? 'auto' : 'policy', presignatures }),
@@ -171,6 +183,19 @@ export class Daemons implements AsyncDisposable {
     return { time: performance.now() - began, cpu: this.cpu - cpu };
   }
 
+  /** The newest key, as a new client gets it through the SDK and HTTPS. */
+  async keyOverHttps(): Promise<Key> {
+    const read = (name: string): string => readFileSync(join(this.#cwd, name), 'utf8');
+    const client = await this.ask({ do: 'add-client', name: 'bench', keys: [this.#key], may: ['sign'] });
+    const service = await connectSdk({
+      url: `https://${JSON.parse(read('state/alice/settings.json')).api.address}`,
+      accessKeyId: String(client.accessKeyId),
+      secretAccessKey: String(client.secretAccessKey),
+      ca: read('certs/rootCA.pem'),
+    });
+    return await service.key(String(this.#key));
+  }
+
   /** Waits until the pool of presignatures is full, but no longer than {@link REFILL_MILLIS}. */
   async refilled(): Promise<void> {
     const end = performance.now() + REFILL_MILLIS;
@@ -178,7 +203,7 @@ export class Daemons implements AsyncDisposable {
       const states = await Promise.all(this.askers.map((party) => this.ask({ do: 'status' }, party)));
       const pools = states.flatMap(({ presignatures }) => presignatures as readonly Pool[]);
       if (pools.every(({ ready, wanted }) => ready >= wanted)) return;
-      await pause(100);
+      await pause(500);
     }
   }
 
@@ -271,15 +296,9 @@ export class Daemons implements AsyncDisposable {
       while (goesOn()) {
         const began = performance.now();
         try {
-          await this.ask(
-            {
-              do: 'sign',
-              key: this.#key,
-              items: [{ message: Buffer.from(this.message()).toString('base64') }],
-            },
-            this.askers[index % this.askers.length],
-          );
+          await this.send(this.askers[index % this.askers.length]);
           spans.push([began, performance.now()]);
+          if (this.gap > 0) await pause(this.gap);
         } catch (error) {
           refusals.push(error);
           await pause(REFUSED_MILLIS);

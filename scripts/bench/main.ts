@@ -1,6 +1,7 @@
 /** `make bench`: every table of docs/performance.md in one run. With names as arguments, only those benchmarks. */
 import { availableParallelism, cpus } from 'node:os';
 import { benchCommands } from './commands.js';
+import { benchEveryday } from './everyday.js';
 import { benchGrowth } from './growth.js';
 import { benchHistory } from './history.js';
 import { benchKeys } from './keys.js';
@@ -14,6 +15,7 @@ type Benches = Readonly<Record<string, () => Promise<void>>>;
 const TABLES: Benches = {
   defaults: benchDefaults,
   service: benchService,
+  everyday: benchEveryday,
   scaling: benchScaling,
   schemes: benchSchemes,
   waiting: benchWaiting,

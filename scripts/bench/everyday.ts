@@ -1,0 +1,83 @@
+/** Two common workloads: a trickle of signatures, and durable payments over HTTPS under a daily limit. */
+import { randomUUID } from 'node:crypto';
+import { policyWith } from '#test/support/approvals/people.js';
+import { Daemons, type Setting, type SteadyLoad } from './daemons.js';
+import { duration, printTable, type Row } from './measure.js';
+import { loadAt, STEADY_MILLIS, WALLET } from './service.js';
+
+const PAYEE = '35'.repeat(20);
+
+/** An unsigned payment of 1 ETH. Each has its own nonce, so that each counts toward the limit. */
+const payment = (index: number): Uint8Array =>
+  Buffer.from(
+    `02f30183${(0x100000 + index).toString(16)}843b9aca008506fc23ac0082520894${PAYEE}880de0b6b3a764000080c0`,
+    'hex',
+  );
+
+interface Workload {
+  readonly name: string;
+  readonly setting: Setting;
+  /** Creates the key, and warms the daemons up. */
+  readonly prepare: (daemons: Daemons) => Promise<void>;
+  readonly measure: (daemons: Daemons) => Promise<SteadyLoad>;
+}
+
+export const WORKLOADS: readonly Workload[] = [
+  {
+    name: 'a signature every 0.4 s',
+    setting: WALLET,
+    async prepare(daemons) {
+      await daemons.keygen(WALLET.curve);
+      await daemons.signFor(STEADY_MILLIS, 1);
+      daemons.gap = 400;
+    },
+    measure: (daemons) => daemons.steady(3 * STEADY_MILLIS, 1),
+  },
+  {
+    name: `durable payments over HTTPS under a daily limit, ${loadAt()} at a time`,
+    setting: {
+      ...WALLET,
+      https: true,
+      policy: policyWith(
+        { name: 'keys', operation: 'keygen', approvals: 0 },
+        {
+          name: 'payments',
+          operation: 'sign',
+          kind: 'ethereum',
+          chain: 1,
+          asset: 'ETH',
+          function: 'transfer',
+          to: `0x${PAYEE}`,
+          amount: '2',
+          perDay: '1000000',
+          fee: '0.01',
+          feesPerDay: '10000',
+          approvals: 0,
+        },
+      ),
+    },
+    async prepare(daemons) {
+      await daemons.keygen(WALLET.curve, ['ethereum']);
+      const key = await daemons.keyOverHttps();
+      let count = 0;
+      daemons.send = () => key.sign({ message: payment(count++) }, { idempotencyKey: randomUUID() });
+      await daemons.signFor(2 * STEADY_MILLIS, loadAt());
+    },
+    measure: (daemons) => daemons.steady(2 * STEADY_MILLIS, loadAt()),
+  },
+];
+
+export async function benchEveryday(): Promise<void> {
+  const rows: Row[] = [];
+  for (const { name, setting, prepare, measure } of WORKLOADS) {
+    await using daemons = await Daemons.start(setting);
+    await prepare(daemons);
+    const { cpu, mainThread } = await measure(daemons);
+    rows.push([name, duration(cpu), duration(mainThread)]);
+  }
+  printTable(
+    'Everyday workloads',
+    ['workload', 'CPU of a signature', 'of it in the busiest main thread'],
+    rows,
+  );
+}
