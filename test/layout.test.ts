@@ -111,6 +111,7 @@ const WORDS: readonly (readonly [what: string, word: RegExp, ...owners: string[]
     'crypto/schnorr/frost.ts',
     'crypto/schnorr/target.ts',
     'protocol/backup/pve.ts',
+    'protocol/point-jobs.ts',
     'protocol/sign.ts',
   ],
   ['the end of the process', /process\.(exit|abort)\b/, 'cli/main.ts'],

@@ -7,7 +7,7 @@
  * multiplications to R_i and pk_i.
  */
 import { z } from 'zod';
-import { equalBytes, type Random, Secret } from '../core/bytes.js';
+import { equalBytes, Secret } from '../core/bytes.js';
 import { bytesField, listField } from '../core/codec.js';
 import type { PartyName } from '../core/errors.js';
 import { invariant } from '../core/errors.js';
@@ -24,6 +24,7 @@ import {
   scalarBytes,
   type Use,
 } from './multiplication/multiplication.js';
+import { areMultiples, multiplyBaseAll } from './point-jobs.js';
 import type { MessageOf, PeerMap, Run } from './session/run.js';
 import { directRound, mixedRound, ofPeer, peerMap, peerMapAsync } from './session/run.js';
 import type { PairwiseSetup } from './setup.js';
@@ -133,18 +134,19 @@ const present = <T>(values: PeerMap<T | undefined>): PeerMap<T> =>
 
 /** The consistency checks in the exponent: χ·R_j = Γ^u + d^u·G and χ·pk_j = Γ^v + d^v·G for every presignature. */
 const inputsFit = (
+  run: Run,
   curve: Curve,
-  random: Random,
   items: Opening['items'],
   { chi }: Opened,
   d: readonly ScalarPair[],
-): boolean =>
-  curve.areMultiples(
+): Promise<boolean> =>
+  areMultiples(
+    run,
+    curve,
     items.flatMap(({ R, pk }) => [R, pk]),
     chi.flatMap((chi_b) => [chi_b, chi_b]),
     items.flatMap(({ GammaU, GammaV }) => [GammaU, GammaV]),
     d.flat(),
-    random,
   );
 
 /**
@@ -168,7 +170,8 @@ export async function presign(run: Run, input: PresignInput, count = 1): Promise
   // Round 1
   const r_i = sids.map(() => curve.randomScalar(run.random));
   const phi_i = sids.map(() => curve.randomScalar(run.random));
-  const R_i = curve.multiplyBaseAll(r_i);
+  const ofG = await multiplyBaseAll(run, curve, [...r_i, ...sk_i]);
+  const [R_i, pk_i] = [ofG.slice(0, count), ofG.slice(count)];
   const blind = run.random(32);
   const opened = await peerMapAsync(run.peers, (peer) => setup.multiplication.open(use(peer)));
   const inputs = sids.map((_, b) => [r_i[b]!, sk_i[b]!] as const);
@@ -182,7 +185,6 @@ export async function presign(run: Run, input: PresignInput, count = 1): Promise
   );
 
   // Round 2
-  const pk_i = curve.multiplyBaseAll(sk_i);
   const answered = present(await peerMapAsync(run.peers, answering));
   await run.check('multiplication, first message', (peer) => answered.has(peer));
   const c = peerMap(run.peers, (peer) => ofPeer(answered, peer).c());
@@ -194,8 +196,8 @@ export async function presign(run: Run, input: PresignInput, count = 1): Promise
     if (!equalBytes(message.echo, run.echo(rounds.commit)) || !opensR(peer, message)) return undefined;
     return setup.multiplication.finish(use(peer), ofPeer(opened, peer), message.message2);
   });
-  const openingFor = (peer: PartyName): Opening => {
-    const Gamma = curve.multiplyBaseAll(ofPeer(c, peer).flat());
+  const openingFor = async (peer: PartyName): Promise<Opening> => {
+    const Gamma = await multiplyBaseAll(run, curve, ofPeer(c, peer).flat());
     const items = ofPeer(opened, peer).chi.map((chi, b) => ({
       R: R_i[b]!,
       pk: pk_i[b]!,
@@ -205,7 +207,7 @@ export async function presign(run: Run, input: PresignInput, count = 1): Promise
     }));
     return { echo: run.echo(rounds.commit), blind, items, message2: ofPeer(answered, peer).message2 };
   };
-  const round2 = await run.exchange(rounds.open, peerMap(run.peers, openingFor));
+  const round2 = await run.exchange(rounds.open, await peerMapAsync(run.peers, openingFor));
 
   // Round 3: checks
   run.checkEcho(rounds.commit, (peer) => ofPeer(round2, peer).echo);
@@ -213,7 +215,7 @@ export async function presign(run: Run, input: PresignInput, count = 1): Promise
   const d = present(await peerMapAsync(run.peers, async (peer) => (await finishing(peer))?.()));
   await run.check('multiplication, second message', (peer) => d.has(peer));
   await run.check('multiplication inputs against R and pk', (peer) =>
-    inputsFit(curve, run.random, ofPeer(round2, peer).items, ofPeer(opened, peer), ofPeer(d, peer)),
+    inputsFit(run, curve, ofPeer(round2, peer).items, ofPeer(opened, peer), ofPeer(d, peer)),
   );
   const messages = [...round2.values()];
   const sums = sids.map((_, b) => {

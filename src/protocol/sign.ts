@@ -12,15 +12,16 @@ import { hash, hashToScalar } from '../core/transcript.js';
 import type { Curve, Point } from '../crypto/curve/curve.js';
 import { Signature } from '../crypto/curve/ecdsa.js';
 import { scalarField } from '../crypto/curve/fields.js';
+import { MAX_ITEMS } from '../crypto/signatures/fields.js';
 import { answerRound, type Delivery, deliverShares } from './deliver-shares.js';
 import { scalarsIn } from './multiplication/multiplication.js';
+import { areMultiplesPublic, multiplyBasePublic } from './point-jobs.js';
 import type { Presignature } from './presign.js';
 import type { AnyRound, PeerMap, Run } from './session/run.js';
 import { directRound, ofPeer, toEach } from './session/run.js';
 import type { Descriptor } from './session/session.js';
 
-/** Maximum number of signatures made in one session. */
-export const MAX_ITEMS = 64;
+export { MAX_ITEMS };
 
 /** A signature to make. */
 export interface SigningItem {
@@ -174,7 +175,7 @@ export async function sign(run: Run, input: SignInput): Promise<readonly Signatu
   const { items } = reserved;
   const { curve, binding } = items[0]!.presignature;
   invariant(binding.quorum.join() === run.parties.join(), 'a presignature was used with another quorum');
-  const shares = rerandomise(run, curve, items).map((nonce, b) => {
+  const shares = (await rerandomise(run, curve, items)).map((nonce, b) => {
     const { w, u } = partialSignature(curve, items[b]!, nonce);
     return { R: nonce.R, w, u };
   });
@@ -225,7 +226,7 @@ async function exchangeShares(
 
   // Rounds 2 and 3
   const own = shares.map(({ w, u }) => ({ w, u }));
-  const signaturesOf = (others: PeerMap<{ readonly items: readonly Partial[] }>): Signature[] =>
+  const signaturesOf = (others: PeerMap<{ readonly items: readonly Partial[] }>): Promise<Signature[]> =>
     assemble(run, curve, items, shares, [own, ...Array.from(others.values(), (each) => each.items)]);
   return await deliverShares(
     run,
@@ -235,7 +236,7 @@ async function exchangeShares(
 }
 
 /** δ_b = H("rerandomise/2"; sid, b, key id, X_e, R_b), R'_b = R_b + δ_b·G. */
-function rerandomise(run: Run, curve: Curve, items: readonly ReservedItem[]): Nonce[] {
+async function rerandomise(run: Run, curve: Curve, items: readonly ReservedItem[]): Promise<Nonce[]> {
   const deltas = items.map(({ presignature: { binding, R }, publicKey }, b) =>
     hashToScalar(
       'rerandomise/2',
@@ -243,7 +244,7 @@ function rerandomise(run: Run, curve: Curve, items: readonly ReservedItem[]): No
       curve.q,
     ),
   );
-  const added = curve.multiplyBasePublic(deltas);
+  const added = await multiplyBasePublic(run, curve, deltas);
   const points = curve.normalized(items.map(({ presignature }, b) => presignature.R.add(added[b]!)));
   return points.map((R, b) => {
     if (R.isIdentity) run.fail('a re-randomised nonce point is the identity');
@@ -264,13 +265,13 @@ export function partialSignature(
 }
 
 /** s = Σ w / Σ u', checked by R' = s⁻¹·(h·G + r·X_e). */
-function assemble(
+async function assemble(
   run: Run,
   curve: Curve,
   items: readonly Signed[],
   shares: readonly EcdsaShare[],
   partials: readonly (readonly Partial[])[],
-): Signature[] {
+): Promise<Signature[]> {
   const nonces = shares.map(({ R }) => ({ R, r: curve.mod(R.x) }));
   const sumsOf = (part: keyof Partial): readonly bigint[] =>
     items.map((_, b) => curve.mod(partials.reduce((sum, of) => sum + of[b]![part], 0n)));
@@ -279,12 +280,13 @@ function assemble(
   const quotients = curve.quotients([...w, ...u], [...u, ...w]);
   const [s, inverses] = [quotients.slice(0, items.length), quotients.slice(items.length)];
   // (r/s)·X_e = R' − (h/s)·G. This checks the whole point, not only its x as ECDSA does: the recovery id depends on its y.
-  const areValid = curve.areMultiplesPublic(
+  const areValid = await areMultiplesPublic(
+    run,
+    curve,
     items.map(({ publicKey }) => publicKey),
     nonces.map(({ r }, b) => r * inverses[b]!),
     nonces.map(({ R }) => R),
     items.map(({ h }, b) => -h * inverses[b]!),
-    run.random,
   );
   if (!areValid) run.fail('the assembled signature does not verify');
   return nonces.map(({ R }, b) => Signature.of(curve, R, s[b]!));

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { randomBytes, Secret, toHex } from '#src/core/bytes.js';
+import { MpcError } from '#src/core/errors.js';
 import { hash } from '#src/core/transcript.js';
 import type { Point } from '#src/crypto/curve/curve.js';
 import { type ScalarPair, scalarsIn } from '#src/protocol/multiplication/multiplication.js';
@@ -17,7 +18,13 @@ import {
   withRun,
 } from '../support/cheats/cheating.js';
 import { Presigners } from '../support/cheats/presigning.js';
-import { runParties, type TestParty, valueAt, valuesOf } from '../support/protocol/memory-network.js';
+import {
+  errorAt,
+  runParties,
+  type TestParty,
+  valueAt,
+  valuesOf,
+} from '../support/protocol/memory-network.js';
 import {
   presignBatchAt,
   quickSetups,
@@ -159,6 +166,24 @@ test('a party is named that multiplies other inputs than it shows, in any presig
     );
     assertNamed(outcomes, /the check of multiplication inputs against R and pk fails/);
   }
+});
+
+test('a session that fails during the last check on a worker thread returns no presignature', async () => {
+  const stop = new AbortController();
+  const outcomes = await batch((party) =>
+    withRun(
+      { ...party, session: (options, body) => party.session({ ...options, signal: stop.signal }, body) },
+      (run: Run) => ({
+        compute: (job, input, options) => {
+          const result = run.compute(job, input, options);
+          if (job.name === 'check multiples')
+            queueMicrotask(() => stop.abort(new MpcError('INTERRUPTED', 'stopped')));
+          return result;
+        },
+      }),
+    ),
+  );
+  assert.equal(errorAt(outcomes, CHEAT).code, 'INTERRUPTED');
 });
 
 test('a party is named that opens another R than committed to, although its products fit', async () => {

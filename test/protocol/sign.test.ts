@@ -296,6 +296,46 @@ test('a wrong share of any signature of a session is noticed, and no signature c
     }
 });
 
+test('a session that fails before or during the verification on a worker thread stores only valid signatures', async () => {
+  for (const moment of ['before', 'during'])
+    for (const isValid of [true, false]) {
+      const items = itemsOf(new Key(), 6);
+      const stop = new AbortController();
+      const failIf = (now: string): void => {
+        if (now === moment) stop.abort(new MpcError('INTERRUPTED', 'stopped'));
+      };
+      let stored = 0;
+      const outcomes = await runParties(quorum, (party) => {
+        const own = items.of(party.self);
+        if (party.self !== 'alice') {
+          const used = isValid ? own : own.with(5, { ...own[5]!, offset: 1n });
+          return signItemsAt(party, used, { gate: async () => {}, receivers: ['alice'] });
+        }
+        const failing = withRun(
+          { ...party, session: (options, body) => party.session({ ...options, signal: stop.signal }, body) },
+          (run: Run) => ({
+            compute: (job, input, options) => {
+              const result = run.compute(job, input, options);
+              if (job.name === 'check multiples') failIf('during');
+              return result;
+            },
+          }),
+        );
+        return signItemsAt(failing, own, {
+          receivers: ['alice'],
+          gate: async () => failIf('before'),
+          keeper: {
+            made: async () => true,
+            signed: async ({ length }) => {
+              stored = length;
+            },
+          },
+        });
+      });
+      assert.deepEqual([errorAt(outcomes, 'alice').code, stored], ['INTERRUPTED', isValid ? 6 : 0], moment);
+    }
+});
+
 test('shares that add up to 0 are a peer’s fault, and no bug', async () => {
   const { curve } = new Key();
   const { outcomes } = await signing((party, items) => {

@@ -14,7 +14,7 @@ import {
   Secret,
 } from '#src/core/bytes.js';
 import { listField } from '#src/core/codec.js';
-import { type Curve, curveByName, Point } from '#src/crypto/curve/curve.js';
+import { type Coordinates, type Curve, curveByName, Point } from '#src/crypto/curve/curve.js';
 import { scalarField } from '#src/crypto/curve/fields.js';
 import { isEcdsa } from '#src/crypto/curve/names.js';
 import type { NoblePoint } from '#src/crypto/curve/parameters.js';
@@ -107,6 +107,8 @@ export function replaceGroup(curve: Curve): Curve {
       const point = pointOf(bytes[0] === 3 ? -x : x);
       return !point.isIdentity && equalBytes(point.toBytes(), bytes) ? point : undefined;
     },
+    uncheckedPoints: (list: readonly Coordinates[]) =>
+      list.map((xy) => pointOf(xy === null ? 0n : xy[1] === 1n ? -xy[0] : xy[0])),
     multiplyBase: pointOf,
     multiplyBaseAll,
     multiplyBasePublic: multiplyBaseAll,

@@ -27,6 +27,9 @@ export type { CurveName } from './names.js';
 export const POINT_BYTES = 33;
 export const SCALAR_BYTES = 32;
 
+/** A point as plain data, for another thread. `null` is the identity. */
+export type Coordinates = readonly [x: bigint, y: bigint] | null;
+
 /** An element of a curve's group, including the identity. Immutable. */
 export class Point {
   readonly curve: Curve;
@@ -137,6 +140,12 @@ export class Curve {
     } catch {
       return undefined;
     }
+  }
+
+  /** Points that another thread of this process has computed or decoded. Never use this for a peer's data: see {@link point}. */
+  uncheckedPoints(list: readonly Coordinates[]): Point[] {
+    const { group } = this.parameters;
+    return list.map((xy) => (xy ? new Point(this, group.fromAffine({ x: xy[0], y: xy[1] })) : this.identity));
   }
 
   /** k·G for a secret k. */

@@ -22,6 +22,7 @@ export interface Group {
   readonly group: {
     readonly BASE: GroupPoint;
     readonly ZERO: GroupPoint;
+    fromAffine(point: { x: bigint; y: bigint }): GroupPoint;
     readonly Fp: NobleField;
     readonly Fn: NobleField;
   };

@@ -92,9 +92,23 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'inputs of the multiplication are not checked against R and pk',
     file: 'protocol/presign',
-    edits: [['=> curve.areMultiples(', '=> true || curve.areMultiples(']],
+    edits: [['=> areMultiples(', '=> true || areMultiples(']],
     test: 'protocol/presign',
     named: 'multiplies other inputs than it shows',
+  },
+  {
+    name: 'the worker thread accepts all multiples',
+    file: 'protocol/point-jobs',
+    edits: [['curve[input.method](', 'true || curve[input.method](']],
+    test: 'protocol/presign',
+    named: 'multiplies other inputs than it shows',
+  },
+  {
+    name: 'the check on the worker thread outlives its session',
+    file: 'protocol/point-jobs',
+    edits: [['toTheEnd: false', 'toTheEnd: true']],
+    test: 'protocol/presign',
+    named: 'fails during the last check',
   },
   {
     name: 'only the first presignature is checked in the exponent',
@@ -273,12 +287,19 @@ export const mutants: readonly Mutant[] = [
     name: 'only the first signature is verified',
     file: 'protocol/sign',
     edits: [
-      ['areMultiplesPublic(items.map(', 'areMultiplesPublic(items.slice(0, 1).map('],
+      ['areMultiplesPublic(run, curve, items.map(', 'areMultiplesPublic(run, curve, items.slice(0, 1).map('],
       ['nonces.map(({ r }, b) => r *', 'nonces.slice(0, 1).map(({ r }, b) => r *'],
       ['nonces.map(({ R }) => R), items.map', 'nonces.slice(0, 1).map(({ R }) => R), items.slice(0, 1).map'],
     ],
     test: 'protocol/sign',
     named: 'a wrong share of any signature',
+  },
+  {
+    name: 'a session that has just failed drops its signatures',
+    file: 'protocol/point-jobs',
+    edits: [['options.toTheEnd && run.signal.aborted', 'false']],
+    test: 'protocol/sign',
+    named: 'fails before or during the verification',
   },
   {
     name: 'shares may add up to 0',

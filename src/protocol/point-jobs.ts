@@ -1,0 +1,76 @@
+/** The point multiplications of ECDSA batches, on worker threads: the main thread limits how many signatures a party can make. */
+import { Secret } from '../core/bytes.js';
+import {
+  type Coordinates,
+  type Curve,
+  type CurveName,
+  curveByName,
+  type Point,
+} from '../crypto/curve/curve.js';
+import { defineJob } from './compute/job.js';
+import { scalarBytes, scalarsIn } from './multiplication/multiplication.js';
+import type { Run } from './session/run.js';
+
+/** Up to this many multiplications run in the calling thread, where they cost less than a job. */
+const MAX_INLINE = 4;
+
+interface BaseInput {
+  readonly name: CurveName;
+  readonly method: 'multiplyBaseAll' | 'multiplyBasePublic';
+  readonly secret: Uint8Array;
+}
+
+interface CheckInput {
+  readonly name: CurveName;
+  readonly method: 'areMultiples' | 'areMultiplesPublic';
+  readonly Ps: readonly Coordinates[];
+  readonly Qs: readonly Coordinates[];
+  readonly secret: { readonly ks: Uint8Array; readonly ds: Uint8Array };
+}
+
+const coordinatesOf = (P: Point): Coordinates => (P.isIdentity ? null : [P.x, P.y]);
+const secretOf = (curve: Curve, ks: readonly bigint[]): Secret =>
+  Secret.own(scalarBytes(ks.map((k) => curve.mod(k))));
+
+const baseJob = defineJob(import.meta.url, 'multiply base', ({ name, method, secret }: BaseInput) =>
+  curveByName(name)[method](scalarsIn(secret)).map(coordinatesOf),
+);
+
+const checkJob = defineJob(import.meta.url, 'check multiples', (input: CheckInput, { random }) => {
+  const curve = curveByName(input.name);
+  const [Ps, Qs] = [curve.uncheckedPoints(input.Ps), curve.uncheckedPoints(input.Qs)];
+  return curve[input.method](Ps, scalarsIn(input.secret.ks), Qs, scalarsIn(input.secret.ds), random);
+});
+
+const multiplying =
+  (method: BaseInput['method']) =>
+  async (run: Run, curve: Curve, ks: readonly bigint[]): Promise<Point[]> => {
+    if (ks.length <= MAX_INLINE) return curve[method](ks);
+    using secret = secretOf(curve, ks);
+    return curve.uncheckedPoints(
+      await run.compute(baseJob, { name: curve.name, method, secret: secret.bytes }),
+    );
+  };
+
+type Equations = [Ps: readonly Point[], ks: readonly bigint[], Qs: readonly Point[], ds: readonly bigint[]];
+
+const checking =
+  (method: CheckInput['method'], options: { readonly toTheEnd: boolean }) =>
+  async (run: Run, curve: Curve, ...[Ps, ks, Qs, ds]: Equations): Promise<boolean> => {
+    // A session that has failed starts no job.
+    if (ks.length <= MAX_INLINE || (options.toTheEnd && run.signal.aborted))
+      return curve[method](Ps, ks, Qs, ds, run.random);
+    using k = secretOf(curve, ks);
+    using d = secretOf(curve, ds);
+    const secret = { ks: k.bytes, ds: d.bytes };
+    const input = { name: curve.name, method, Ps: Ps.map(coordinatesOf), Qs: Qs.map(coordinatesOf), secret };
+    return await run.compute(checkJob, input, options);
+  };
+
+// The methods of Curve with the same names. They reject if the session fails while a thread computes.
+export const multiplyBaseAll = multiplying('multiplyBaseAll');
+export const multiplyBasePublic = multiplying('multiplyBasePublic');
+export const areMultiples = checking('areMultiples', { toTheEnd: false });
+
+/** This check outlives its session: a receiver that has all partial signatures must still verify and store the signatures. */
+export const areMultiplesPublic = checking('areMultiplesPublic', { toTheEnd: true });
