@@ -1,0 +1,53 @@
+/** Planted bugs in rules and summaries, which the comparison with a chain's balances must find. */
+import type { Mutant } from '../mutant.js';
+
+const on = (
+  chain: string,
+  ...rows: readonly (readonly [name: string, file: string, from: string, to: string])[]
+): Mutant[] =>
+  rows.map(([name, file, from, to]) => ({
+    name,
+    file,
+    edits: [[from, to]],
+    test: `approvals/balances-${chain}`,
+    named: 'change within the rules',
+  }));
+
+export const mutants: readonly Mutant[] = [
+  ...on(
+    'ethereum',
+    [
+      'one attached wei makes a call a payment of ETH',
+      'content/ethereum/listed-call',
+      '...movementFacts(movement),',
+      "...(value > 0n && { asset: 'ETH', amount: coinAmount(value) }), ...movementFacts(movement),",
+    ],
+    ['transferFrom counts for its caller', 'content/ethereum/call', 'owner === account', 'true'],
+    ['a rule for a token allows attached coin', 'approvals/sum-conditions', 'hasCoin(facts)', 'false'],
+    [
+      'only the first amount of a list counts',
+      'content/ethereum/listed-call',
+      'decimal(sum(amounts),',
+      'decimal(amounts[0],',
+    ],
+    ['a batch names only its largest call', 'content/ethereum/steps', '...paying,', ''],
+    ['a cut summary keeps only its beginning', 'service/describe', 'read.gist &&', 'false &&'],
+  ),
+  ...on(
+    'solana',
+    ['rent is no fee', 'content/solana/costs', 'step.payer === own', 'false'],
+    [
+      'only the first recipient is judged',
+      'content/solana/reading',
+      'new Set(its.map(',
+      'new Set(its.slice(0, 1).map(',
+    ],
+    [
+      'payments to one recipient do not add up',
+      'content/outflows',
+      'groupOf(each) + each.to.address',
+      'each',
+    ],
+    ['a mint passes for a wallet', 'content/solana/instructions', 'mint !== undefined', 'false'],
+  ),
+];
