@@ -11,6 +11,25 @@ groups:
         for: 5m
       - alert: CertificateExpires
         expr: ecdsa_mpc_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+      - alert: SshCertificateExpires
+        expr: ecdsa_mpc_ssh_certificate_expiry_timestamp_seconds - time() < 3600
+      # docs/monitoring.md says for each resource what to do.
+      - alert: CapacityLow
+        expr: ecdsa_mpc_capacity_used > 0.8 * ecdsa_mpc_capacity_limit
+      # A receiver is failing. Its webhooks are given up when their results expire.
+      - alert: WebhooksUndelivered
+        expr: ecdsa_mpc_webhooks_pending > 0
+        for: 1h
+      # A client has reached a limit, or no quorum is reachable.
+      - alert: ApiUnavailable
+        expr: >
+          increase(ecdsa_mpc_api_responses_total{status="503"}[15m]) > 0
+          or (ecdsa_mpc_api_responses_total{status="503"} unless ecdsa_mpc_api_responses_total offset 15m)
+      # An application or a peer sends messages that this version cannot decode.
+      - alert: DecoderRefusals
+        expr: >
+          increase(ecdsa_mpc_decoder_refusals_total[15m]) > 0
+          or (ecdsa_mpc_decoder_refusals_total unless ecdsa_mpc_decoder_refusals_total offset 15m)
       # Somebody has to approve or reject.
       - alert: RequestsWait
         expr: ecdsa_mpc_requests_waiting_here > 0

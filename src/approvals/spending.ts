@@ -25,7 +25,7 @@ import {
 } from './spend-entries.js';
 
 export const SPENDING_FILE = 'spending.json';
-const MAX_BYTES = 16 * 1024 * 1024;
+export const MAX_BYTES = 16 * 1024 * 1024;
 const VERSION = 4;
 
 /** Amounts of so many milliseconds are one entry, which counts until all of it is 24 hours old. */

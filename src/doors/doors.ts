@@ -1,4 +1,5 @@
 /** The doors of a daemon: one for each field of the settings that names a place to listen. */
+
 import { createSecureContext } from 'node:tls';
 import type { ConsoleAddress, MonitorAddress, Settings } from '../config/settings.js';
 import { MpcError } from '../core/errors.js';
@@ -13,6 +14,7 @@ import type { Sessions } from './console/sessions.js';
 import { recordSocket } from './control/location.js';
 import { handleOrder, isEmergency, mayWait } from './control/orders.js';
 import { ControlServer, type Notice } from './control/server.js';
+import { type Expiries, endsIn } from './expiries.js';
 import type { TlsIdentity } from './http/http-server.js';
 import type { Page } from './http/monitor.js';
 import { readToken, type TokenHash } from './http/token.js';
@@ -38,6 +40,8 @@ export interface Door {
   renew?(): void;
   /** Reads the door's own files again, and returns a function that puts them in force and cannot fail. Throws `FILE`. */
   reread?(): () => void;
+  /** Of the door's own certificates that are in use. */
+  expiries?(): Expiries;
   close(): Promise<void>;
 }
 
@@ -95,7 +99,7 @@ const LISTEN: { readonly [N in DoorName]: (place: Places[N], context: DoorContex
     return await Pkcs11Server.listen(place, service, noticeTo(logger, 'pkcs11'));
   },
 
-  async api(address, { service, identity, version, logger }) {
+  async api(address, { service, identity, version, logger, metrics }) {
     const { serveApplications } = await import('./http/server.js');
     const { clock } = service.context;
     const server = await serveApplications({
@@ -103,7 +107,10 @@ const LISTEN: { readonly [N in DoorName]: (place: Places[N], context: DoorContex
       identity: address.tls ? identity() : undefined,
       context: { service, requests: new ClientRequests(clock), announcements: new Announcements(clock) },
       version,
-      log: (access) => logger.debug(access, 'api'),
+      log: (access) => {
+        metrics.answered(access.status);
+        logger.debug(access, 'api');
+      },
       failed: failedAt('api', logger),
       warn: ({ message, hint }) => logger.warn({ reason: message, detail: hint }, 'api'),
     });
@@ -112,14 +119,18 @@ const LISTEN: { readonly [N in DoorName]: (place: Places[N], context: DoorContex
 
   async console(address, { service, sessions, logger }) {
     const { serveConsole } = await import('./console/server.js');
-    const identity = consoleIdentity(address);
+    let identity = consoleIdentity(address);
     const failed = failedAt('console', logger);
     const server = await serveConsole({ address, identity, sessions, service, failed });
     return {
       reread() {
         const next = consoleIdentity(address);
-        return () => next && server.renew(next);
+        return () => {
+          identity = next;
+          if (next) server.renew(next);
+        };
       },
+      expiries: () => ({ [`console:${service.context.self}`]: Math.min(...endsIn(identity?.cert ?? '')) }),
       close: () => server.close(),
     };
   },

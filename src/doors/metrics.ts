@@ -1,29 +1,35 @@
 /** Metrics of a daemon in the format of Prometheus. They hold no message and no signature. */
+
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 import { NO_BACKUPS } from '../daemon/keys/refresh-schedule.js';
 import type { PartyEvent } from '../party/events.js';
+import { decoderRefusals } from '../party/signing/refusals.js';
 import type { KeyState } from '../service/describe.js';
 import type { Status } from '../service/schemas.js';
+import type { Capacity } from './capacity.js';
+import type { Expiries } from './expiries.js';
 
 const PREFIX = 'ecdsa_mpc_';
 const BUCKETS_SECONDS = [0.02, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60];
 
 const seconds = (iso: string): number => Date.parse(iso) / 1000;
 
-export class Metrics {
+export class Metrics implements Disposable {
   readonly #registry = new Registry();
   readonly #requests: Counter<'operation' | 'asker'>;
   readonly #decisions: Counter<'decision'>;
   readonly #ended: Counter<'operation' | 'result'>;
   readonly #void: Counter<'peer'>;
+  readonly #responses: Counter<'status'>;
+  readonly #refused: (kind: unknown) => void;
   readonly #took: Histogram<'operation'>;
 
-  readonly #measure: () => Measured;
+  readonly #measure: () => Measured | Promise<Measured>;
   /** What the gauges are read from. */
   #measured: Measured | undefined;
 
   /** Gauges are read from what `measure` returns when they are asked for. Events are counted as they happen. */
-  constructor(measure: () => Measured) {
+  constructor(measure: () => Measured | Promise<Measured>) {
     this.#measure = measure;
     const registers = [this.#registry];
     this.#requests = new Counter({
@@ -50,6 +56,20 @@ export class Metrics {
       help: 'Set-ups that a failed check of oblivious transfers has made void, by the peer at fault',
       labelNames: ['peer'],
     });
+    this.#responses = new Counter({
+      registers,
+      name: `${PREFIX}api_responses_total`,
+      help: 'Responses of the API, by HTTP status',
+      labelNames: ['status'],
+    });
+    const refusals = new Counter({
+      registers,
+      name: `${PREFIX}decoder_refusals_total`,
+      help: 'Messages that a decoder has refused, by message type',
+      labelNames: ['kind'],
+    });
+    this.#refused = (kind) => refusals.inc({ kind: String(kind) });
+    decoderRefusals.subscribe(this.#refused);
     this.#took = new Histogram({
       registers,
       name: `${PREFIX}operation_seconds`,
@@ -86,16 +106,38 @@ export class Metrics {
       for (const { peer, roundTripMillis } of links)
         if (roundTripMillis !== undefined) set(roundTripMillis / 1000, { peer });
     });
-    const expiry = 'When the TLS certificate of a party expires';
+    const expiry = 'When an X.509 certificate expires';
     gauge(
       'certificate_expiry_timestamp_seconds',
       expiry,
       ['name'],
-      ({ party, certificateExpires, links }, set) => {
+      ({ party, certificateExpires, links, expiries = {} }, set) => {
         set(seconds(certificateExpires), { name: party });
         for (const { peer, certificateExpires: expires } of links)
           if (expires !== undefined) set(seconds(expires), { name: peer });
+        for (const [name, end] of Object.entries(expiries))
+          if (Number.isFinite(end) && !name.startsWith('ssh:')) set(end / 1000, { name });
       },
+    );
+    // SSH certificates often live for hours, and need an alert of their own.
+    gauge(
+      'ssh_certificate_expiry_timestamp_seconds',
+      'When a certificate of the ssh-agent expires',
+      ['name'],
+      ({ expiries = {} }, set) => {
+        for (const [name, end] of Object.entries(expiries))
+          if (Number.isFinite(end) && name.startsWith('ssh:')) set(end / 1000, { name });
+      },
+    );
+    const capacity =
+      (field: 'used' | 'limit'): Reader<'resource'> =>
+      ({ capacity = {} }, set) => {
+        for (const [resource, usage] of Object.entries(capacity)) if (usage) set(usage[field], { resource });
+      };
+    gauge('capacity_used', 'How much of a limited resource is in use', ['resource'], capacity('used'));
+    gauge('capacity_limit', 'The usage at which a resource is full', ['resource'], capacity('limit'));
+    gauge('webhooks_pending', 'Undelivered webhooks', [], ({ webhooksPending = 0 }, set) =>
+      set(webhooksPending, {}),
     );
     gauge(
       'requests_waiting_here',
@@ -193,6 +235,14 @@ export class Metrics {
     else if (event.event === 'setup-void') this.#void.inc({ peer: event.peer });
   }
 
+  answered(status: number): void {
+    this.#responses.inc({ status });
+  }
+
+  [Symbol.dispose](): void {
+    decoderRefusals.unsubscribe(this.#refused);
+  }
+
   took(operation: string, millis: number): void {
     this.#took.observe({ operation }, millis / 1000);
   }
@@ -201,15 +251,18 @@ export class Metrics {
     return this.#registry.contentType;
   }
 
-  text(): Promise<string> {
-    this.#measured = this.#measure();
-    return this.#registry.metrics();
+  async text(): Promise<string> {
+    this.#measured = await this.#measure();
+    return await this.#registry.metrics();
   }
 }
 
 /** A status, and what it does not tell of thousands of keys. */
 export interface Measured extends Status {
   readonly allKeys: readonly (KeyState & { readonly ageSeconds: number })[];
+  readonly capacity?: Capacity;
+  readonly expiries?: Expiries;
+  readonly webhooksPending?: number | undefined;
   /** How many keys cannot be read. */
   readonly damaged: number;
   /** How many keys are frozen at this party. */

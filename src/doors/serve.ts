@@ -28,10 +28,13 @@ import { FORMAT_VERSION } from '../storage/audit/record.js';
 import { growingFolderOnDisk } from '../storage/files/growing-folder.js';
 import { Journal } from '../storage/journal/journal.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
+import { capacityOf } from './capacity.js';
 import { Sessions } from './console/sessions.js';
 import { checkSameDoors, type Door, type DoorContext, openDoors } from './doors.js';
+import { type Expiries, offeredExpiries, ServerCertificates } from './expiries.js';
 import { type Measured, Metrics } from './metrics.js';
 import { postEnds } from './webhooks/post-ends.js';
+import type { Webhooks } from './webhooks/webhooks.js';
 
 /** What a daemon may take to end beyond the time that its settings give to running operations, milliseconds. */
 const CLOSING_MILLIS = 5_000;
@@ -115,6 +118,8 @@ class Server implements ServiceControl {
   readonly #doors: Door[] = [];
   readonly #metrics = new Metrics(() => this.#measure());
   readonly #since = systemClock.now();
+  readonly #servers = new ServerCertificates();
+  #webhooks: Webhooks | undefined;
   #clients: Clients | undefined;
   #schedule: RefreshSchedule | undefined;
   #reloaded: Promise<unknown> = Promise.resolve();
@@ -149,7 +154,7 @@ class Server implements ServiceControl {
     const { self, settings, version, logger, signal, becomeService } = this.#options;
     const { daemon, context } = this.#host;
     const doorContext = this.#doorContext();
-    postEnds(doorContext.service, logger);
+    this.#webhooks = postEnds(doorContext.service, logger);
     this.#schedule = scheduleOf(doorContext.service, (reason) =>
       logger.warn({ reason }, 'refresh by schedule'),
     );
@@ -208,6 +213,8 @@ class Server implements ServiceControl {
     await Promise.all(this.#doors.map((door) => door.close()));
     await this.#host.history.close();
     this.#clients?.[Symbol.dispose]();
+    this.#servers[Symbol.dispose]();
+    this.#metrics[Symbol.dispose]();
     this.#host[Symbol.dispose]();
   }
 
@@ -270,7 +277,16 @@ class Server implements ServiceControl {
     });
   }
 
-  #measure(): Measured {
+  #expiries(): Expiries {
+    return Object.assign(
+      { 'cluster:ca': this.#party.caExpires.getTime() },
+      offeredExpiries(this.#host.settings),
+      this.#servers.expiries(this.#host.settings, this.#clients!.all),
+      ...this.#doors.map((door) => door.expiries?.()),
+    );
+  }
+
+  async #measure(): Promise<Measured> {
     const { store } = this.#options;
     void this.#host.daemon.backups.checkFolder();
     const allKeys = store.list().map((key) => ({
@@ -282,6 +298,9 @@ class Server implements ServiceControl {
       ...this.#status(),
       allKeys,
       damaged: store.faults.length,
+      expiries: this.#expiries(),
+      webhooksPending: this.#webhooks?.pending,
+      capacity: await capacityOf({ ...this.#host, clients: this.#clients! }),
       frozen,
       isDiskStalled: this.#host.context.disks.isStalled(store.party),
     };

@@ -84,6 +84,7 @@ export interface Party {
   roundTripTo(peer: PartyName): number | undefined;
   /** When the certificate in use expires. */
   readonly certificateExpires: Date;
+  readonly caExpires: Date;
   /**
    * SHA-256 of the certificate (DER) that a party uses, 64 lower-case hex digits: this one, or a peer on the present connection.
    */
@@ -164,6 +165,7 @@ export async function withParty<T>(options: PartyOptions, body: (party: Party) =
       },
       peerFacts: (peer) => transport.peerFacts(peer),
       roundTripTo: (peer) => transport.roundTripTo(peer),
+      caExpires: new Date(certificate.authority.validTo),
       get certificateExpires() {
         return certificate.expires;
       },

@@ -6,6 +6,7 @@ import { messageDigest } from '../crypto/curve/digest.js';
 import { isEcdsa } from '../crypto/curve/names.js';
 import { chooseKey } from '../party/choose-key.js';
 import { itemOrder, readOrdered } from '../party/operations/sign.js';
+import { countRefusal } from '../party/signing/refusals.js';
 import { printId } from '../protocol/key-share.js';
 import type { ListedKey } from '../storage/keystore/keystore.js';
 import { identifyKind } from './clients/identify.js';
@@ -56,6 +57,6 @@ async function itemOf({ context }: Service, key: ListedKey, signed: Unnamed): Pr
   const kind = await identifyKind(message, key.terms.kinds, async (each) => {
     const { digests } = await readOrdered(parse(itemOrder, item(each, message)), stored, context.cluster);
     return digests.map(({ digest }) => toHex(digest));
-  });
+  }).catch(countRefusal);
   return item(kind, message);
 }

@@ -2,8 +2,10 @@
  * Sends the requests of this party to its peers, as far as each peer has room for them. What does not fit is kept, and sent in
  * order when the peer has `ended` earlier requests.
  */
+
 import type { PartyName } from '../../core/errors.js';
-import { hasRoom, type Load, leavesRoom } from '../control-messages.js';
+import { fullestShare, type Usage } from '../../core/usage.js';
+import { hasRoom, type Load, leavesRoom, MAX_OPEN, MAX_OPEN_BYTES } from '../control-messages.js';
 import type { InitiatorContext, OwnRequest } from './own-request.js';
 
 /** A peer that comes back gets so many kept requests at a time, so that new requests need not wait behind thousands. */
@@ -55,6 +57,13 @@ class Room {
     if (own.count === 0) this.#askers.delete(open.asker);
   }
 
+  usage(by: keyof Load, limit: number): Usage {
+    return fullestShare(
+      Array.from(this.#askers.values(), (own) => own[by]),
+      limit - RESERVE[by],
+    );
+  }
+
   keep(own: OwnRequest): void {
     const asker = askerOf(own);
     this.kept.set(asker, (this.kept.get(asker) ?? new Set()).add(own));
@@ -93,6 +102,15 @@ export class Announcer {
     if (found === 'taken') this.#send(own, peer, room);
     else room.keep(own);
     if (found === 'full') room.isFull = true;
+  }
+
+  usage(): Record<string, Usage> {
+    return Object.fromEntries(
+      [...this.#rooms].flatMap(([peer, room]) => [
+        [`requests_at:${peer}`, room.usage('count', MAX_OPEN)],
+        [`request_bytes_at:${peer}`, room.usage('bytes', MAX_OPEN_BYTES)],
+      ]),
+    );
   }
 
   linkUp(peer: PartyName): void {

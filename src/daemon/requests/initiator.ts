@@ -8,6 +8,7 @@ import { whenAborted } from '../../core/abort-signal.js';
 import { Condition } from '../../core/condition.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
+import type { Usage } from '../../core/usage.js';
 import type { PartyEvent } from '../../party/events.js';
 import type { Outcome } from '../../party/operations/operation.js';
 import type { Request } from '../../party/operations/table.js';
@@ -96,6 +97,10 @@ export class Initiator {
   /** The id of another request that has the key reserved or to itself: `own` waits for its end. */
   keyTakenBy({ request }: OwnRequest): string | undefined {
     return this.#context.locks.takenBy(request.facts.key, request.id)?.id;
+  }
+
+  usage(): Record<string, Usage> {
+    return this.#announcer.usage();
   }
 
   /** How many requests in a row have failed because of `peer`. */

@@ -9,6 +9,10 @@ export class Backlog {
   /** The times at which ids are due: first the new ones, then those of each pause. So each map is in the order of its times. */
   readonly #steps = [0, ...PAUSES].map(() => new Map<string, number>());
 
+  get size(): number {
+    return this.#steps.reduce((sum, { size }) => sum + size, 0);
+  }
+
   add(id: string): void {
     this.#steps[0]!.set(id, Number.NEGATIVE_INFINITY);
   }

@@ -9,7 +9,7 @@ import { Webhooks } from './webhooks.js';
 export function postEnds(
   { context, daemon: { lasting }, clients }: ServiceParts,
   logger: TransportLogger,
-): void {
+): Webhooks {
   const webhooks = new Webhooks({
     context,
     clients,
@@ -26,4 +26,5 @@ export function postEnds(
   lasting.onEnd(({ owner, id, until }) => {
     if (owner !== undefined) webhooks.tell(owner, id, until);
   });
+  return webhooks;
 }

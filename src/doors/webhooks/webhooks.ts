@@ -87,6 +87,11 @@ export class Webhooks {
     this.#advance(lane);
   }
 
+  /** How many ends are not delivered yet. */
+  get pending(): number {
+    return [...this.#lanes.values()].reduce((sum, { backlog }) => sum + backlog.size, this.#running);
+  }
+
   #laneOf(owner: string): Lane | undefined {
     const { clients, context } = this.#options;
     const client = clients.withId(owner);

@@ -1,4 +1,5 @@
 /** Reads the messages of a signing. Every signer does that for itself. */
+
 import type { ClusterConfig } from '../../config/cluster.js';
 import { catalogOf } from '../../content/catalog.js';
 import { type KindName, readContent } from '../../content/content.js';
@@ -11,6 +12,7 @@ import type { Sharing } from '../../protocol/key-share.js';
 import { MAX_ITEMS } from '../../protocol/sign.js';
 import type { ReadMessage } from '../operations/operation.js';
 import { rootKeyOf } from '../root-key.js';
+import { countRefusal } from './refusals.js';
 
 /** A message to sign, as requests have it. */
 export interface Item {
@@ -36,7 +38,7 @@ export async function readItems(
   for (const item of items) {
     // Some messages take a second to read. Let other requests be served in between.
     if (readings.length > 0) await new Promise((resolve) => setImmediate(resolve));
-    readings.push(await readItem(item, sharing, cluster));
+    readings.push(await readItem(item, sharing, cluster).catch((error) => countRefusal(error, item.kind)));
     calls += readings.at(-1)!.calls?.length ?? 0;
     if (calls > MAX_CALLS)
       throw new MpcError('USAGE', `the messages have more than ${MAX_CALLS} calls inside`, {

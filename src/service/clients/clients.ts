@@ -63,6 +63,10 @@ export class Clients implements Disposable {
     }));
   }
 
+  get all(): readonly Client[] {
+    return this.#clients;
+  }
+
   has(name: string): boolean {
     return this.#clients.some((client) => client.name === name);
   }

@@ -12,6 +12,7 @@ import { KeyDates } from '../../party/key-dates.js';
 import type { ReadMessage } from '../../party/operations/operation.js';
 import { itemOrder, readOrdered } from '../../party/operations/sign.js';
 import type { OperationName } from '../../party/operations/table.js';
+import { countRefusal } from '../../party/signing/refusals.js';
 import { printId } from '../../protocol/key-share.js';
 import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import { splitOrder } from '../asking.js';
@@ -205,7 +206,7 @@ export class ClientSession {
   async announce({ key: wanted, ...message }: Order): Promise<string[]> {
     const order = parse(orderSchema, { key: wanted, items: [message] });
     const { key = '', items: [item = message] = [] } = permitted(this.#view, 'sign', order);
-    const read = await this.#read(this.#store.key(fromHex(key)!)!, item);
+    const read = await this.#read(this.#store.key(fromHex(key)!)!, item).catch(countRefusal);
     checkPaths(this.client, [read]);
     const digests = digestsOf(read);
     for (const [index, digest] of digests.entries())
@@ -245,7 +246,7 @@ export class ClientSession {
     const all = new Set([...kindsOf(this.client, key), ...kinds]);
     const kind = await identifyKind(message, [...all], (each) =>
       this.#read(key, { kind: each, message: text }).then(digestsOf),
-    );
+    ).catch(countRefusal);
     return { item: { kind, message: text }, index: 0 };
   }
 

@@ -326,3 +326,36 @@ test('each owner may store as much as stays free, and room comes back when ends 
     fill('shop', 2, /too many lasting requests/);
   }
 });
+
+test('a shorter keepResults frees room at once, also of results of 0.3, and forgets nothing while the time is in doubt', () => {
+  const now = 10 * DAY;
+  let [keepMillis, certain] = [7 * DAY, 0];
+  // All began four days ago. Version 0.3 wrote no last field.
+  const labels = [
+    `old  ${6 * DAY}   done 1 ${13 * DAY}`,
+    `slow  ${6 * DAY + 1}   done 1 ${17 * DAY}`,
+    `new  ${6 * DAY + 2}   done 1 ${13 * DAY} ${6 * DAY}`,
+    `open  ${6 * DAY + 3}   waiting 1 `,
+  ];
+  assert.deepEqual(labels.map(entryOf).map(labelOf), labels);
+  const limit = { count: 8, bytes: 1_000 };
+  const catalogue = new Catalogue(
+    labels.map(entryOf),
+    () => certain,
+    { open: limit, kept: limit },
+    undefined,
+    {
+      keepMillis: () => keepMillis,
+      now: () => now,
+      readEnd: ({ until }) => until! - 7 * DAY,
+    },
+  );
+  const ids = (): string => Array.from(catalogue.after(), ({ id }) => id).join();
+  assert.throws(() => catalogue.checkRoom(undefined, 1), /too many results/);
+  keepMillis = 2 * DAY;
+  catalogue.checkRoom(undefined, 1);
+  assert.equal(ids(), 'old,slow,new,open');
+  [keepMillis, certain] = [DAY, now];
+  assert.equal(ids(), 'slow,open');
+  assert.deepEqual(catalogue.usage().results, { used: 2, limit: 4 });
+});

@@ -3,6 +3,7 @@
  * An entry is also the request's key in the journal, so that a start reads no request to learn of it.
  */
 import { MpcError } from '../../../core/errors.js';
+import { fullestShare, type Usage } from '../../../core/usage.js';
 import type { RequestState } from '../states.js';
 
 export interface Entry {
@@ -21,15 +22,17 @@ export interface Entry {
   readonly bytes: number;
   /** When the end is forgotten, milliseconds since 1970. Undefined while the request is open. */
   readonly until: number | undefined;
+  /** When the request ended. Version 0.3 stored that only with the result. */
+  readonly endedAt?: number;
 }
 
 /** The key of an entry in the journal. */
-export const labelOf = ({ id, owner, number, key, name, state, bytes, until }: Entry): string =>
-  [id, owner, number, key, name, state, bytes, until].join(' ');
+export const labelOf = ({ id, owner, number, key, name, state, bytes, until, endedAt }: Entry): string =>
+  [id, owner, number, key, name, state, bytes, until].concat(endedAt ?? []).join(' ');
 
 export function entryOf(label: string): Entry {
-  const [id = '', owner, number, key, name, state, bytes, until] = label.split(' ');
-  return {
+  const [id = '', owner, number, key, name, state, bytes, until, endedAt] = label.split(' ');
+  const entry: Entry = {
     id,
     owner: owner || undefined,
     number: Number(number),
@@ -39,6 +42,7 @@ export function entryOf(label: string): Entry {
     bytes: Number(bytes),
     until: until ? Number(until) : undefined,
   };
+  return endedAt ? Object.assign(entry, { endedAt: Number(endedAt) }) : entry;
 }
 
 interface Use {
@@ -62,14 +66,29 @@ const FULL = {
   open: ['lasting requests that have not ended', 'ask again when some have ended, or cancel some'],
   kept: [
     'results of lasting requests',
-    'ask again when old results have expired: see keepResults in the settings',
+    'ask again when old results have expired, or shorten keepResults in the settings and reload',
   ],
 } as const;
 
 /** Expired entries are invisible at once. Their memory and their room are freed at most once in this time. */
 const SWEEP_MILLIS = 60_000;
 
+/** The most results of version 0.3 that one sweep reads. */
+const READS_PER_SWEEP = 5_000;
+
+/** What applies a shorter `keepResults` to stored results. The journal keeps them as first planned, so a mistake can be undone. */
+export interface Retention {
+  readonly keepMillis: () => number;
+  /** The time by which room is freed. It may be in doubt: nothing is forgotten by it. */
+  readonly now: () => number;
+  readonly readEnd: (entry: Entry) => number | undefined;
+}
+
 export class Catalogue {
+  readonly #retention: Retention;
+  /** Entries that take no room any more. */
+  readonly #freed = new WeakSet<Entry>();
+  readonly #readEnds = new WeakMap<Entry, number>();
   readonly #now: () => number;
   readonly #settled: () => number;
   readonly #limits: Limits;
@@ -79,14 +98,20 @@ export class Catalogue {
   #entries: Entry[] = [];
   readonly #all = unused();
   readonly #owners = new Map<string | undefined, Limits>();
-  #sweptAt: number;
+  #swept = { at: -Infinity, keepMillis: 0 };
 
   /** `now` gives milliseconds since 1970, and `settled` the time by which entries are dropped. Of two entries with one id, the later one counts. */
-  constructor(entries: readonly Entry[], now: () => number, limits: Limits = LIMITS, settled = now) {
+  constructor(
+    entries: readonly Entry[],
+    now: () => number,
+    limits: Limits = LIMITS,
+    settled = now,
+    retention?: Retention,
+  ) {
     this.#settled = settled;
     this.#now = now;
     this.#limits = limits;
-    this.#sweptAt = settled();
+    this.#retention = retention ?? { keepMillis: () => Infinity, now, readEnd: () => undefined };
     for (const entry of entries.toSorted((one, other) => one.number - other.number)) this.set(entry);
   }
 
@@ -108,7 +133,7 @@ export class Catalogue {
   *after(last?: Entry): Generator<Entry> {
     const [entries, now] = [this.#entries, this.#now()];
     for (let at = last === undefined ? 0 : this.#placeOf(last) + 1; at < entries.length; at += 1)
-      if (!isExpired(entries[at]!, now)) yield entries[at]!;
+      if (this.#expiry(entries[at]!) > now) yield entries[at]!;
   }
 
   /**
@@ -126,6 +151,21 @@ export class Catalogue {
       const who = owner === undefined ? 'the operator' : 'the client';
       throw new MpcError('UNREACHABLE', `${who} has too many ${what}`, { hint });
     }
+  }
+
+  usage(): Record<string, Usage> {
+    this.#sweep();
+    const of = (kind: keyof Limits, by: keyof Use): Usage =>
+      fullestShare(
+        Array.from(this.#owners.values(), (own) => own[kind][by]),
+        this.#limits[kind][by],
+      );
+    return {
+      durable_requests: of('open', 'count'),
+      durable_request_bytes: of('open', 'bytes'),
+      results: of('kept', 'count'),
+      result_bytes: of('kept', 'bytes'),
+    };
   }
 
   /** Adds an entry with {@link nextNumber}, or replaces the entry of the same id and number. */
@@ -149,7 +189,7 @@ export class Catalogue {
   }
 
   #unexpired(entry: Entry | undefined): Entry | undefined {
-    return entry === undefined || isExpired(entry, this.#now()) ? undefined : entry;
+    return entry === undefined || this.#expiry(entry) <= this.#now() ? undefined : entry;
   }
 
   #placeOf({ number }: Entry): number {
@@ -162,12 +202,35 @@ export class Catalogue {
     return low;
   }
 
+  #expiry(entry: Entry): number {
+    const endedAt = entry.endedAt ?? this.#readEnds.get(entry) ?? Infinity;
+    return Math.min(entry.until ?? Infinity, endedAt + this.#retention.keepMillis());
+  }
+
   #sweep(): void {
-    const now = this.#settled();
-    if (Math.abs(now - this.#sweptAt) < SWEEP_MILLIS) return;
-    this.#sweptAt = now;
-    for (const entry of this.#entries) if (isExpired(entry, now)) this.#forget(entry);
-    this.#entries = this.#entries.filter((entry) => !isExpired(entry, now));
+    const [now, keepMillis] = [this.#retention.now(), this.#retention.keepMillis()];
+    if (
+      Math.abs(now - this.#swept.at) < Math.min(SWEEP_MILLIS, keepMillis) &&
+      keepMillis === this.#swept.keepMillis
+    )
+      return;
+    this.#swept = { at: now, keepMillis };
+    const settled = this.#settled();
+    let reads = 0;
+    this.#entries = this.#entries.filter((entry) => {
+      // The number is about the time at which the request began.
+      const mayBeOver =
+        entry.endedAt === undefined && (entry.until ?? 0) > now && entry.number + keepMillis <= now;
+      if (mayBeOver && !this.#readEnds.has(entry) && reads++ < READS_PER_SWEEP)
+        this.#readEnds.set(entry, this.#retention.readEnd(entry) ?? Infinity);
+      const expiry = this.#expiry(entry);
+      if (expiry <= settled) this.#forget(entry);
+      else if (expiry <= now) {
+        this.#count(entry, -1);
+        this.#freed.add(entry);
+      }
+      return expiry > settled;
+    });
   }
 
   #forget(entry: Entry): void {
@@ -176,7 +239,9 @@ export class Catalogue {
     this.#count(entry, -1);
   }
 
-  #count({ owner, bytes, until }: Entry, sign: 1 | -1): void {
+  #count(entry: Entry, sign: 1 | -1): void {
+    if (this.#freed.has(entry)) return;
+    const { owner, bytes, until } = entry;
     const own = this.#owners.get(owner) ?? unused();
     for (const { open, kept } of [own, this.#all])
       for (const use of until === undefined ? [open, kept] : [kept]) {
@@ -187,5 +252,3 @@ export class Catalogue {
     else this.#owners.delete(owner);
   }
 }
-
-const isExpired = ({ until }: Entry, now: number): boolean => until !== undefined && until <= now;

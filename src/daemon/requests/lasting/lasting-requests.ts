@@ -7,6 +7,7 @@ import { whenAborted } from '../../../core/abort-signal.js';
 import { boundsOf } from '../../../core/clock.js';
 import { Semaphore } from '../../../core/condition.js';
 import { asMpcError, invariant, MpcError } from '../../../core/errors.js';
+import type { Usage } from '../../../core/usage.js';
 import type { KeyMaker } from '../../../party/operations/operation.js';
 import { type OperationName, operationOf } from '../../../party/operations/table.js';
 import { graveIn } from '../../approvals/approval-request.js';
@@ -169,6 +170,10 @@ export class LastingRequests {
     return ended === undefined ? Math.max(0, boundsOf(clock).earliest - at) : clock.millis() - ended;
   }
 
+  usage(): Record<string, Usage> {
+    return this.#store.catalogue.usage();
+  }
+
   isOpen(id: string): boolean {
     const entry = this.entry(id);
     return entry !== undefined && entry.until === undefined;
@@ -323,9 +328,10 @@ export class LastingRequests {
     const open = this.entry(id);
     if (open === undefined || open.until !== undefined) return;
     const at = clock.now().getTime();
+    const { latest } = boundsOf(clock);
     this.#tell(
       open,
-      this.#store.end(open, state, { at, ...end }, boundsOf(clock).latest + settings.keepResultsMillis),
+      this.#store.end(open, state, { at, ...end }, latest + settings.keepResultsMillis, latest),
     );
     const ended = this.entry(id);
     if (ended?.name !== undefined) this.#endedAt.set(ended, clock.millis());

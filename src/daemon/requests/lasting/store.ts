@@ -90,7 +90,8 @@ export class LastingStore {
   readonly #open: Shelf<StoredOpen>;
   readonly #ended: Shelf<z.output<typeof endedSchema>>;
 
-  constructor({ journal, clock }: Pick<DaemonContext, 'journal' | 'clock'>, limits?: Limits) {
+  constructor(context: Pick<DaemonContext, 'journal' | 'clock' | 'settings'>, limits?: Limits) {
+    const { journal, clock } = context;
     this.#open = journal.shelf('lasting-open', openSchema);
     this.#ended = journal.shelf('lasting-ended', endedSchema);
     const [open, ended] = [this.#open.keys().map(entryOf), this.#ended.keys().map(entryOf)];
@@ -99,6 +100,11 @@ export class LastingStore {
       () => boundsOf(clock).earliest,
       limits,
       () => boundsOf(clock).settled,
+      {
+        keepMillis: () => context.settings.keepResultsMillis,
+        now: () => clock.now().getTime(),
+        readEnd: (entry) => this.#ended.getIfIntact(labelOf(entry))?.end.at,
+      },
     );
     this.leftOver = open.filter((entry) => this.catalogue.get(entry.id) !== entry);
   }
@@ -133,7 +139,7 @@ export class LastingStore {
   }
 
   /** Stores the end of an open request until that time. The caller must {@link close} the open entry then. */
-  end(open: Entry, state: RequestState, end: StoredEnd, until: number): LastingRequest {
+  end(open: Entry, state: RequestState, end: StoredEnd, until: number, endedAt = end.at): LastingRequest {
     // A damaged request must get its end, too.
     const asked = this.#open.getIfIntact(labelOf(open));
     const facts = asked?.facts ?? {
@@ -144,7 +150,7 @@ export class LastingStore {
     };
     const content = open.owner === undefined && facts.operation === 'sign' ? asked?.content : undefined;
     const bytes = (content?.length ?? 0) + (end.result ?? end.error?.message ?? '').length;
-    const entry: Entry = { ...open, state, bytes, until };
+    const entry: Entry = { ...open, state, bytes, until, endedAt };
     this.#ended.put(labelOf(entry), { facts, content, end }, until);
     this.catalogue.set(entry);
     return { ...entry, facts, content, end };

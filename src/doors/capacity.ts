@@ -1,0 +1,71 @@
+/** Everything in a daemon that fills up and then stops work, for the metrics. docs/monitoring.md lists the resources. */
+import { totalmem } from 'node:os';
+import { APPROVALS_FILE, MAX_POLICY_BYTES, MAX_RULES } from '../approvals/policy.js';
+import { MAX_BYTES as MAX_SPENDING_BYTES, SPENDING_FILE } from '../approvals/spending.js';
+import type { Usage } from '../core/usage.js';
+import { freezesOf, MOST } from '../party/freezes/freezes.js';
+import { MAX_CUT_OFF } from '../party/operations/refresh.js';
+import { MAX_CLIENTS, MAX_MADE } from '../service/clients/clients-file.js';
+import type { ServiceParts } from '../service/parts.js';
+import { descriptorUsage, folderUsage } from '../storage/files/usage.js';
+import { SEALED_MAX_BYTES } from '../storage/keystore/sealed.js';
+
+export type Capacity = Record<string, Usage | undefined>;
+
+const FILE_LIMITS = {
+  [APPROVALS_FILE]: MAX_POLICY_BYTES,
+  [SPENDING_FILE]: MAX_SPENDING_BYTES,
+  clients: SEALED_MAX_BYTES,
+  freezes: SEALED_MAX_BYTES,
+};
+
+const largest = (counts: readonly number[], limit: number): Usage => ({
+  used: counts.reduce((a, b) => Math.max(a, b), 0),
+  limit,
+});
+
+export async function capacityOf({
+  context,
+  daemon,
+  clients,
+}: Pick<ServiceParts, 'context' | 'daemon' | 'clients'>): Promise<Capacity> {
+  const { store, policyApprovals, backups } = context;
+  const rules = policyApprovals.file.policy?.rules ?? [];
+  const capacity: Capacity = {
+    ...daemon.lasting.usage(),
+    ...daemon.initiator.usage(),
+    clients: { used: clients.all.length, limit: MAX_CLIENTS },
+    client_keys: largest(
+      clients.all.map(({ made, begun }) => made.length + begun.length),
+      MAX_MADE,
+    ),
+    freezes: { used: freezesOf(store).size, limit: MOST.inAll },
+    unfinished_refreshes: largest(
+      store.list().map(({ sharings }) => sharings.length - 1),
+      MAX_CUT_OFF,
+    ),
+    rules: { used: rules.length, limit: MAX_RULES },
+    descriptors: descriptorUsage(),
+    memory: {
+      used: process.memoryUsage.rss(),
+      limit: Math.min(process.constrainedMemory() || Infinity, totalmem()),
+    },
+  };
+  for (const { name, perDay, feesPerDay } of rules)
+    for (const [sum, limit] of [
+      ['amount', perDay],
+      ['fee', feesPerDay],
+    ] as const)
+      if (limit !== undefined)
+        capacity[`daily_${sum}:${name}`] = {
+          used: Number(policyApprovals.spent(name, sum)),
+          limit: Number(limit),
+        };
+  const [state, backup = {}] = await Promise.all([
+    folderUsage(store.folder, FILE_LIMITS),
+    backups.auto && folderUsage(backups.auto.folder),
+  ]);
+  for (const [place, usages] of Object.entries({ state, backup }))
+    for (const [name, usage] of Object.entries(usages)) capacity[`${place}:${name}`] = usage;
+  return capacity;
+}

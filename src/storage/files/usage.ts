@@ -1,0 +1,47 @@
+/** Measures disks, files and descriptors. What cannot be measured is left out. */
+import { readdirSync, readFileSync } from 'node:fs';
+import { stat, statfs } from 'node:fs/promises';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Usage } from '../../core/usage.js';
+
+const WAIT_MILLIS = 2_000;
+
+/** By folder, so that a hanging mount blocks only one worker thread. */
+const running = new Map<string, Promise<Record<string, Usage>>>();
+
+/** The bytes and inodes of the disk of `folder`, and the sizes of the files that `limits` names. */
+export function folderUsage(
+  folder: string,
+  limits: Record<string, number> = {},
+): Promise<Record<string, Usage>> {
+  const measured =
+    running.get(folder) ??
+    measure(folder, limits)
+      .catch(() => ({}))
+      .finally(() => running.delete(folder));
+  running.set(folder, measured);
+  return Promise.race([measured, sleep(WAIT_MILLIS, {}, { ref: false })]);
+}
+
+async function measure(folder: string, limits: Record<string, number>): Promise<Record<string, Usage>> {
+  const { bsize, blocks, bfree, bavail, files, ffree } = await statfs(folder);
+  const used = bsize * (blocks - bfree);
+  const usage: Record<string, Usage> = {
+    disk: { used, limit: used + bsize * bavail },
+    inodes: { used: files - ffree, limit: files },
+  };
+  for (const [name, limit] of Object.entries(limits))
+    usage[name] = { used: (await stat(join(folder, name)).catch(() => undefined))?.size ?? 0, limit };
+  return usage;
+}
+
+/** Linux only. */
+export function descriptorUsage(): Usage | undefined {
+  try {
+    const limit = Number(/^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8'))![1]);
+    return { used: readdirSync('/proc/self/fd').length, limit };
+  } catch {
+    return undefined;
+  }
+}
