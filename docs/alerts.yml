@@ -9,6 +9,8 @@ groups:
       - alert: LinkDown
         expr: ecdsa_mpc_link_up == 0
         for: 5m
+      - alert: ClocksDiffer
+        expr: ecdsa_mpc_clock_difference_seconds != 0
       - alert: CertificateExpires
         expr: ecdsa_mpc_certificate_expiry_timestamp_seconds - time() < 14 * 86400
       - alert: SshCertificateExpires

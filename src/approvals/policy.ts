@@ -38,7 +38,7 @@ import { pathPattern } from './paths.js';
 export const APPROVALS_FILE = 'approvals.json';
 export const MAX_POLICY_BYTES = 128 * 1024;
 /** Also most tests. Each is judged by all rules, when a peer proposes the file. */
-const MAX_RULES = 100;
+export const MAX_RULES = 100;
 
 // The schema. Its descriptions are those of docs/approvals.md and docs/rules.md.
 

@@ -106,6 +106,15 @@ export class Metrics implements Disposable {
       for (const { peer, roundTripMillis } of links)
         if (roundTripMillis !== undefined) set(roundTripMillis / 1000, { peer });
     });
+    gauge(
+      'clock_difference_seconds',
+      'How far the clock of a peer is ahead, if the clocks differ',
+      ['peer'],
+      ({ links }, set) => {
+        for (const { peer, clockAheadSeconds } of links)
+          if (clockAheadSeconds) set(clockAheadSeconds, { peer });
+      },
+    );
     const expiry = 'When an X.509 certificate expires';
     gauge(
       'certificate_expiry_timestamp_seconds',

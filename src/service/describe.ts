@@ -319,7 +319,14 @@ export function describeStatus({
     },
     links: partiesOf(cluster)
       .filter((name) => name !== self)
-      .map((peer) => describeLink(peer, party.peerFacts(peer), daemon.exchange.greetingOf(peer)?.version)),
+      .map((peer) =>
+        describeLink(
+          peer,
+          daemon.clocks.differenceTo(peer),
+          party.peerFacts(peer),
+          daemon.exchange.greetingOf(peer)?.version,
+        ),
+      ),
     operations: running.list().map((operation) => ({ ...operation, since: operation.since.toISOString() })),
     reservations: locks.list().map(({ key, id, from, since }) => ({
       key: key === '' ? undefined : key,
@@ -403,6 +410,7 @@ export const describeBackups = (missing: readonly MissingBackups[], keys: number
 
 const describeLink = (
   peer: PartyName,
+  clockAheadSeconds: number | undefined,
   { up, roundTripMillis, certificate, problem }: PeerFacts,
   version: string | undefined,
 ): Status['links'][number] => ({
@@ -410,6 +418,7 @@ const describeLink = (
   up,
   version,
   roundTripMillis,
+  clockAheadSeconds,
   certificateExpires: certificate?.expires.toISOString(),
   problem,
 });

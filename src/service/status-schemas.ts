@@ -95,6 +95,8 @@ export const status = z.strictObject({
       /** The version of the peer's program, once the peer has told it. A one-shot command tells none. */
       version: z.string().optional(),
       roundTripMillis: z.number().optional(),
+      /** How far the peer's clock is ahead, or behind if negative. Missing while the clocks agree. */
+      clockAheadSeconds: z.number().optional(),
       certificateExpires: time.optional(),
       /** Why the link is not up. */
       problem: z.string().optional(),

@@ -12,7 +12,7 @@ import { ServerCertificates } from '#src/doors/expiries.js';
 import { freePort, HOST } from '../network/node.js';
 import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
-import { REPOSITORY } from '../support/processes/command.js';
+import { LAUNCHER, REPOSITORY } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
 import { until } from '../support/until.js';
 
@@ -79,7 +79,7 @@ before(async () => {
   const client = await run(
     `clients add shop --keys k --webhook https://${HOST}:${hook}/ --webhook-ca issuer.pem`,
   );
-  authorization = `Bearer ${client.secretAccessKey}`;
+  authorization = `Bearer ${client.accessKeyId}.${client.secretAccessKey}`;
 });
 after(() => receiver.close());
 
@@ -163,5 +163,23 @@ test('open requests, clients, daily limits and the machine are measured, and the
   const manual = readFileSync(join(REPOSITORY, 'docs/monitoring.md'), 'utf8');
   for (const [, resource] of (await scrape()).matchAll(/resource="(.*?)(bob|ether)?"/g))
     assert.ok(manual.includes(`\`${resource}`), resource);
+});
+
+test('a peer whose clock is ahead is named in the metrics and in status', async () => {
+  assert.doesNotMatch((await daemons.run('alice', 'status')).stdout, /Clock/);
+  await daemons.stop('bob');
+  writeFileSync(
+    at('ahead.mjs'),
+    `const { systemClock } = await import('${import.meta.resolve('#src/core/clock.js')}');
+    systemClock.now = () => new Date(Date.now() + 3_650_000);
+    await import(${JSON.stringify(LAUNCHER)});`,
+  );
+  daemons.install('bob', at('ahead.mjs'));
+  await daemons.start('bob');
+  await until(async () => (await metric('clock_difference_seconds{peer="bob"}')) > 3_000, 'the difference');
+  assert.match(
+    (await daemons.run('alice', 'status')).stdout,
+    /Clock: +bob is 3\d{3} s ahead of this machine/,
+  );
   await daemons.stopAll();
 });

@@ -66,6 +66,7 @@ const TYPES = {
   started_timestamp_seconds: 'gauge',
   link_up: 'gauge',
   link_round_trip_seconds: 'gauge',
+  clock_difference_seconds: 'gauge',
   certificate_expiry_timestamp_seconds: 'gauge',
   ssh_certificate_expiry_timestamp_seconds: 'gauge',
   capacity_used: 'gauge',

@@ -58,6 +58,16 @@ function statusLines(event: Status): StatusLine[] {
     field('Approval', approval),
     ...policyLines(event),
     ...links.map((link) => field('Link', linkText(link))),
+    ...links.flatMap(({ peer, clockAheadSeconds: ahead }) =>
+      ahead
+        ? [
+            field(
+              'Clock',
+              `${peer} is ${Math.abs(ahead)} s ${ahead > 0 ? 'ahead of' : 'behind'} this machine`,
+            ),
+          ]
+        : [],
+    ),
     ...operations.map(({ id, operation, key, stage, done, total }) =>
       field(
         'Running',
