@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
-import { createServer, get } from 'node:https';
+import { createServer, get, request } from 'node:https';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { apiSchema } from '#src/config/door-settings.js';
@@ -42,7 +42,7 @@ const receiver = createServer({ cert: read('server.pem'), key: read('server.key'
 
 const SETTINGS = {
   monitor: `${HOST}:${monitor}`,
-  api: { address: `${HOST}:${api}`, tls: false },
+  api: { address: `${HOST}:${api}` },
   console: { address: `${HOST}:${page}`, cert: at('chain.pem'), key: at('server.key') },
   sshAgent: { socket: 'agent', certificates: at('id-cert.pub') },
   pkcs11: { socket: 'token', certificates: at('server.pem') },
@@ -58,14 +58,20 @@ const metric = async (series: string): Promise<number> =>
 const expiry = (name: string) => metric(`certificate_expiry_timestamp_seconds{name="${name}"}`);
 const usage = (resource: string) =>
   Promise.all(['used', 'limit'].map((name) => metric(`capacity_${name}{resource="${resource}"}`)));
-const post = async (path: string, body: object): Promise<number> =>
-  (
-    await fetch(`http://${HOST}:${api}/v1/${path}`, {
-      method: 'POST',
-      headers: { authorization, 'content-type': 'application/json' },
-      body: JSON.stringify(body),
-    })
-  ).status;
+async function post(path: string, body: object, statuses: readonly number[]): Promise<void> {
+  const options = {
+    method: 'POST',
+    headers: { authorization },
+    ca: read('certs/rootCA.pem'),
+    servername: 'alice',
+    agent: false,
+  };
+  const [response] = await once(
+    request(`https://${HOST}:${api}/v1/${path}`, options).end(JSON.stringify(body)),
+    'response',
+  );
+  assert.ok(statuses.includes(response.statusCode), `${response.statusCode} ${await response.toArray()}`);
+}
 
 async function run(line: string) {
   const { status, stdout, stderr } = await daemons.run('alice', '--json', ...line.split(' '));
@@ -77,14 +83,14 @@ before(async () => {
   await daemons.startAll();
   await run('keygen --name k --curve Ed25519 --kinds text');
   const client = await run(
-    `clients add shop --keys k --webhook https://${HOST}:${hook}/ --webhook-ca issuer.pem`,
+    `clients add shop --keys k --kinds text --webhook https://${HOST}:${hook}/ --webhook-ca issuer.pem`,
   );
   authorization = `Bearer ${client.accessKeyId}.${client.secretAccessKey}`;
 });
 after(() => receiver.close());
 
 test('results fill their quota, a webhook that fails is pending, and a shorter keepResults frees the room at a reload', async () => {
-  await post('sign', { key: 'k', items: [{ message: btoa('pay') }], idempotencyKey: 'first' });
+  await post('sign', { key: 'k', items: [{ message: btoa('pay') }], idempotencyKey: 'first' }, [200, 202]);
   assert.deepEqual(await usage('results'), [1, 250_000]);
   await until(async () => (await metric('webhooks_pending')) === 1, 'a pending webhook');
   hookStatus = 204;
@@ -118,10 +124,10 @@ test('the certificate of a node is known by its chain, also after a second call'
 });
 
 test('refusals by decoders and statuses of the API are counted', async () => {
-  const status = await post('sign', { key: 'k', items: [{ message: '/w==' }] });
+  await post('sign', { key: 'k', items: [{ message: '/w==' }] }, [400]);
   assert.equal(await metric('decoder_refusals_total{kind="text"}'), 1);
-  assert.equal(await metric(`api_responses_total{status="${status}"}`), 1);
-  await post('messages', { key: 'k', message: '/w==' });
+  assert.equal(await metric('api_responses_total{status="400"}'), 1);
+  await post('messages', { key: 'k', message: '/w==' }, [400]);
   assert.equal(await metric('decoder_refusals_total{kind="unknown"}'), 1);
 });
 

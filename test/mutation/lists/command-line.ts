@@ -23,6 +23,18 @@ export const mutants: readonly Mutant[] = [
     test: 'cli/find-self',
     named: 'points at the folder of another',
   },
-{ name: 'passphrase change: written files are not read back', file: 'party/change-passphrase', edits: [['!equalBytes(', 'false && equalBytes(']], test: 'storage/keystore/change-passphrase', named: 'one that the disk garbles' },
-{ name: 'passphrase change: an opening does not complete it', file: 'storage/keystore/keystore', edits: [['await settleStaging(folder);', '']], test: 'storage/keystore/change-passphrase', named: 'everything opens with one of the passphrases' },
+  {
+    name: 'passphrase change: written files are not read back',
+    file: 'party/change-passphrase',
+    edits: [['!equalBytes(', 'false && equalBytes(']],
+    test: 'storage/keystore/change-passphrase',
+    named: 'one that the disk garbles',
+  },
+  {
+    name: 'passphrase change: an opening does not complete it',
+    file: 'storage/keystore/keystore',
+    edits: [['await settleStaging(folder);', '']],
+    test: 'storage/keystore/change-passphrase',
+    named: 'everything opens with one of the passphrases',
+  },
 ];
