@@ -181,11 +181,11 @@ export class Spending {
   }
 
   /** This party's own entries that count, for a peer. If there are more than `most`, those of a rule become one. */
-  recent(now: Date, most: number): readonly Entry[] {
+  recent(now: Date, most: number, agreed = now.getTime()): readonly Entry[] {
     const time = now.getTime();
     const entries = this.#entries
-      .filter((each) => countsAt(each, time))
-      .map(({ noticed, ...entry }) => (noticed === undefined ? entry : { ...entry, until: time }));
+      .filter((each) => countsAt(each, agreed))
+      .map(({ noticed: _, ...entry }) => entry);
     return entries.length <= most
       ? entries
       : merged(entries.map((each) => ({ ...each, until: time }))).slice(0, most);
@@ -234,14 +234,17 @@ export class Spending {
   }
 
   /** Lets entries from the future count for a day from `time`, so that a wrong clock does not block a limit for weeks. */
-  followClock(time: number): void {
+  followClock(time: number, settled = 0): void {
     const isNew = ({ until, noticed }: OwnEntry): boolean =>
       noticed === undefined && until > time + AHEAD_MILLIS;
-    if (this.#entries.some(isNew))
-      this.#tryToWrite(
-        this.#entries.map((each) => (isNew(each) ? { ...each, noticed: time } : each)),
-        [],
-      );
+    const isOver = (entry: OwnEntry): boolean =>
+      entry.noticed !== undefined && !countsAt(entry, time) && !countsAt(entry, settled);
+    if (!this.#entries.some((each) => isNew(each) || isOver(each))) return;
+    const kept = this.#entries.filter((each) => !isOver(each));
+    this.#tryToWrite(
+      kept.map((each) => (isNew(each) ? { ...each, noticed: time } : each)),
+      [],
+    );
   }
 
   #groupsOf(transactions: readonly Pick<Count, 'consumes'>[], now: Date): (Group | undefined)[] {

@@ -14,7 +14,9 @@ export interface Clock {
 
 /** The time of day, for what must not expire too soon. Milliseconds since 1970. */
 export interface TimeBounds {
-  /** What ends before this time has expired. */
+  /** The time that peers have confirmed. Requests and spend totals expire by it. */
+  readonly agreed: number;
+  /** The same, but after a step of all clocks the earlier time. Results and other stored values expire by it. */
   readonly earliest: number;
   /** A lifetime that begins now counts from this time. */
   readonly latest: number;
@@ -25,7 +27,7 @@ export interface TimeBounds {
 export function boundsOf(clock: Pick<Clock, 'now' | 'bounds'>): TimeBounds {
   if (clock.bounds !== undefined) return clock.bounds();
   const now = clock.now().getTime();
-  return { earliest: now, latest: now, settled: now };
+  return { agreed: now, earliest: now, latest: now, settled: now };
 }
 
 export const systemClock: Clock = {

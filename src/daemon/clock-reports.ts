@@ -27,12 +27,12 @@ export class ClockReports {
     this.#reportedAt = context.clock.millis();
   }
 
-  /** Call it often: the system does not announce a step of its clock. */
+  /** Reports the time after a step of the system clock, and once a minute. */
   check(): void {
-    const { self, clock, isUp, policyApprovals } = this.#context;
+    const { self, clock, isUp } = this.#context;
     const steppedAt = this.#clock?.system().steppedAt;
     const hasStepped = steppedAt !== this.#steppedAt;
-    policyApprovals.followClock();
+
     if (!hasStepped && clock.millis() - this.#reportedAt < REPORT_MILLIS) return;
     this.#steppedAt = steppedAt;
     this.#reportedAt = clock.millis();

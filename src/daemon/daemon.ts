@@ -15,6 +15,7 @@ import { operationOf, type Request } from '../party/operations/table.js';
 import { isTransient } from '../storage/files/files.js';
 import type { Approval } from './approvals/approval-request.js';
 import { ApprovalExchange } from './approvals/exchange.js';
+import { unlessFileFails } from './approvals/policy-file.js';
 import { ClockReports } from './clock-reports.js';
 import type { DaemonContext } from './context.js';
 import { type ControlBody, type ControlMessage, decodeControl, type Subject } from './control-messages.js';
@@ -182,6 +183,13 @@ export class Daemon implements Disposable {
       this.#options.logger.warn({ reason: `the disk of ${party} does not confirm writes` }, 'disk stalled');
     if (party !== self) void this.#guard(() => this.initiator.answers.diskChanged(party));
     else for (const peer of partiesOf(cluster)) if (peer !== self) post(peer, 'disk', { stalled });
+  }
+
+  /** Call it often: the system does not announce a step of its clock. */
+  checkClock(): void {
+    this.clocks.check();
+    this.#options.context.policyApprovals.followClock();
+    unlessFileFails(() => this.recovery.followClock());
   }
 
   /** The link to `peer` is up. */

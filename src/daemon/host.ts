@@ -63,6 +63,7 @@ export class Host implements Disposable {
   constructor(options: HostOptions) {
     const { settings, store, audit, journal, party, end, logger } = options;
     this.#options = options;
+    audit.clock = options.clock;
     this.#settings = settings;
     this.#notifier = new Notifier(settings.notify, {
       failed: (reason) => logger.warn({ reason }, 'the program of `notify`'),
@@ -111,7 +112,7 @@ export class Host implements Disposable {
       unfit: ({ message }) => logger.warn({ reason: message }, 'the certificate on disk is not used'),
     });
     this.#hearPeers();
-    this.#clockTimer = setInterval(() => this.daemon.clocks.check(), CLOCK_MILLIS).unref();
+    this.#clockTimer = setInterval(() => this.daemon.checkClock(), CLOCK_MILLIS).unref();
     void this.#probeDisk().catch(() => {});
   }
 

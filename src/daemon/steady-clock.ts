@@ -1,6 +1,7 @@
 /**
  * The daemon's time of day. It follows the system clock, except for a step: that is ignored until the peers' clocks confirm it, or
- * until it has lasted an hour. So one wrong clock expires nothing, and a peer can delay a correction, but never move this clock.
+ * until it has lasted an hour and is not outvoted. So one wrong clock expires nothing, and a peer can delay a correction, but never
+ * move this clock.
  *
  * Each clock is held as its offset from the monotonic clock.
  */
@@ -13,7 +14,7 @@ const STEP_MILLIS = 5_000;
 export const AGREEMENT_MILLIS = 5 * 60_000;
 /** A system clock that has run so long without a step needs no confirmation. */
 const UNCONFIRMED_MILLIS = 60 * 60_000;
-/** All clocks may be wrong together. So nothing is deleted by a new time until that has lasted so long. */
+/** All clocks may be wrong together. So no result expires and nothing is deleted by a new time until that has lasted so long. */
 const SETTLING_MILLIS = 10 * 60_000;
 /** A peer cannot make this party keep anything longer than this. */
 const MAX_LEAD_MILLIS = 31 * 24 * 60 * 60_000;
@@ -26,8 +27,10 @@ export class SteadyClock implements Clock {
   #steppedAt: number;
   /** The offset in use. Unknown until the time of the start is confirmed. */
   #offset: number | undefined;
-  /** The lowest offset that was in use lately, and until when it holds back deletions. */
-  #unsettled = { offset: -Infinity, until: Infinity };
+  /** The lowest and highest offset that were in use lately, and until when they count. */
+  #recent = { lowest: Infinity, highest: -Infinity, until: 0 };
+  /** The monotonic time at which the time of the start is settled. */
+  #startSettlesAt = Infinity;
 
   constructor(system: Clock) {
     this.#system = system;
@@ -50,11 +53,13 @@ export class SteadyClock implements Clock {
     this.#systemOffset = offset;
     const before = this.#offset ?? -Infinity;
     if (Math.abs(offset - before) > STEP_MILLIS) {
-      const hasLasted = millis - this.#steppedAt >= UNCONFIRMED_MILLIS;
-      if (!hasLasted && !this.#isConfirmed(offset, before))
+      if (!this.#isAccepted(offset, before, millis))
         return this.#offset === undefined ? time : new Date(Math.round(millis + before));
-      const lowest = millis < this.#unsettled.until ? Math.min(before, this.#unsettled.offset) : before;
-      this.#unsettled = { offset: lowest, until: this.#steppedAt + SETTLING_MILLIS };
+      const until = this.#steppedAt + SETTLING_MILLIS;
+      const { lowest, highest } =
+        millis < this.#recent.until ? this.#recent : { lowest: before, highest: before };
+      if (this.#offset === undefined) this.#startSettlesAt = until;
+      else this.#recent = { lowest: Math.min(lowest, before), highest: Math.max(highest, before), until };
     }
     this.#offset = offset;
     return time;
@@ -62,17 +67,15 @@ export class SteadyClock implements Clock {
 
   bounds(): TimeBounds {
     const [now, millis] = [this.now().getTime(), this.millis()];
-    if (this.#offset !== undefined) {
-      const { offset, until } = this.#unsettled;
-      const settled = millis < until ? Math.max(0, Math.min(now, millis + offset)) : now;
-      return { earliest: now, latest: now, settled };
-    }
-    const told = Array.from(this.#peers.values(), (offset) => Math.round(millis + offset));
-    return {
-      earliest: told.length === 0 ? 0 : Math.min(now, ...told),
-      latest: Math.min(Math.max(now, ...told), now + MAX_LEAD_MILLIS),
-      settled: 0,
-    };
+    const timeBy = (offset: number): number => Math.round(millis + offset);
+    const { lowest, highest, until } = this.#recent;
+    const recent = millis < until ? [timeBy(lowest), timeBy(highest)] : [];
+    const told = this.#offset === undefined ? Array.from(this.#peers.values(), timeBy) : [now];
+    const own = this.#offset === this.#systemOffset ? now : timeBy(this.#systemOffset);
+    const agreed = told.length === 0 ? 0 : Math.min(now, ...told);
+    const earliest = Math.min(agreed, own, ...recent);
+    const latest = Math.min(Math.max(now, ...told, ...recent), now + MAX_LEAD_MILLIS);
+    return { agreed, earliest, latest, settled: millis < this.#startSettlesAt ? 0 : earliest };
   }
 
   /** What the system clock says, and the monotonic time of its last step. */
@@ -97,12 +100,12 @@ export class SteadyClock implements Clock {
     return offset === undefined ? undefined : offset - this.#systemOffset;
   }
 
-  /** One peer agrees with the new time, and none is closer to the old one. */
-  #isConfirmed(offset: number, before: number): boolean {
+  /** One peer agrees with the new time and none is closer to the old one; or it has lasted, and no majority contradicts it. */
+  #isAccepted(offset: number, before: number, millis: number): boolean {
     const peers = [...this.#peers.values()];
-    return (
-      peers.some((peer) => Math.abs(peer - offset) <= AGREEMENT_MILLIS) &&
-      peers.every((peer) => Math.abs(peer - offset) < Math.abs(peer - before))
-    );
+    const agreeing = peers.filter((peer) => Math.abs(peer - offset) <= AGREEMENT_MILLIS).length;
+    if (agreeing + 1 < peers.length - agreeing) return false;
+    if (millis - this.#steppedAt >= UNCONFIRMED_MILLIS) return true;
+    return agreeing > 0 && peers.every((peer) => Math.abs(peer - offset) < Math.abs(peer - before));
   }
 }

@@ -239,6 +239,8 @@ test('a clock that was ahead forgets no amount, and what it has counted ends a d
   spending.followClock(at('02T11:00').getTime());
   const spent = (time: string): string => new Spending(folder).spent(policy, 'payments', at(time));
   assert.deepEqual(['02T11:00', '03T10:30', '03T11:00'].map(spent), ['3', '2', '0']);
+  spending.followClock(at('04T10:00').getTime(), at('04T10:00').getTime());
+  assert.equal(spent('30T11:00'), '0');
 });
 
 test('a clock that was behind shortens no amount', () => {

@@ -3,6 +3,7 @@ import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { type Clock, systemClock } from '#src/core/clock.js';
+import { at } from '#src/daemon/requests/open-request.js';
 import { SteadyClock } from '#src/daemon/steady-clock.js';
 import { Service } from '#src/service/service.js';
 import type { Journal } from '#src/storage/journal/journal.js';
@@ -29,6 +30,7 @@ function machine(ahead = 0) {
   const days = (time: number) => (time === 0 ? 'never' : (time - real.now().getTime()) / DAY);
   return {
     real,
+    clock,
     set(days: number) {
       ahead = days;
     },
@@ -38,16 +40,16 @@ function machine(ahead = 0) {
   };
 }
 
-function running() {
+function running(peers = ['bob', 'carol']) {
   const own = machine();
-  for (const peer of ['bob', 'carol']) own.hear(peer, 0);
+  for (const peer of peers) own.hear(peer, 0);
   own.real.pass(10 * MINUTE);
   return own;
 }
 
 test('a step of one clock is ignored until it has lasted an hour', () => {
   for (const days of [30, -30]) {
-    const own = running();
+    const own = running(['bob']);
     for (const [ahead, minutes, expected] of [
       [days, 59, 0],
       [0, 1, 0],
@@ -57,9 +59,32 @@ test('a step of one clock is ignored until it has lasted an hour', () => {
       own.set(ahead);
       assert.equal(own.now(), 0);
       own.real.pass(minutes * MINUTE);
-      assert.deepEqual(own.bounds(), [expected, expected, expected]);
+      const earliest = Math.min(ahead, expected);
+      assert.deepEqual(own.bounds(), [expected, earliest, expected, earliest]);
     }
   }
+});
+
+test('a time that most parties contradict is never used', () => {
+  const own = running();
+  own.set(30);
+  own.now();
+  own.real.pass(DAY);
+  assert.deepEqual(own.bounds(), [0, 0, 0, 0]);
+});
+
+test('a timer that was set by a wrong clock ends at the right time', () => {
+  const own = machine(0.5);
+  let hasEnded = false;
+  at(own.clock, own.real.now().getTime() + DAY, 2 * DAY, () => {
+    hasEnded = true;
+  });
+  own.set(0);
+  own.hear('bob', 0);
+  own.real.pass(DAY - 1);
+  assert.ok(!hasEnded);
+  own.real.pass(1);
+  assert.ok(hasEnded);
 });
 
 test('peers confirm a step only together, and cannot cause one', () => {
@@ -72,19 +97,22 @@ test('peers confirm a step only together, and cannot cause one', () => {
   own.set(30);
   assert.equal(own.now(), 0, 'one peer has the old time');
   own.hear('carol', 30);
-  assert.deepEqual(own.bounds(), [30, 30, 0]);
+  assert.deepEqual(own.bounds(), [30, 0, 30, 0]);
   own.real.pass(10 * MINUTE);
-  assert.deepEqual(own.bounds(), [30, 30, 30]);
+  assert.deepEqual(own.bounds(), [30, 30, 30, 30]);
+  own.set(0);
+  for (const peer of ['bob', 'carol']) own.hear(peer, 0);
+  assert.deepEqual(own.bounds(), [0, 0, 30, 0]);
 });
 
 test('after a start, the time is in doubt until a peer agrees', () => {
   const own = machine(30);
-  assert.deepEqual(own.bounds(), ['never', 30, 'never']);
+  assert.deepEqual(own.bounds(), ['never', 'never', 30, 'never']);
   own.hear('bob', 0);
   own.hear('carol', 9000);
-  assert.deepEqual(own.bounds(), [0, 61, 'never']);
+  assert.deepEqual(own.bounds(), [0, 0, 61, 'never']);
   own.set(0);
-  assert.deepEqual(own.bounds(), [0, 0, 'never']);
+  assert.deepEqual(own.bounds(), [0, 0, 0, 'never']);
 });
 
 const shared = new DaemonsWithKey(['alice', 'bob'], 2);
@@ -103,7 +131,7 @@ async function pair(bob: DaemonSettings = {}) {
     });
   const set = async (alice: number, bob: number): Promise<void> => {
     Object.assign(ahead, { alice, bob });
-    for (const self of ['alice', 'bob']) daemons.at(self).daemon.clocks.check();
+    for (const self of ['alice', 'bob']) daemons.at(self).daemon.checkClock();
     const lead = (self: string, peer: string) =>
       Math.round((daemons.at(self).context.clock as SteadyClock).leadOf(peer)! / DAY);
     await until(
@@ -136,9 +164,9 @@ test('an idempotency key outlasts one wrong clock, all wrong clocks, and a start
   const id = await sign('first');
   await set(30, 0);
   assert.equal(await sign('first'), id);
-  assert.match(warnings.join(), /its clock is 259\d{4} s behind this machine's/);
+  assert.match(warnings.join(), /its clock is 259\d{4} s ahead of this machine's/);
   await set(30, 30);
-  assert.equal(daemons.at('alice').daemon.lasting.entry(id), undefined);
+  assert.equal(await sign('first'), id);
   await sign('second');
   await compact();
   await set(0, 0);
@@ -148,12 +176,17 @@ test('an idempotency key outlasts one wrong clock, all wrong clocks, and a start
   await start('alice');
   await compact();
   assert.equal(await sign('first'), id);
+  await set(30, 30);
+  await compact();
+  await set(0, 0);
+  assert.equal(await sign('first'), id);
 });
 
 test('a start with a wrong clock expires no waiting request, and a right clock does', async () => {
-  for (const [days, state] of [
-    [0, 'done'],
-    [30, 'expired'],
+  for (const [atAlice, days, state] of [
+    [0, 0, 'done'],
+    [30, 0, 'done'],
+    [30, 30, 'expired'],
   ] as const) {
     const { daemons, ahead, start, set, ask } = await pair({ approval: () => new Promise(() => {}) });
     const { id } = await ask('waits', true);
@@ -162,7 +195,7 @@ test('a start with a wrong clock expires no waiting request, and a right clock d
       await daemons.at(self).context.synced();
       daemons.kill(self);
     }
-    Object.assign(ahead, { alice: 30, bob: 60 });
+    Object.assign(ahead, { alice: atAlice, bob: 60 });
     const [alice, bob] = [await start('alice'), await start('bob')];
     await settled();
     assert.ok(alice.daemon.lasting.isOpen(id) && bob.context.audit.unfinished().has(id));

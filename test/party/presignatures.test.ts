@@ -8,7 +8,7 @@ import { MpcError, type PartyName } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { messageDigest } from '#src/crypto/curve/digest.js';
-import type {} from '#src/party/operations/operation.js';
+
 import type { Presignature } from '#src/protocol/presign.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
 import type { ShareFacts } from '../../src/party/operations/gate.js';

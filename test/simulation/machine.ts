@@ -176,7 +176,7 @@ export class Machine {
   set clockOff(millis: number) {
     this.#clockOff = millis;
     const { life } = this;
-    life?.clock.after(500, () => life.daemon.clocks.check());
+    life?.clock.after(500, () => life.daemon.checkClock());
   }
 
   /** Starts a daemon, unless one runs. The machine may end again before the daemon is up. */

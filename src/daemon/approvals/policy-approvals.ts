@@ -174,8 +174,8 @@ export class PolicyApprovals {
 
   /** See {@link Spending.followClock}. */
   followClock(): void {
-    const { earliest, latest } = boundsOf(this.#context.clock);
-    if (earliest === latest) this.#spending.followClock(latest);
+    const { clock } = this.#context;
+    this.#spending.followClock(clock.now().getTime(), boundsOf(clock).settled);
   }
 
   /** Puts in force what an approved request wants. A peer that was faster may have sent it already. */
@@ -195,7 +195,7 @@ export class PolicyApprovals {
     const policy = this.#policy();
     const spending = this.#spending;
     const now = this.#context.clock.now();
-    const { earliest } = boundsOf(this.#context.clock);
+    const { agreed } = boundsOf(this.#context.clock);
     const { decisions, suspended } = this.#context.statements();
     return verdictOf({
       request,
@@ -210,8 +210,8 @@ export class PolicyApprovals {
       spent: (rule, sum) => spending.spent(policy, rule, now, sum),
       replaced: spending.replacedBy(policy, request.messages, now),
       spentOrReserved:
-        spending.hasReservations || earliest < now.getTime()
-          ? (rule, sum) => spending.spentOrReserved(policy, rule, new Date(earliest), sum)
+        spending.hasReservations || agreed < now.getTime()
+          ? (rule, sum) => spending.spentOrReserved(policy, rule, new Date(agreed), sum)
           : undefined,
       now,
     });
@@ -260,8 +260,8 @@ export class PolicyApprovals {
       each.counts.map((count) => ({ ...count, id: requests[i]!.id })),
     );
     const policy = this.#policy();
-    const { earliest, latest, settled } = boundsOf(this.#context.clock);
-    const now = new Date(earliest);
+    const { agreed, latest, settled } = boundsOf(this.#context.clock);
+    const now = new Date(agreed);
     if (!this.#spending.allows(policy, counts, now))
       throw refused('together the requests of the session would exceed a limit per day');
     const reservation = this.#spending.reserve(policy, counts, now);

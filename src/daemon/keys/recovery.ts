@@ -5,6 +5,7 @@
  * - Every new state folder asks for the spend totals of an earlier one. These only forbid, so one peer's word counts.
  */
 import { equalBytes, fromHex } from '../../core/bytes.js';
+import { boundsOf } from '../../core/clock.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy } from '../../crypto/access/policy.js';
 import { type Losses, lossesOf } from '../../party/backups/losses.js';
@@ -62,13 +63,23 @@ export class Recovery {
       post(peer, 'recovering', { keys: keys.slice(at, at + MAX_ASKED), folder: false });
   }
 
+  /** A clock that was ahead during the recovery must not block the daily limits for weeks. */
+  followClock(): void {
+    const { latest, settled } = boundsOf(this.#context.clock);
+    if (settled === 0 || (this.#losses.folder?.at ?? 0) <= latest) return;
+    this.#losses.correctTime(latest);
+    this.#useSums();
+  }
+
   /** `peer` has recovered shares, or has a new state folder. */
   asked(peer: PartyName, { keys, folder }: ControlBody<'recovering'>): void {
     const { store, policyApprovals, post, clock } = this.#context;
     if (folder) {
       const isKnown = store.list().some((key) => isSharedWith(key, peer));
       post(peer, 'remembered', {
-        sums: isKnown ? [...policyApprovals.spending.recent(clock.now(), MAX_SUMS)] : [],
+        sums: isKnown
+          ? [...policyApprovals.spending.recent(clock.now(), MAX_SUMS, boundsOf(clock).agreed)]
+          : [],
       });
     }
     for (const { keyId } of store.list(keys))
@@ -113,12 +124,10 @@ export class Recovery {
 
   /** `peer` tells what it remembers of this party. Its word is taken once. */
   remembered(peer: PartyName, { sums }: ControlBody<'remembered'>): void {
-    const { clock } = this.#context;
     if (!this.#asked.delete(peer)) return;
     // No peer can make an amount count for more than a day.
     const latest = this.#losses.folder!.at + SUMS_MILLIS - 86_400_000;
-    const earlier = sums.filter(({ until }) => until <= clock.now().getTime() + SUMS_MILLIS);
-    const entries = earlier.map((entry) => ({ ...entry, until: Math.min(entry.until, latest) }));
+    const entries = sums.map((entry) => ({ ...entry, until: Math.min(entry.until, latest) }));
     this.#losses.heard(peer, entries);
     this.#useSums();
   }
@@ -143,7 +152,7 @@ export class Recovery {
       const named = `${names.slice(0, 10).join(', ')}${names.length > 10 ? `, and ${names.length - 10} more` : ''}`;
       return `${names.length === 1 ? '1 key is' : `${names.length} keys are`} not fully recovered (${named}): ${reason}`;
     }).slice(0, MAX_PROBLEMS);
-    if (this.#countsLostSums() && this.#awaitedSums.length > 0)
+    if (this.#countsLostSums(this.#context.clock.now().getTime()) && this.#awaitedSums.length > 0)
       problems.push(
         `daily limits count as used up for a day, or until more of ${this.#awaitedSums.join(', ')} have sent their spend totals`,
       );
@@ -244,8 +253,8 @@ export class Recovery {
       post(peer, 'terms-held', { keys: keys.slice(at, at + REPORTS_PER_MESSAGE) });
   }
 
-  #countsLostSums(): boolean {
-    return this.#context.clock.now().getTime() < (this.#losses.folder?.at ?? 0) + SUMS_MILLIS;
+  #countsLostSums(time = boundsOf(this.#context.clock).settled): boolean {
+    return time < (this.#losses.folder?.at ?? 0) + SUMS_MILLIS;
   }
 
   #useSums(): void {

@@ -6,7 +6,7 @@ import { MpcError, type PartyName } from '../../core/errors.js';
 import { isOperation, operationOf } from '../../party/operations/table.js';
 import type { UnfinishedRequest } from '../../storage/audit/request-tracker.js';
 import type { ControlBody } from '../control-messages.js';
-import { at, DOUBT_MILLIS, expiryOf, isPastInDoubt } from './open-request.js';
+import { at, expiryOf } from './open-request.js';
 import type { ParticipantContext } from './peer-request.js';
 import { toldEnding, unneededRecord } from './peer-requests.js';
 import type { FailedState } from './states.js';
@@ -27,12 +27,7 @@ export class DormantRequests implements Disposable {
       const expire = (): void =>
         this.fail(id, new MpcError('TIMEOUT', `${request.from} has not come back in time`), 'expired');
       const time = expiryOf({ made: request.made ?? 0 }, context);
-      const watch = (): void =>
-        void this.#timers.set(
-          id,
-          isPastInDoubt(clock, time) ? clock.after(DOUBT_MILLIS, watch) : at(clock, time, expire),
-        );
-      watch();
+      this.#timers.set(id, at(clock, time, context.settings.requestTimeoutMillis, expire));
     }
   }
 

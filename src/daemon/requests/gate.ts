@@ -8,7 +8,7 @@ import type { ErrorCode, MpcError } from '../../core/errors.js';
 import { checkUnfrozen } from '../../party/freezes/check.js';
 import { refused } from '../../party/operations/fields.js';
 import type { ShareFacts } from '../../party/operations/gate.js';
-import type {} from '../../party/operations/operation.js';
+
 import { printId } from '../../protocol/key-share.js';
 import type { AuditEvent, AuditEventOf } from '../../storage/audit/record.js';
 import type { Admission } from '../approvals/policy-approvals.js';

@@ -136,7 +136,7 @@ export class Initiator {
     this.#own.set(id, own);
     this.#scheduler.add(own);
     own.startTimer('expiry', () =>
-      at(clock, expiryOf(request, this.#context), () =>
+      at(clock, expiryOf(request, this.#context), settings.requestTimeoutMillis, () =>
         own.endAfterAttempt({ error: expired(own, this.#context), state: 'expired' }),
       ),
     );

@@ -214,15 +214,27 @@ export const expiryOf = (
   { clock, settings }: { clock: Clock; settings: { readonly requestTimeoutMillis: number } },
 ): number => Math.min(made, clock.now().getTime()) + settings.requestTimeoutMillis;
 
-/** Calls `act` at `time`, in milliseconds since 1970. */
-export const at = (clock: Clock, time: number, act: () => void): Disposable =>
-  clock.after(Math.max(0, time - clock.now().getTime()), act);
+/** Calls `act` at `time`, in milliseconds since 1970. It waits while the clock is in doubt, but at most for `lifetime` in all. */
+export function at(clock: Clock, time: number, lifetime: number, act: () => void): Disposable {
+  const last = clock.millis() + lifetime;
+  const look = (): void => {
+    const left = last - clock.millis();
+    if (left <= 0 || (clock.bounds?.().agreed ?? time) >= time) act();
+    else
+      timer = clock.after(
+        Math.min(left, isPastInDoubt(clock, time) ? DOUBT_MILLIS : time - clock.now().getTime()),
+        look,
+      );
+  };
+  let timer = clock.after(Math.min(lifetime, Math.max(0, time - clock.now().getTime())), look);
+  return { [Symbol.dispose]: () => timer[Symbol.dispose]() };
+}
 
 /** Whether `time` has passed only by a clock that no peer has confirmed since the start. */
 export const isPastInDoubt = (clock: Clock, time: number): boolean =>
-  time <= clock.now().getTime() && boundsOf(clock).earliest < time;
+  time <= clock.now().getTime() && boundsOf(clock).agreed < time;
 
-/** How often a request of an earlier daemon looks whether that doubt is over. */
+/** How often a request looks whether that doubt is over. */
 export const DOUBT_MILLIS = 1_000;
 
 /** Requests that run together, until the batch is disposed. */

@@ -24,7 +24,7 @@ import {
   MAX_REASON,
 } from '../control-messages.js';
 import { DormantRequests } from './dormant-requests.js';
-import { expiryOf, tooLateTo } from './open-request.js';
+import { expiryOf, isPastInDoubt, tooLateTo } from './open-request.js';
 import { PeerAttempts } from './peer-attempts.js';
 import type { ParticipantContext, PeerRequest } from './peer-request.js';
 import { PeerRequests, toldEnding } from './peer-requests.js';
@@ -274,7 +274,8 @@ export class Participant implements Disposable {
     // A lot remembers by itself which of its requests have come.
     const isForgotten =
       logged === undefined && asked.facts.lot === undefined && made <= audit.begun(from).forgotten;
-    if (isForgotten || expiryOf(asked, this.#context) <= clock.now().getTime())
+    const expiry = expiryOf(asked, this.#context);
+    if (isForgotten || (expiry <= clock.now().getTime() && !isPastInDoubt(clock, expiry)))
       return this.#refuse(asked, {
         type: 'not-admitted',
         reason: 'the request was made too long ago: see that your clock is right, and ask again',

@@ -9,7 +9,7 @@ import { causeOf } from './cut-off-attempts.js';
 import { AttemptGate } from './gate.js';
 import { HEAD_START_MILLIS } from './head-start.js';
 import { BusyError } from './key-lock.js';
-import { Batch } from './open-request.js';
+import { Batch, isPastInDoubt } from './open-request.js';
 import type { ParticipantContext, PeerRequest } from './peer-request.js';
 import { notBegunInTime, type PeerRequests } from './peer-requests.js';
 import { runOperation } from './run-operation.js';
@@ -178,6 +178,7 @@ export class PeerAttempts {
     const { valid, approval, request } = open;
     if (number !== open.attemptNumber || open.step !== 'waiting' || !this.#requests.has(open))
       throw tooLate();
+    if (isPastInDoubt(clock, open.until.getTime())) throw new BusyError('the clocks of the parties differ');
     // Timers stand still while a machine is suspended.
     if (clock.now() >= open.until) throw notBegunInTime(request.from);
     if (approval === undefined) throw notApproved();

@@ -64,7 +64,7 @@ export class PeerRequests {
       clock.now(),
       new Date(until),
       statements.decisions.open(id, operation.name, request),
-      at(clock, until, () => this.#expire(open)),
+      at(clock, until, this.#context.settings.requestTimeoutMillis, () => this.#expire(open)),
     );
     this.#open.set(id, open);
     this.#loads.set(from, load);

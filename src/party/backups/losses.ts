@@ -147,6 +147,12 @@ export class Losses {
       this.#change({ folder: { at: now.getTime(), isHeld: true, sums: {} } });
   }
 
+  /** The state folder was created no later than `at`. */
+  correctTime(at: number): void {
+    const { folder } = this.#file;
+    if (folder !== null) this.#change({ folder: { ...folder, at } });
+  }
+
   trust(peers: readonly PartyName[]): void {
     if (peers.join() !== this.trusted.join()) this.#change({ trusted: [...peers] });
   }

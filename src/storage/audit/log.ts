@@ -9,6 +9,7 @@
  */
 
 import { dirname, join } from 'node:path';
+import { type Clock, systemClock } from '../../core/clock.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
 import { AppendedFile, type Line } from '../files/append.js';
 import { BlockFile } from '../files/blocks.js';
@@ -51,6 +52,8 @@ const CR = 13;
 const CARRIED: ReadonlySet<AuditEvent['event']> = new Set(['continued', 'carried', 'begun']);
 
 export class AuditLog implements Disposable {
+  /** A daemon sets its own clock: `audit verify` judges each decision by the time of its record. */
+  clock: Pick<Clock, 'now'> = systemClock;
   readonly #file: AppendedFile;
   #requests = new RequestTracker();
   #head: Head;
@@ -186,7 +189,7 @@ export class AuditLog implements Disposable {
       beforeWriting?.();
       this.#continue();
     }
-    const { record, line, head } = recordLine(event, this.#head, new Date());
+    const { record, line, head } = recordLine(event, this.#head, this.clock.now());
     this.#file.append(line);
     this.#file.append(NEWLINE);
     this.#keep(record);
@@ -220,7 +223,7 @@ export class AuditLog implements Disposable {
   #continue(): void {
     const events = this.#requests.continued(this.party);
     const { bytes, head } = this.#linesOf(events);
-    const name = `audit-${new Date().toISOString().slice(0, 10)}-${String(this.#head.n).padStart(9, '0')}.log`;
+    const name = `audit-${this.clock.now().toISOString().slice(0, 10)}-${String(this.#head.n).padStart(9, '0')}.log`;
     this.#file.replace(join(dirname(this.#file.path), name), bytes);
     this.#requests = new RequestTracker();
     for (const event of events) this.#requests.take(event);
@@ -232,7 +235,7 @@ export class AuditLog implements Disposable {
   #linesOf(events: readonly AuditEvent[]) {
     let head = this.#head;
     const parts = events.flatMap((event) => {
-      const made = recordLine(event, head, new Date());
+      const made = recordLine(event, head, this.clock.now());
       head = made.head;
       return [made.line, NEWLINE];
     });

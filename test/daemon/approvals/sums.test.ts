@@ -262,7 +262,7 @@ test('an amount that has expired only by an unconfirmed clock delays a payment, 
   const clock = {
     ...systemClock,
     now: () => new Date(latest),
-    bounds: () => ({ earliest, latest, settled: 0 }),
+    bounds: () => ({ agreed: earliest, earliest, latest, settled: 0 }),
   };
   const { context } = await daemons.restart('bob', { policy: policyWith(SMALL), clock });
   const message = hexToBytes(serializeTransaction({ ...TRANSACTION, value: parseEther('0.6') }));

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { mock, test } from 'node:test';
 import { Secret } from '#src/core/bytes.js';
+import type { Clock } from '#src/core/clock.js';
 import { MpcError } from '#src/core/errors.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import type { CurveName } from '#src/crypto/curve/names.js';
@@ -32,7 +33,7 @@ const heldWith = (terms: Partial<KeyTerms>): Held => ({
 });
 
 /** alice, `millis` after recovering one key into an empty state folder. */
-function recovered(curve: CurveName = 'P-256', millis = 0) {
+function recovered(curve: CurveName = 'P-256', millis = 0, bounds?: Clock['bounds']) {
   const store = Keystore.inMemory('alice');
   using share = testKey(curve, POLICY).share(1);
   const { sharing } = share;
@@ -52,7 +53,7 @@ function recovered(curve: CurveName = 'P-256', millis = 0) {
     statements: { hasUncheckedFreeze: (peer: string) => unchecked.has(peer) },
     isUp: () => true,
     post: (_peer: string, _subject: string, body: unknown) => posted.push(body),
-    clock: { now: () => new Date(LOST_AT.getTime() + millis) },
+    clock: { now: () => new Date(LOST_AT.getTime() + millis), bounds },
   } as unknown as DaemonContext);
   const bothTell = (held: Held, { keyId: key, shid } = sharing, greet = true): void => {
     for (const peer of ['bob', 'charlie']) {
@@ -80,7 +81,7 @@ test('only a known peer is told spend totals', () => {
   assert.deepEqual(posted[1], { sums: [] }, 'a new party has spent nothing');
 });
 
-test('the spend totals of a peer are taken once, when asked for, and without entries of the far future', () => {
+test('the spend totals of a peer are taken once, when asked for, and for a day at most', () => {
   const { store, recovery } = recovered();
   const entry = { rule: 'pay', amount: '1', until: LOST_AT.getTime() };
   const tell = (...sums: (typeof entry)[]): void => recovery.remembered('bob', { sums });
@@ -88,13 +89,25 @@ test('the spend totals of a peer are taken once, when asked for, and without ent
   recovery.linkUp('bob');
   tell(entry, { ...entry, until: entry.until + SUMS_MILLIS + 1 });
   tell();
-  assert.deepEqual(lossesOf(store).folder?.sums, { bob: [entry] });
+  assert.deepEqual(lossesOf(store).folder?.sums, {
+    bob: [entry, { ...entry, until: entry.until + 600_000 }],
+  });
 });
 
 test('spend totals are inherited only for a day after a loss', () => {
   const inherited = (millis: number): number => recovered('P-256', millis).spending.inherit.mock.callCount();
   assert.deepEqual([SUMS_MILLIS - 1, SUMS_MILLIS].map(inherited), [1, 0]);
   assert.deepEqual(lostSumsOf(Keystore.inMemory('alice'), []), { entries: [], awaited: [] });
+});
+
+test('a clock that was ahead neither drops the inherited totals, nor blocks the limits for weeks', () => {
+  const inDoubt = () => ({ agreed: 0, earliest: 0, latest: 0, settled: 0 });
+  const early = recovered('P-256', 2 * SUMS_MILLIS, inDoubt);
+  early.recovery.followClock();
+  assert.equal(early.spending.inherit.mock.callCount(), 1);
+  const { recovery, spending } = recovered('P-256', -30 * SUMS_MILLIS);
+  recovery.followClock();
+  assert.equal(spending.inherit.mock.calls.at(-1)!.arguments[1], LOST_AT.getTime() - 29 * SUMS_MILLIS);
 });
 
 test('only `bytes` that name a key on Ed25519 could be a payment', () => {

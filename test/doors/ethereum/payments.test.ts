@@ -196,7 +196,12 @@ test('a hash that nobody has fetched answers for an hour; later an error names i
   const [first, second] = node.of(account.from).map(({ hash }) => hash);
   // The system clock is ahead, and at most 55 minutes are known to have passed.
   pair.ahead = 5 * 3_600_000;
-  clock.bounds = () => ({ earliest: Date.now() + 55 * 60_000, latest: Date.now() + pair.ahead, settled: 0 });
+  clock.bounds = () => ({
+    agreed: Date.now() + 55 * 60_000,
+    earliest: Date.now() + 55 * 60_000,
+    latest: Date.now() + pair.ahead,
+    settled: 0,
+  });
   const { result } = await pay(1);
   delete clock.bounds;
   assert.equal(result, first);

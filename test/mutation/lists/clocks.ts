@@ -26,7 +26,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a start expires requests at once',
     file: 'daemon/requests/open-request',
-    edits: [['boundsOf(clock).earliest < time', 'false']],
+    edits: [['boundsOf(clock).agreed < time', 'false']],
     test: 'daemon/steady-clock',
     named: 'expires no waiting request',
   },
@@ -40,7 +40,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'spend expires by an unconfirmed clock',
     file: 'daemon/approvals/policy-approvals',
-    edits: [['|| earliest < now.getTime()', '']],
+    edits: [['|| agreed < now.getTime()', '']],
     test: 'daemon/approvals/sums',
     named: 'unconfirmed clock',
   },

@@ -3,7 +3,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { pause } from '../../../core/clock.js';
 import { Condition } from '../../../core/condition.js';
-import { formatDuration } from '../../../core/duration.js';
+import { formatDuration, MAX_DURATION_MILLIS } from '../../../core/duration.js';
 import { asMpcError, invariant, MpcError } from '../../../core/errors.js';
 import { newTarget } from '../../../party/backups/stored-backup.js';
 import { timeOf } from '../../../party/operations/fields.js';
@@ -92,9 +92,9 @@ export class Resuming {
     const isOpen = (): boolean => !this.#isOver && store.catalogue.get(entry.id) === entry;
     if (!isOpen()) return;
     try {
-      const { content, caller, deadline } = this.#read(entry);
+      const { content, caller, deadline, limit = Infinity } = this.#read(entry);
       // A start with a wrong clock must not expire the requests that wait.
-      const expiry = expiryOf({ made: timeOf(content.nonce) }, context);
+      const expiry = Math.min(limit, expiryOf({ made: timeOf(content.nonce) }, context));
       while (isPastInDoubt(context.clock, expiry)) {
         next();
         await pause(context.clock, DOUBT_MILLIS, this.#stop.signal);
@@ -119,7 +119,7 @@ export class Resuming {
     }
   }
 
-  #read(entry: Entry): { content: Request; caller: Caller; deadline: Deadline } {
+  #read(entry: Entry): { content: Request; caller: Caller; deadline: Deadline; limit?: number } {
     const { context, daemon, store, makerOf } = this.#options;
     const { id, owner } = entry;
     const stored = store.read(entry);
@@ -137,7 +137,8 @@ export class Resuming {
     if (timeout === undefined || context.audit.unfinished().get(id)?.hasBegun)
       return { content, caller, deadline: undefined };
     const error = (): MpcError => notDone(formatDuration(timeout), daemon.initiator.find(id), context);
-    return { content, caller, deadline: () => this.#expire(id, facts.since + timeout, error) };
+    const limit = facts.since + timeout;
+    return { content, caller, limit, deadline: () => this.#expire(id, limit, error) };
   }
 
   /** A resharing names the certificates of its new holders, so it can be read only while their links are up. */
@@ -164,7 +165,7 @@ export class Resuming {
     };
     // A request whose time is over must not begin before its timer has run.
     if (time <= context.clock.now().getTime()) expire();
-    return at(context.clock, time, expire);
+    return at(context.clock, time, MAX_DURATION_MILLIS, expire);
   }
 
   /** A journal or log that cannot be written ends the daemon by itself. */
