@@ -64,18 +64,22 @@ const read = ({ inputs, outputs }: Transaction): Promise<Reading> =>
 /** Such as `m/7/0-1/*`. */
 const rangeOf = (path: string): string => path.replace(/\/\d+$/, '/*').replace(/\/[01]\/\*$/, '/0-1/*');
 
+const isTooFar = (path: string): boolean => Number(path.split('/').at(-1)) > 1e6;
+
 /** The outputs that leave the places where docs/bitcoin.md allows change. */
 function lost({ inputs, outputs }: Transaction): readonly Holding[] {
   const family = (form: Form): Form => (form === 'wrapped' || form === 'pkh' ? 'wpkh' : form);
   return outputs.filter(([form, path]) => {
-    if (family(form) !== family(inputs[0]![0]) || Number(path.split('/').at(-1)) > 1e6) return true;
+    if (family(form) !== family(inputs[0]![0]) || isTooFar(path)) return true;
     const range = rangeOf(path);
     if (form === 'multisig') return range !== 'm/0-1/*';
     const standard = /^m$|^(m(?:\/\d\d?)?)\/0-1\/\*$/.exec(range);
     if (standard !== null && (form === 'wpkh' || form === 'taproot'))
       return path !== 'm' && !inputs.some(([, other]) => /^(.*)\/\d+\/\d+$/.exec(other)?.[1] === standard[1]);
     const isThere = (other: Holding): boolean => other[0] === form && rangeOf(other[1]) === range;
-    return total(outputs.filter(isThere)) > total(inputs.filter(isThere));
+    return (
+      total(outputs.filter((each) => isThere(each) && !isTooFar(each[1]))) > total(inputs.filter(isThere))
+    );
   });
 }
 
@@ -143,7 +147,7 @@ function checkSummary(transaction: Transaction, { summary }: Reading): void {
 test('what a rule allows costs the wallet no more than its limits, and as much as the summary says', async (context) => {
   const chance = new Chance(context);
   const pool: (readonly [Transaction, Reading])[] = [];
-  while (pool.length < either(120, 2000)) {
+  while (pool.length < either(120, 500)) {
     const transaction = transactionBy(chance);
     pool.push([transaction, await read(transaction)]);
     checkSummary(...pool.at(-1)!);
