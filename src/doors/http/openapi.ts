@@ -112,7 +112,7 @@ const waiting = {
 };
 const failed = {
   description:
-    'an error; `request` and `state` tell that it has ended that request, or that it is too late to cancel it',
+    'an error; `request` and `state` tell that it has ended that request, or that it is too late to cancel it; with UNDECIDED and no `state`, the request may go on',
   ...json(named('Failure')),
 };
 

@@ -13,7 +13,7 @@ import { type Clock, systemClock } from '../../core/clock.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
 import { AppendedFile, type Line } from '../files/append.js';
 import { BlockFile } from '../files/blocks.js';
-import { displayPath, listFolder, newerVersion } from '../files/files.js';
+import { displayPath, listFolder, newerVersion, putInPlace, SECRET } from '../files/files.js';
 import { LastWrite } from '../files/last-write.js';
 import type { BegunRequests } from './begun-requests.js';
 import { Chain } from './chain.js';
@@ -61,8 +61,8 @@ export class AuditLog implements Disposable {
   /** Length of what the file has taken over from the one before. */
   #carriedBytes = 0;
   readonly #lastWrite: LastWrite;
-  /** The number of the last record that is known to be on the disk. */
-  #durable = 0;
+  /** The last record that is known to be on the disk. */
+  #durable: Head;
 
   private constructor(
     file: AppendedFile,
@@ -70,9 +70,9 @@ export class AuditLog implements Disposable {
     private readonly fullBytes: number,
   ) {
     this.#file = file;
-    this.#head = startOf(party);
+    this.#head = this.#durable = startOf(party);
     this.#lastWrite = new LastWrite(dirname(file.path));
-    file.beforeWrite = () => this.#lastWrite.note(this.#durable);
+    file.beforeWrite = () => this.#lastWrite.note(this.#durable.hash);
   }
 
   /**
@@ -85,7 +85,7 @@ export class AuditLog implements Disposable {
     const log = new AuditLog(file, party, fullBytes);
     try {
       const left = log.#read();
-      log.#durable = log.#head.n;
+      log.#durable = log.#head;
       if (left > 0) log.#repair(left);
       return log;
     } catch (error) {
@@ -98,15 +98,17 @@ export class AuditLog implements Disposable {
   #read(): number {
     const chain = new Chain(this.party);
     let end = 0;
+    const hashes = [this.#head.hash];
     for (const line of this.#file.lines(MAX_RECORD_BYTES)) {
       const { record, fault } = line.isWhole ? chain.read(line) : { fault: 'has no end' };
-      if (record === undefined && this.#isTorn(line, end)) return this.#file.length - end;
+      if (record === undefined && this.#isTorn(line, end, hashes)) return this.#file.length - end;
       end = line.end;
       if (fault === NEWER) throw newerVersion(this.#file.path);
       if (record === undefined || fault !== undefined)
         throw new MpcError('FILE', `${displayPath(this.#file.path)}: line ${line.number} ${fault}`, {
           hint: 'nothing was changed: find out what has changed the log, keep it, and move it out of the folder',
         });
+      hashes.push(record.hash);
       this.#requests.take(record);
       this.#keep(record);
       this.#head = { n: record.n, hash: record.hash };
@@ -118,17 +120,22 @@ export class AuditLog implements Disposable {
   }
 
   /** Whether a crash explains the invalid line at the offset `start`. The blocks of a write reach the disk in any order. */
-  #isTorn({ bytes, isWhole }: Line, start: number): boolean {
+  #isTorn({ bytes, isWhole }: Line, start: number, hashes: readonly string[]): boolean {
     using file = new BlockFile(this.#file.path);
     const before = (bytes ?? file.read(start, MAX_RECORD_BYTES)).includes(0)
       ? this.#lastWrite.read()
       : undefined;
-    if (before !== undefined) return before <= this.#head.n;
+    if (before !== undefined) return hashes.includes(before);
     // No crash leaves a line that is longer than any record, or a CR: an editor may have made one line of all records.
     return !isWhole && bytes !== undefined && !bytes.includes(CR);
   }
 
   #repair(bytes: number): void {
+    using file = new BlockFile(this.#file.path);
+    const torn = file.read(file.size - bytes, bytes);
+    // Whole lines are kept: if the zeros are damage after all, they may tell of signatures.
+    if (torn.includes('\n'))
+      putInPlace(join(dirname(file.path), `torn-write-${this.#head.n}-${Date.now()}`), torn, SECRET);
     this.#file.cut(this.#file.length - bytes);
     // The first record of a log is the start of a daemon, never a repair.
     if (this.#head.n === 0) return;
@@ -203,14 +210,14 @@ export class AuditLog implements Disposable {
    */
   sync(): void {
     this.#file.sync();
-    this.#durable = this.#head.n;
+    this.#durable = this.#head;
   }
 
   /** The same, while the daemon goes on, for all records so far and after `first`. Call it again only when it has settled. */
   async syncInBackground(first?: Promise<void>): Promise<void> {
-    const { n } = this.#head;
+    const head = this.#head;
     await this.#file.syncInBackground(first);
-    this.#durable = Math.max(this.#durable, n);
+    if (head.n > this.#durable.n) this.#durable = head;
   }
 
   /** With many open requests a file takes more, so that at most half of all that is written is a repetition. */
@@ -229,7 +236,9 @@ export class AuditLog implements Disposable {
     for (const event of events) this.#requests.take(event);
     this.#head = head;
     this.#carriedBytes = bytes.length;
-    this.#durable = head.n;
+    this.#durable = head;
+    // A mark in the earlier file would explain no torn write in this one.
+    this.#lastWrite.note(head.hash, true);
   }
 
   #linesOf(events: readonly AuditEvent[]) {

@@ -1,6 +1,6 @@
 /**
- * The file `last-write` has the number of the record after which the audit log's last write began. A power failure can leave zeros
- * only after that record. The file is overwritten in place and not synced, so its number may be too low, but never too high.
+ * The file `last-write` has the hash of the record after which the audit log's last write began. A power failure can leave zeros
+ * only after that record. The file is overwritten in place and not synced, so it may name an earlier record, but never a later one.
  */
 import * as fs from 'node:fs';
 import { join } from 'node:path';
@@ -18,19 +18,19 @@ export class LastWrite implements Disposable {
   }
 
   /** Undefined if the file is missing or invalid. Throws `FILE`. */
-  read(): number | undefined {
+  read(): string | undefined {
     const text = new TextDecoder().decode(readPrivate(this.#path, 1024, READ_HINT));
-    const digits = /^ecdsa-mpc last-write 1\n(\d{16})\n/.exec(text)?.[1];
-    return digits === undefined ? undefined : Number(digits);
+    return /^ecdsa-mpc last-write 1\n([0-9a-f]{64})\n/.exec(text)?.[1];
   }
 
-  /** Notes that a write begins after the durable record `n`. Throws `FILE`. */
-  note(n: number): void {
-    const text = `ecdsa-mpc last-write 1\n${String(n).padStart(16, '0')}\n`;
+  /** Notes that a write begins after the durable record with that hash. Throws `FILE`. */
+  note(hash: string, sync = false): void {
+    const text = `ecdsa-mpc last-write 1\n${hash}\n`;
     withFile(this.#path, WRITE_HINT, () => {
       if (this.#handle === undefined && !exists(this.#path)) putInPlace(this.#path, text, SECRET);
       this.#handle ??= fs.openSync(this.#path, fs.constants.O_RDWR | fs.constants.O_NOFOLLOW);
       fs.writeSync(this.#handle, text, 0);
+      if (sync) fs.fdatasyncSync(this.#handle);
     });
   }
 

@@ -5,7 +5,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'zeros before the last write are cut off',
     file: 'storage/audit/log',
-    edits: [['return before <= this.#head.n', 'return true']],
+    edits: [['return hashes.includes(before)', 'return true']],
     test: 'storage/audit/log',
     named: 'zeros in the last write',
   },

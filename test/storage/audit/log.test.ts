@@ -470,7 +470,7 @@ test('zeros in the last write are cut off, and zeros before it are damage', asyn
     }
   }
   const [whole, marked] = [readFileSync(path), readFileSync(mark, 'utf8')];
-  assert.equal(marked, 'ecdsa-mpc last-write 1\n0000000000000005\n');
+  assert.equal(marked, `ecdsa-mpc last-write 1\n${recordsIn(folder)[4]!.hash}\n`);
   const tear = (at: number, zeros: number): void => {
     writeFileSync(
       path,
@@ -491,6 +491,10 @@ test('zeros in the last write are cut off, and zeros before it are damage', asyn
     }
   }
   tear(durable, 512);
+  const kept = readdirSync(folder).find((name) => name.startsWith('torn-write-5-'))!;
+  assert.deepEqual(readFileSync(join(folder, kept)), readFileSync(path).subarray(durable));
+  writeFileSync(mark, `ecdsa-mpc last-write 1\n${sessionId(1)}\n`);
+  refused(folder, /: line 6 /);
   rmSync(mark);
   refused(folder, /: line 6 /);
 });
