@@ -196,8 +196,8 @@ test('a rule must name the account out of which transferFrom pays', async () => 
 });
 
 test('a rule must name the owner of items and of vault shares', async () => {
-  const other = 'withdraw(uint256 amount, address token, address to)';
-  const redeem = 'redeem(uint256,address,address)';
+  const other = 'withdraw(uint256 amount, address token, address beneficiary)';
+  const redeem = 'redeem(uint256 shares, address receiver, address owner)';
   const context = {
     ...CONTEXT,
     contracts: [{ chain: 1, address: ROUTER, name: 'Vault', functions: [{ abi: redeem }, { abi: other }] }],

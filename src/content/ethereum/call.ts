@@ -49,7 +49,7 @@ function withOwner(action: Action, { data, value }: Call, { account, library }: 
   if (place === undefined || data.length < 36 + 32 * place) return action;
   // Other functions have the signatures of a vault's, with another meaning.
   const name = Object.keys(action.facts.arguments ?? {})[place] ?? '';
-  if (place > 0 && /^_*(to|token|asset|receiver|recipient)_*$/.test(name)) return action;
+  if (place > 0 && !/^_*(owner|from)_*$/.test(name)) return action;
   const owner = library.addr.addChecksum(toHex(data.subarray(16 + 32 * place, 36 + 32 * place)));
   if (owner === account) return action;
   if (value !== 0n)
