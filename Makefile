@@ -45,13 +45,16 @@ help:
 	@echo 'make bench-against REF=COMMIT  measure this version against an earlier one'
 	@echo 'make reference     write the tables of docs/reference.md anew'
 	@echo 'make package       write ecdsa-mpc-VERSION.tgz, to be installed on machines without network'
-	@echo 'make build         install and compile'
+	@echo 'make build         install and compile, without checking types'
 	@echo 'make clean         delete what was built, and the certificates in certs/; backups stay'
 	@echo
 	@echo 'with CONFIG=cluster.json MESSAGE="Hello, MPC World!" ARGS="--quorum alice,bob"; SAVE_BACKUP=1 saves backups'
 
+# These targets check the types anyway, and one pass costs less than two.
+check test test-slow torture: BUILD_FLAGS := --check
+
 build:
-	@$(ALONE) node scripts/build.js
+	@$(ALONE) node scripts/build.js $(BUILD_FLAGS)
 
 certs: build
 	@$(ALONE) $(PROGRAM) certs --config="$$CONFIG"

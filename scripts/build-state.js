@@ -43,7 +43,9 @@ const sources = () => [
 /** SHA-256 of the sources, and of the compiler's records of them. */
 export function fingerprint() {
   const hash = createHash('sha256');
-  for (const path of [...sources(), ...RECORDS]) hash.update(`${path}\0${read(path)}\0`);
+  for (const path of sources()) hash.update(`${path}\0${read(path)}\0`);
+  // Only the hashes of the compiled files: a later check of the types changes the rest of a record.
+  for (const text of RECORDS.map(read)) hash.update(/"fileInfos":\[[^\]]*\]/.exec(text)?.[0] ?? text);
   return hash.digest('hex');
 }
 

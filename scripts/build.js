@@ -2,6 +2,7 @@
 // script, and run it under scripts/alone.js. Nothing goes to standard output, which belongs to the program.
 //   node scripts/build.js              the program, and all tools of development
 //   node scripts/build.js --to-run     nothing, if the program can run
+//   node scripts/build.js --check      also checks the types of what it compiles
 import { spawn } from 'node:child_process';
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -58,7 +59,9 @@ async function npm(...args) {
 async function compile() {
   console.error(`ecdsa-mpc: compiling the sources in ${ROOT}`);
   const compiler = join(ROOT, 'node_modules/typescript/bin/tsc');
-  if (await succeeds(process.execPath, compiler, '-b', PAGE, ...(isBuilt() ? [] : ['--force'])))
+  // Each thread of the compiler would infer the same types again for the declarations.
+  const mode = process.argv.includes('--check') ? [] : ['--noCheck', '--singleThreaded'];
+  if (await succeeds(process.execPath, compiler, '-b', PAGE, ...mode, ...(isBuilt() ? [] : ['--force'])))
     return writeFileSync(join(ROOT, STAMP), fingerprint());
   // The compiler writes its records for faulty sources, too.
   for (const record of RECORDS) rmSync(join(ROOT, record), { force: true });

@@ -149,12 +149,25 @@ test('a build that fails runs nothing, fails an install, and is tried again', as
   assert.deepEqual([offline.status, offline.stdout], [2, '']);
   assert.match(offline.stderr, /ecdsa-mpc: the packages could not be installed\nhint: /);
 
-  clone.pullSource('7');
+  clone.pullSource('(');
   for (const _attempt of [1, 2]) {
     const faulty = await clone.launch();
     assert.deepEqual([faulty.status, faulty.stdout], [2, '']);
     assert.match(faulty.stderr, /error TS.*ecdsa-mpc: the sources could not be compiled\nhint: /s);
   }
+});
+
+test('a build writes declarations and leaves the types to a later check, after which it is still current', async () => {
+  const clone = new Clone('unchecked');
+  clone.pullSource('7');
+  assert.match((await clone.run('build', ['--check'])).stderr, /error TS2345/);
+  assert.equal((await clone.run('build')).status, 0);
+  assert.ok(fs.existsSync(clone.at('dist/cli/main.d.ts')));
+  const checked = await start(join(REPOSITORY, 'node_modules/.bin/tsc'), ['-b'], { cwd: clone.root }).ended;
+  assert.match(checked.stdout, /error TS2345/);
+  // As in a copy, whose times mean nothing.
+  fs.utimesSync(clone.at('dist/.tsbuildinfo'), 0, 0);
+  assert.deepEqual(await clone.launch(), quiet('7\n'));
 });
 
 test('an install without the tools of development borrows them for the build', async () => {
