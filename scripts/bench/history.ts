@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { appendFileSync, mkdirSync, mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { HISTORY_VERSION, type Line, textOf } from '#src/storage/history/entry.js';
+import { LINE_VERSION, type Line, textOf } from '#src/storage/history/entry.js';
 import { historyFolder, monthFile } from '#src/storage/history/months.js';
 import { command } from '#test/support/processes/command.js';
 import { duration, middle, printTable, QUICK, type Row, rounded } from './measure.js';
@@ -28,7 +28,7 @@ function lineOf(n: number): Line {
     amount: `${n % 97}.25`,
   };
   return {
-    version: HISTORY_VERSION,
+    version: LINE_VERSION,
     time,
     since: time,
     id: hex.slice(0, 64),
