@@ -233,7 +233,9 @@ test('a used nonce replaces a transaction only when the other transaction is see
   const id = await queued();
   const other = await payElsewhere();
   faults.eth_getBlockByNumber = 'pruned';
-  await rounds();
+  const ordered = store().ofRequest(id)!;
+  const { trouble } = ordered;
+  await ticking(() => ordered.trouble !== trouble || ordered.head.state !== 'queued', 'the search ends');
   assert.equal((await transactionOf(id)).state, 'queued');
   faults = {};
   await becomes(id, 'replaced');
