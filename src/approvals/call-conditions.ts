@@ -38,6 +38,9 @@ export const allow = condition({
 /** Any account, or any code. */
 export const ANY = '*';
 
+/** Typed data that an owner signs for another account, also where the rule does not see its calls. */
+const FOR_SMART_ACCOUNTS: ReadonlySet<unknown> = new Set(['SafeTx', 'SafeMessage', 'PackedUserOperation']);
+
 /** The limits of a rule are about the key's own money, unless the rule says whose else. */
 export const account = {
   fact: 'account' as const,
@@ -49,6 +52,13 @@ export const account = {
     refusals: (wanted, judged) =>
       ofEach(judged, ({ facts, own }) => {
         if (own !== undefined && wanted?.includes(ANY)) return [];
+        if (
+          wanted !== undefined &&
+          facts.account === undefined &&
+          facts.function === undefined &&
+          FOR_SMART_ACCOUNTS.has(facts.type)
+        )
+          return ['the account that pays is not known'];
         if (wanted !== undefined)
           return mustBeOne('account', own, wanted, judged.lists, asAddress, facts.account ? undefined : own);
         return facts.account === undefined

@@ -213,3 +213,8 @@ test('a rule must name the owner of items and of vault shares', async () => {
     await assert.rejects(readSent({ ...outOf(SAFE), value: 1n }, context), /attaches coin of/);
   }
 });
+
+test('a Safe transaction whose calls a rule does not see is no payment of the key itself', async () => {
+  for (const account of [undefined, '*']) await allows(signed(usdc(1n)), { account });
+  for (const account of ['@own', [KEY, OTHER_SAFE]]) await refuses(signed(usdc(1n)), { account });
+});
