@@ -126,7 +126,7 @@ test('a stopped daemon is set up with trustees on a removable disk, though its o
   const saved = (to: string): Buffer =>
     Buffer.from(`\ufeff{\r\n\t"approval" : "auto",\r\n\t"backup": { "to": "${to}" }\r\n}`, 'utf16le');
   write('state/bob/settings.json', saved('gone.pem'));
-  assert.match((await run('bob', 'status', 2)).stderr, /gone.pem does not exist.*backup setup/s);
+  assert.match((await run('bob', 'serve', 2)).stderr, /gone.pem does not exist.*backup setup/s);
   write('wrong', 'not the passphrase of bob');
   await refused('bob', 'one.pub.pem --passphrase-file=wrong', /wrong passphrase/);
   fs.mkdirSync(at('stick'));

@@ -93,11 +93,11 @@ for (const release of releases)
     test('a waiting request keeps its approval, the sum counts, and an idempotency key finds its result', async () => {
       await decide(daemons, 'bob', known.ids.waiting, ['bea', Authenticator.restore(known.bea)]);
       await resultOf('alice', known.ids.waiting);
-      const pay = (amount: string) =>
-        daemons.run('alice', 'sign', '--quorum=alice,bob', '--json', ...paymentOf(daemons, amount));
+      const pay = (amount: string, fields = {}) =>
+        daemons.run('alice', 'sign', '--quorum=alice,bob', '--json', ...paymentOf(daemons, amount, fields));
       const { der } = await resultOf('alice', known.ids.paid);
       assert.equal(resultIn(await pay('0.7')).signature, der);
-      assert.match(errorIn(await pay('0.11')).message, /24 hours|per day/);
+      assert.match(errorIn(await pay('0.11', { nonce: 99 })).message, /24 hours|per day/);
     });
 
     test('freezes stand, a rejection reaches the party that had missed it, and the logs verify', async () => {

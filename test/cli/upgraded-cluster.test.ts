@@ -71,7 +71,7 @@ test('what the old rules, sums and rights refused is still refused', async () =>
 test('an old client pays what the old sum has left of the day, and no more', async () => {
   const pay = (message: Buffer) => cluster.askAsClient(old.tokens.shop, signing('treasury', message));
   await assertPaid(await pay(ether('0.2')), ether('0.2'));
-  const { code, message } = await pay(ether('0.000001'));
+  const { code, message } = await pay(ether('0.000001', { nonce: 99 }));
   assert.equal(code, 'REJECTED');
   assert.match(message, /24 hours|per day/);
   await cluster.atRest();

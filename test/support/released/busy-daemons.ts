@@ -141,8 +141,8 @@ async function ask(daemons: DaemonProcesses, self: string, ...args: readonly str
 }
 
 /** The arguments of `sign` for a payment, whose transaction is written to the cluster's folder. */
-export function paymentOf({ cwd }: DaemonProcesses, amount: string): string[] {
-  writeFileSync(join(cwd, amount), ether(amount));
+export function paymentOf({ cwd }: DaemonProcesses, amount: string, fields = {}): string[] {
+  writeFileSync(join(cwd, amount), ether(amount, fields));
   return [
     '--key=ecdsa',
     '--kind=ethereum',
@@ -283,7 +283,7 @@ export async function recordBusyDaemons(daemons: DaemonProcesses, folder: string
   const rejected = await ask(daemons, 'alice', ...paymentOf(daemons, '0.1'));
   await decide(daemons, 'alice', rejected, ['ann', PEOPLE.ann], 'paid already');
   await daemons.order('alice', 'request-state', { id: rejected, wait: 60_000 });
-  const waiting = await ask(daemons, 'alice', ...paymentOf(daemons, '0.2'));
+  const waiting = await ask(daemons, 'alice', ...paymentOf(daemons, '0.2', { nonce: 1 }));
   await decide(daemons, 'alice', waiting, ['ann', PEOPLE.ann]);
 
   const orders = [
