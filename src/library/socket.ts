@@ -14,6 +14,6 @@ export const socketDoor = (socket: string): Door => ({
   wait: async (id, signal) =>
     resultOfEnded<'sign'>(await waitForEnd({ socket, signal, hint: WAIT_AGAIN }, id)),
   request: (id, signal) => runCommand({ socket, signal }, 'request-state', { id }),
-  requests: (filter) => runCommand({ socket }, 'lasting-requests', filter),
+  requests: (filter) => runCommand({ socket }, 'lasting-requests', { ...filter, transactions: true }),
   cancel: (id, reason) => runCommand({ socket }, 'cancel', { id, reason }),
 });

@@ -118,6 +118,8 @@ export const LASTING_COMMANDS = {
       state: state.optional(),
       key: z.string().max(80).optional(),
       after: id.optional(),
+      /** Asks for the field `transaction`. Default: true for clients, and false at the control socket, where the SDK of 0.3 refuses new fields. */
+      transactions: z.boolean().optional(),
     }),
     result: z.strictObject({
       event: z.literal('lasting-requests'),

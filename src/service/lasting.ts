@@ -184,6 +184,7 @@ export async function cancel(
 }
 
 export interface Listing {
+  readonly transactions?: boolean | undefined;
   /** Only the requests of the client with this access key id. Default: all. */
   readonly owner?: string | undefined;
   readonly state?: RequestState | undefined;
@@ -195,7 +196,7 @@ export interface Listing {
 /** One page of the list. Throws `USAGE` when `after` is not in the owner's list. */
 export function listLasting(
   { context, daemon: { lasting } }: Parts,
-  { owner, state, key, after }: Listing,
+  { owner, state, key, after, transactions = owner !== undefined }: Listing,
 ): CommandResult<'lasting-requests'> {
   const last = after === undefined ? undefined : lasting.entry(after);
   if (after !== undefined && (last === undefined || (owner !== undefined && last.owner !== owner)))
@@ -210,7 +211,10 @@ export function listLasting(
     if (requests.length === MAX_LISTED) return { ...page, more: true };
     const request = lasting.find(entry.id);
     if (request !== undefined)
-      requests.push({ ...describeHead(request), transaction: transactionsOf(context).describe(entry.id) });
+      requests.push({
+        ...describeHead(request),
+        transaction: transactions ? transactionsOf(context).describe(entry.id) : undefined,
+      });
   }
   return page;
 }

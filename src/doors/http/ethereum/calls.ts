@@ -108,7 +108,8 @@ export function errorAnswer(id: string, error: MpcError, more: object = {}): str
   if (error instanceof NodeRefusal) return answer(error.number, error.message, error.data);
   const { code } = error;
   const { message, hint } = code === 'BUG' ? { message: INTERNAL, hint: undefined } : error;
-  const { request, goesOn } = error instanceof RequestError ? error : { request: undefined, goesOn: false };
+  const { request, goesOn } =
+    error instanceof RequestError ? error : { request: error.requestId, goesOn: false };
   const number =
     error instanceof CallError ? error.number : goesOn ? NUMBERS.later : (NUMBER_OF[code] ?? NUMBERS.failed);
   const data = JSON.stringify({ code, request, ...more });
