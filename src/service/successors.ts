@@ -43,6 +43,8 @@ function stopSending({ context, daemon }: Parts, id: string, tooLate: MpcError):
   if (isOpen(ordered) || isPending(ordered)) store.stop(ordered);
   const { state, hash, nonce, offered } = ordered.head;
   if (state === 'withdrawn' || (!offered && daemon.lasting.entry(id)?.state === 'done')) return;
+  if (state === undefined && isOpen(ordered))
+    throw new MpcError('USAGE', `${tooLate.message}; the daemon will not send the transaction`, tooLate);
   if (!isPending(ordered)) throw tooLate;
   throw new MpcError(
     'USAGE',

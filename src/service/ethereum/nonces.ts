@@ -10,25 +10,15 @@ const SPREADING_MILLIS = 10_000;
 /** Rules decide within this time. People take longer, and get the further transactions of the account meanwhile. */
 export const HEAD_START_MILLIS = 2_000;
 
-export function byNonce(all: readonly OrderedTransaction[]): Map<bigint, OrderedTransaction[]> {
-  const nonces = new Map<bigint, OrderedTransaction[]>();
-  for (const each of all) {
-    const nonce = BigInt(each.head.nonce);
-    nonces.set(nonce, [...(nonces.get(nonce) ?? []), each]);
-  }
-  return nonces;
-}
-
-/** `all` are the transactions of the account `from`. */
+/** `withNonce` gives the transactions of the account `from`. */
 export async function freeNonce(
   node: ChainNode,
   from: string,
-  all: readonly OrderedTransaction[],
+  withNonce: (nonce: bigint) => readonly OrderedTransaction[],
   clock: Clock,
 ): Promise<bigint> {
-  const nonces = byNonce(all);
   const isTaken = async (nonce: bigint): Promise<boolean> => {
-    for (const each of nonces.get(nonce) ?? []) {
+    for (const each of withNonce(nonce)) {
       const { head } = each;
       if (head.ended === undefined || isWatched(each)) return true;
       if (head.hash === undefined || head.state === 'refused' || head.state === 'withdrawn') continue;

@@ -3,6 +3,7 @@
  * watches it until its block is final. All that a restart needs is in the journal: see transaction-store.ts.
  */
 import { fromHex } from '../../core/bytes.js';
+import { Semaphore } from '../../core/condition.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
 import { behindText } from '../../core/sent-transaction.js';
 import { isSatisfied } from '../../crypto/access/policy.js';
@@ -12,7 +13,6 @@ import { describeFrozen } from '../describe-frozen.js';
 import type { ServiceParts } from '../parts.js';
 import { type ChainNode, isKnownTo } from './chain-node.js';
 import { countOf, finalBlock, isDefinite, receiptOf, send, userOfNonce } from './chain-queries.js';
-import { byNonce } from './nonces.js';
 import { stillQueued } from './signing.js';
 import {
   accountOf,
@@ -64,6 +64,10 @@ export class Outbox {
   /** Nonces that were sent again in this tick, and those whose block was searched for in this minute. */
   readonly #resent = new Set<bigint>();
   readonly #searched = new Set<bigint>();
+  /** Calls for receipts must leave connections for sending. */
+  readonly #settling = new Semaphore(8);
+  /** The account's next nonce on the chain, in the last round. */
+  #latest = 0n;
   #ticks = 0;
   #isFinalityDue = false;
   #nextRound: Promise<void> | undefined;
@@ -81,12 +85,16 @@ export class Outbox {
   wake(): void {
     this.#nextRound ??= this.#lastRound.then(() => {
       this.#nextRound = undefined;
-      this.#lastRound = this.#round().catch((cause: unknown) => this.#failed(this.#all, cause));
+      this.#lastRound = this.#round().catch((cause: unknown) => this.#failed(this.#active, cause));
     });
   }
 
   get #all(): OrderedTransaction[] {
     return this.#store.of(accountOf(this.#options));
+  }
+
+  get #active(): OrderedTransaction[] {
+    return this.#store.activeOf(accountOf(this.#options));
   }
 
   #plan(): void {
@@ -95,7 +103,7 @@ export class Outbox {
       if (signal.aborted) return;
       const watched = this.#all.filter(isWatched);
       this.#ticks += 1;
-      this.#alert(watched.filter(isToSend));
+      this.#alert(watched.filter((each) => isToSend(each) && BigInt(each.head.nonce) >= this.#latest));
       if (watched.length === 0) return this.#options.emptied();
       this.#resent.clear();
       if (this.#ticks % MINUTE === 0) {
@@ -109,24 +117,28 @@ export class Outbox {
 
   async #round(): Promise<void> {
     const { node, from, service } = this.#options;
-    for (const each of this.#all.filter(isToSend))
+    for (const each of this.#active.filter(isToSend))
       if (service.clients.withId(each.head.owner) === undefined) this.#store.stop(each);
     if (node === undefined) throw new MpcError('UNREACHABLE', 'the settings name no node for its chain');
     const isFinalityDue = this.#isFinalityDue;
     this.#isFinalityDue = false;
     const [latest, pooled, final] = await Promise.all([
       countOf(node, from, 'latest'),
-      this.#all.some(isPending) ? countOf(node, from, 'pending') : 0n,
+      this.#active.some(isPending) ? countOf(node, from, 'pending') : 0n,
       isFinalityDue ? finalBlock(node) : undefined,
     ]);
     const view: View = { node, latest, pending: pooled > latest ? pooled : latest, final };
-    const nonces = byNonce(this.#all);
-    for (const [nonce, rivals] of nonces) {
+    // Mined transactions need a look only for their finality, and when the chain has gone back.
+    const due = isFinalityDue || latest < this.#latest ? this.#all : this.#active;
+    this.#latest = latest;
+    const rivalsAt = (nonce: bigint): Rivals => this.#store.withNonce(accountOf(this.#options), nonce);
+    for (const nonce of new Set([latest, ...due.map(({ head }) => BigInt(head.nonce))])) {
+      const rivals = rivalsAt(nonce);
       if (!rivals.some(isWatched)) continue;
       const before = [view.pending, latest].find((each) => each < nonce);
-      const holder = nonces
-        .get(before ?? -1n)
-        ?.findLast((each) => !each.head.stopped && (isOpen(each) || isWatched(each)));
+      const holder = rivalsAt(before ?? -1n).findLast(
+        (each) => !each.head.stopped && (isOpen(each) || isWatched(each)),
+      );
       for (const each of rivals)
         each.behind = before === undefined ? undefined : { nonce: Number(before), request: holder?.request };
       if (this.#busy.has(nonce)) continue;
@@ -140,13 +152,16 @@ export class Outbox {
   /** The chain has used the nonce. Finds out for which transaction. */
   async #settle(nonce: bigint, rivals: Rivals, { node, final = -1 }: View): Promise<void> {
     if (!rivals.some((each) => isWatched(each) && (each.head.block ?? final) <= final)) return;
+    using _turn = await this.#settling.enter(this.#options.service.context.signal);
     let receipt = await receiptOf(node, hashesOf(rivals));
     if (receipt === undefined && !this.#searched.has(nonce)) {
       this.#searched.add(nonce);
       receipt = await receiptOf(node, [await userOfNonce(node, this.#options.from, nonce)]);
     }
+    const winner = rivals.find(({ head }) => head.hash === receipt?.hash && head.nonceIs === 'given')?.head;
     for (const each of rivals) {
-      const { state, hash, offered } = each.head;
+      const { state, hash, offered, payment } = each.head;
+      const spedUp = payment !== undefined && payment === winner?.payment;
       const place = {
         block: receipt?.blockNumber,
         final: receipt !== undefined && receipt.blockNumber <= final,
@@ -158,12 +173,14 @@ export class Outbox {
         });
       else if (!isWatched(each)) continue;
       else if (receipt !== undefined)
-        this.#store.advance(each, 'replaced', { ...place, replacedBy: receipt.hash, stopped: true });
+        this.#store.advance(each, 'replaced', { ...place, replacedBy: receipt.hash, stopped: true, spedUp });
       // Bytes that never left cannot have used the nonce.
       else if (!offered) this.#store.advance(each, 'replaced', { final: true });
       else if (state === 'queued' && (await isKnownTo(node, hash!))) this.#store.advance(each, 'sent');
-      else if (isToSend(each)) this.#delayed(each, 'the node does not say which transaction has that nonce');
-      else this.#store.abandonIfOld(each);
+      else {
+        this.#delayed(each, 'the node does not say which transaction has that nonce');
+        this.#store.abandonIfOld(each);
+      }
     }
   }
 
@@ -177,8 +194,8 @@ export class Outbox {
         block: undefined,
         replacedBy: undefined,
       });
-    const newest = undone.find(isToSend) ?? rivals.findLast(isPending);
-    if (newest === undefined || newest.head.stopped) return;
+    const newest = rivals.findLast(isToSend);
+    if (newest === undefined) return;
     const { offered, state, hash } = newest.head;
     if (offered) {
       const isDue = state === 'queued' ? nonce <= pending : nonce === pending || nonce === latest;
@@ -191,7 +208,9 @@ export class Outbox {
 
   async #offer(ordered: OrderedTransaction, node: ChainNode, isDue: boolean): Promise<void> {
     const signed = this.#store.signedOf(ordered);
-    if (signed === undefined || !this.#maySend(ordered)) return;
+    // Version 0.3.0 kept no bytes, and gave the nonce of a forgotten transaction to the next payment.
+    if (signed === undefined) return this.#store.advance(ordered, 'sent', { final: true });
+    if (!this.#maySend(ordered)) return;
     const isFirst = !ordered.head.offered;
     if (isFirst) {
       this.#store.change(ordered, { offered: true });
@@ -212,7 +231,11 @@ export class Outbox {
     const { clients, context } = this.#options.service;
     if (!isToSend(ordered) || clients.withId(ordered.head.owner) === undefined) return false;
     const key = context.store.key(fromHex(ordered.head.key)!);
-    if (key === undefined) return true;
+    // Without the key, this party hears of no freeze.
+    if (key === undefined) {
+      this.#store.stop(ordered);
+      return false;
+    }
     const frozen = describeFrozen(context.store, key);
     if (frozen !== undefined && (frozen.at.includes(context.self) || !frozen.othersCanSign)) {
       this.#delayed(ordered, 'the sending is paused while its key is frozen');

@@ -29,6 +29,8 @@ const headSchema = z.strictObject({
   nonce: z.string(),
   /** Who has chosen the nonce: the client, or the daemon, which may choose another one if it is `movable`. */
   nonceIs: z.enum(['given', 'filled', 'movable']),
+  /** A hash of what the transaction does, without nonce, gas and fees. */
+  payment: z.string().optional(),
   /** Finds the lasting request. */
   idempotencyKey: z.string(),
   /** The id of its latest request, and of those with other nonces before it. */
@@ -48,6 +50,8 @@ const headSchema = z.strictObject({
   /** The block that has used the nonce, and for which other transaction. */
   block: z.int().optional(),
   replacedBy: z.string().optional(),
+  /** Whether that transaction is the same payment with other fees. */
+  spedUp: z.boolean().optional(),
   /** The outbox no longer watches the transaction. */
   final: z.boolean().optional(),
 });
@@ -102,6 +106,16 @@ const KEPT_MILLIS = 3 * 3_600_000;
 /** The transactions of one account share their nonces, whichever client orders them. */
 export const accountOf = ({ chain, from }: Pick<Head, 'chain' | 'from'>): string => `${chain} ${from}`;
 
+const nonceOf = (head: Head): string => `${accountOf(head)} ${head.nonce}`;
+
+type Index = Map<string, Set<OrderedTransaction>>;
+
+function setIn(index: Index, key: string, ordered: OrderedTransaction, isMember: boolean): void {
+  const all = index.get(key) ?? new Set();
+  if (isMember) index.set(key, all.add(ordered));
+  else if (all.delete(ordered) && all.size === 0) index.delete(key);
+}
+
 export class TransactionStore {
   /** The alerts of the outboxes, by account. */
   readonly problems = new Map<string, string>();
@@ -111,7 +125,9 @@ export class TransactionStore {
   readonly #outcomes: Shelf<SentTransaction>;
   readonly #byName = new Map<string, OrderedTransaction>();
   readonly #byRequest = new Map<string, OrderedTransaction>();
-  readonly #byAccount = new Map<string, Set<OrderedTransaction>>();
+  readonly #byAccount: Index = new Map();
+  readonly #active: Index = new Map();
+  readonly #byNonce: Index = new Map();
 
   constructor(context: DaemonContext) {
     this.#context = context;
@@ -151,6 +167,16 @@ export class TransactionStore {
     return [...(this.#byAccount.get(account) ?? [])];
   }
 
+  /** Those that are open or pending. A busy account has far more of the others. */
+  activeOf(account: string): OrderedTransaction[] {
+    return [...(this.#active.get(account) ?? [])];
+  }
+
+  /** The oldest first. */
+  withNonce(account: string, nonce: bigint): OrderedTransaction[] {
+    return [...(this.#byNonce.get(`${account} ${nonce}`) ?? [])];
+  }
+
   /** `undefined` when its time is over. */
   bodyOf({ id }: OrderedTransaction): Body | undefined {
     return this.#shelf.get(id)?.body;
@@ -174,7 +200,9 @@ export class TransactionStore {
     this.#shelf.put(ordered.id, { head, body: body ?? stored.body, signed: kept }, this.#keptUntil(head));
     const isNews = head.state !== ordered.head.state || head.replacedBy !== ordered.head.replacedBy;
     this.#byRequest.delete(ordered.request);
+    if (head.nonce !== ordered.head.nonce) setIn(this.#byNonce, nonceOf(ordered.head), ordered, false);
     ordered.head = head;
+    this.#place(ordered, true);
     this.#track(ordered);
     if (isNews)
       this.#context.record({ event: 'transaction', request: ordered.request, transaction: summaryOf(head) });
@@ -194,20 +222,26 @@ export class TransactionStore {
         { ...summaryOf(head), nodeError },
         this.#now + this.#context.settings.keepResultsMillis,
       );
-    const body = error === undefined ? { result: head.hash! } : { request, error, isByRules: false };
+    const body =
+      error === undefined ? { result: head.replacedBy ?? head.hash! } : { request, error, isByRules: false };
     this.change(ordered, { ...head, ended: head.ended ?? this.#now }, body);
   }
 
   /** Ends the sending. A transaction whose bytes never left is withdrawn, now or when it is signed. */
   stop(ordered: OrderedTransaction): void {
+    const { head } = ordered;
+    const rivals = this.withNonce(accountOf(head), BigInt(head.nonce));
+    // The transactions that it was to replace are not sent again either.
+    const older = head.offered && !head.stopped ? rivals.slice(0, rivals.indexOf(ordered)) : [];
+    for (const each of older.filter(isPending)) this.stop(each);
     if (ordered.head.state === 'queued' && !ordered.head.offered) this.advance(ordered, 'withdrawn');
     else this.change(ordered, { stopped: true });
   }
 
-  /** Gives up on a transaction that is no longer sent, and about whose used nonce the node tells nothing. */
+  /** Gives up on a transaction about whose used nonce the node tells nothing. */
   abandonIfOld(ordered: OrderedTransaction): void {
     if (boundsOf(this.#context.clock).settled > ordered.head.since + this.#context.settings.keepResultsMillis)
-      this.advance(ordered, ordered.head.state!, { final: true });
+      this.advance(ordered, ordered.head.state!, { final: true, stopped: true });
   }
 
   /** Forgets a transaction for which nobody was asked. */
@@ -217,10 +251,16 @@ export class TransactionStore {
   }
 
   #index(ordered: OrderedTransaction): OrderedTransaction {
-    const account = accountOf(ordered.head);
     this.#byName.set(ordered.head.name, ordered);
-    this.#byAccount.set(account, (this.#byAccount.get(account) ?? new Set()).add(ordered));
+    this.#place(ordered, true);
     return ordered;
+  }
+
+  #place(ordered: OrderedTransaction, isKept: boolean): void {
+    const account = accountOf(ordered.head);
+    setIn(this.#byAccount, account, ordered, isKept);
+    setIn(this.#active, account, ordered, isKept && (isOpen(ordered) || isPending(ordered)));
+    setIn(this.#byNonce, nonceOf(ordered.head), ordered, isKept);
   }
 
   #keptUntil(head: Head): number | undefined {
@@ -244,11 +284,10 @@ export class TransactionStore {
   }
 
   #forget(ordered: OrderedTransaction): void {
-    const [{ name }, account] = [ordered.head, accountOf(ordered.head)];
+    const { name } = ordered.head;
     if (this.#byName.get(name) === ordered) this.#byName.delete(name);
     this.#byRequest.delete(ordered.request);
-    const all = this.#byAccount.get(account);
-    if (all?.delete(ordered) && all.size === 0) this.#byAccount.delete(account);
+    this.#place(ordered, false);
   }
 }
 
@@ -274,7 +313,7 @@ const summaryOf = ({ hash, nonce, state, replacedBy }: Head): SentTransaction =>
 
 /** The error that callers get in the place of the hash. */
 export function failureOf(
-  { state, hash, nonce, stopped, replacedBy = 'another transaction' }: Head,
+  { state, hash, nonce, stopped, spedUp, replacedBy = 'another transaction' }: Head,
   nodeError?: string,
 ): { code: ErrorCode; message: string; hint: string } | undefined {
   const but = `the transaction ${hash} is signed, but`;
@@ -283,7 +322,7 @@ export function failureOf(
     return { code: 'UNREACHABLE', message: `${but} the node refuses it: ${nodeError}`, hint };
   if (state === 'withdrawn')
     return { code: 'INTERRUPTED', message: `${but} was withdrawn before it was sent`, hint };
-  if (state === 'replaced')
+  if (state === 'replaced' && !spedUp)
     return {
       code: 'DISAGREEMENT',
       message: `${but} ${replacedBy} has used its nonce ${nonce}`,

@@ -56,6 +56,11 @@ export interface Caller {
   readonly whenTold: (act: () => void) => void;
 }
 
+function hashOf(fields: readonly unknown[]): string {
+  const text = JSON.stringify(fields, (_, value) => (typeof value === 'bigint' ? String(value) : value));
+  return createHash('sha256').update(text.toLowerCase()).digest('hex');
+}
+
 export class Transactions {
   readonly #options: TransactionsOptions;
   readonly #service: ClientsContext['service'];
@@ -97,10 +102,7 @@ export class Transactions {
   async order(caller: Caller, account: Account, order: TransactionOrder, sends: boolean): Promise<string> {
     const { accessKeyId: owner } = caller.session.client;
     const [from, { key, path }, { chain }] = [account.address.toLowerCase(), account, order];
-    const text = JSON.stringify([owner, from, sends, order], (_, value) =>
-      typeof value === 'bigint' ? String(value) : value,
-    );
-    const name = createHash('sha256').update(text.toLowerCase()).digest('hex');
+    const name = hashOf([owner, from, sends, order]);
     if (sends && order.nonce === undefined) this.#checkBatch(caller, name);
     try {
       let same = this.#beginning.get(name) ?? this.#answering(name);
@@ -135,9 +137,9 @@ export class Transactions {
   #answering(name: string): OrderedTransaction | undefined {
     const ordered = this.#store.named(name);
     if (ordered === undefined) return undefined;
-    const { ended, told, nonceIs, hash, stopped } = ordered.head;
-    // A node would refuse a second signature of the same transaction, and mine the first.
-    if (nonceIs === 'given' && isPending(ordered)) return stopped ? undefined : ordered;
+    const { ended, told, nonceIs, hash } = ordered.head;
+    // A node would refuse a second signature of the same transaction, and mine the first. Nor may a retry undo a cancellation.
+    if (nonceIs === 'given' && isPending(ordered)) return ordered;
     if (ended === undefined) return ordered;
     // Two equal calls without a nonce, one after the other, are two payments.
     const answers =
@@ -172,7 +174,7 @@ export class Transactions {
     if (head.told === undefined && this.#isOver(head.ended + UNHEARD_MILLIS))
       throw new RequestError(request, {
         code: 'DISAGREEMENT',
-        message: `an equal call has made the transaction ${head.hash} more than an hour ago, and no caller has received its result`,
+        message: `an equal call has made the transaction ${head.replacedBy ?? head.hash} more than an hour ago, and no caller has received its result`,
         hint: 'look at that transaction: the next equal call is a new payment',
       });
     return body.result;
@@ -187,7 +189,7 @@ export class Transactions {
     const { nodeOf, most } = this.#options;
     const [node, account] = [nodeOf(chain), accountOf(asked)];
     using _turn = await this.#turnOf(account);
-    const all = this.#store.of(account);
+    const all = this.#store.activeOf(account);
     if (all.filter((each) => isOpen(each) && each.head.owner === owner).length >= most)
       throw new MpcError('UNREACHABLE', `the client has ${most} open transactions of this account`, {
         hint: 'ask again when some have ended, or cancel some',
@@ -195,7 +197,8 @@ export class Transactions {
     if (order.nonce === undefined) await giveHeadStart(all, clock, signal);
     else if (sends) await checkUnused(nodeFor('nonce', node), from, order.nonce);
     const [nonce, gas, fees] = await Promise.all([
-      order.nonce ?? freeNonce(nodeFor('nonce', node), from, all, clock),
+      order.nonce ??
+        freeNonce(nodeFor('nonce', node), from, (each) => this.#store.withNonce(account, each), clock),
       gasOf(order, from, node),
       feesOf(order, node),
     ]);
@@ -207,6 +210,7 @@ export class Transactions {
         ...asked,
         nonce: String(nonce),
         nonceIs,
+        payment: hashOf([order.to, order.value, order.data, order.authorizationList]),
         idempotencyKey: `json-rpc-${randomUUID()}`,
         since: clock.now().getTime(),
         offered: false,
@@ -316,7 +320,7 @@ export class Transactions {
     const { context, daemon } = this.#service;
     const [node, account] = [this.#options.nodeOf(ended.chain), accountOf(ended)];
     using _turn = await this.#turnOf(account);
-    const all = this.#store.of(account);
+    const all = this.#store.activeOf(account);
     const isWaiting = ({ request }: OrderedTransaction): boolean =>
       daemon.lasting.isOpen(request) && daemon.lasting.stateOf(daemon.lasting.entry(request)!) === 'waiting';
     const [last] = all
@@ -324,7 +328,12 @@ export class Transactions {
       .filter(({ head: { predecessors = [] } }) => predecessors.length < MAX_PREDECESSORS)
       .sort((one, other) => Number(BigInt(other.head.nonce) - BigInt(one.head.nonce)));
     if (node === undefined || last === undefined) return;
-    const nonce = await freeNonce(node, ended.from, all, context.clock);
+    const nonce = await freeNonce(
+      node,
+      ended.from,
+      (each) => this.#store.withNonce(account, each),
+      context.clock,
+    );
     using _ending = await turnToEnd(this.#service, last.head.owner, last.request);
     if (nonce >= BigInt(last.head.nonce) || !isWaiting(last)) return;
     last.moving = this.#move(last, nonce);

@@ -315,6 +315,56 @@ test('a cancellation after an attempt ends the sending, and leaves the outcome u
   assert.equal((await pay(1)).result, transaction.hash);
 });
 
+test('a repeated call with a nonce does not undo a cancellation, which also ends what the transaction replaces', async () => {
+  const first = await queued();
+  faults[SEND] = 'context deadline exceeded';
+  const bump = () => pay(1, { nonce: 0, ...fees(9) });
+  await door.post('', { withdraws: (await bump()).error!.data!.request! });
+  await rounds();
+  [faults, sent] = [{}, []];
+  assert.equal((await bump()).error?.data?.code, 'UNDECIDED');
+  await rounds();
+  assert.deepEqual([sent, (await transactionOf(first)).stopped], [[], true]);
+});
+
+for (const value of [1, 2])
+  test(`a caller that retries gets ${value === 1 ? 'the hash of a speed-up' : 'an error after another payment'}`, async () => {
+    const id = await queued();
+    const { result: hash } = await pay(value, { nonce: 0, ...fees(9) });
+    await becomes(id, 'replaced');
+    assert.deepEqual([(await pay(1)).result, await minedCount()], [value === 1 ? hash : undefined, 1]);
+  });
+
+test('a transaction is not sent once its key is gone', async ({ mock }) => {
+  const id = await queued();
+  mock.method(pair.alice.context.store, 'key', () => undefined);
+  await rounds();
+  assert.deepEqual([(await transactionOf(id)).stopped, sent.length], [true, 1]);
+});
+
+test('a used nonce whose transaction is unknown hides no gap', async () => {
+  await queued();
+  await payElsewhere();
+  faults.eth_getBlockByNumber = 'pruned';
+  await pay(1, { nonce: 2, ...fees(9) });
+  const wanted = `${lastId()} waits for the nonce 1`;
+  await ticking(() => [...store().problems.values()].join().includes(wanted), 'the alert');
+});
+
+test('a transaction of version 0.3.0 that the node has forgotten frees its nonce', async () => {
+  await anvil.call('evm_setAutomine', false);
+  const { result: hash } = await pay(1);
+  const ordered = store().ofRequest(lastId())!;
+  const shelf = pair.alice.context.journal.shelf('ethereum transactions', storedSchema);
+  shelf.put(ordered.id, { ...shelf.get(ordered.id)!, signed: undefined });
+  await anvil.call('anvil_dropTransaction', hash);
+  await ticking(() => ordered.head.final === true, 'the end of the watch');
+  pair.ahead = 11_000;
+  await pay(2);
+  pair.ahead = 0;
+  assert.equal((await transactionOf(lastId())).nonce, 0);
+});
+
 test('the removal of its client ends the sending of a transaction', async () => {
   const id = await queued({
     client: pair.alice.clients.add({ name: 'leaving', keys: ['treasury'], may: ['sign'] }),
