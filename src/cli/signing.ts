@@ -1,7 +1,6 @@
 /** What the options of `sign` ask for, and the signatures in the format that the options name. */
 
-import { type KindName, plainMessage } from '../content/content.js';
-import { finisherOf, isSignedInBinary } from '../content/signed.js';
+import type { KindName } from '../content/kind-names.js';
 import { fromHex } from '../core/bytes.js';
 import { invariant, type MpcError } from '../core/errors.js';
 import { isEcdsa } from '../crypto/curve/names.js';
@@ -60,7 +59,12 @@ export const signatureWriter =
     });
 
 /** `publicKey` is the signer's, as users get it, hex. Throws `USAGE` if the messages have no signed form. */
-export function signedWriter(kind: KindName, messages: readonly Uint8Array[], publicKey: string): Writer {
+export async function signedWriter(
+  kind: KindName,
+  messages: readonly Uint8Array[],
+  publicKey: string,
+): Promise<Writer> {
+  const { finisherOf, isSignedInBinary } = await import('../content/signed.js');
   const finish = finisherOf(kind, messages);
   const isBinary = isSignedInBinary(kind);
   return async (signatures) => {
@@ -78,10 +82,10 @@ export class Signing {
   #writer: Writer | undefined;
   readonly order: Order;
 
-  private constructor(options: SigningOptions, messages: readonly Uint8Array[]) {
+  private constructor(options: SigningOptions, messages: readonly Uint8Array[], order: Order) {
     this.#options = options;
     this.#messages = messages;
-    this.order = this.#orderOf(options.key, options.digest === undefined ? options.kind : 'digest');
+    this.order = order;
   }
 
   /** Reads the messages. Throws `USAGE` or `FILE`. */
@@ -90,7 +94,9 @@ export class Signing {
     signal: AbortSignal,
     isForDaemon: () => Promise<boolean>,
   ): Promise<Signing> {
-    return new Signing(options, await messagesOf(options, signal, isForDaemon));
+    const messages = await messagesOf(options, signal, isForDaemon);
+    const kind = options.digest === undefined ? options.kind : 'digest';
+    return new Signing(options, messages, await orderOf(options, messages, options.key, kind));
   }
 
   /** The order that is carried out. Throws `USAGE` if the messages cannot be written in the format. */
@@ -106,9 +112,9 @@ export class Signing {
     const { keyId, kinds, curve, publicKey } = await findKey(this.#options.key, this.#options.derive);
     const { kindOf } = await import('../party/operations/sign.js');
     const kind = kindOf(this.order.items[0]!, kinds, curve);
-    const order = this.#orderOf(keyId, kind);
+    const order = await orderOf(this.#options, this.#messages, keyId, kind);
     const messages = order.items.map(({ message }) => message);
-    this.#writer = signedWriter(kind, messages, publicKey);
+    this.#writer = await signedWriter(kind, messages, publicKey);
     return order;
   };
 
@@ -116,15 +122,20 @@ export class Signing {
     invariant(this.#writer !== undefined, 'the order was not completed');
     return this.#writer(signatures);
   };
+}
 
-  /** A message of a known kind travels as plain bytes: its text may be too long for the daemon's socket. */
-  #orderOf(key: string | undefined, kind: KindName | undefined): Order {
-    const { derive: path, quorum, receiver } = this.#options;
-    const items = this.#messages.map((message) => ({
-      kind,
-      message: kind === undefined ? message : plainMessage(kind, message),
-      path,
-    }));
-    return { key, items, quorum: quorum && [...quorum], receiver };
-  }
+/** A message of a known kind travels as plain bytes: its text may be too long for the daemon's socket. */
+async function orderOf(
+  { derive: path, quorum, receiver }: SigningOptions,
+  messages: readonly Uint8Array[],
+  key: string | undefined,
+  kind: KindName | undefined,
+): Promise<Order> {
+  // Texts and bytes are never converted, so the command starts without the decoders.
+  const isPlain = kind === undefined || kind === 'text' || kind === 'bytes';
+  const plain = isPlain
+    ? undefined
+    : (await import('../content/content.js')).plainMessage.bind(undefined, kind);
+  const items = messages.map((message) => ({ kind, message: plain?.(message) ?? message, path }));
+  return { key, items, quorum: quorum && [...quorum], receiver };
 }

@@ -91,11 +91,11 @@ test('a command that asks a daemon loads no keystore, and no protocol unless it 
     assert.ok(!operation.includes(name), name);
 });
 
-test('everyday commands and the SDK load no protocol, and only `sign` loads the decoders', async () => {
+test('everyday commands and the SDK load no protocol and no decoder', async () => {
   const unneeded = {
     'cli/actions/status': ['crypto/curve/curve', 'content/content'],
     'cli/actions/keys': ['crypto/curve/curve', 'content/content'],
-    'cli/actions/sign': ['crypto/curve/curve'],
+    'cli/actions/sign': ['crypto/curve/curve', 'content/content'],
     'library/connect': ['content/content'],
   };
   for (const [entry, names] of Object.entries(unneeded)) {
