@@ -33,7 +33,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a rule without account is about any account',
     file: 'approvals/call-conditions',
-    edits: [["return facts.account === undefined", "return true"]],
+    edits: [['return facts.account === undefined', 'return true']],
     test: 'approvals/calls',
     named: 'must name an account',
   },
