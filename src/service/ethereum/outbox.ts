@@ -72,7 +72,7 @@ export class Outbox {
   #isFinalityDue = false;
   #nextRound: Promise<void> | undefined;
   #lastRound = Promise.resolve();
-  /** The lowest transaction that is not mined, and since which tick. */
+  /** The lowest transaction after a gap, or else the lowest that is not mined, and since which tick. */
   #lowest: { readonly ordered: OrderedTransaction | undefined; readonly since: number } | undefined;
 
   constructor(options: OutboxOptions) {
@@ -249,12 +249,14 @@ export class Outbox {
   #alert(unmined: readonly OrderedTransaction[]): void {
     const { chain, from, warn } = this.#options;
     const [account, { problems }] = [accountOf(this.#options), this.#store];
-    const [ordered] = unmined.toSorted((one, other) => Number(one.head.nonce) - Number(other.head.nonce));
+    const sorted = unmined.toSorted((one, other) => Number(one.head.nonce) - Number(other.head.nonce));
+    const afterGap = sorted.filter(({ behind }) => behind !== undefined && behind.request === undefined);
+    const ordered = afterGap[0] ?? sorted[0];
     if (this.#lowest === undefined || this.#lowest.ordered !== ordered)
       this.#lowest = { ordered, since: this.#ticks };
     const behind = ordered?.behind;
-    const isGap = behind !== undefined && behind.request === undefined;
-    if (ordered === undefined || this.#ticks - this.#lowest.since < (isGap ? 1 : 15) * MINUTE) {
+
+    if (ordered === undefined || this.#ticks - this.#lowest.since < (afterGap.length > 0 ? 1 : 15) * MINUTE) {
       problems.delete(account);
       return;
     }
@@ -264,7 +266,7 @@ export class Outbox {
     const problem = `${from} on chain ${chain}: the transaction of the request ${ordered.request} ${what}`;
     if (problems.get(account) !== problem) warn(new MpcError('TIMEOUT', problem));
     problems.set(account, problem);
-    if (isGap) for (const each of unmined) this.#delayed(each, `it ${what}`);
+    for (const each of afterGap) this.#delayed(each, `it ${what}`);
   }
 
   #failed(orders: readonly OrderedTransaction[], cause: unknown): void {

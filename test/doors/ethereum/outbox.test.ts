@@ -351,6 +351,14 @@ test('a used nonce whose transaction is unknown hides no gap', async () => {
   await ticking(() => [...store().problems.values()].join().includes(wanted), 'the alert');
 });
 
+test('a pending transaction hides no gap above it', async () => {
+  await anvil.call('evm_setAutomine', false);
+  await pay(1);
+  await pay(1, { nonce: 2 });
+  const wanted = `${lastId()} waits for the nonce 1`;
+  await ticking(() => [...store().problems.values()].join().includes(wanted), 'the alert');
+});
+
 test('a transaction of version 0.3.0 that the node has forgotten frees its nonce', async () => {
   await anvil.call('evm_setAutomine', false);
   const { result: hash } = await pay(1);
