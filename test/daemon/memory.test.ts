@@ -24,17 +24,19 @@ test("a peer that is lost again and again sets one timer, and a request's timers
       return timer;
     }
   })();
-  const { daemon } = await daemons.start('alice', { clock });
-  const idle = timers.size;
+  const { daemon, context } = await daemons.start('alice', { clock });
+  // A running sync has a timer of its own.
+  const count = (): Promise<number> => context.synced().then(() => timers.size);
+  const idle = await count();
   const end = new AbortController();
   const asked = failure(daemon.ask(signContent(sharing), nobody(end.signal)));
   await until(() => daemon.initiator.list().length === 1, 'the request');
-  const open = timers.size;
+  const open = await count();
   for (let i = 0; i < 10; i += 1) daemon.lost('bob', new MpcError('PEER_LEFT', 'bob has left'));
-  assert.equal(timers.size, open + 1);
+  assert.equal(await count(), open + 1);
   end.abort(new MpcError('INTERRUPTED', 'given up'));
   await asked;
-  assert.equal(timers.size, idle + 1);
+  assert.equal(await count(), idle + 1);
 });
 
 test('neither the messages nor the queues of signings that are done are held', async (context) => {

@@ -236,11 +236,10 @@ describe('a daemon that runs', () => {
     const second = await daemons.run('alice', 'serve');
     assert.equal(second.status, exitStatus('FILE'));
     assert.match(second.stderr, /state\/alice is in use by process \d+/);
-    // A command that is told of another socket does not find the daemon, and has to open the folder.
+    // A command that is told of another socket still finds the daemon by its state folder.
     writeFileSync(join(daemons.cwd, 'other.json'), '{"control":"other.sock"}', { mode: 0o600 });
     const beside = await daemons.run('alice', 'keys', '--settings=other.json');
-    assert.equal(beside.status, exitStatus('FILE'));
-    assert.match(beside.stderr, /state\/alice is in use by process \d+/);
+    assert.equal(beside.status, 0, beside.stderr);
   });
 
   test('tells a monitor on its machine how it is', async () => {
