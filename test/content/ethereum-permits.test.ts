@@ -214,7 +214,10 @@ test('a batch of Permit2 has one sum for each token', async () => {
     ['USDC', undefined, 'DAI'],
   );
   const decoys = allowance([grant(OTHER, 1n), grant(DAI, 10n ** 17n), grant(USDC, 5_000_000n)]);
-  assert.match((await read(BATCH, permit2, decoys)).summary, /to take 5 USDC and 0.1 DAI and 1 other token on/);
+  assert.match(
+    (await read(BATCH, permit2, decoys)).summary,
+    /to take 5 USDC and 0.1 DAI and 1 other token on/,
+  );
   assertUnknown(await read(BATCH, permit2, allowance([])));
 });
 

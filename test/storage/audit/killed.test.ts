@@ -17,15 +17,16 @@ after(remove);
 const KILLED_AT_CALL = new URL('../../support/processes/killed-at-call.js', import.meta.url).href;
 const APPENDING = fileURLToPath(new URL('./appending-process.js', import.meta.url));
 
-/** Calls that change the log: it is opened, its folder synced; then each record is written and synced. */
+/** Calls that change the log: it is opened, its folder synced, and `last-write` created; then each record is written and synced. */
 const KILLS: readonly (readonly [call: number, moment: Moment, records: number, repairs: number])[] = [
   [0, 'after', 0, 0],
-  [2, 'writing', 0, 0],
-  [2, 'after', 1, 0],
-  [6, 'before', 2, 0],
-  [6, 'writing', 2, 1],
-  [7, 'before', 3, 0],
-  [10, 'writing', 4, 1],
+  [3, 'writing', 0, 0],
+  [8, 'writing', 0, 0],
+  [8, 'after', 1, 0],
+  [12, 'before', 2, 0],
+  [12, 'writing', 2, 1],
+  [13, 'before', 3, 0],
+  [16, 'writing', 4, 1],
 ];
 
 for (const [call, moment, records, repairs] of KILLS) {

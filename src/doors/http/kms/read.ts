@@ -113,7 +113,8 @@ export const ListKeyPolicies = listing('PolicyNames', [POLICY_NAME]);
 export const ListGrants = listing('Grants', []);
 
 export function ListResourceTags(session: ClientSession, input: unknown): object {
-  const tags = session.labels.of(keyIn(session, input))?.tags ?? [];
+  const key = keyIn(session, input);
+  const tags = session.labels.of(key)?.tags ?? [];
   const { entries, more } = pageOf('Tags', tags, ({ TagKey }) => TagKey, input);
   return { Tags: entries, ...more };
 }
