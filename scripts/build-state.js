@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 export const ROOT = dirname(dirname(fileURLToPath(import.meta.url)));
 
 /** The console's page is compiled by itself, after the rest. */
-export const PAGE = 'src/doors/console/page';
+export const PAGE = 'src/endpoints/console/page';
 /** The compiler writes these records last: that of the program, and that of the page. */
 export const RECORDS = ['dist/.tsbuildinfo', 'dist/.page.tsbuildinfo'];
 /** Holds the {@link fingerprint} of the last build by scripts/build.js. */

@@ -22,7 +22,7 @@ const LONGEST = [
   'adversary/',
   'daemon/',
   'protocol/',
-  'doors/',
+  'endpoints/',
   'library/',
 ];
 /** How many of the slowest files the output names. */

@@ -105,7 +105,7 @@ test('no example of a rule in the guides has a warning', () => {
 });
 
 test('docs/monitoring.md lists every metric, and the alert rules use no others', () => {
-  const source = read('src/doors/metrics.ts');
+  const source = read('src/endpoints/metrics.ts');
   const named = matches(source, /(?:name: `\$\{PREFIX\}|gauge\(\s*')([a-z_]+)/g).map(
     (name) => `ecdsa_mpc_${name}`,
   );

@@ -32,7 +32,7 @@ const FLOORS: readonly (readonly string[])[] = [
   ['party'],
   ['daemon'],
   ['service'],
-  ['doors'],
+  ['endpoints'],
   ['library'],
   ['cli'],
 ];
@@ -49,7 +49,7 @@ const PURE = floorOf('protocol/backup');
 /** Modules that only some folders or files may import. */
 const RESERVED: readonly (readonly [module: RegExp, ...owners: string[]])[] = [
   [/^node:fs/, 'storage/files', 'storage/keystore', 'cli'],
-  [/^node:(tls|net|https?|http2|dgram|dns)/, 'network', 'doors', 'library'],
+  [/^node:(tls|net|https?|http2|dgram|dns)/, 'network', 'endpoints', 'library'],
   [/^node:child_process$/, 'cli', 'party/backups/recovery-key.ts', 'daemon/approvals/program.ts'],
   [/^(node:worker_threads|piscina)$/, 'protocol/compute'],
   [/^@noble\/hashes\//, 'crypto/curve', 'core', 'content'],
@@ -65,10 +65,10 @@ const RESERVED: readonly (readonly [module: RegExp, ...owners: string[]])[] = [
     'cli/exported-key.ts',
   ],
   [/^(commander|listr2|read)$/, 'cli'],
-  [/^prom-client$/, 'doors/metrics.ts'],
+  [/^prom-client$/, 'endpoints/metrics.ts'],
   [/^(viem|ethers|bitcoinjs-lib)/, 'library'],
-  [/^(hono|@hono)(\/.*)?$/, 'doors/http', 'doors/console'],
-  [/^@smithy\//, 'doors/http'],
+  [/^(hono|@hono)(\/.*)?$/, 'endpoints/http', 'endpoints/console'],
+  [/^@smithy\//, 'endpoints/http'],
 ];
 
 /** Words that only some folders or files may hold; no owner: nobody. */
@@ -121,8 +121,8 @@ const WORDS: readonly (readonly [what: string, word: RegExp, ...owners: string[]
     'JSON that may have a field twice',
     /JSON\.parse\(|\.json\(\)/,
     // One reads what the page has written. The other cuts an ABI out of a file, and people read what the daemon makes of it.
-    'doors/console/page/people.ts',
-    'doors/console/page/proposals.ts',
+    'endpoints/console/page/people.ts',
+    'endpoints/console/page/proposals.ts',
     // These look for such fields, or read a text that has been looked through.
     'core/json.ts',
     'config/json-file.ts',
@@ -133,8 +133,8 @@ const WORDS: readonly (readonly [what: string, word: RegExp, ...owners: string[]
     'storage/audit/record.ts',
     // These read what this program has just written.
     'service/clients/requests.ts',
-    'doors/console/page/client.ts',
-    'doors/control/client.ts',
+    'endpoints/console/page/client.ts',
+    'endpoints/control/client.ts',
     'cli/actions/demo.ts',
     'cli/version.ts',
   ],
@@ -145,7 +145,7 @@ const WORDS: readonly (readonly [what: string, word: RegExp, ...owners: string[]
     'protocol/session/frames.ts',
     'network/hello.ts',
     // Programs made for another service send fields that mean nothing here.
-    'doors/http/kms/input.ts',
+    'endpoints/http/kms/input.ts',
     'cli/cosign/call.ts',
     'service/clients/clients.ts',
     // Receipts and blocks have other fields on each chain.
@@ -366,7 +366,7 @@ test('each rule is tripped by what it forbids, and by nothing else', () => {
     ],
     ['cli/commands/a.ts', "import { x } from '../../protocol/backup/pve.js';\nimport { y } from '../ui.js';"],
     ['storage/keystore/a.ts', "import { openSync } from 'node:fs';"],
-    ['doors/control/a.ts', "import { createServer } from 'node:net';"],
+    ['endpoints/control/a.ts', "import { createServer } from 'node:net';"],
     [
       'crypto/math/modpow.ts',
       "import { modPow } from 'bigint-crypto-utils';\nimport { createDiffieHellman } from 'node:crypto';",

@@ -30,7 +30,7 @@ export function* warningsOf(policy: ApprovalPolicy): Generator<string> {
       ...warningsOfAuthority(rule),
       ...warningsOfAttestations(rule, policy),
       ...warningsWithoutPeople(rule),
-      ...(hasPeople ? [...warningsOfSideDoor(rule, policy), ...warningsOfOneConsole(rule)] : []),
+      ...(hasPeople ? [...warningsOfBypass(rule, policy), ...warningsOfOneConsole(rule)] : []),
     ];
     for (const warning of warnings) yield `"${rule.name}" ${warning}`;
     const wider = policy.rules.find(
@@ -163,8 +163,8 @@ function stricterThan({ key, approvals }: Rule, { rules }: ApprovalPolicy): read
     .toSorted((a, b) => b.approvals - a.approvals);
 }
 
-function* warningsOfSideDoor(rule: Rule, policy: ApprovalPolicy): Generator<string> {
-  const danger = OPERATION_ROWS[rule.operation].sideDoor;
+function* warningsOfBypass(rule: Rule, policy: ApprovalPolicy): Generator<string> {
+  const danger = OPERATION_ROWS[rule.operation].bypass;
   if (danger === null) return;
   const [strictest] = stricterThan(rule, policy);
   if (strictest !== undefined) yield `needs fewer people than "${strictest.name}", and they can ${danger}`;
@@ -172,8 +172,8 @@ function* warningsOfSideDoor(rule: Rule, policy: ApprovalPolicy): Generator<stri
 
 /** {@link warningsOfChanges} has stronger words for changes of the file. */
 function* warningsOfOneConsole(rule: Rule): Generator<string> {
-  const { unseen, sideDoor } = OPERATION_ROWS[rule.operation];
-  const canHarm = rule.operation === 'sign' || unseen !== null || sideDoor !== null;
+  const { unseen, bypass } = OPERATION_ROWS[rule.operation];
+  const canHarm = rule.operation === 'sign' || unseen !== null || bypass !== null;
   if (consolesOf(rule) === 1 && canHarm && rule.operation !== 'approvals')
     yield 'can be met at one console: if that console lies, it can ask for an approval in the place of a sign-in';
 }

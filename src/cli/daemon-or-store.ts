@@ -2,8 +2,8 @@
 
 import { safeEncode } from 'zod';
 import { MpcError } from '../core/errors.js';
-import { type ClientOptions, runCommand } from '../doors/control/client.js';
-import { requestOperation, schemasOf } from '../doors/control/operations.js';
+import { type ClientOptions, runCommand } from '../endpoints/control/client.js';
+import { requestOperation, schemasOf } from '../endpoints/control/operations.js';
 import type { EventSink } from '../party/events.js';
 import { noteField } from '../party/operations/fields.js';
 import type { OperationName, OrderOf } from '../party/operations/table.js';

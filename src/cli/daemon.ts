@@ -2,8 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { loadSetting, type SettingsSource } from '../config/settings.js';
 import { MpcError, type PartyName, throwIfAborted } from '../core/errors.js';
-import { isDaemonUp, runCommand } from '../doors/control/client.js';
-import { socketsOf } from '../doors/control/location.js';
+import { isDaemonUp, runCommand } from '../endpoints/control/client.js';
+import { socketsOf } from '../endpoints/control/location.js';
 import type { CommandName, CommandOrder, CommandResult } from '../service/schemas.js';
 import type { CommandContext, SharedOptions } from './options.js';
 import { requireSelf } from './party-command.js';

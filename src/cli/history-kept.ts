@@ -4,7 +4,7 @@ import { loadSetting, type SettingsSource } from '../config/settings.js';
 import { describe } from '../content/content.js';
 import { graveLines } from '../content/grave-words.js';
 import { folded, printable, quoted } from '../core/untrusted.js';
-import { runCommand } from '../doors/control/client.js';
+import { runCommand } from '../endpoints/control/client.js';
 import type { CommandResult } from '../service/schemas.js';
 import { findDaemonOf } from './daemon.js';
 

@@ -2,10 +2,10 @@
 import { anyOf } from '../core/abort-signal.js';
 import { formatDuration } from '../core/duration.js';
 import { MpcError, type PartyName } from '../core/errors.js';
-import type { ClientOptions } from '../doors/control/client.js';
-import { type RequestFacts, resultOfEnded, waitForEnd } from '../doors/control/lasting.js';
-import { type Asking, detachOperation, requestOperation } from '../doors/control/operations.js';
-import { AWAY_MILLIS } from '../doors/keep-asking.js';
+import type { ClientOptions } from '../endpoints/control/client.js';
+import { type RequestFacts, resultOfEnded, waitForEnd } from '../endpoints/control/lasting.js';
+import { type Asking, detachOperation, requestOperation } from '../endpoints/control/operations.js';
+import { AWAY_MILLIS } from '../endpoints/keep-asking.js';
 import type { EventSink } from '../party/events.js';
 import type { OperationName, OrderOf } from '../party/operations/table.js';
 import type { OperationResult } from '../service/schemas.js';

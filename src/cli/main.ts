@@ -4,7 +4,7 @@
  */
 
 import { asMpcError, MpcError } from '../core/errors.js';
-import type { ServiceControl } from '../doors/serve.js';
+import type { ServiceControl } from '../endpoints/serve.js';
 import { isForDevelopers, type SharedOptions } from './options.js';
 import { buildProgram, runProgram } from './program.js';
 import { printError } from './ui.js';

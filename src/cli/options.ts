@@ -7,7 +7,7 @@ import type { NetworkName } from '../core/bitcoin-networks.js';
 import { parseDuration } from '../core/duration.js';
 import { MpcError } from '../core/errors.js';
 import { jsonOf } from '../core/json.js';
-import type { ServiceControl } from '../doors/serve.js';
+import type { ServiceControl } from '../endpoints/serve.js';
 import type { Multiplication } from '../protocol/multiplication/multiplication.js';
 import type { AskingOptions } from './asking.js';
 

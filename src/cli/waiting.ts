@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { PartyName } from '../core/errors.js';
 import { folded, terminalSafe, WIDTH } from '../core/untrusted.js';
-import { runCommand } from '../doors/control/client.js';
+import { runCommand } from '../endpoints/control/client.js';
 import type { CommandResult } from '../service/schemas.js';
 import { shortId } from './brief.js';
 import type { SharedOptions } from './options.js';

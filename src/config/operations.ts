@@ -21,10 +21,10 @@ interface Row {
   /** The harm of a rule that needs no person: "the rule … without a person's approval". `null`: no warning. */
   readonly unseen: string | null;
   /** How the people of a rule can get around those who approve a key's signatures: "they can …". `null`: they cannot. */
-  readonly sideDoor: string | null;
+  readonly bypass: string | null;
 }
 
-const LOT = { hasKey: false, keyName: 'kept', draft: null, unseen: null, sideDoor: null } as const;
+const LOT = { hasKey: false, keyName: 'kept', draft: null, unseen: null, bypass: null } as const;
 
 const ROWS = {
   sign: {
@@ -35,7 +35,7 @@ const ROWS = {
     draft: null,
     // The warnings depend on the conditions of the rule.
     unseen: null,
-    sideDoor: null,
+    bypass: null,
   },
   keygen: {
     needsPerson: false,
@@ -44,7 +44,7 @@ const ROWS = {
     keyName: 'kept',
     draft: { name: 'new keys', approvals: 2 },
     unseen: null,
-    sideDoor: 'make a key for other holders, under a name that the rule covers',
+    bypass: 'make a key for other holders, under a name that the rule covers',
   },
   import: {
     needsPerson: true,
@@ -52,7 +52,7 @@ const ROWS = {
     keyName: 'set',
     draft: null,
     unseen: null,
-    sideDoor: 'bring in a key that they know, under a name that the rule covers',
+    bypass: 'bring in a key that they know, under a name that the rule covers',
   },
   refresh: {
     needsPerson: false,
@@ -60,7 +60,7 @@ const ROWS = {
     keyName: 'kept',
     draft: { name: 'new shares', approvals: 0 },
     unseen: null,
-    sideDoor: null,
+    bypass: null,
   },
   reshare: {
     needsPerson: true,
@@ -68,7 +68,7 @@ const ROWS = {
     keyName: 'set at new holders',
     draft: { name: 'other holders of keys', approvals: 2 },
     unseen: 'lets keys be given to other holders',
-    sideDoor: 'give its key to holders who ask nobody',
+    bypass: 'give its key to holders who ask nobody',
   },
   terms: {
     needsPerson: false,
@@ -76,7 +76,7 @@ const ROWS = {
     keyName: 'set',
     draft: { name: 'terms of keys', approvals: 2 },
     unseen: 'lets keys be disabled, or their kinds changed,',
-    sideDoor: 'enable its key, or change what the key signs',
+    bypass: 'enable its key, or change what the key signs',
   },
   delete: {
     needsPerson: true,
@@ -84,7 +84,7 @@ const ROWS = {
     keyName: 'freed',
     draft: { name: 'deletion of keys', approvals: 2 },
     unseen: 'lets keys be deleted',
-    sideDoor: null,
+    bypass: null,
   },
   approvals: {
     needsPerson: false,
@@ -93,7 +93,7 @@ const ROWS = {
     draft: { name: 'changes of this file', approvals: 2 },
     // A rule without a person is an error.
     unseen: null,
-    sideDoor: null,
+    bypass: null,
   },
   unfreeze: {
     needsPerson: true,
@@ -102,7 +102,7 @@ const ROWS = {
     keyName: 'kept',
     draft: null,
     unseen: null,
-    sideDoor: null,
+    bypass: null,
   },
   'refresh-all': { ...LOT, needsPerson: false, judgedAs: 'refresh' },
   'reshare-all': { ...LOT, needsPerson: true, judgedAs: 'reshare' },

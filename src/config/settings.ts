@@ -20,7 +20,7 @@ import {
   monitorSchema,
   pkcs11Schema,
   sshAgentSchema,
-} from './door-settings.js';
+} from './endpoint-settings.js';
 import { type FileWords, parseFields, parseJson, rule, within } from './json-file.js';
 import { GRAVE } from './operations.js';
 import {
@@ -39,7 +39,7 @@ export type {
   MonitorAddress,
   Pkcs11Place,
   SshAgentPlace,
-} from './door-settings.js';
+} from './endpoint-settings.js';
 
 /** A settings file, read and checked. `path` names the file, if there is one. `warnings` name likely mistakes. */
 export type Settings = ReturnType<typeof settingsOf> & {

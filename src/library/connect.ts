@@ -26,17 +26,17 @@ import {
 import type {
   Descriptors,
   DetachedRequest,
-  Door,
+  Endpoint,
   HttpsAddress,
   KeyFacts,
   LastingRequest,
   RequestFilter,
   Signed,
   SignOrder,
-} from './door.js';
-import { HttpsDoor } from './https.js';
-import { DOORS } from './key-kinds.js';
-import { socketDoor } from './socket.js';
+} from './endpoint.js';
+import { HttpsEndpoint } from './https.js';
+import { ENDPOINTS } from './key-kinds.js';
+import { socketEndpoint } from './socket.js';
 
 export { MpcError } from '../core/errors.js';
 export { Signature } from '../crypto/curve/ecdsa.js';
@@ -48,7 +48,7 @@ export type {
   LastingRequest,
   RequestFilter,
   RequestState,
-} from './door.js';
+} from './endpoint.js';
 
 /** The control socket of a daemon on this machine. Its user can do everything. */
 export interface SocketAddress {
@@ -89,30 +89,30 @@ export async function connect(address: SocketAddress | HttpsAddress): Promise<Se
   const hint = 'give { socket } or { url, accessKeyId, secretAccessKey }';
   checkArgument(isObject(address), 'the address of the daemon is not an object', hint);
   const { socket } = address as Partial<SocketAddress>;
-  if (socket === undefined) return new Service(new HttpsDoor(address as HttpsAddress));
+  if (socket === undefined) return new Service(new HttpsEndpoint(address as HttpsAddress));
   checkArgument(typeof socket === 'string' && /^[^\0]+$/.test(socket), 'the socket is not a path', hint);
-  return new Service(socketDoor(socket));
+  return new Service(socketEndpoint(socket));
 }
 
 export class Service {
-  readonly #door: Door;
+  readonly #endpoint: Endpoint;
 
   /** See {@link connect}. */
-  constructor(door: Door) {
-    this.#door = door;
+  constructor(endpoint: Endpoint) {
+    this.#endpoint = endpoint;
   }
 
   /** The key of that name or id. Without one: the only key. Throws an {@link MpcError} with code `USAGE` for none. */
   async key(name?: string): Promise<Key> {
     const isName = name === undefined || typeof name === 'string';
     checkArgument(isName, 'the name of the key is not a string', 'give its name or its id');
-    return new Key(this.#door, await this.#door.publicKey(name, undefined));
+    return new Key(this.#endpoint, await this.#endpoint.publicKey(name, undefined));
   }
 
   /** The lasting request with that id, and its state. Throws `USAGE` for an id that the daemon does not know, or has forgotten. */
   async request(id: string): Promise<LastingRequest> {
     checkId(id);
-    return lastingOf(await this.#door.request(id));
+    return lastingOf(await this.#endpoint.request(id));
   }
 
   /** The lasting requests, the oldest first. Over HTTPS, those of this client. */
@@ -121,7 +121,7 @@ export class Service {
     for (const [name, value] of Object.entries(filter)) checkText(value, name);
     const all: LastingRequest[] = [];
     for (;;) {
-      const { requests, more } = await this.#door.requests({
+      const { requests, more } = await this.#endpoint.requests({
         ...filter,
         after: all.at(-1)?.id ?? filter.after,
       });
@@ -138,13 +138,13 @@ export class Service {
     checkId(id);
     checkOptions(options, ['signal']);
     const signal = signalOf(options);
-    const { operation } = await this.#door.request(id, signal);
+    const { operation } = await this.#endpoint.request(id, signal);
     checkArgument(
       operation === 'sign',
       `a request for ${operation} has no signature`,
       'call `service.request`',
     );
-    return signaturesOf(await this.#door.wait(id, signal));
+    return signaturesOf(await this.#endpoint.wait(id, signal));
   }
 
   /** Withdraws an open request. Throws `USAGE` when it is too late, or the id is unknown. */
@@ -152,19 +152,19 @@ export class Service {
     checkId(id);
     checkOptions(options, ['reason']);
     checkText(options.reason, 'the reason');
-    await this.#door.cancel(id, options.reason);
+    await this.#endpoint.cancel(id, options.reason);
   }
 }
 
 export class Key {
-  readonly #door: Door;
+  readonly #endpoint: Endpoint;
   readonly #facts: KeyFacts;
 
   /** See {@link Service.key}. */
-  constructor(door: Door, facts: KeyFacts) {
-    this.#door = door;
+  constructor(endpoint: Endpoint, facts: KeyFacts) {
+    this.#endpoint = endpoint;
     this.#facts = facts;
-    DOORS.set(this, door);
+    ENDPOINTS.set(this, endpoint);
   }
 
   /** 32 hex digits; a derived key has that of the key that it comes from. */
@@ -243,7 +243,7 @@ export class Key {
   /** The key derived at `path`, such as `0/5`. A path always starts at the stored key, also if this key is a derived one. */
   async derive(path: string): Promise<Key> {
     checkArgument(typeof path === 'string', 'the path is not a string', "give a path such as '0/5'");
-    return new Key(this.#door, await this.#door.publicKey(this.id, path));
+    return new Key(this.#endpoint, await this.#endpoint.publicKey(this.id, path));
   }
 
   /** Makes a lasting request, and returns its id at once. {@link Service.wait} gives the signature. */
@@ -282,10 +282,11 @@ export class Key {
     checkArgument(typeof detach === 'boolean', 'detach is neither true nor false', 'give { detach: true }');
     const items = Array.from(messages, (message) => itemOf(message, this.path));
     const order = { key: this.id, items, note: note || undefined, idempotencyKey };
-    if (!detach && idempotencyKey === undefined) return signaturesOf(await this.#door.sign(order, signal));
+    if (!detach && idempotencyKey === undefined)
+      return signaturesOf(await this.#endpoint.sign(order, signal));
     // With the id in hand, the waiting outlasts a restart of the daemon from the first moment.
-    const { id, state } = await this.#door.detach(order, signal);
-    return detach ? { id, state } : signaturesOf(await this.#door.wait(id, signal));
+    const { id, state } = await this.#endpoint.detach(order, signal);
+    return detach ? { id, state } : signaturesOf(await this.#endpoint.wait(id, signal));
   }
 }
 

@@ -10,11 +10,11 @@ import { REQUEST_STATES } from '../core/request-states.js';
 import { TRANSACTION_STATES } from '../core/sent-transaction.js';
 import { printable } from '../core/untrusted.js';
 import { CURVE_NAMES } from '../crypto/curve/names.js';
-import { AWAY_MILLIS, keepAsking } from '../doors/keep-asking.js';
+import { AWAY_MILLIS, keepAsking } from '../endpoints/keep-asking.js';
 import { checkArgument } from './arguments.js';
 import {
   type DetachedRequest,
-  type Door,
+  type Endpoint,
   type HttpsAddress,
   type KeyFacts,
   type LastingRequest,
@@ -22,7 +22,7 @@ import {
   type Signed,
   type SignOrder,
   WAIT_AGAIN,
-} from './door.js';
+} from './endpoint.js';
 
 /** Longest answer that is read. That with 64 signatures has 30 KiB, and a page of requests up to 400 KiB. */
 const MAX_ANSWER_BYTES = 1024 * 1024;
@@ -113,7 +113,7 @@ function lostAnswer(message: string, hint: string, cause?: unknown): MpcError {
 }
 
 /** All methods throw the daemon's error, `UNREACHABLE` when no answer of a daemon comes, or the reason of the signal. */
-export class HttpsDoor implements Door {
+export class HttpsEndpoint implements Endpoint {
   /** Origin and path, without a slash at the end. Errors show it, so it has no password. */
   readonly #base: string;
   readonly #authorization: string;

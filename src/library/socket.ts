@@ -1,10 +1,10 @@
 /** Asks a daemon at its control socket, as its operator. */
-import { runCommand } from '../doors/control/client.js';
-import { resultOfEnded, waitForEnd } from '../doors/control/lasting.js';
-import { detachOperation, requestOperation } from '../doors/control/operations.js';
-import { type Door, WAIT_AGAIN } from './door.js';
+import { runCommand } from '../endpoints/control/client.js';
+import { resultOfEnded, waitForEnd } from '../endpoints/control/lasting.js';
+import { detachOperation, requestOperation } from '../endpoints/control/operations.js';
+import { type Endpoint, WAIT_AGAIN } from './endpoint.js';
 
-export const socketDoor = (socket: string): Door => ({
+export const socketEndpoint = (socket: string): Endpoint => ({
   publicKey: (key, path) => runCommand({ socket }, 'public-key', { key, path }),
   keys: (after) => runCommand({ socket }, 'keys', { after }),
   sign: ({ key, items, ...asking }, signal) =>

@@ -33,8 +33,8 @@ const LEFT_OUT =
   'further lines are left out for up to five minutes; `ecdsa-mpc history` has every refusal by a rule or a person';
 
 /**
- * Writes to `logger`, within limits for each level, peer, door and message. Lines of level `debug` are not limited: somebody has
- * asked for them. A door says at once that it has reached its limit, since the users of its programs look here for reasons.
+ * Writes to `logger`, within limits for each level, peer, endpoint and message. Lines of level `debug` are not limited: somebody has
+ * asked for them. A endpoint says at once that it has reached its limit, since the users of its programs look here for reasons.
  */
 export function limitedLogger(logger: TransportLogger): TransportLogger {
   type Line = readonly [level: 'info' | 'warn' | 'error', fields: LogFields, message: string];

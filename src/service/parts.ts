@@ -53,7 +53,7 @@ export interface Asked<N extends OperationName> {
   readonly open?: OpenOrder | undefined;
 }
 
-/** What a door can learn of a request that it has made, and do with it. */
+/** What an endpoint can learn of a request that it has made, and do with it. */
 export interface OpenOrder {
   readonly progress: Pick<OwnRequest, 'state' | 'isRefusedByRules' | 'isCommitted'>;
   /** Makes the request last. Returns whether it is still open. */

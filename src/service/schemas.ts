@@ -1,5 +1,5 @@
 /**
- * What users and programs may ask a daemon for, and what it answers: one entry for each command. All doors share this
+ * What users and programs may ask a daemon for, and what it answers: one entry for each command. All endpoints share this
  * table. Operations on keys are commands, too; their orders and results stand in party/operations.
  */
 

@@ -1,4 +1,4 @@
-/** What the doors may ask of a daemon. No result, error or event reaches a user before the audit log on the disk has it. */
+/** What the endpoints may ask of a daemon. No result, error or event reaches a user before the audit log on the disk has it. */
 
 import { isLot } from '../config/operations.js';
 import { asMpcError } from '../core/errors.js';

@@ -1,4 +1,4 @@
-/** Signs for a door whose protocol names no kind, and whose socket's permissions are the only right that it checks. */
+/** Signs for an endpoint whose protocol names no kind, and whose socket's permissions are the only right that it checks. */
 
 import { isKindName, KINDS, type KindName } from '../content/content.js';
 import { fromHex, toHex } from '../core/bytes.js';

@@ -153,21 +153,21 @@ test('a rule without a limit and without people', () => {
 });
 
 test('operations on a key that need fewer people than its signatures', () => {
-  const isSideDoor = (warning: string): boolean => warning.includes('needs fewer people');
+  const isBypass = (warning: string): boolean => warning.includes('needs fewer people');
   for (const operation of ['terms', 'reshare', 'import', 'keygen']) {
     const [warning = '', , ...more] = ofRule({ operation, approvals: 1 });
     assert.match(warning, /^"new" needs fewer people than "payments to known payees", and they can /);
     assert.deepEqual([more, ofRule({ operation, approvals: 2 })], [[], []]);
   }
   const withKey = (key: unknown) =>
-    ofRule({ operation: 'reshare', approvals: 1, key }).filter(isSideDoor).length;
+    ofRule({ operation: 'reshare', approvals: 1, key }).filter(isBypass).length;
   // The id may be that of the key treasury.
   assert.deepEqual(['other', ['other', 'treasury'], '00'.repeat(16)].map(withKey), [0, 1, 1]);
   const ofAllKeys = warnings(({ rules }) => {
     rules[0]!.key = undefined;
     rules.push({ name: 'new', operation: 'terms', key: 'other', approvals: 1 });
   });
-  assert.equal(ofAllKeys.filter(isSideDoor).length, 1);
+  assert.equal(ofAllKeys.filter(isBypass).length, 1);
   assert.deepEqual(ofRule({ operation: 'refresh', approvals: 1 }), []);
 });
 

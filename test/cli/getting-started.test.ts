@@ -6,7 +6,7 @@ import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'nod
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { CONTROL_SOCKET } from '#src/config/settings.js';
-import { runCommand } from '#src/doors/control/client.js';
+import { runCommand } from '#src/endpoints/control/client.js';
 import { LAUNCHER, REPOSITORY, withoutMachineCas } from '../support/processes/command.js';
 import { OPEN_TRANSFERS } from '../support/processes/open-transfers-env.js';
 import { temporaryFolder } from '../support/storage/stored-keys.js';

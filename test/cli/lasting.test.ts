@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { Transaction } from 'ethers';
 import { z } from 'zod';
-import { ask } from '#src/doors/control/client.js';
+import { ask } from '#src/endpoints/control/client.js';
 import { assertSigned, DaemonProcesses, errorIn, resultIn } from '../support/daemons/daemon-processes.js';
 import { clusterFolders, eventsIn } from '../support/processes/cluster-folder.js';
 import { type Ended, unfolded } from '../support/processes/command.js';

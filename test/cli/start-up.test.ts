@@ -56,7 +56,14 @@ test('a party loads no protocol before its peers can connect, and all of it whil
       modulesIn(before).some((name) => name.startsWith(`${folder}/`));
     for (const folder of ['crypto/access', 'protocol/session', 'network', 'party'])
       assert.ok(loads(folder), folder);
-    for (const folder of ['crypto/paillier', 'crypto/zk', 'storage/keystore', 'daemon', 'service', 'doors'])
+    for (const folder of [
+      'crypto/paillier',
+      'crypto/zk',
+      'storage/keystore',
+      'daemon',
+      'service',
+      'endpoints',
+    ])
       assert.ok(!loads(folder), `loads ${folder}`);
     assert.deepEqual(
       modulesIn(before).filter((name) => /^protocol\/[^/]+$/.test(name)),
@@ -86,7 +93,7 @@ test('a command that asks a daemon loads no keystore, and no protocol unless it 
     assert.ok(!modulesIn(status).includes(name), name);
   // `import` needs a daemon, and loads what `sign` loads to ask one.
   const operation = modulesIn(await loadedBy('import', 'key.pem'));
-  assert.ok(operation.includes('doors/control/operations'));
+  assert.ok(operation.includes('endpoints/control/operations'));
   for (const name of ['party/one-shot', 'storage/keystore/keystore'])
     assert.ok(!operation.includes(name), name);
 });
@@ -101,7 +108,7 @@ test('everyday commands and the SDK load no protocol and no decoder', async () =
   for (const [entry, names] of Object.entries(unneeded)) {
     const args = ['--import', HOOKS, '--import', import.meta.resolve(`#src/${entry}.js`), '-e', ''];
     const loaded = modulesIn((await start(process.execPath, args).ended).stdout);
-    assert.ok(loaded.includes('doors/control/client'), entry);
+    assert.ok(loaded.includes('endpoints/control/client'), entry);
     for (const name of [...names, 'protocol/sign', 'approvals/conditions'])
       assert.ok(!loaded.includes(name), `${entry} loads ${name}`);
   }

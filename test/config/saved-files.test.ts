@@ -13,7 +13,7 @@ import { parseKnownHosts } from '#src/config/known-hosts.js';
 import { loadSettings } from '#src/config/settings.js';
 import { savedText } from '#src/core/saved-text.js';
 import { PolicyFile } from '#src/daemon/approvals/policy-file.js';
-import { readToken } from '#src/doors/http/token.js';
+import { readToken } from '#src/endpoints/http/token.js';
 import { folderInMemory } from '#src/storage/files/folder.js';
 import { policyFile } from '../support/approvals/approvals.js';
 import { encodedForms, pemForms, savedForms, wrapped } from '../support/input/saved-forms.js';

@@ -13,7 +13,7 @@ import { hasWrongChecksum } from '#src/content/checksums.js';
 import { checkKinds, describe, plainMessage, readContent } from '#src/content/content.js';
 import { addressOf } from '#src/content/solana/address.js';
 import { associatedAccount } from '#src/content/solana/token-accounts.js';
-import { fieldSegments } from '#src/doors/console/page/segments.js';
+import { fieldSegments } from '#src/endpoints/console/page/segments.js';
 import { policyFile } from '../support/approvals/approvals.js';
 import { keyOn, refused } from '../support/input/content.js';
 import { cutInList } from '../support/input/cut-summary.js';

@@ -1,6 +1,6 @@
 // Daemons whose disks hang, or fail for a moment.
 import type { Settings } from '#src/config/settings.js';
-import { type DoorContext, openDoors } from '#src/doors/doors.js';
+import { type EndpointContext, openEndpoints } from '#src/endpoints/endpoints.js';
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import fs from 'node:fs';
@@ -10,7 +10,7 @@ import { after, mock, test } from 'node:test';
 import { fromHex } from '#src/core/bytes.js';
 import { describeError, MpcError } from '#src/core/errors.js';
 import { DiskWatch, RECOVERY_MILLIS, STALL_MILLIS } from '#src/daemon/disk-watch.js';
-import { describeHttpError } from '#src/doors/http/answers.js';
+import { describeHttpError } from '#src/endpoints/http/answers.js';
 import { validManifest } from '#src/party/backups/manifests.js';
 import { exists, isTransient } from '#src/storage/files/files.js';
 import { freePort } from '../network/node.js';
@@ -62,7 +62,7 @@ async function healthOf({ context }: TestDaemon): Promise<number> {
     status: () => ({ links: [], certificateExpires: '2999-01-01' }),
     isStopping: () => false,
   };
-  const { value: monitor } = await openDoors(settings as Settings, parts as DoorContext).next();
+  const { value: monitor } = await openEndpoints(settings as Settings, parts as EndpointContext).next();
   const { status } = await fetch(`http://${settings.monitor.address}/healthz`);
   await monitor.close();
   return status;

@@ -36,7 +36,7 @@ function signalAt(module: string, signal: string, statement = ''): void {
 }
 
 // The first module is loaded before the command line is read, the second after the settings are.
-for (const module of ['dist/cli/main.js', 'dist/doors/serve.js'])
+for (const module of ['dist/cli/main.js', 'dist/endpoints/serve.js'])
   test(`a SIGHUP while ${module} loads ends no daemon, and is not lost`, async () => {
     daemons.configure('alice', { approval: 'manual' });
     const settings = JSON.stringify(join(daemons.stateOf('alice'), 'settings.json'));
@@ -47,7 +47,7 @@ for (const module of ['dist/cli/main.js', 'dist/doors/serve.js'])
   });
 
 test('a SIGTERM during the start ends the daemon', async () => {
-  signalAt('dist/doors/serve.js', 'SIGTERM');
+  signalAt('dist/endpoints/serve.js', 'SIGTERM');
   const { status, stderr } = await daemons.run('alice', 'serve');
   assert.ok(status === 0 || status === 130, stderr);
 });

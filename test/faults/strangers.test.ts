@@ -1,4 +1,4 @@
-// Strangers at every party's door throughout a ceremony: it ends well, and the log has a few lines about them.
+// Strangers at every party's endpoint throughout a ceremony: it ends well, and the log has a few lines about them.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -29,7 +29,7 @@ async function knock(port: number, manners: readonly Visit[], stop: AbortSignal)
   return visited;
 }
 
-test('a ceremony ends well although strangers come to every door throughout', async (t) => {
+test('a ceremony ends well although strangers come to every endpoint throughout', async (t) => {
   const chance = new Chance(t);
   const sizes = either([2], [2, 3, 4]);
   for (const [round, size] of sizes.entries()) {

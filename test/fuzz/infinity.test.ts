@@ -10,7 +10,7 @@ import { readPrivateKey } from '#src/cli/private-key-file.js';
 import type { ClusterConfig } from '#src/config/cluster.js';
 import { element } from '#src/core/der.js';
 import { publicKeyFromPem } from '#src/crypto/curve/pem.js';
-import { standIn } from '#src/doors/pkcs11/certificates.js';
+import { standIn } from '#src/endpoints/pkcs11/certificates.js';
 import { isWeak } from '#src/network/certificate.js';
 import { privateKeyFromPem, recipientFromPem } from '#src/protocol/backup/recipient.js';
 

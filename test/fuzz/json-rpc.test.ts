@@ -1,12 +1,17 @@
-// What a client can send to the door for JSON-RPC: any body gives calls and answers, and any parameters are read or refused.
+// What a client can send to the endpoint for JSON-RPC: any body gives calls and answers, and any parameters are read or refused.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { unsignedTransaction } from '#src/content/ethereum/unsigned.js';
 import { MpcError } from '#src/core/errors.js';
 import { entriesIn, fieldsIn } from '#src/core/json-parts.js';
-import { callsIn, errorAnswer, MAX_BATCH, resultAnswer } from '#src/doors/http/ethereum/calls.js';
-import { personalSignIn, signIn, transactionIn, typedDataIn } from '#src/doors/http/ethereum/parameters.js';
+import { callsIn, errorAnswer, MAX_BATCH, resultAnswer } from '#src/endpoints/http/ethereum/calls.js';
+import {
+  personalSignIn,
+  signIn,
+  transactionIn,
+  typedDataIn,
+} from '#src/endpoints/http/ethereum/parameters.js';
 import { feesOf } from '#src/service/ethereum/fill.js';
 import { anythingFor, cases } from '../support/input/fuzz.js';
 

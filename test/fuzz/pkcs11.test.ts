@@ -1,15 +1,15 @@
-// What a program can send to the PKCS#11 door: frames cut anywhere, spoiled calls, and honest calls in any order.
+// What a program can send to the PKCS#11 endpoint: frames cut anywhere, spoiled calls, and honest calls in any order.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import fc from 'fast-check';
 import { UndecodableError } from '#src/core/codec.js';
-import { Application } from '#src/doors/pkcs11/application.js';
-import { answerCall } from '#src/doors/pkcs11/calls.js';
-import { CKR } from '#src/doors/pkcs11/constants.js';
-import { Requests } from '#src/doors/pkcs11/signing.js';
-import { Token } from '#src/doors/pkcs11/token.js';
-import { Frames, MAX_FRAME_BYTES } from '#src/doors/pkcs11/wire.js';
+import { Application } from '#src/endpoints/pkcs11/application.js';
+import { answerCall } from '#src/endpoints/pkcs11/calls.js';
+import { CKR } from '#src/endpoints/pkcs11/constants.js';
+import { Requests } from '#src/endpoints/pkcs11/signing.js';
+import { Token } from '#src/endpoints/pkcs11/token.js';
+import { Frames, MAX_FRAME_BYTES } from '#src/endpoints/pkcs11/wire.js';
 import type { Unnamed } from '#src/service/sign-unnamed.js';
 import { TestClock } from '../support/daemons/clock.js';
 import { DaemonsWithKey } from '../support/daemons/daemons.js';
@@ -99,7 +99,7 @@ test('every call gets an answer, and only the parts that were accepted are signe
         new TestClock(),
       );
       const application = new Application(token, requests);
-      /** By session, what the door has accepted since `C_SignInit`. */
+      /** By session, what the endpoint has accepted since `C_SignInit`. */
       const accepted = new Map<string, Buffer>();
       for (const sentBody of [calls.open(), calls.signInit(1, 1), ...bodies]) {
         const body = Buffer.from(sentBody);

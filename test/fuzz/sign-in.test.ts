@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { systemClock } from '#src/core/clock.js';
-import { SignIn } from '#src/doors/console/sign-in.js';
+import { SignIn } from '#src/endpoints/console/sign-in.js';
 import { CONSOLES, PEOPLE, policyFile } from '../support/approvals/approvals.js';
 
 const policy = parseApprovalPolicy(JSON.stringify(policyFile()), 'test');

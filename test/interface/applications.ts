@@ -181,18 +181,20 @@ async function library(daemons: Daemons, { accessKeyId, secretAccessKey }: Secre
     secretAccessKey,
     ca: product.read('certs/ca.pem'),
   };
-  for (const [door, address] of Object.entries({ socket, https })) {
+  for (const [endpoint, address] of Object.entries({ socket, https })) {
     const service = await connect(address);
     const [main, wallet] = [await service.key('main'), await service.key('wallet')];
-    await note(`key, by ${door}`, async () => keyFacts(main));
-    await note(`derive, by ${door}`, async () => keyFacts(await wallet.derive('0/5')));
-    await note(`sign, by ${door}`, async () => signatureFacts(await main.sign({ message: `by ${door}` })));
-    const messages = [{ kind: 'bytes', message: Uint8Array.of(1) }, { message: 'two' }];
-    await note(`signAll, by ${door}`, async () => (await main.signAll(messages)).map(signatureFacts));
-    await note(`sign what bob rejects, by ${door}`, () =>
-      main.signAll([{ message: 'no' }, { message: door }]),
+    await note(`key, by ${endpoint}`, async () => keyFacts(main));
+    await note(`derive, by ${endpoint}`, async () => keyFacts(await wallet.derive('0/5')));
+    await note(`sign, by ${endpoint}`, async () =>
+      signatureFacts(await main.sign({ message: `by ${endpoint}` })),
     );
-    await note(`an unknown key, by ${door}`, () => service.key('other'));
+    const messages = [{ kind: 'bytes', message: Uint8Array.of(1) }, { message: 'two' }];
+    await note(`signAll, by ${endpoint}`, async () => (await main.signAll(messages)).map(signatureFacts));
+    await note(`sign what bob rejects, by ${endpoint}`, () =>
+      main.signAll([{ message: 'no' }, { message: endpoint }]),
+    );
+    await note(`an unknown key, by ${endpoint}`, () => service.key('other'));
   }
   await note('no daemon', async () => (await connect({ socket: join(product.folder, 'none.sock') })).key());
 

@@ -72,7 +72,7 @@ export class Daemons {
   }
 
   #configure(self: Party, changes: object = {}): void {
-    const address = (door: keyof Daemons['ports']) => ({ address: `127.0.0.1:${this.ports[door]}` });
+    const address = (endpoint: keyof Daemons['ports']) => ({ address: `127.0.0.1:${this.ports[endpoint]}` });
     const approveAlso = ['digests', 'reshare', 'import', 'delete'];
     const own = {
       alice: {

@@ -17,8 +17,8 @@ import {
   chain,
   DORA,
   dollars,
-  door,
   EMIL,
+  endpoint,
   ether,
   own,
   permit,
@@ -69,7 +69,7 @@ test('job 4: pay with `cast send --unlocked`', async () => {
   await permit({
     rules: [{ from: 'alice', client: 'tools', asset: 'USDC', function: 'transfer', to: EMIL, amount: '50' }],
   });
-  const env = { ...process.env, ETH_RPC_URL: door.url, SSL_CERT_FILE: door.ca };
+  const env = { ...process.env, ETH_RPC_URL: endpoint.url, SSL_CERT_FILE: endpoint.ca };
   const pay = (amount: string) => () => {
     const transfer = [usdc.address, 'transfer(address,uint256)', EMIL, `${dollars(amount)}`];
     return promisify(execFile)(foundryProgram('cast'), ['send', '--unlocked', `--from=${own}`, ...transfer], {

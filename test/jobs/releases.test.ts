@@ -211,7 +211,7 @@ test('cosign signs and attests an image', { skip: skip || lacks('docker-registry
   }
 });
 
-test('cosign signs blind through the KMS door', { skip }, async () => {
+test('cosign signs blind through the KMS endpoint', { skip }, async () => {
   const env = {
     AWS_ACCESS_KEY_ID: client.accessKeyId,
     AWS_SECRET_ACCESS_KEY: client.secretAccessKey,

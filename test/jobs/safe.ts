@@ -18,8 +18,8 @@ import {
   chain,
   DORA,
   dollars,
-  door,
   EMIL,
+  endpoint,
   entryOf,
   ether,
   own,
@@ -44,9 +44,9 @@ interface Kit {
   getNonce(): Promise<number>;
 }
 
-/** A provider of EIP-1193 for the door. With a URL, protocol-kit would need NODE_EXTRA_CA_CERTS at the start of this process. */
-async function askDoor(asked: { method: string; params?: unknown }): Promise<unknown> {
-  const sent = request(door.url, { method: 'POST', ca: readFileSync(door.ca), agent: false });
+/** A provider of EIP-1193 for the endpoint. With a URL, protocol-kit would need NODE_EXTRA_CA_CERTS at the start of this process. */
+async function askEndpoint(asked: { method: string; params?: unknown }): Promise<unknown> {
+  const sent = request(endpoint.url, { method: 'POST', ca: readFileSync(endpoint.ca), agent: false });
   sent.setHeader('content-type', 'application/json').end(JSON.stringify({ jsonrpc: '2.0', id: 1, ...asked }));
   const [response] = await once(sent, 'response');
   const { result, error } = (await json(response)) as { result?: unknown; error?: { message: string } };
@@ -81,7 +81,7 @@ const safeIn = ({ logs }: viem.TransactionReceipt): Contract => ({
   address: viem.getAddress(logs[0]!.address),
 });
 
-/** A Safe with money and a rule for payments. `ours` signs through the JSON-RPC door, `theirs` is the other owner. */
+/** A Safe with money and a rule for payments. `ours` signs through the JSON-RPC endpoint, `theirs` is the other owner. */
 const funded = shared(async () => {
   const safe = safeIn(await chain.send(await creation(chain.stranger.address, 1n)));
   await chain.node.fund(safe.address);
@@ -106,7 +106,10 @@ const funded = shared(async () => {
   );
   const kit = (provider: string | object, signer: string): Promise<Kit> =>
     Safe.init({ provider, signer, safeAddress: safe.address, contractNetworks });
-  const [ours, theirs] = [await kit({ request: askDoor }, own), await kit(chain.node.url, chain.strangerKey)];
+  const [ours, theirs] = [
+    await kit({ request: askEndpoint }, own),
+    await kit(chain.node.url, chain.strangerKey),
+  ];
   const propose = (calls: Call[], options = {}): Promise<SafeTransaction> =>
     theirs.createTransaction({
       transactions: calls.map((each) => ({ ...each, value: `${each.value}` })),

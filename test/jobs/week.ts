@@ -39,8 +39,8 @@ export let signer: KeySigner;
 export let own: viem.Address;
 export let usdc: Contract;
 export let weth: Contract;
-/** The URL of the JSON-RPC door with the secret of a client, and the file of the authority that its clients must trust. */
-export let door: { readonly url: string; readonly ca: string };
+/** The URL of the JSON-RPC endpoint with the secret of a client, and the file of the authority that its clients must trust. */
+export let endpoint: { readonly url: string; readonly ca: string };
 
 interface Additions {
   readonly rules?: readonly object[];
@@ -198,7 +198,7 @@ before(async () => {
     may: ['sign'],
   });
   const url = `https://tools:${client.secretAccessKey}@${api.address}/v1/ethereum/${CHAIN}`;
-  door = { url, ca: join(cwd, 'certs/rootCA.pem') };
+  endpoint = { url, ca: join(cwd, 'certs/rootCA.pem') };
 
   await chain.node.fund(own, ether('1000'));
   await chain.send(call(usdc, 'mint', [own, dollars('1000000')]));

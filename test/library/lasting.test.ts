@@ -118,7 +118,7 @@ test('the operator lists all lasting requests, and a client its own', async () =
     await assert.rejects(client[call](other!.id), { name: 'MpcError', code: 'USAGE' });
 });
 
-test('a faulty call is refused through both doors', async () => {
+test('a faulty call is refused through both endpoints', async () => {
   for (const { service, key } of ways) {
     const sign = (options: object) => () => key.sign({ message: 'x' }, options);
     for (const [call, message] of [

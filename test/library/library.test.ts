@@ -63,7 +63,7 @@ before(async () => {
 
 const keyNamed = async (name: string): Promise<Key> => await services[1].key(name);
 
-test('both doors lead to the same key', async () => {
+test('both endpoints lead to the same key', async () => {
   for (const service of services) {
     const key = await service.key('service');
     const { der, compact } = await key.sign({ message: 'hello' });
@@ -75,7 +75,7 @@ test('both doors lead to the same key', async () => {
   await assert.rejects(services[1].key(), { code: 'USAGE' });
 });
 
-test('a faulty call gets an MpcError through both doors', async () => {
+test('a faulty call gets an MpcError through both endpoints', async () => {
   for (const service of services) {
     const key = await service.key('service');
     const calls: readonly (readonly [() => Promise<unknown>, RegExp])[] = [

@@ -1,15 +1,15 @@
-// What the package hands to its door for the options of a call.
+// What the package hands to its endpoint for the options of a call.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Psbt } from 'bitcoinjs-lib';
 import { signPsbt } from '#src/library/bitcoinjs.js';
 import { Key } from '#src/library/connect.js';
-import type { Door, SignOrder } from '#src/library/door.js';
+import type { Endpoint, SignOrder } from '#src/library/endpoint.js';
 import { KeySigner } from '#src/library/ethers.js';
 import { accountOf } from '#src/library/viem.js';
 
 const refuse = (order: SignOrder): Promise<never> => Promise.reject({ ...order, code: 'ASKED' });
-const key = new Key({ sign: refuse, detach: refuse } as unknown as Door, {
+const key = new Key({ sign: refuse, detach: refuse } as unknown as Endpoint, {
   keyId: '0'.repeat(32),
   curve: 'secp256k1',
   publicKey: `04${'11'.repeat(64)}`,

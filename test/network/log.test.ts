@@ -38,7 +38,7 @@ test('a peer that comes and goes all day writes little', () => {
   mock.timers.reset();
 });
 
-test('each door has its own allowance, says when it is used up, and gets a new one', (context) => {
+test('each endpoint has its own allowance, says when it is used up, and gets a new one', (context) => {
   context.mock.timers.enable({ apis: ['setTimeout'] });
   const lines: LogFields[] = [];
   const write = (fields: LogFields): void => void lines.push(fields);

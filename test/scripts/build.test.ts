@@ -54,7 +54,7 @@ class Clone {
       include: ['src/cli'],
     });
     const dist = '../../../../dist';
-    write(this.at('src/doors/console/page/tsconfig.json'), {
+    write(this.at('src/endpoints/console/page/tsconfig.json'), {
       compilerOptions: {
         ...compilerOptions,
         outDir: `${dist}/page`,
@@ -62,7 +62,7 @@ class Clone {
       },
       references: [{ path: '../../../..' }],
     });
-    write(this.at('src/doors/console/page/page.ts'), 'export {};');
+    write(this.at('src/endpoints/console/page/page.ts'), 'export {};');
     this.pullSource("'first'");
     this.pullLibrary('1.0.0');
   }

@@ -1,4 +1,4 @@
-/** A client with `path` uses its derived keys and no others: in each message, input and change, and at each door. */
+/** A client with `path` uses its derived keys and no others: in each message, input and change, and at each endpoint. */
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
@@ -8,7 +8,7 @@ import { systemClock } from '#src/core/clock.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
-import { answerKms } from '#src/doors/http/kms.js';
+import { answerKms } from '#src/endpoints/http/kms.js';
 import { inForce } from '#src/party/sharings.js';
 import { readClients } from '#src/service/clients/clients-file.js';
 import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
@@ -105,7 +105,7 @@ test('each input and each change of a PSBT belongs to the client', async () => {
   }
 });
 
-test('the KMS door signs with the key itself only for a client that has it', async () => {
+test('the KMS endpoint signs with the key itself only for a client that has it', async () => {
   const sign = { KeyId: 'alias/wallets', Message: 'aGk=', SigningAlgorithm: 'ECDSA_SHA_256' };
   for (const DryRun of [true, false])
     await assert.rejects(

@@ -5,7 +5,7 @@ import { test } from 'node:test';
 import { Secret } from '#src/core/bytes.js';
 import { encodeAs } from '#src/core/codec.js';
 import { MpcError } from '#src/core/errors.js';
-import { answerKms, describeKmsError } from '#src/doors/http/kms.js';
+import { answerKms, describeKmsError } from '#src/endpoints/http/kms.js';
 import { printId } from '#src/protocol/key-share.js';
 import { type Client, Clients, clientsSchema, keyNamed } from '#src/service/clients/clients.js';
 import { newClient } from '#src/service/clients/clients-file.js';

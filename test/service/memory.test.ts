@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
 import { MpcError } from '#src/core/errors.js';
-import { Lines } from '#src/doors/control/lines.js';
+import { Lines } from '#src/endpoints/control/lines.js';
 import { Announcements, ClientRequests, repeatable } from '#src/service/clients/requests.js';
 import { Room } from '#src/service/clients/room.js';
 import type { OperationResult } from '#src/service/schemas.js';

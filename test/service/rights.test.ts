@@ -10,7 +10,7 @@ import { fromHex } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';
 import { MpcError } from '#src/core/errors.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
-import { answerKms } from '#src/doors/http/kms.js';
+import { answerKms } from '#src/endpoints/http/kms.js';
 import { isOperation } from '#src/party/operations/table.js';
 import { printId } from '#src/protocol/key-share.js';
 import { type Client, keyNamed, PERMISSIONS, type Permission } from '#src/service/clients/clients.js';

@@ -1,4 +1,4 @@
-/** A key on BIP-340 and its clients: `path` holds for Taproot, and the doors for other signatures do not offer the key. */
+/** A key on BIP-340 and its clients: `path` holds for Taproot, and the endpoints for other signatures do not offer the key. */
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
@@ -7,10 +7,10 @@ import { systemClock } from '#src/core/clock.js';
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
-import { KEYS, type KeysView } from '#src/doors/console/sections/keys.js';
-import { jwksOf } from '#src/doors/http/jwks.js';
-import { answerKms } from '#src/doors/http/kms.js';
-import { Token } from '#src/doors/pkcs11/token.js';
+import { KEYS, type KeysView } from '#src/endpoints/console/sections/keys.js';
+import { jwksOf } from '#src/endpoints/http/jwks.js';
+import { answerKms } from '#src/endpoints/http/kms.js';
+import { Token } from '#src/endpoints/pkcs11/token.js';
 import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
 import { ClientSession } from '#src/service/clients/session.js';
 import { Accounts } from '#src/service/ethereum/accounts.js';

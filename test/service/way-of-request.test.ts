@@ -1,4 +1,4 @@
-/** The way of a request, as the service gives it to the doors. */
+/** The way of a request, as the service gives it to the endpoints. */
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';

@@ -20,7 +20,7 @@ function writeSetting(options: SharedOptions, field: string, value: unknown): st
   return displayPath(file);
 }
 
-/** Throws `USAGE` unless the daemon serves a console. A daemon opens its doors only when it starts. */
+/** Throws `USAGE` unless the daemon serves a console. A daemon opens its endpoints only when it starts. */
 export async function requireConsole(options: SharedOptions, context: CommandContext): Promise<void> {
   const self = requireSelf(options);
   if ((await askDaemon('offered-approvals', { peer: self }, options, context)).console !== undefined) return;

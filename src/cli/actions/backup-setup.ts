@@ -3,7 +3,7 @@ import { clusterParty, loadCluster } from '../../config/cluster.js';
 import { systemClock } from '../../core/clock.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
-import { isDaemonUp, runCommand } from '../../doors/control/client.js';
+import { isDaemonUp, runCommand } from '../../endpoints/control/client.js';
 import { AutoBackup } from '../../party/backups/auto-backup.js';
 import { WorkerPool } from '../../protocol/compute/pool.js';
 import { backUpAll } from '../../service/backup-all.js';

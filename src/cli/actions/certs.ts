@@ -131,7 +131,7 @@ export async function install(file: string, options: InstallOptions): Promise<vo
   const party = installFile(file, options);
   if (!options.reload) return;
   const { findDaemon } = await import('../daemon.js');
-  const { runCommand } = await import('../../doors/control/client.js');
+  const { runCommand } = await import('../../endpoints/control/client.js');
   const socket = await findDaemon(options, party);
   const result = socket === undefined ? undefined : await runCommand({ socket }, 'reload', {});
   if (!options.json)

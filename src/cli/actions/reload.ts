@@ -1,5 +1,5 @@
 /** `ecdsa-mpc reload`. */
-import { runCommand } from '../../doors/control/client.js';
+import { runCommand } from '../../endpoints/control/client.js';
 import { warn } from '../backup-warnings.js';
 import { whenDaemonIsUp } from '../daemon.js';
 import type { CommandContext, SharedOptions } from '../options.js';

@@ -32,7 +32,7 @@ export async function serve(options: ServeOptions, context: CommandContext): Pro
     await withStore(options, { self, tellsDue: false, ...context }, async (store, cluster) => {
       nameKeys((keyId) => storedName(store, keyId));
       // The daemon is loaded last: faulty files and a wrong passphrase are reported sooner.
-      const { serve: run } = await import('../../doors/serve.js');
+      const { serve: run } = await import('../../endpoints/serve.js');
       steerHeapGrowth();
       await run({
         ...partyOptions({ self, cluster, emit: whileRead }, options, context),

@@ -3,7 +3,7 @@
 import { loadIdentity } from '../../certificates/identity.js';
 import { clusterParty, loadCluster } from '../../config/cluster.js';
 import type { PartyName } from '../../core/errors.js';
-import { runCommand } from '../../doors/control/client.js';
+import { runCommand } from '../../endpoints/control/client.js';
 import type { Status } from '../../service/schemas.js';
 import { backupStatusLines } from '../backup-warnings.js';
 import { findDaemon, noDaemon } from '../daemon.js';

@@ -1,18 +1,18 @@
 /** The way from the plug-in to its daemon. The environment names it, so that no secret stands in an argument. */
 import { MpcError } from '../../core/errors.js';
 import { savedText } from '../../core/saved-text.js';
-import type { Door } from '../../library/door.js';
-import { HttpsDoor } from '../../library/https.js';
-import { socketDoor } from '../../library/socket.js';
+import type { Endpoint } from '../../library/endpoint.js';
+import { HttpsEndpoint } from '../../library/https.js';
+import { socketEndpoint } from '../../library/socket.js';
 import { readBytes } from '../../storage/files/files.js';
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** Throws `USAGE` unless the environment names one way completely, and `FILE` for an authority that cannot be read. */
-export function doorOf(environment: Environment): Door {
+export function endpointOf(environment: Environment): Endpoint {
   const { ECDSA_MPC_SOCKET: socket, ECDSA_MPC_URL: url, ECDSA_MPC_CA_FILE: caFile } = environment;
   const { ECDSA_MPC_ACCESS_KEY_ID: accessKeyId, ECDSA_MPC_SECRET_ACCESS_KEY: secretAccessKey } = environment;
-  if (socket && !url) return socketDoor(socket);
+  if (socket && !url) return socketEndpoint(socket);
   if (socket || !url)
     throw new MpcError('USAGE', `the environment names ${socket ? 'two daemons' : 'no daemon'}`, {
       hint: 'set either ECDSA_MPC_SOCKET to a control socket, such as state/alice/control.sock, or ECDSA_MPC_URL',
@@ -22,13 +22,13 @@ export function doorOf(environment: Environment): Door {
       hint: 'set ECDSA_MPC_ACCESS_KEY_ID and ECDSA_MPC_SECRET_ACCESS_KEY as `ecdsa-mpc clients add` has shown them',
     });
   const ca = caFile ? savedText(readBytes(caFile, { hint: 'correct ECDSA_MPC_CA_FILE' })) : undefined;
-  return new HttpsDoor({ url, accessKeyId, secretAccessKey, ca });
+  return new HttpsEndpoint({ url, accessKeyId, secretAccessKey, ca });
 }
 
 /** The kinds that the key of this id signs. */
-export async function kindsOf(door: Door, id: string): Promise<readonly string[]> {
+export async function kindsOf(endpoint: Endpoint, id: string): Promise<readonly string[]> {
   // The list is in the order of the ids, and begins after the text that is given.
-  const { keys } = await door.keys(id.slice(0, -1));
+  const { keys } = await endpoint.keys(id.slice(0, -1));
   const kinds = keys.find(({ keyId }) => keyId === id)?.kinds;
   if (kinds !== undefined) return kinds;
   throw new MpcError('USAGE', `the daemon does not list the key ${id}`, { hint: 'see `ecdsa-mpc keys`' });

@@ -9,9 +9,9 @@ import { quoted } from '../../core/untrusted.js';
 import { isSignature } from '../../crypto/curve/ecdsa.js';
 import { publicKeyFromPem } from '../../crypto/curve/pem.js';
 import { Key, type Message } from '../../library/connect.js';
-import type { Door } from '../../library/door.js';
+import type { Endpoint } from '../../library/endpoint.js';
 import type { Call } from './call.js';
-import { doorOf, type Environment, kindsOf } from './daemon.js';
+import { type Environment, endpointOf, kindsOf } from './daemon.js';
 
 const ALGORITHM = 'ecdsa-p256-sha256';
 const MAX_MESSAGE_BYTES = 1024 * 1024;
@@ -40,14 +40,14 @@ export async function answer(call: Call, surroundings: Surroundings): Promise<ob
       `the plug-in has no method ${quoted(method)}`,
       'make a key with `ecdsa-mpc keygen --kinds dsse` or `--kinds text`, and sign with it',
     );
-  const door = doorOf(surroundings.environment);
-  const key = new Key(door, await door.publicKey(call.key, call.path));
+  const endpoint = endpointOf(surroundings.environment);
+  const key = new Key(endpoint, await endpoint.publicKey(call.key, call.path));
   if (key.curve !== 'P-256')
     throw usage(`the key ${call.key} is on ${key.curve}, which cosign does not know`, 'use a key on P-256');
   if (method === 'publicKey') return { publicKeyPEM: base64(key.publicKey) };
   const input = await readInput(call, surroundings.input);
   const signature =
-    method === 'signMessage' ? await sign(door, key, call, input, surroundings) : call.signature;
+    method === 'signMessage' ? await sign(endpoint, key, call, input, surroundings) : call.signature;
   const { curve, point } = publicKeyFromPem(key.publicKey);
   if (signature === undefined || !isValid(() => isSignature(curve, point, input.digest, signature)))
     throw usage(
@@ -90,13 +90,13 @@ async function readInput({ digest: given }: Call, chunks: AsyncIterable<Uint8Arr
 
 /** Asks once. A refusal is final: no other kind is tried. */
 async function sign(
-  door: Door,
+  endpoint: Endpoint,
   key: Key,
   call: Call,
   input: Input,
   { environment, signal, tell }: Surroundings,
 ): Promise<Uint8Array> {
-  const message = messageFor(call.key, await kindsOf(door, key.id), input);
+  const message = messageFor(call.key, await kindsOf(endpoint, key.id), input);
   const waiting = setTimeout(() => tell(`waiting for the signers of the key ${call.key}`), QUIET_MILLIS);
   try {
     return (await key.sign(message, { note: environment.ECDSA_MPC_NOTE, signal })).der;

@@ -175,7 +175,7 @@ export function kindOf(
   throw kind === undefined ? unnamedKind(kinds, kindByLooks(message)) : otherKinds(kind, kinds, curve);
 }
 
-/** The orders of all doors pass here, so that peers, approvers and logs get a message in its plain bytes only. */
+/** The orders of all endpoints pass here, so that peers, approvers and logs get a message in its plain bytes only. */
 const orderedItem = ({ message, path }: z.output<typeof itemOrder>, kind: KindName): Item => ({
   kind,
   message: plainMessage(kind, message),

@@ -1,4 +1,4 @@
-/** A lasting request of a client, as the doors follow it. */
+/** A lasting request of a client, as the endpoints follow it. */
 import type { Clock } from '../../core/clock.js';
 import { MpcError } from '../../core/errors.js';
 import type { RequestState } from '../../daemon/requests/states.js';

@@ -10,7 +10,7 @@ import type { Grave } from '#src/config/operations.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { approvalOf } from '#src/daemon/approvals/approval.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
-import { postEnds } from '#src/doors/webhooks/post-ends.js';
+import { postEnds } from '#src/endpoints/webhooks/post-ends.js';
 import { policyFile } from '../../support/approvals/approvals.js';
 import {
   batchOf,

@@ -7,7 +7,7 @@ import { after, test } from 'node:test';
 import { MAX_LIFTINGS } from '#src/approvals/assertion.js';
 import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
 import { MAX_UNKNOWN, type Unsigned } from '#src/daemon/statements/prohibitions.js';
-import { challengeFor } from '#src/doors/console/challenge.js';
+import { challengeFor } from '#src/endpoints/console/challenge.js';
 import { approvals } from '#src/party/operations/approvals.js';
 import { describeApprovalPolicy, giveApproval, suspend } from '#src/service/approvals.js';
 import { Authenticator, PEOPLE, policyFile } from '../../support/approvals/approvals.js';

@@ -9,7 +9,7 @@ import { fromHex } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
 import { Catalogue, type Entry, entryOf, labelOf } from '#src/daemon/requests/lasting/catalogue.js';
 import { LastingRequests } from '#src/daemon/requests/lasting/lasting-requests.js';
-import { handleOrder } from '#src/doors/control/orders.js';
+import { handleOrder } from '#src/endpoints/control/orders.js';
 import { Clients } from '#src/service/clients/clients.js';
 import { decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
 import { assertAgreement, DaemonsWithKey, hasRequests, nobody } from '../../support/daemons/daemons.js';

@@ -1,8 +1,8 @@
 /** Who gets a session at the console, and what the page turns into letters and separators. */
 import type { Mutant } from '../mutant.js';
 
-const SIGN_IN = { file: 'doors/console/sign-in', test: 'doors/console/sign-in' };
-const SEGMENTS = { file: 'doors/console/page/segments', test: 'doors/console/segments' };
+const SIGN_IN = { file: 'endpoints/console/sign-in', test: 'endpoints/console/sign-in' };
+const SEGMENTS = { file: 'endpoints/console/page/segments', test: 'endpoints/console/segments' };
 
 export const mutants: readonly Mutant[] = [
   {
@@ -50,15 +50,15 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'one person pushes out the sessions of others',
     ...SIGN_IN,
-    file: 'doors/console/sessions',
+    file: 'endpoints/console/sessions',
     edits: [['other.holder?.person === holder.person', 'true']],
     named: 'sessions push out only those of the same person',
   },
   {
     name: 'a suspension ends no session',
-    file: 'doors/console/server',
+    file: 'endpoints/console/server',
     edits: [['signIn.mayStay(holder)', 'true']],
-    test: 'doors/console/team-sessions',
+    test: 'endpoints/console/team-sessions',
     named: 'the lifting of a suspension brings no session back',
   },
   {

@@ -1,4 +1,4 @@
-/** The journal, and what relies on it at the doors: the guard against replays, and webhooks. */
+/** The journal, and what relies on it at the endpoints: the guard against replays, and webhooks. */
 import type { Edit, Mutant } from '../mutant.js';
 
 /** Makes mutants that a test in the file `test` kills. */
@@ -15,13 +15,13 @@ const killedIn =
 const stored = killedIn('storage/journal/journal');
 const crashed = killedIn('storage/journal/crash');
 const ordered = killedIn('daemon/journal-order');
-const replayed = killedIn('doors/replay');
-const posted = killedIn('doors/webhooks');
+const replayed = killedIn('endpoints/replay');
+const posted = killedIn('endpoints/webhooks');
 
 const FORMAT = 'storage/journal/format';
 const FILES = 'storage/journal/journal-files';
 const SEGMENT = 'storage/journal/segment';
-const GUARD = 'doors/http/replay';
+const GUARD = 'endpoints/http/replay';
 const WEBHOOK = 'service/clients/webhook';
 
 export const mutants: readonly Mutant[] = [
@@ -88,7 +88,7 @@ export const mutants: readonly Mutant[] = [
   ),
   posted(
     'an end is posted before it is on the disk',
-    'doors/webhooks/webhooks',
+    'endpoints/webhooks/webhooks',
     ['await context.synced();', ''],
     'an end is posted when it is on the disk',
   ),
@@ -100,7 +100,7 @@ export const mutants: readonly Mutant[] = [
   ),
   posted(
     'any certificate of a receiver will do',
-    'doors/webhooks/post',
+    'endpoints/webhooks/post',
     ['rejectUnauthorized: true', 'rejectUnauthorized: false'],
     'a receiver with TLS',
   ),

@@ -1,4 +1,4 @@
-/** The door for Ethereum's tools: who may call, what is refused, the node, and that a payment is made once. */
+/** The endpoint for Ethereum's tools: who may call, what is refused, the node, and that a payment is made once. */
 import type { Edit, Mutant } from '../mutant.js';
 
 const inTest =
@@ -10,14 +10,14 @@ const inTest =
     test,
     named,
   });
-const [call, payment] = [inTest('doors/ethereum/calls'), inTest('doors/ethereum/payments')];
+const [call, payment] = [inTest('endpoints/ethereum/calls'), inTest('endpoints/ethereum/payments')];
 
 const [outbox, rejection] = [
-  inTest('doors/ethereum/outbox'),
+  inTest('endpoints/ethereum/outbox'),
   inTest('daemon/approvals/rejections-everywhere'),
 ];
 
-const [DOOR, SERVICE] = ['doors/http/ethereum', 'service/ethereum'];
+const [ENDPOINT, SERVICE] = ['endpoints/http/ethereum', 'service/ethereum'];
 
 export const mutants: readonly Mutant[] = [
   call(
@@ -28,61 +28,61 @@ export const mutants: readonly Mutant[] = [
   ),
   call(
     'a secret is taken without TLS',
-    'doors/http/authenticate',
+    'endpoints/http/authenticate',
     ['if (!isSecure)', 'if (false)'],
     'a client shows its secret',
   ),
   call(
     'a message is for any chain',
-    `${DOOR}/parameters`,
+    `${ENDPOINT}/parameters`,
     ['named !== BigInt(chain)', 'false'],
     'typed data is an object or a text',
   ),
   call(
     'an unknown field is dropped',
-    `${DOOR}/parameters`,
+    `${ENDPOINT}/parameters`,
     ['if (unknown !== undefined)', 'if (false)'],
     'an unknown or contradictory field',
   ),
   call(
     'data and input may differ',
-    `${DOOR}/parameters`,
+    `${ENDPOINT}/parameters`,
     ['value !== second', 'false'],
     'an unknown or contradictory field',
   ),
   call(
     'any method reaches the node',
-    `${DOOR}/methods`,
+    `${ENDPOINT}/methods`,
     ['!READING_METHODS.includes(method)', 'false'],
     'only reading methods reach the node',
   ),
   call(
     'any client uses the node',
-    `${DOOR}/methods`,
+    `${ENDPOINT}/methods`,
     ['keysOf(scene.caller.session);', ';'],
     'a client signs only its kinds',
   ),
   call(
     'the node serves any chain',
-    `${DOOR}/node`,
+    `${ENDPOINT}/node`,
     ['chain !== BigInt(this.chain)', 'false'],
     'a node is held to its chain',
   ),
   call(
     'an answer of the node has any size',
-    `${DOOR}/node`,
+    `${ENDPOINT}/node`,
     ['body.length + chunk.length > MAX_ANSWER_BYTES', 'false'],
     'a node is held to its chain',
   ),
   call(
     'the key of the node reaches clients',
-    `${DOOR}/node`,
+    `${ENDPOINT}/node`,
     ["rest.replaceAll(secret, '...')", 'rest'],
     "a node's error reaches the client",
   ),
   payment(
     'a caller that has gone counts as told',
-    DOOR,
+    ENDPOINT,
     ['!present.signal.aborted && socket.writable', 'true'],
     'a caller of a batch',
   ),
@@ -130,7 +130,7 @@ export const mutants: readonly Mutant[] = [
   ),
   outbox(
     'outbox: a broken connection hides an attempt',
-    `${DOOR}/node`,
+    `${ENDPOINT}/node`,
     ['mayRepeat && request', 'request'],
     'only on the first attempt',
   ),

@@ -115,9 +115,9 @@ export const mutants: readonly Mutant[] = [
     named: 'one person cannot rename a key',
   },
   {
-    name: 'side doors cause no warning',
+    name: 'bypasses cause no warning',
     file: 'approvals/warnings',
-    edits: [['...warningsOfSideDoor(rule, policy),', '']],
+    edits: [['...warningsOfBypass(rule, policy),', '']],
     test: 'approvals/warnings',
     named: 'need fewer people than its signatures',
   },

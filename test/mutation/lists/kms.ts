@@ -1,61 +1,61 @@
-/** What a client can make and name through the door for AWS's KMS. */
+/** What a client can make and name through the endpoint for AWS's KMS. */
 import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [
   {
     name: 'any client changes tags',
-    file: 'doors/http/kms/labels',
+    file: 'endpoints/http/kms/labels',
     edits: [["checkRight(session.client, 'keygen');", '']],
-    test: 'doors/kms',
+    test: 'endpoints/kms',
     named: 'tags and a description are kept',
   },
   {
     name: 'the signature of a retry can be used again',
-    file: 'doors/http/kms/retries',
+    file: 'endpoints/http/kms/retries',
     edits: [['attempt.noteUse();', ';']],
-    test: 'doors/kms',
+    test: 'endpoints/kms',
     named: 'a CreateKey that is sent again',
   },
   {
     name: 'a client names a key that it was given',
     file: 'service/clients/rights',
     edits: [['!hasMade(client, keyId)', 'false']],
-    test: 'doors/kms',
+    test: 'endpoints/kms',
     named: 'a client makes a key, names it once',
   },
   {
     name: 'a client renames its key',
     file: 'service/clients/rights',
     edits: [['terms.name !== null', 'false']],
-    test: 'doors/kms',
+    test: 'endpoints/kms',
     named: 'a client makes a key, names it once',
   },
   {
     name: 'a signed CreateKey is carried out again',
-    file: 'doors/http/kms/retries',
+    file: 'endpoints/http/kms/retries',
     edits: [['await attempt.checkFresh()', 'await 0']],
-    test: 'doors/kms',
+    test: 'endpoints/kms',
     named: 'a CreateKey that is sent again',
   },
   {
     name: 'two callers get the same key',
     file: 'service/clients/session',
     edits: [['order: content, label }', 'order: content }']],
-    test: 'doors/kms',
+    test: 'endpoints/kms',
     named: 'calls at the same time get a key each',
   },
   {
     name: 'a call after a hang-up makes a second key',
-    file: 'doors/http/kms/retries',
+    file: 'endpoints/http/kms/retries',
     edits: [['socket.destroyed', 'false']],
-    test: 'doors/kms',
+    test: 'endpoints/kms',
     named: 'a client that has hung up',
   },
   {
     name: 'a date that is not signed counts',
-    file: 'doors/http/authenticate',
+    file: 'endpoints/http/authenticate',
     edits: [["['host', dated,", "['host',"]],
-    test: 'doors/kms',
+    test: 'endpoints/kms',
     named: 'a signature may be dated by the header Date',
   },
   {

@@ -4,7 +4,7 @@ import type { Mutant } from '../mutant.js';
 const DAEMON = 'daemon/requests/lasting';
 const REQUESTS = `${DAEMON}/lasting-requests`;
 const IDEMPOTENCY = 'service/idempotency';
-const HTTPS = 'doors/lasting';
+const HTTPS = 'endpoints/lasting';
 
 export const mutants: readonly Mutant[] = [
   {
@@ -131,7 +131,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'an Idempotency-Key is added to a signed request',
-    file: 'doors/http/authenticate',
+    file: 'endpoints/http/authenticate',
     edits: [['!signed.has(IDEMPOTENCY_HEADER)', 'false']],
     test: HTTPS,
     named: 'must cover its Idempotency-Key',

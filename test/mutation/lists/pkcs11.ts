@@ -1,20 +1,20 @@
-/** The PKCS#11 door. */
+/** The PKCS#11 endpoint. */
 import type { Edit, Mutant } from '../mutant.js';
 
 const mutant = (name: string, file: string, edit: Edit, named: string): Mutant => ({
   name,
-  file: `doors/pkcs11/${file}`,
+  file: `endpoints/pkcs11/${file}`,
   edits: [edit],
-  test: 'doors/pkcs11',
+  test: 'endpoints/pkcs11',
   named,
 });
 
 export const mutants: readonly Mutant[] = [
   {
     name: 'C_Verify accepts any signature',
-    file: 'doors/pkcs11/verifying',
+    file: 'endpoints/pkcs11/verifying',
     edits: [['!this.#isValid(digest, signature)', 'false']],
-    test: 'doors/pkcs11',
+    test: 'endpoints/pkcs11',
     named: 'a public key verifies',
   },
   mutant(
@@ -50,7 +50,7 @@ export const mutants: readonly Mutant[] = [
     'is withdrawn with',
   ),
   mutant(
-    'the door asks under the name of a client',
+    'the endpoint asks under the name of a client',
     'server',
     ['this.#service.clients.has(PKCS11)', 'false'],
     'under the name of a client',

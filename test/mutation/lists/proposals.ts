@@ -5,9 +5,9 @@ const of =
   (file: string) =>
   (name: string, from: string, to: string, named: string): Mutant => ({
     name,
-    file: `doors/console/sections/${file}`,
+    file: `endpoints/console/sections/${file}`,
     edits: [[from, to]],
-    test: 'doors/console/sections',
+    test: 'endpoints/console/sections',
     named,
   });
 const [proposal, suspension] = [of('proposals'), of('suspending')];

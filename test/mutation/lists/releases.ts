@@ -69,7 +69,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'anybody gets every JWKS',
     ...ofJobs,
-    file: 'doors/http/jwks',
+    file: 'endpoints/http/jwks',
     edits: [['published.includes(name)', 'true']],
     named: 'only clients get other sets',
   },

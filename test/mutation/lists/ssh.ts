@@ -81,7 +81,7 @@ export const mutants: readonly Mutant[] = [
       'can require critical options',
     ],
   ),
-  ...inFile('doors/ssh/binding', 'doors/ssh-agent-limits', [
+  ...inFile('endpoints/ssh/binding', 'endpoints/ssh-agent-limits', [
     'an SSH client brings its own claim',
     'if (hasClaim(data))',
     'if (false)',

@@ -2,7 +2,7 @@
  * The end of every history. All faults stop, and the dishonest parties turn honest. Approvers work off what their consoles show, and
  * operators repair the keys by the manual. Then each key must sign.
  */
-import { Awaited } from '#src/doors/console/awaited.js';
+import { Awaited } from '#src/endpoints/console/awaited.js';
 import { listRequests } from '#src/service/open-requests.js';
 import type { RequestDescription } from '#src/service/schemas.js';
 import { REFRESH_MILLIS } from './actions.js';

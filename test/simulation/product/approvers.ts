@@ -1,7 +1,10 @@
 /** What approvers do at consoles, and operators beside them: approve, reject, suspend, freeze and lift. */
 import { asMpcError } from '#src/core/errors.js';
-import { challengeFor, freezeChallengeFor } from '#src/doors/console/challenge.js';
-import { suspend as suspendByPasskey, suspensionChallenge } from '#src/doors/console/sections/suspending.js';
+import { challengeFor, freezeChallengeFor } from '#src/endpoints/console/challenge.js';
+import {
+  suspend as suspendByPasskey,
+  suspensionChallenge,
+} from '#src/endpoints/console/sections/suspending.js';
 import { awaitsApprovers, findRequest } from '#src/service/open-requests.js';
 import type { Authenticator } from '../../support/approvals/approvals.js';
 import type { Cluster } from './cluster.js';

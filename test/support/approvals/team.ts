@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { APPROVALS_FILE } from '#src/approvals/policy.js';
-import { requestOperation } from '#src/doors/control/operations.js';
+import { requestOperation } from '#src/endpoints/control/operations.js';
 import { freePort, HOST } from '../../network/node.js';
 import { callOf, PAYEE, TOKENS, transaction, USDC } from '../corpus/ethereum.js';
 import { DaemonProcesses } from '../daemons/daemon-processes.js';

@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { after } from 'node:test';
 import { CONTROL_SOCKET, SETTINGS_FILE } from '#src/config/settings.js';
 import type { PartyName } from '#src/core/errors.js';
-import { runCommand } from '#src/doors/control/client.js';
-import { requestOperation } from '#src/doors/control/operations.js';
+import { runCommand } from '#src/endpoints/control/client.js';
+import { requestOperation } from '#src/endpoints/control/operations.js';
 import type { ErrorEvent, EventSink } from '#src/party/events.js';
 import type { OperationName, OrderOf } from '#src/party/operations/table.js';
 import type {

@@ -1,4 +1,4 @@
-/** Alice's door for JSON-RPC, in memory: a key for Ethereum, a node that the test controls, and bob, who decides on each request. */
+/** Alice's endpoint for JSON-RPC, in memory: a key for Ethereum, a node that the test controls, and bob, who decides on each request. */
 import assert from 'node:assert/strict';
 import type { IncomingMessage } from 'node:http';
 import { request } from 'node:https';
@@ -6,8 +6,8 @@ import { after } from 'node:test';
 import { whenAborted } from '#src/core/abort-signal.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import type { Decision } from '#src/daemon/approvals/approval-request.js';
-import type { HttpServer } from '#src/doors/http/http-server.js';
-import { type ApiLimits, serveApplications } from '#src/doors/http/server.js';
+import type { HttpServer } from '#src/endpoints/http/http-server.js';
+import { type ApiLimits, serveApplications } from '#src/endpoints/http/server.js';
 import { type Client, secretText } from '#src/service/clients/clients.js';
 import { TestAuthority } from '../network/certs.js';
 import { TestNode } from '../network/chain-node.js';
@@ -40,7 +40,7 @@ export interface Way {
   readonly signal?: AbortSignal;
 }
 
-export class JsonRpcDoor {
+export class JsonRpcEndpoint {
   /** What the daemon has logged. */
   readonly logged: string[] = [];
   /** Bob's decision on new requests. Without one, they wait for {@link decide}. */
@@ -56,32 +56,32 @@ export class JsonRpcDoor {
     private readonly authority: TestAuthority,
   ) {}
 
-  static async open(): Promise<JsonRpcDoor> {
+  static async open(): Promise<JsonRpcEndpoint> {
     const shared = new DaemonsWithKey(['alice', 'bob'], 2, curveByName('secp256k1'));
     const pair = await LastingPair.of(shared);
-    const door = new JsonRpcDoor(pair, await TestNode.start(CHAIN), await TestAuthority.create());
+    const endpoint = new JsonRpcEndpoint(pair, await TestNode.start(CHAIN), await TestAuthority.create());
     pair.daemons.kill('bob');
     await pair.daemons.start('bob', {
       approval: async ({ id }, signal) =>
-        door.decision ??
+        endpoint.decision ??
         (await new Promise<Decision>((resolve, reject) => {
-          door.#waiting.set(id, resolve);
+          endpoint.#waiting.set(id, resolve);
           whenAborted(signal, reject);
         })),
     });
     const kinds = ['ethereum', 'ethereum-message', 'ethereum-typed-data'];
     await (await pair.ask({ name: 'treasury', curve: 'secp256k1', kinds, detach: true }, 'keygen')).outcome;
-    door.client = pair.alice.clients.add({ name: 'tools', keys: ['treasury', pair.key], may: ['sign'] });
-    await door.serve();
+    endpoint.client = pair.alice.clients.add({ name: 'tools', keys: ['treasury', pair.key], may: ['sign'] });
+    await endpoint.serve();
     after(async () => {
-      await door.#server.close();
-      door.node.stop();
+      await endpoint.#server.close();
+      endpoint.node.stop();
       shared[Symbol.dispose]();
     });
-    return door;
+    return endpoint;
   }
 
-  /** Opens the door of the alice that runs, in the place of the earlier one. */
+  /** Opens the endpoint of the alice that runs, in the place of the earlier one. */
   async serve(tls = true, limits: Partial<ApiLimits> = {}): Promise<void> {
     await this.#server?.close();
     this.#server = await serveApplications({
@@ -106,7 +106,7 @@ export class JsonRpcDoor {
     return this.#server.port;
   }
 
-  /** How many requests of HTTP the door has answered, also to callers that have gone. */
+  /** How many requests of HTTP the endpoint has answered, also to callers that have gone. */
   get answered(): number {
     return this.logged.filter((line) => line.includes('"status"')).length;
   }

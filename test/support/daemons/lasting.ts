@@ -72,7 +72,7 @@ export class LastingPair {
     return this.daemons.at('bob');
   }
 
-  /** What the doors for clients have of the alice that runs. */
+  /** What the endpoints for clients have of the alice that runs. */
   get context(): ClientsContext {
     return this.#clients;
   }

@@ -1,5 +1,5 @@
 /** Orders to daemons in memory, as the control socket takes them. */
-import { handleOrder } from '#src/doors/control/orders.js';
+import { handleOrder } from '#src/endpoints/control/orders.js';
 import type { ServiceParts, User } from '#src/service/parts.js';
 import { Service } from '#src/service/service.js';
 

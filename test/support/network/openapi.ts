@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import { memoized } from '#src/core/memoized.js';
-import { HttpServer } from '#src/doors/http/http-server.js';
+import { HttpServer } from '#src/endpoints/http/http-server.js';
 
 interface Described {
   readonly content?: Readonly<Record<string, { readonly schema: object }>>;
@@ -33,7 +33,7 @@ export async function mismatchOf(
   path: string,
   response: Response,
 ): Promise<string | undefined> {
-  const { openApi } = await import('#src/doors/http/openapi.js');
+  const { openApi } = await import('#src/endpoints/http/openapi.js');
   description ??= openApi('0.0.0') as Description;
   const { paths } = description;
   const [, route] = Object.entries(paths).find(([template]) => fits(template, path)) ?? [];

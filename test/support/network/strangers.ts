@@ -51,7 +51,7 @@ const frame = (value: Frame): Uint8Array => Buffer.concat(encodeFrame(value));
 
 /**
  * Every manner of visit to parties of a cluster, whose CA is `authority`, by name. `own` are the certificates of
- * parties: with another's certificate nobody passes for the owner of the door, nor for a third party.
+ * parties: with another's certificate nobody passes for the owner of the endpoint, nor for a third party.
  */
 export async function visits(
   parties: readonly PartyName[],

@@ -1,4 +1,4 @@
-/** A client of p11-kit's RPC protocol that also sends what `p11-kit-client.so` never does. It shares no code with the door. */
+/** A client of p11-kit's RPC protocol that also sends what `p11-kit-client.so` never does. It shares no code with the endpoint. */
 import assert from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
@@ -9,7 +9,7 @@ export const MODULE = process.env.P11_KIT_CLIENT ?? '/opt/p11-kit/lib/pkcs11/p11
 export const PROVIDER = process.env.PKCS11_PROVIDER ?? '/opt/pkcs11-provider/pkcs11.so';
 
 export const missing = (path: string): string | false => !existsSync(path) && `there is no ${path} here`;
-/** Why OpenSSL cannot use the door here. */
+/** Why OpenSSL cannot use the endpoint here. */
 export const NO_PROVIDER = missing(MODULE) || lacks('openssl') || missing(PROVIDER);
 
 export const [ECDSA, ECDSA_SHA256] = [0x1041, 0x1044];

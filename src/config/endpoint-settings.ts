@@ -1,0 +1,164 @@
+/** The settings that open the endpoints of a daemon: monitor, API, console, ssh-agent and PKCS#11. */
+
+import { resolve } from 'node:path';
+import { z } from 'zod';
+import { isKeyName } from '../storage/keystore/terms.js';
+import { parseListenAddress } from './cluster.js';
+import { rule } from './json-file.js';
+import { nodeList } from './node-list.js';
+import { type Output, pathField, systemText } from './setting-fields.js';
+
+export type MonitorAddress = Output<typeof monitorSchema>;
+export type ApiAddress = Readonly<z.output<typeof apiSchema>>;
+export type ConsoleAddress = Output<typeof consoleSchema>;
+export type SshAgentPlace = Output<typeof sshAgentSchema>;
+export type Pkcs11Place = Output<typeof pkcs11Schema>;
+
+const listenField = (example: string) =>
+  z
+    .string()
+    .refine(
+      (text) => parseListenAddress(text) !== undefined,
+      rule('is not an address to listen on', `write host:port, for example "${example}"`),
+    )
+    .describe(`\`HOST:PORT\` to listen on, such as \`${example}\``);
+
+const isLoopback = (address: string): boolean =>
+  // A faulty address has its own error.
+  ['127.0.0.1', '::1'].includes(parseListenAddress(address)?.host ?? '::1');
+
+const needsTls = (otherwise: string) =>
+  rule('would be served without TLS to other machines', `use a loopback address, or ${otherwise}`);
+
+/** Replaces the text of a checked `address` by its host and port. */
+const withAddress = <T extends { address: string }>(fields: T) => ({
+  ...fields,
+  ...parseListenAddress(fields.address)!,
+});
+
+export const monitorSchema = (folder: string) =>
+  z
+    .strictObject({
+      address: listenField('127.0.0.1:9561'),
+      token: pathField(folder)
+        .optional()
+        .describe(
+          'a file of mode 0600 with the token that every request must show. With a token, the daemon can serve other ' +
+            'machines, over TLS with the certificate of this party',
+        ),
+    })
+    .refine(
+      ({ address, token }) => token !== undefined || isLoopback(address),
+      needsTls('{"address": "HOST:PORT", "token": "FILE"}'),
+    )
+    .transform(withAddress);
+
+export const apiSchema = z
+  .strictObject({
+    address: listenField('127.0.0.1:8443'),
+    tls: z.boolean().default(true).describe('`false`: plain HTTP, on a loopback address only'),
+    nodes: nodeList
+      .optional()
+      .describe(
+        'the Ethereum nodes that JSON-RPC reads from and sends to, one for each chain; see docs/json-rpc.md',
+      ),
+    publicJwks: z
+      .array(
+        z
+          .string()
+          .refine(isKeyName, rule('is not the name of a key', 'use a name that `ecdsa-mpc keys` lists')),
+      )
+      .optional()
+      .describe('names of the keys whose JWKS anybody may fetch, without a secret; see docs/tokens.md'),
+  })
+  .refine(({ address, tls }) => tls || isLoopback(address), needsTls('leave out "tls"'))
+  .transform(withAddress);
+
+/** Whether browsers allow passkeys at an origin: over HTTPS, or on their own machine. */
+function isConsoleOrigin(text: string): boolean {
+  if (!URL.canParse(text)) return false;
+  const { origin, protocol, hostname } = new URL(text);
+  return origin === text && (protocol === 'https:' || (protocol === 'http:' && hostname === 'localhost'));
+}
+
+export const consoleSchema = (folder: string) =>
+  z
+    .strictObject({
+      address: listenField('127.0.0.1:9001'),
+      origin: z
+        .string()
+        .refine(
+          isConsoleOrigin,
+          rule('is not where a browser can use passkeys', 'write for example "https://alice.example.com"'),
+        )
+        .optional()
+        .describe(
+          'the URL that people open, without a path; by default `localhost` with the port of `address`',
+        ),
+      cert: systemText
+        .min(1)
+        .optional()
+        .describe("the console's certificate, PEM, which browsers must trust"),
+      key: systemText.min(1).optional().describe('the private key of `cert`, PEM, mode 0600'),
+      signIn: z
+        .boolean()
+        .default(false)
+        .describe('whether people can [sign in](console.md#sign-in) with their passkeys, without a link'),
+    })
+    .refine(
+      ({ cert, key }) => (cert === undefined) === (key === undefined),
+      rule(
+        'has a certificate without its key, or the other way round',
+        'give both "cert" and "key", or none',
+      ),
+    )
+    .refine(
+      ({ address, cert }) => cert !== undefined || isLoopback(address),
+      needsTls('give "cert" and "key"'),
+    )
+    .transform(withAddress)
+    .transform(({ origin, cert, key, ...address }) => {
+      const tls = cert && key ? { cert: resolve(folder, cert), key: resolve(folder, key) } : undefined;
+      return { ...address, origin: origin ?? `${tls ? 'https' : 'http'}://localhost:${address.port}`, tls };
+    });
+
+export const sshAgentSchema = (folder: string) =>
+  z.strictObject({
+    socket: pathField(folder).describe("path of the agent's socket"),
+    group: systemText
+      .min(1)
+      .optional()
+      .describe(
+        "a system group whose members may use the agent, too. The daemon's user must be a member, and the members " +
+          "must be able to enter the socket's folder",
+      ),
+    certificates: z
+      .preprocess(
+        (value) => (typeof value === 'string' ? [value] : value),
+        z.array(pathField(folder)).max(32),
+      )
+      .optional()
+      .describe('`-cert.pub` files with certificates of the keys, which the agent offers for logins, too'),
+  });
+
+export const pkcs11Schema = (folder: string) =>
+  z.strictObject({
+    socket: pathField(folder).describe("path of the token's socket"),
+    group: systemText
+      .min(1)
+      .optional()
+      .describe('a system group whose members may use the token, too, as with `sshAgent.group`'),
+    keys: z
+      .array(systemText.min(1))
+      .min(1)
+      .optional()
+      .describe(
+        'the names or whole ids of the keys that the token shows; by default all that can sign there',
+      ),
+    certificates: z
+      .preprocess((value) => (typeof value === 'string' ? [value] : value), z.array(pathField(folder)))
+      .optional()
+      .describe(
+        'the certificates of the keys and of their issuers, in PEM or DER: a folder, a file, or a list of these',
+      ),
+  });

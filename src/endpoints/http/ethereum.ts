@@ -1,0 +1,198 @@
+/** The endpoint for Ethereum's tools: JSON-RPC at `POST /v1/ethereum/CHAIN`. A call that waits for people is held open. */
+
+import type { HttpBindings } from '@hono/node-server';
+import type { NodeAddress } from '../../config/node-list.js';
+import { anyOf } from '../../core/abort-signal.js';
+import { parseDuration } from '../../core/duration.js';
+import { asMpcError, MpcError } from '../../core/errors.js';
+import { quoted } from '../../core/untrusted.js';
+import { Room, type RoomLimits } from '../../service/clients/room.js';
+import type { ClientSession, ClientsContext } from '../../service/clients/session.js';
+import { Accounts, type Choice } from '../../service/ethereum/accounts.js';
+import { RequestError } from '../../service/ethereum/signing.js';
+import { transactionsOf } from '../../service/ethereum/transaction-store.js';
+import { Transactions } from '../../service/ethereum/transactions.js';
+import { IDEMPOTENCY_HEADER } from './authenticate.js';
+import { type Call, callsIn, errorAnswer, resultAnswer } from './ethereum/calls.js';
+import { resultOf, type Scene } from './ethereum/methods.js';
+import { HttpNode } from './ethereum/node.js';
+
+/**
+ * Foundry hangs up after 45 seconds, and cast does not call again then. But both cast and forge repeat a call eight times if they are
+ * told to come back, after a pause that the answer names.
+ */
+export const FOUNDRY_MILLIS = 40_000;
+const MAX_PAUSE_SECONDS = 300;
+
+/** For the answers of nodes to all clients. */
+const ANSWERS: RoomLimits = { count: Number.POSITIVE_INFINITY, bytes: 128 * 1024 * 1024 };
+
+export interface EthereumOptions {
+  readonly context: ClientsContext;
+  readonly nodes: readonly NodeAddress[];
+  /** Most open transactions of one client for one account. */
+  readonly most: number;
+  /** Called with an error of this program. */
+  readonly failed: (error: Error) => void;
+  /** Called when a signed transaction does not reach its node. */
+  readonly warn: (error: MpcError) => void;
+}
+
+/** One request of HTTP, from a client that has proved itself. */
+export interface Posted extends HttpBindings {
+  readonly session: ClientSession;
+  /** The end of the path, and the query. */
+  readonly chain: string;
+  readonly query: Readonly<Record<string, readonly string[]>>;
+  readonly body: Uint8Array;
+}
+
+export class EthereumEndpoint {
+  readonly #options: EthereumOptions;
+  readonly #nodes: ReadonlyMap<number, HttpNode>;
+  readonly #accounts = new Accounts();
+  readonly #transactions: Transactions;
+  readonly #answers = new Room(ANSWERS);
+
+  constructor(options: EthereumOptions) {
+    const { context, nodes, most, failed, warn } = options;
+    this.#options = options;
+    this.#nodes = new Map(nodes.map((node) => [node.chain, new HttpNode(node, context.service.context)]));
+    this.#transactions = new Transactions({
+      context,
+      most,
+      nodeOf: (chain) => this.#nodes.get(chain),
+      warn: (error) => (error.code === 'BUG' ? failed(error) : warn(error)),
+    });
+  }
+
+  /** The body of the answer; empty if all calls are notifications. Throws `USAGE` for a faulty URL or header. */
+  async answer(posted: Posted): Promise<string> {
+    const { context } = this.#options;
+    const { session, incoming } = posted;
+    const { socket } = incoming;
+    const { chain, choice, signed, millis } = readUrl(posted);
+    const { isBatch, calls } = callsIn(posted.body);
+
+    const place = this.#answers.take(session.client.accessKeyId, 0);
+    using present = anyOf(context.service.context.signal);
+    // An answer stays in memory until its client has read it.
+    whenClosed(posted, () => {
+      present.abort(new MpcError('INTERRUPTED', 'the client has hung up'));
+      place[Symbol.dispose]();
+    });
+    using patient = anyOf(present.signal);
+    using _timer =
+      millis === undefined
+        ? undefined
+        : session.clock.after(millis, () => patient.abort(new MpcError('TIMEOUT', 'the waiting is over')));
+    // The server closes a connection that is silent for long.
+    const { timeout = 0 } = socket;
+    socket.setTimeout(0).setKeepAlive(true, 30_000);
+
+    const whenTold: (() => void)[] = [];
+    const scene: Scene = {
+      context,
+      accounts: this.#accounts,
+      transactions: this.#transactions,
+      chain,
+      choice,
+      signed,
+      node: this.#nodes.get(chain),
+      caller: { session, signal: patient.signal, whenTold: (act) => whenTold.push(act) },
+      reader: { signal: present.signal, place },
+    };
+    const answers = (await Promise.all(calls.map((call) => this.#answerTo(call, scene)))).flatMap(
+      (each) => each ?? [],
+    );
+    socket.setTimeout(timeout);
+    if (!present.signal.aborted && socket.writable) for (const act of whenTold) act();
+    return isBatch && answers.length > 0 ? `[${answers.join(',')}]` : (answers[0] ?? '');
+  }
+
+  /** A notification is not carried out: nobody would learn its end. */
+  async #answerTo(call: Call, scene: Scene): Promise<string | undefined> {
+    if ('fault' in call) return errorAnswer(call.id, call.fault);
+    if (call.id === undefined) return undefined;
+    try {
+      return resultAnswer(call.id, await resultOf(call.method, call.params, scene));
+    } catch (cause) {
+      const error = asMpcError(cause);
+      if (error.code === 'BUG') this.#options.failed(cause instanceof Error ? cause : error);
+      if (!(error instanceof RequestError)) return errorAnswer(call.id, error);
+      return errorAnswer(call.id, error, {
+        transaction: transactionsOf(scene.context.service.context).describe(error.request),
+        rate: error.goesOn ? { backoff_seconds: this.#pauseFor(error.request) } : undefined,
+      });
+    }
+  }
+
+  /** The pause grows with the age of the request, so that few repetitions last long. */
+  #pauseFor(request: string): number {
+    const { daemon, context } = this.#options.context.service;
+    const now = context.clock.now().getTime();
+    const age = now - (daemon.lasting.find(request)?.facts.since ?? now);
+    return Math.min(Math.max(1, Math.round((age - FOUNDRY_MILLIS) / 2_000)), MAX_PAUSE_SECONDS);
+  }
+}
+
+/** Calls `act` once: when the answer has left, or the client has gone. */
+function whenClosed({ incoming: { socket }, outgoing }: HttpBindings, act: () => void): void {
+  let isOpen = true;
+  const close = (): void => {
+    socket.off('close', close);
+    if (isOpen) act();
+    isOpen = false;
+  };
+  outgoing.once('close', close);
+  // An answer that waits behind another one on its connection is never closed itself.
+  if (socket.destroyed) close();
+  else socket.setMaxListeners(0).once('close', close);
+}
+
+const faulty = (what: string, hint: string): MpcError => new MpcError('USAGE', what, { hint });
+
+/** `millis` is how long a call is held; `undefined` for as long as its caller stays. */
+function readUrl({ chain, query, incoming: { headers } }: Posted): {
+  readonly chain: number;
+  readonly choice: Choice;
+  readonly signed: Scene['signed'];
+  readonly millis: number | undefined;
+} {
+  const id = /^(\d+|0x[0-9a-f]+)$/i.test(chain) ? Number(chain) : 0;
+  if (id < 1 || !Number.isSafeInteger(id))
+    throw faulty(
+      `${quoted(chain, 40)} is not the id of a chain`,
+      'end the URL with the id, such as /v1/ethereum/1',
+    );
+  const { key = [], path = [], wait = [], signed: forms = ['hex'], ...others } = query;
+  const [unknown] = Object.keys(others);
+  if (unknown !== undefined)
+    throw faulty(
+      `the query cannot have ${quoted(unknown, 40)}`,
+      'this route takes key, path, wait and signed',
+    );
+  // The client would believe that a second try is safe.
+  if (IDEMPOTENCY_HEADER in headers)
+    throw faulty(
+      'this route takes no Idempotency-Key',
+      'give the transaction a nonce: a chain takes each nonce once',
+    );
+  const [time] = wait;
+  const millis = time === undefined ? undefined : parseDuration(/^\d+$/.test(time) ? `${time}s` : time);
+  if (wait.length > (millis === undefined ? 0 : 1))
+    throw faulty('wait is not one duration', 'write for example wait=30s or wait=2h');
+  const signed = forms.join();
+  if (signed !== 'hex' && signed !== 'object')
+    throw faulty(
+      `signed cannot be ${quoted(signed, 40)}`,
+      'write signed=object for {raw, tx}, or signed=hex',
+    );
+  const listed = (values: readonly string[]): string[] => values.flatMap((value) => value.split(','));
+  return {
+    chain: id,
+    choice: { keys: listed(key), paths: listed(path) },
+    signed,
+    millis: millis ?? (/^foundry\//i.test(headers['user-agent'] ?? '') ? FOUNDRY_MILLIS : undefined),
+  };
+}

@@ -1,0 +1,118 @@
+/** Keys as clients of AWS name and see them. */
+import { z } from 'zod';
+import type { CurveName } from '../../../crypto/curve/curve.js';
+import { checkComplete } from '../../../party/choose-key.js';
+import { printId } from '../../../protocol/key-share.js';
+import type { ClientSession } from '../../../service/clients/session.js';
+import type { ListedKey, StoredKey } from '../../../storage/keystore/keystore.js';
+import { KmsError } from './errors.js';
+
+export const KEY_USAGE = 'SIGN_VERIFY';
+
+interface Spec {
+  readonly curve: CurveName;
+  readonly name: string;
+  readonly algorithm: string;
+}
+
+/** AWS's names. It has none for BIP-340, so these keys do not exist at this endpoint. */
+export const KEY_SPECS: readonly Spec[] = [
+  { curve: 'P-256', name: 'ECC_NIST_P256', algorithm: 'ECDSA_SHA_256' },
+  { curve: 'secp256k1', name: 'ECC_SECG_P256K1', algorithm: 'ECDSA_SHA_256' },
+  { curve: 'Ed25519', name: 'ECC_NIST_EDWARDS25519', algorithm: 'ED25519_SHA_512' },
+];
+
+const findSpec = ({ curve }: ListedKey): Spec | undefined =>
+  KEY_SPECS.find((spec) => spec.curve === curve.name);
+
+export const hasSpec = (key: ListedKey): boolean => findSpec(key) !== undefined;
+
+export function namesOf(key: ListedKey): Spec {
+  const spec = findSpec(key);
+  if (spec !== undefined) return spec;
+  throw new KmsError(
+    'UnsupportedOperationException',
+    `the key is on ${key.curve.name}, for which KMS has no algorithm: sign at /v1/sign`,
+  );
+}
+
+export const ACCOUNT = '000000000000';
+export const ARN = `arn:aws:kms:local:${ACCOUNT}:`;
+
+const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
+const KEY_STATES = {
+  enabled: 'Enabled',
+  disabled: 'Disabled',
+  archived: 'Disabled',
+  'pending-deletion': 'PendingDeletion',
+} as const;
+
+export const keyIdMember = z.string().min(1).max(2048);
+
+/** `KeyId` is the key's id as a UUID, `alias/NAME`, or the ARN of one of these. */
+export function keyNamed(session: ClientSession, KeyId: string): StoredKey {
+  const name = KeyId.replace(/^arn:[^:]*:kms:[^:]*:[^:]*:(key\/)?/, '');
+  const [, alias] = /^alias\/(.+)$/.exec(name) ?? [];
+  const wanted = alias ?? (UUID.test(name) ? name.replaceAll('-', '') : undefined);
+  const key = wanted === undefined ? undefined : session.key(wanted);
+  if (key !== undefined) {
+    checkComplete(key);
+    namesOf(key);
+    return key;
+  }
+  throw new KmsError('NotFoundException', `the client has no key ${JSON.stringify(KeyId.slice(0, 200))}`);
+}
+
+/** Throws what AWS's service answers when a key is to be deleted. */
+export function checkKept({ terms }: StoredKey): void {
+  if (terms.state === 'pending-deletion')
+    throw new KmsError('KMSInvalidStateException', 'the key is to be deleted');
+}
+
+/** Throws what AWS's service answers when a key neither signs nor verifies. */
+export function checkEnabled(key: StoredKey): void {
+  checkKept(key);
+  if (key.terms.state !== 'enabled') throw new KmsError('DisabledException', 'the key is disabled');
+}
+
+/** Throws what AWS's service answers when a key is `Unavailable`: it is enabled, and cannot sign for now. */
+export function checkAvailable(session: ClientSession, key: StoredKey): void {
+  const parties = session.frozenAt(key);
+  if (parties.length > 0)
+    throw new KmsError('KMSInvalidStateException', `the key is frozen at ${parties.join(', ')}`);
+}
+
+/** The 16 bytes of the key's id as a UUID. */
+export const uuidOf = ({ keyId }: ListedKey): string =>
+  printId(keyId).replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, '$1-$2-$3-$4-$5');
+
+export const arnOf = (key: ListedKey): string => `${ARN}key/${uuidOf(key)}`;
+
+/** AWS's protocol tells a time in seconds since 1970. */
+export const secondsOf = (time: Date): number => time.getTime() / 1000;
+
+/** The members that tell the curve and the use of a key. */
+export function specOf(key: StoredKey): object {
+  const { name: spec, algorithm } = namesOf(key);
+  return { KeySpec: spec, CustomerMasterKeySpec: spec, KeyUsage: KEY_USAGE, SigningAlgorithms: [algorithm] };
+}
+
+export async function metadataOf(session: ClientSession, key: StoredKey): Promise<object> {
+  const { name, state, deletedAt } = key.terms;
+  const [made] = await session.datesOf([key]);
+  const isFrozen = state === 'enabled' && session.frozenAt(key).length > 0;
+  return {
+    ...specOf(key),
+    AWSAccountId: ACCOUNT,
+    KeyId: uuidOf(key),
+    Arn: arnOf(key),
+    CreationDate: secondsOf(made!),
+    Description: session.labels.of(key)?.description ?? name ?? '',
+    Enabled: state === 'enabled' && !isFrozen,
+    KeyState: isFrozen ? 'Unavailable' : KEY_STATES[state],
+    DeletionDate: deletedAt === null ? undefined : secondsOf(new Date(deletedAt)),
+    KeyManager: 'CUSTOMER',
+    Origin: 'EXTERNAL_KEY_STORE',
+    MultiRegion: false,
+  };
+}

@@ -1,0 +1,154 @@
+/** The functions of PKCS#11 that the endpoint has, by their numbers in p11-kit's protocol. Every other function is refused. */
+import { asMpcError } from '../../core/errors.js';
+import { type Answer, type Application, MAX_SESSIONS, SLOT } from './application.js';
+import { CallError, CKF, CKM, CKR } from './constants.js';
+import {
+  answerOf,
+  Fields,
+  failureOf,
+  malformed,
+  padded,
+  UNAVAILABLE,
+  ulong,
+  ulongs,
+  version,
+} from './wire.js';
+
+const MAKER = padded('ecdsa-mpc', 32);
+const VERSIONS = [version(1, 0), version(1, 0)];
+const HANDSHAKE = 'PRIVATE-GNOME-KEYRING-PKCS11-PROTOCOL-V-1';
+
+const INFO = [version(2, 40), MAKER, ulong(0), padded('threshold keys', 32), version(1, 0)];
+const SLOT_INFO = [padded('ecdsa-mpc', 64), MAKER, ulong(CKF.TOKEN_PRESENT), ...VERSIONS];
+const TOKEN_INFO = [
+  // Label, maker, model and serial number.
+  ...[padded('mpc', 32), MAKER, padded('daemon', 16), padded('1', 16)],
+  ulong(CKF.TOKEN_INITIALIZED | CKF.USER_PIN_INITIALIZED | CKF.WRITE_PROTECTED),
+  // Most sessions and open sessions: all, and those for writing.
+  ...[ulong(MAX_SESSIONS), UNAVAILABLE, ulong(MAX_SESSIONS), UNAVAILABLE],
+  // Longest and shortest PIN, and four figures of memory.
+  ...[ulong(255), ulong(0), UNAVAILABLE, UNAVAILABLE, UNAVAILABLE, UNAVAILABLE],
+  ...VERSIONS,
+  padded('', 16),
+];
+const EC_FLAGS = CKF.EC_F_P | CKF.EC_NAMEDCURVE | CKF.EC_UNCOMPRESS;
+/** Smallest and largest key in bits, and flags. */
+const MECHANISM_INFO = [256, 256, CKF.HW | CKF.SIGN | CKF.VERIFY | EC_FLAGS].map(ulong);
+
+type Act = (application: Application, fields: Fields) => Answer;
+
+/** A function whose first field is a slot. */
+const atSlot =
+  (act: Act): Act =>
+  (application, fields) => {
+    if (fields.ulong() !== SLOT) throw new CallError(CKR.SLOT_ID_INVALID);
+    return act(application, fields);
+  };
+
+function initialize({ token }: Application, fields: Fields): Answer {
+  if (Buffer.from(fields.bytes()).toString('latin1') !== HANDSHAKE) throw malformed('is of another protocol');
+  token.refresh();
+  return [];
+}
+
+function slotList(_application: Application, fields: Fields): Answer {
+  fields.byte(); // Whether only slots with a token are wanted.
+  return [ulongs([SLOT], fields.uint32())];
+}
+
+/** Programs that take the first mechanism send the whole message. */
+const mechanismList: Act = ({ token }, fields) => [
+  ulongs(token.hasKeyForDigests ? [CKM.ECDSA_SHA256, CKM.ECDSA] : [CKM.ECDSA_SHA256], fields.uint32()),
+];
+
+function mechanismInfo(_application: Application, fields: Fields): Answer {
+  const mechanism = fields.ulong();
+  if (mechanism !== CKM.ECDSA_SHA256 && mechanism !== CKM.ECDSA) throw new CallError(CKR.MECHANISM_INVALID);
+  return MECHANISM_INFO;
+}
+
+/** `types` names the types of the call's fields, as the call itself does. */
+const CALLS: Readonly<Record<number, readonly [name: string, types: string, act: Act]>> = {
+  1: ['C_Initialize', 'ayyay', initialize],
+  2: ['C_Finalize', '', (application) => application.closeAll()],
+  3: ['C_GetInfo', '', () => INFO],
+  4: ['C_GetSlotList', 'yfu', slotList],
+  5: ['C_GetSlotInfo', 'u', atSlot(() => SLOT_INFO)],
+  6: ['C_GetTokenInfo', 'u', atSlot(() => TOKEN_INFO)],
+  7: ['C_GetMechanismList', 'ufu', atSlot(mechanismList)],
+  8: ['C_GetMechanismInfo', 'uu', atSlot(mechanismInfo)],
+  10: ['C_OpenSession', 'uu', atSlot((application, fields) => application.openSession(fields.ulong()))],
+  11: ['C_CloseSession', 'u', (application, fields) => application.closeSession(fields.ulong())],
+  12: ['C_CloseAllSessions', 'u', atSlot((application) => application.closeAll())],
+  13: ['C_GetSessionInfo', 'u', (application, fields) => application.sessionInfo(fields.ulong())],
+  18: ['C_Login', 'uuay', (application, fields) => application.setLoggedIn(fields.ulong(), true)],
+  19: ['C_Logout', 'u', (application, fields) => application.setLoggedIn(fields.ulong(), false)],
+  24: ['C_GetAttributeValue', 'uufA', (application, fields) => application.attributeValues(fields)],
+  26: ['C_FindObjectsInit', 'uaA', (application, fields) => application.beginSearch(fields)],
+  27: ['C_FindObjects', 'ufu', (application, fields) => application.nextFound(fields)],
+  28: ['C_FindObjectsFinal', 'u', (application, fields) => application.endSearch(fields.ulong())],
+  42: ['C_SignInit', 'uMu', (application, fields) => application.beginSigning(fields)],
+  43: ['C_Sign', 'uayfy', (application, fields) => application.signWhole(fields)],
+  44: ['C_SignUpdate', 'uay', (application, fields) => application.addPart(fields)],
+  45: ['C_SignFinal', 'ufy', (application, fields) => application.signParts(fields)],
+  48: ['C_VerifyInit', 'uMu', (application, fields) => application.beginVerifying(fields)],
+  49: ['C_Verify', 'uayay', (application, fields) => application.verify(fields, 'whole')],
+  50: ['C_VerifyUpdate', 'uay', (application, fields) => application.verify(fields, 'part')],
+  51: ['C_VerifyFinal', 'uay', (application, fields) => application.verify(fields, 'final')],
+};
+
+/** The functions that would change the token, or take a key out. */
+const CHANGES: Readonly<Record<number, string>> = {
+  9: 'C_InitToken',
+  14: 'C_InitPIN',
+  15: 'C_SetPIN',
+  20: 'C_CreateObject',
+  21: 'C_CopyObject',
+  22: 'C_DestroyObject',
+  25: 'C_SetAttributeValue',
+  58: 'C_GenerateKey',
+  59: 'C_GenerateKeyPair',
+  60: 'C_WrapKey',
+  61: 'C_UnwrapKey',
+  62: 'C_DeriveKey',
+};
+
+/** Programs try other functions and do without them, so those are refused without a word. */
+const refusalOf = (call: number): CallError =>
+  CHANGES[call] === undefined
+    ? new CallError(CKR.FUNCTION_NOT_SUPPORTED)
+    : new CallError(
+        CKR.TOKEN_WRITE_PROTECTED,
+        `${CHANGES[call]} is refused: a program can only ask for signatures; see docs/pkcs11.md`,
+      );
+
+/** Hears why a call has failed. `cause` is an error that no program's input explains. */
+export type Log = (reason: string, cause?: unknown) => void;
+
+/** The body of the answer to a call. It is a promise only for a signature, and never a failing one. */
+export function answerCall(
+  application: Application,
+  body: Uint8Array,
+  log: Log,
+): Uint8Array | Promise<Uint8Array> {
+  const fail = (error: unknown): Uint8Array => {
+    if (!(error instanceof CallError)) log(asMpcError(error).message, error);
+    else if (error.reason !== undefined) log(error.reason);
+    return failureOf(error instanceof CallError ? error.code : CKR.GENERAL_ERROR);
+  };
+  try {
+    const fields = new Fields(body);
+    const call = fields.uint32();
+    const known = CALLS[call];
+    if (known === undefined) throw refusalOf(call);
+    const [name, types, act] = known;
+    if (!Buffer.from(types).equals(fields.sized()))
+      throw malformed(`of ${name} has other fields than p11-kit sends`);
+    const answer = act(application, fields);
+    return answer instanceof Promise
+      ? answer.then((late) => answerOf(call, late), fail)
+      : answerOf(call, answer);
+  } catch (error) {
+    return fail(error);
+  }
+}

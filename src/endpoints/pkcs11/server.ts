@@ -1,0 +1,139 @@
+/**
+ * A PKCS#11 token on a Unix socket. Programs load p11-kit's `p11-kit-client.so`, which sends their calls here. Each signature is a
+ * request like any other. Who can open the socket can ask for one, and do nothing else.
+ */
+import { createServer, type Server, type Socket } from 'node:net';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import type { Pkcs11Place } from '../../config/settings.js';
+import { UndecodableError } from '../../core/codec.js';
+import { MpcError } from '../../core/errors.js';
+import { printable } from '../../core/untrusted.js';
+import type { Service } from '../../service/service.js';
+import { signUnnamed } from '../../service/sign-unnamed.js';
+import type { Notice } from '../control/server.js';
+import { listenAlone } from '../control/socket.js';
+import { Connections } from '../ssh/connections.js';
+import { Application } from './application.js';
+import { answerCall, type Log } from './calls.js';
+import { Requests, type Sign } from './signing.js';
+import { Token } from './token.js';
+import { Frames, frameOf, GREETING } from './wire.js';
+
+/** The client name under which the endpoint asks. */
+export const PKCS11 = 'pkcs11';
+
+/** Most requests that wait to be signed, and most bytes of their messages. */
+export const MAX_WAITING = 1024;
+export const MAX_WAITING_BYTES = 16 * 1024 * 1024;
+
+const MAX_REASON = 1000;
+
+export class Pkcs11Server {
+  readonly #server: Server;
+  readonly #connections: Connections;
+  readonly #service: Service;
+  readonly #token: Token;
+  readonly #log: Log;
+  #waiting = 0;
+  #waitingBytes = 0;
+
+  private constructor(place: Pkcs11Place, service: Service, notice: Notice) {
+    this.#service = service;
+    this.#log = (reason, cause) => notice(`pkcs11: ${printable(reason, MAX_REASON)}`, cause);
+    this.#token = new Token(service.context.store, place, this.#log);
+    this.#connections = new Connections(service.context.clock);
+    this.#server = createServer((socket) => {
+      socket.on('error', () => {}); // 'close' follows.
+      if (this.#connections.admit(socket)) void this.#serve(socket);
+      else this.#log('too many programs are active');
+    });
+  }
+
+  /**
+   * Listens on a socket. Throws `FILE` when somebody else listens there, when others than the named group could reach it, or when
+   * a file or folder of certificates is missing.
+   */
+  static async listen(place: Pkcs11Place, service: Service, notice: Notice): Promise<Pkcs11Server> {
+    const endpoint = new Pkcs11Server(place, service, notice);
+    await listenAlone(endpoint.#server, place.socket, place.group);
+    return endpoint;
+  }
+
+  /** Ends at once. Requests that wait for approval are given up. */
+  async close(): Promise<void> {
+    const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
+    this.#connections.closeAll();
+    await closed;
+  }
+
+  /** The threads of a program share its connection. So other calls are answered while one waits for its signature. */
+  async #serve(socket: Socket): Promise<void> {
+    const application = new Application(this.#token, new Requests(this.#sign, this.#service.context.clock));
+    const frames = new Frames();
+    let waiting = 0;
+    const send = (tag: number, body: Uint8Array): void => {
+      socket.write(frameOf({ tag, body }));
+      this.#connections.note(socket, waiting > 0);
+    };
+    const count = (): void =>
+      this.#connections.hold(socket, frames.held + application.held + socket.writableLength);
+    socket.once('close', () => application.closeAll());
+    socket.write(GREETING);
+    try {
+      for await (const chunk of socket as AsyncIterable<Buffer>) {
+        for (const { tag, body } of frames.add(chunk)) {
+          if (socket.destroyed) return;
+          const answer = answerCall(application, body, this.#log);
+          if (answer instanceof Promise) {
+            waiting += 1;
+            this.#connections.note(socket, true);
+            void answer.then((late) => {
+              waiting -= 1;
+              send(tag, late);
+            });
+          } else send(tag, answer);
+          count();
+          // A program that does not read must not fill the memory, and a fast one must not keep the daemon busy.
+          await (socket.writableNeedDrain ? drained(socket) : nextTurn());
+        }
+        count();
+      }
+    } catch (error) {
+      if (error instanceof UndecodableError) this.#log(`a connection is closed: ${error.message}`);
+      socket.destroy();
+    }
+  }
+
+  readonly #sign: Sign = async (key, signed, signal) => {
+    // The rules for such a client must not hold for whoever can open the socket.
+    if (this.#service.clients.has(PKCS11))
+      throw new MpcError(
+        'USAGE',
+        `a client is named ${PKCS11}, which is the name of this endpoint in requests`,
+        {
+          hint: `give that client another name, and run: ecdsa-mpc clients remove ${PKCS11}`,
+        },
+      );
+    const bytes = 'message' in signed ? signed.message.length : 0;
+    if (this.#waiting >= MAX_WAITING || this.#waitingBytes + bytes > MAX_WAITING_BYTES)
+      throw new MpcError('USAGE', 'too many requests wait to be signed');
+    this.#waiting += 1;
+    this.#waitingBytes += bytes;
+    try {
+      return await signUnnamed(this.#service, key, signed, { client: PKCS11, signal });
+    } finally {
+      this.#waiting -= 1;
+      this.#waitingBytes -= bytes;
+    }
+  };
+}
+
+/** Returns when there is room for the next answer, or the connection has ended. */
+const drained = (socket: Socket): Promise<void> =>
+  new Promise((resolve) => {
+    const goOn = (): void => {
+      socket.off('drain', goOn).off('close', goOn);
+      resolve();
+    };
+    socket.on('drain', goOn).on('close', goOn);
+  });

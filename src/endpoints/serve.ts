@@ -1,0 +1,315 @@
+/** `serve`: one party as a daemon with all its endpoints, from the opening of its audit log to its end. */
+
+import { setImmediate } from 'node:timers/promises';
+import { loadIdentity } from '../certificates/identity.js';
+import { type ClusterConfig, checkClusterUnalterable } from '../config/cluster.js';
+import type { Settings } from '../config/settings.js';
+import { whenAborted } from '../core/abort-signal.js';
+import { randomBytes } from '../core/bytes.js';
+import { systemClock } from '../core/clock.js';
+import { asMpcError, MpcError } from '../core/errors.js';
+import { printable } from '../core/untrusted.js';
+import { withHint } from '../core/with-hint.js';
+import { cutOff } from '../daemon/assemble.js';
+import { Host, type HostOptions, recordedSettings } from '../daemon/host.js';
+import { checkKeys } from '../daemon/keys/check-keys.js';
+import type { RefreshSchedule } from '../daemon/keys/refresh-schedule.js';
+import { SteadyClock } from '../daemon/steady-clock.js';
+import { freezesOf } from '../party/freezes/freezes.js';
+import { type Party, type PartyOptions, withParty } from '../party/party.js';
+import { sharesSince } from '../party/share-age.js';
+import { Clients } from '../service/clients/clients.js';
+import { describeStatus, stateOfKey } from '../service/describe.js';
+import { scheduleOf } from '../service/scheduled-refresh.js';
+import type { Status } from '../service/schemas.js';
+import { Service } from '../service/service.js';
+import { AuditLog } from '../storage/audit/log.js';
+import { FORMAT_VERSION } from '../storage/audit/record.js';
+import { growingFolderOnDisk } from '../storage/files/growing-folder.js';
+import { Journal } from '../storage/journal/journal.js';
+import type { Keystore } from '../storage/keystore/keystore.js';
+import { capacityOf } from './capacity.js';
+import { Sessions } from './console/sessions.js';
+import { checkSameEndpoints, type Endpoint, type EndpointContext, openEndpoints } from './endpoints.js';
+import { type Expiries, offeredExpiries, ServerCertificates } from './expiries.js';
+import { type Measured, Metrics } from './metrics.js';
+import { postEnds } from './webhooks/post-ends.js';
+import type { Webhooks } from './webhooks/webhooks.js';
+
+/** What a daemon may take to end beyond the time that its settings give to running operations, milliseconds. */
+const CLOSING_MILLIS = 5_000;
+
+/** How long operations may take to end once they have been aborted, milliseconds. */
+const ABORTED_MILLIS = 2_000;
+
+/** The files that a daemon can read again while it runs. */
+export interface ServeFiles {
+  readonly cluster: ClusterConfig;
+  readonly settings: Settings;
+}
+
+export interface ServeOptions extends Omit<PartyOptions, 'connectTimeoutMillis'>, ServeFiles {
+  /** The party's open store. The caller closes it. */
+  readonly store: Keystore;
+  readonly version: string;
+  /** Reads the files again. */
+  readonly read: () => ServeFiles;
+  /** Called when the daemon is ready, with its reload and stop controls. */
+  readonly becomeService: (service: ServiceControl) => void;
+}
+
+/** How the process controls its daemon. */
+export interface ServiceControl {
+  /** How long the daemon may take to end after an interruption. */
+  readonly stopMillis: number;
+  /** Has the daemon read its files again. If the files are not valid, the daemon keeps the old ones and tells its user. Never throws. */
+  readonly reload: () => void;
+}
+
+/**
+ * Serves until `options.signal` is aborted. Running operations may then take as long as the settings allow.
+ * Throws what makes it impossible to serve.
+ */
+export async function serve(options: ServeOptions): Promise<void> {
+  const { cluster, store, self, version } = options;
+  checkClusterUnalterable(cluster, self);
+  const clock = new SteadyClock(systemClock);
+  using journal = Journal.open({
+    folder: growingFolderOnDisk(store.folder),
+    deriveKey: (purpose) => store.deriveKey(purpose),
+    clock,
+    pause: () => setImmediate(),
+    warn: ({ message, hint }) =>
+      options.logger.warn({ reason: `${message}: ${hint}` }, 'the journal cannot be compacted'),
+  });
+  using audit = AuditLog.open(store.folder, self);
+  if (audit.head.n === 0 && store.list().length > 0)
+    options.logger.warn({ reason: 'there are keys, and no audit log: a new one begins' }, 'audit');
+  audit.append({
+    event: 'opened',
+    party: self,
+    version,
+    format: FORMAT_VERSION,
+    ...recordedSettings(options.settings),
+  });
+  for (const ended of cutOff(self, audit.unfinished())) audit.append(ended);
+  audit.sync();
+  // Aborted when nothing may go on: after a stop that took too long, or when something cannot be recorded.
+  const end = new AbortController();
+  await withParty({ ...options, connectTimeoutMillis: 0, signal: end.signal }, async (party) => {
+    const server = new Server(options, { audit, journal, party, end, clock });
+    try {
+      await server.run();
+    } finally {
+      end.abort(new MpcError('INTERRUPTED', `the daemon of ${self} has stopped`));
+      await server.close();
+    }
+  });
+  journal.sync();
+  audit.append({ event: 'closed' });
+  audit.sync();
+}
+
+/** A daemon with its endpoints. */
+class Server implements ServiceControl {
+  readonly #options: ServeOptions;
+  readonly #party: Party;
+  readonly #host: Host;
+  readonly #endpoints: Endpoint[] = [];
+  readonly #metrics = new Metrics(() => this.#measure());
+  readonly #since = systemClock.now();
+  readonly #servers = new ServerCertificates();
+  #webhooks: Webhooks | undefined;
+  #clients: Clients | undefined;
+  #schedule: RefreshSchedule | undefined;
+  #reloaded: Promise<unknown> = Promise.resolve();
+
+  constructor(
+    options: ServeOptions,
+    parts: Pick<HostOptions, 'audit' | 'journal' | 'party' | 'end' | 'clock'>,
+  ) {
+    this.#options = options;
+    this.#party = parts.party;
+    this.#host = new Host({
+      ...options,
+      ...parts,
+      operationMillis: options.timeoutMillis,
+      emit: (event) => {
+        this.#metrics.count(event);
+        options.emit(event);
+      },
+      took: (operation, millis) => this.#metrics.took(operation, millis),
+      renewed: () => {
+        for (const endpoint of this.#endpoints) endpoint.renew?.();
+      },
+    });
+  }
+
+  get stopMillis(): number {
+    return this.#host.settings.stopTimeoutMillis + CLOSING_MILLIS;
+  }
+
+  /** Serves until the user ends the daemon and all running operations have ended, or their time is over. */
+  async run(): Promise<void> {
+    const { self, settings, version, logger, signal, becomeService } = this.#options;
+    const { daemon, context } = this.#host;
+    const endpointContext = this.#endpointContext();
+    this.#webhooks = postEnds(endpointContext.service, logger);
+    this.#schedule = scheduleOf(endpointContext.service, (reason) =>
+      logger.warn({ reason }, 'refresh by schedule'),
+    );
+    await daemon.lasting.resume(endpointContext.service.clients);
+    for await (const endpoint of openEndpoints(settings, endpointContext)) this.#endpoints.push(endpoint);
+    this.#party.prepareSetups(1);
+    becomeService(this);
+    for (const reason of settings.warnings ?? []) logger.warn({ reason }, 'settings');
+    const { control, monitor, api } = settings;
+    context.emit({
+      event: 'serving',
+      party: self,
+      version,
+      control,
+      approval: settings.approval.by,
+      monitor: monitor && `${monitor.token === undefined ? 'http' : 'https'}://${monitor.address}`,
+      api: api?.address,
+      console: settings.console?.origin,
+    });
+    this.#schedule.start();
+    void checkKeys(context, ({ message, hint }) =>
+      logger.warn({ reason: `${message}: ${hint}` }, 'a key cannot be used'),
+    );
+    await either(signal, context.signal);
+    context.emit({ event: 'stopping', party: self, operations: context.running.list().length });
+    this.#schedule[Symbol.dispose]();
+    daemon.stop();
+    await daemon.settled(AbortSignal.timeout(this.#host.settings.stopTimeoutMillis)).catch(() => {});
+    // A failure to record in the meantime is an error of the whole daemon.
+    context.signal.throwIfAborted();
+  }
+
+  reload(): void {
+    void this.#reloadInTurn();
+  }
+
+  /** One reload after the other, so that the newest files win. The daemon tells of a failure, so callers may ignore it. */
+  #reloadInTurn(): Promise<void> {
+    const done = this.#reloaded.then(() => this.#reload());
+    this.#reloaded = done.then(
+      () => this.#tellReloaded(),
+      (cause) => this.#tellReloaded(asMpcError(cause)),
+    );
+    return done;
+  }
+
+  /** Ends the requests that are left, and has their ends recorded before the log is closed. */
+  async close(): Promise<void> {
+    const { daemon, context, renewal } = this.#host;
+    this.#schedule?.[Symbol.dispose]();
+    await daemon.settled(AbortSignal.timeout(ABORTED_MILLIS)).catch(() => {});
+    // The last answers leave when their records are on the disk.
+    await context.synced().catch(() => {});
+    await setImmediate();
+    renewal[Symbol.dispose]();
+    await Promise.all(this.#endpoints.map((endpoint) => endpoint.close()));
+    await this.#host.history.close();
+    this.#clients?.[Symbol.dispose]();
+    this.#servers[Symbol.dispose]();
+    this.#metrics[Symbol.dispose]();
+    this.#host[Symbol.dispose]();
+  }
+
+  #endpointContext(): EndpointContext {
+    const { self, settings, store, version, logger, signal } = this.#options;
+    const { daemon, context, waiting, renewal } = this.#host;
+    const sessions = new Sessions(systemClock, randomBytes);
+    const origin = settings.console?.origin;
+    this.#clients = new Clients(store);
+    const service = new Service({
+      context,
+      daemon,
+      approvals: waiting,
+      clients: this.#clients,
+      status: async () => {
+        // A user who has just installed a certificate looks whether it is in use.
+        await renewal.look();
+        return this.#status();
+      },
+      reload: () => this.#reloadInTurn().then(() => this.#host.settings.warnings),
+      consoleLink: origin === undefined ? undefined : () => `${origin}/#${sessions.link()}`,
+    });
+    return {
+      ...{ service, version, logger, sessions },
+      identity: () => loadIdentity(this.#party.cluster, self),
+      metrics: this.#metrics,
+      status: () => this.#status(),
+      isStopping: () => signal.aborted,
+    };
+  }
+
+  /** Uses all changes in the files, or none. */
+  async #reload(): Promise<void> {
+    const { cluster, settings } = this.#options.read();
+    checkClusterUnalterable(cluster, this.#options.self);
+    checkSameEndpoints(this.#host.settings, settings);
+    const changes = this.#endpoints.map((endpoint) => endpoint.reread?.());
+    await this.#host.reload(cluster, settings);
+    for (const putInForce of changes) putInForce?.();
+    this.#schedule?.start();
+    for (const reason of settings.warnings ?? []) this.#options.logger.warn({ reason }, 'settings');
+  }
+
+  #tellReloaded(error?: MpcError): void {
+    const { settings, context } = this.#host;
+    const reason = error && printable(withHint(error));
+    context.emit({ event: 'reloaded', party: context.self, approval: settings.approval.by, reason });
+  }
+
+  #status(): Status {
+    const { daemon, context, settings } = this.#host;
+    return describeStatus({
+      context,
+      daemon,
+      party: this.#party,
+      version: this.#options.version,
+      since: this.#since,
+      approval: settings.approval.by,
+      schedule: this.#schedule,
+    });
+  }
+
+  #expiries(): Expiries {
+    return Object.assign(
+      { 'cluster:ca': this.#party.caExpires.getTime() },
+      offeredExpiries(this.#host.settings),
+      this.#servers.expiries(this.#host.settings, this.#clients!.all),
+      ...this.#endpoints.map((endpoint) => endpoint.expiries?.()),
+    );
+  }
+
+  async #measure(): Promise<Measured> {
+    const { store } = this.#options;
+    void this.#host.daemon.backups.checkFolder();
+    const allKeys = store.list().map((key) => ({
+      ...stateOfKey(key),
+      ageSeconds: Math.max(0, (systemClock.now().getTime() - sharesSince(store, key).getTime()) / 1000),
+    }));
+    const frozen = allKeys.filter(({ keyId }) => freezesOf(store).isFrozen(keyId)).length;
+    return {
+      ...this.#status(),
+      allKeys,
+      damaged: store.faults.length,
+      expiries: this.#expiries(),
+      webhooksPending: this.#webhooks?.pending,
+      capacity: await capacityOf({ ...this.#host, clients: this.#clients! }),
+      frozen,
+      isDiskStalled: this.#host.context.disks.isStalled(store.party),
+    };
+  }
+}
+
+/** Resolves when `wanted` is aborted. Rejects with the reason of `forced`. */
+const either = (wanted: AbortSignal, forced: AbortSignal): Promise<void> =>
+  new Promise((resolve, reject) => {
+    whenAborted(forced, reject);
+    whenAborted(wanted, () => resolve());
+  });

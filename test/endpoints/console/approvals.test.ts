@@ -1,0 +1,297 @@
+// People approve at the consoles of real daemons, with passkeys in a real browser.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { before, test } from 'node:test';
+import type { Locator, Page } from 'playwright-core';
+import type { PersonalApproval } from '#src/approvals/assertion.js';
+import { nextDraft } from '#src/approvals/draft.js';
+import { parseApprovalPolicy } from '#src/approvals/parse.js';
+import { APPROVALS_FILE } from '#src/approvals/policy.js';
+import { requestOperation } from '#src/endpoints/control/operations.js';
+import { freePort, HOST } from '../../network/node.js';
+import { Approver } from '../../support/approvals/approvers.js';
+import { DaemonProcesses } from '../../support/daemons/daemon-processes.js';
+import { clusterFolders } from '../../support/processes/cluster-folder.js';
+import { NO_BROWSER } from '../../support/programs/browser.js';
+import { until } from '../../support/until.js';
+
+const PARTIES = ['alice', 'bob', 'charlie'];
+const makeFolder = clusterFolders();
+let daemons: DaemonProcesses;
+const faults: string[] = [];
+const people: Approver[] = [];
+
+/** Gives all parties the same approval policy. */
+async function install(text: string): Promise<void> {
+  const { hash } = parseApprovalPolicy(text, 'test');
+  for (const self of PARTIES) {
+    writeFileSync(join(daemons.stateOf(self), APPROVALS_FILE), text, { mode: 0o600 });
+    daemons.at(self).child.kill('SIGHUP');
+  }
+  for (const self of PARTIES)
+    await until(
+      async () => (await daemons.order(self, 'approval-policy', {})).hash === hash,
+      `${self} has the new policy`,
+    );
+}
+
+/** An unsigned payment of so many tenths of 1 ETH. */
+const payment = (tenths: number) => {
+  const value = (BigInt(tenths) * 10n ** 17n).toString(16).padStart(16, '0');
+  return Buffer.from(`02f00107843b9aca008506fc23ac0082520894${'35'.repeat(20)}88${value}80c0`, 'hex');
+};
+
+/** Has alice's daemon ask for a signature by her and bob. */
+const signed = (kind: 'ethereum' | 'text', message: Uint8Array) =>
+  daemons.request('alice', 'sign', { quorum: ['alice', 'bob'], items: [{ kind, message }] });
+
+const visit = async (person: Approver, party: string): Promise<void> =>
+  person.open((await daemons.order(party, 'console', {})).link);
+
+before(async () => {
+  if (NO_BROWSER) return;
+  const policy = { threshold: 2, of: PARTIES };
+  const { cwd } = await makeFolder('approvals', PARTIES, { multiplication: 'ot', policy });
+  const ports = new Map<string, number>();
+  for (const self of PARTIES) ports.set(self, await freePort());
+  daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
+    approval: 'policy',
+    presignatures: 0,
+    console: { address: `${HOST}:${ports.get(self)}` },
+  }));
+  await daemons.startAll();
+  const file = {
+    version: 1,
+    previous: null,
+    rpId: 'localhost',
+    consoles: Object.fromEntries([...ports].map(([self, port]) => [self, `http://localhost:${port}`])),
+    people: {},
+    rules: [
+      { name: 'keys', operation: 'keygen', approvals: 0 },
+      { name: 'payments', operation: 'sign', kind: 'ethereum', approvals: 2, consoles: 2 },
+      { name: 'texts', operation: 'sign', kind: 'text', approvals: 1 },
+      { name: 'this file', operation: 'approvals', approvals: 2 },
+    ],
+  };
+  await install(JSON.stringify(file));
+  await daemons.request('alice', 'keygen', {
+    name: 'treasury',
+    curve: 'secp256k1',
+    kinds: ['ethereum', 'text'],
+  });
+});
+
+test('three people make passkeys, each seen at two consoles', { skip: NO_BROWSER }, async () => {
+  for (const name of ['ann', 'ben', 'cleo']) {
+    const person = await Approver.arrive(name, faults);
+    people.push(person);
+    await visit(person, 'alice');
+    await person.makePasskey();
+    await visit(person, 'bob');
+    await person.confirmPasskey();
+  }
+  const { text = '', enrolments } = await until(async () => {
+    const known = await daemons.order('charlie', 'approval-policy', {});
+    const confirmed = known.enrolments.filter(({ confirmedAt }) => confirmedAt.includes('bob'));
+    return confirmed.length === 3 ? known : undefined;
+  }, 'charlie knows all three');
+  await install(nextDraft(parseApprovalPolicy(text, 'test'), enrolments));
+  assert.deepEqual(faults, []);
+});
+
+test('a payment that two people approve at two consoles is signed', { skip: NO_BROWSER }, async () => {
+  const [ann, ben] = people;
+  const result = signed('ethereum', payment(5));
+  await visit(ann!, 'alice');
+  await ann!.decide('Approve', /^A payment of 0.5 ETH/);
+  await ann!.page.getByText('The request needs more approvals').waitFor();
+  await visit(ben!, 'bob');
+  await ben!.page.getByText('ann has approved the request at the console of alice').waitFor();
+  await ben!.decide('Approve', /^A payment of 0.5 ETH/);
+  assert.equal((await result).signatures?.length, 1);
+  await ann!.page.getByText('Done: A payment of 0.5 ETH').waitFor();
+  await ann!.goTo('Cluster');
+  await ann!.page.getByText('done, and signed').waitFor();
+  assert.deepEqual(faults, []);
+});
+
+test('what one person rejects is not signed', { skip: NO_BROWSER }, async () => {
+  const cleo = people[2]!;
+  const refused = assert.rejects(signed('text', Buffer.from('nonsense')), /cleo has rejected the request/);
+  await visit(cleo, 'bob');
+  await cleo.decide('Reject', /^The text "nonsense"/, ' not for M\u00fcller ');
+  await refused;
+  const log = readFileSync(join(daemons.stateOf('bob'), 'audit.log'), 'utf8');
+  assert.ok(log.includes(JSON.stringify('not for M\\u{fc}ller')));
+
+  const again = assert.rejects(signed('text', Buffer.from('nonsense')), /cleo has rejected the request/);
+  await cleo.page.getByText(/^cleo rejected the same message in .*not for Müller/).waitFor();
+  const { stdout } = await daemons.run('bob', 'requests');
+  assert.match(stdout, /warning: cleo rejected the same message at .*\n +reason: "not for M\\u\{fc\}ller"/);
+  await cleo.decide('Reject', /^The text "nonsense"/);
+  await again;
+});
+
+test('one person freezes a key at all parties, and two lift the freeze', { skip: NO_BROWSER }, async () => {
+  const [ann, ben, cleo] = people as [Approver, Approver, Approver];
+  await visit(cleo, 'charlie');
+  await cleo.goTo('Keys');
+  await cleo.page.getByRole('button', { name: 'Freeze treasury' }).click();
+  await cleo.page.getByRole('button', { name: 'Freeze with passkey' }).click();
+  await cleo.page.getByText('at alice, bob and charlie: nobody can sign').waitFor();
+  await assert.rejects(signed('text', Buffer.from('late')), {
+    code: 'REJECTED',
+    message: /frozen at alice by cleo/,
+  });
+  assert.match((await daemons.run('bob', 'status')).stdout, /\nFrozen: +treasury: by cleo, since /);
+
+  const lifted = daemons.run('alice', 'keys', 'unfreeze', 'treasury');
+  for (const [person, party] of [
+    [ann, 'alice'],
+    [ben, 'bob'],
+  ] as const) {
+    await visit(person, party);
+    await person.decide('Approve', /^The lifting of cleo's freeze of the key treasury/);
+  }
+  assert.match((await lifted).stdout, /✓ Unfrozen/);
+  // The key has these words, and so has the request until it ends.
+  await cleo.page.getByText('frozen by').first().waitFor({ state: 'detached' });
+  await cleo.goTo('Cluster');
+  await cleo.page.getByText(/the freeze of the key \w+ by cleo is lifted/).waitFor();
+  assert.deepEqual(faults, []);
+});
+
+test('a holder outside the proposed quorum shows a request, with its note as text', {
+  skip: NO_BROWSER,
+}, async () => {
+  const ann = people[0]!;
+  const items = [{ kind: 'text' as const, message: Buffer.from('rent') }];
+  const note = '<b>checked</b> \u202eby ben';
+  const result = requestOperation({ socket: daemons.socketOf('alice') }, 'sign', { items }, { note });
+  await visit(ann, 'charlie');
+  await ann.page.getByText('any quorum that has approved; proposed: alice and').waitFor();
+  const shown = ann.page.getByRole('definition').filter({ hasText: 'The asker’s own word' });
+  assert.equal(await shown.getByRole('blockquote').textContent(), '<b>checked</b> \\u{202e}by ben');
+  await ann.decide('Approve', /rent/);
+  assert.equal((await result).signatures?.length, 1);
+  assert.deepEqual(faults, []);
+});
+
+test('each of many requests can be reached and approved', { skip: NO_BROWSER }, async () => {
+  const ann = people[0]!;
+  const { page } = ann;
+  const results: Promise<unknown>[] = [];
+  for (let number = 1; number <= 22; number += 1) {
+    results.push(signed('text', Buffer.from(`bill ${number}.`)).catch(() => 'rejected'));
+    await until(async () => (await daemons.requests('bob')).length === number, 'the request at bob');
+  }
+  await visit(ann, 'bob');
+  await page.getByText('Page 1 of 2. 2 other requests are open.').waitFor();
+  assert.deepEqual(await namelessControls(page), []);
+  await page.getByRole('button', { name: 'Next' }).click();
+  await ann.decide('Approve', /bill 22\./);
+  assert.notEqual(await results[21], 'rejected');
+  await page.getByRole('searchbox').fill('BILL 7.');
+  await page.keyboard.press('Enter');
+  await page.getByText('Page 1 of 1 of the search.').waitFor();
+  await ann.decide('Approve', /bill 7\./);
+  assert.notEqual(await results[6], 'rejected');
+  await page.getByText('No open request has that text.').waitFor();
+  await daemons.order('bob', 'reject', { from: 'alice' });
+  await Promise.all(results);
+  assert.deepEqual(faults, []);
+});
+
+test('a console that lies gets one approval, which counts for that console alone', {
+  skip: NO_BROWSER,
+}, async () => {
+  // Alice's server shows a text, and has the passkeys sign that they approve a payment.
+  const ended = Promise.allSettled([
+    signed('ethereum', payment(99)),
+    signed('text', Buffer.from('good morning')),
+  ]);
+  const [theft, text] = await until(async () => {
+    const requests = await daemons.requests('bob');
+    const of = (word: string) => requests.find(({ contents }) => contents[0]?.includes(word))?.id;
+    const [first, second] = [of('9.9 ETH'), of('good morning')];
+    return first === undefined || second === undefined ? undefined : ([first, second] as const);
+  }, 'both requests are at bob');
+  const stolen: PersonalApproval[] = [];
+  for (const person of people.slice(0, 2)) {
+    await visit(person, 'alice');
+    await person.page.route('**/challenge', (route) =>
+      route.continue({ postData: JSON.stringify({ id: theft, decision: 'approved' }) }),
+    );
+    await person.page.route('**/give-approval', (route) => {
+      stolen.push(route.request().postDataJSON().approval);
+      return route.fulfill({ json: { decision: 'waiting' } });
+    });
+    await person.decide('Approve', /good morning/);
+    await person.page.unrouteAll();
+  }
+  for (const approval of stolen) {
+    await assert.rejects(
+      daemons.order('bob', 'give-approval', { id: text, approval }),
+      /signed another request/,
+    );
+    const { decision } = await daemons.order('bob', 'give-approval', { id: theft, approval });
+    assert.equal(decision, 'waiting');
+  }
+  for (const self of ['alice', 'bob']) {
+    const { given, verdicts } = await until(async () => {
+      const explained = await daemons.order(self, 'explain', { id: theft });
+      return explained.given.length === 2 ? explained : undefined;
+    }, `${self} has both approvals`);
+    assert.deepEqual([...new Set(given.map(({ console }) => console))], ['alice']);
+    assert.deepEqual(verdicts.find(({ rule }) => rule === 'payments')?.state, 'waits');
+  }
+  for (const id of [theft, text]) await daemons.order('bob', 'reject', { id });
+  for (const { status } of await ended) assert.equal(status, 'rejected');
+});
+
+test('the keyboard is enough, the focus stays, and every control has a name', {
+  skip: NO_BROWSER,
+}, async () => {
+  const ann = people[0]!;
+  const { page } = ann;
+  await visit(ann, 'bob');
+  const first = signed('text', Buffer.from('first'));
+  const approve = page.getByRole('button', { name: 'Approve' });
+  await approve.waitFor();
+  for (let presses = 0; presses < 20 && !(await isFocused(approve)); presses += 1)
+    await page.keyboard.press('Tab');
+  // Another request appears, and what the person is at stays.
+  const second = signed('text', Buffer.from('second'));
+  await page.getByRole('heading', { name: 'second' }).waitFor();
+  assert.ok(await isFocused(approve.first()));
+  await page.keyboard.press('Enter');
+  const dialogue = page.getByRole('dialog', { name: 'Approve this request?' });
+  await dialogue.waitFor();
+  assert.deepEqual(await namelessControls(page), []);
+  await page.keyboard.press('Escape');
+  await dialogue.waitFor({ state: 'detached' });
+  assert.ok(await isFocused(approve.first()), 'the focus is where it was');
+  assert.deepEqual(await namelessControls(page), []);
+  await page.keyboard.press('Enter');
+  await page.keyboard.press('Tab');
+  assert.ok(await isFocused(dialogue.getByRole('button', { name: 'Approve with passkey' })));
+  await page.keyboard.press('Enter');
+  await first;
+  await ann.decide('Approve', /second/);
+  await second;
+  assert.deepEqual(faults, []);
+});
+
+const isFocused = (control: Locator): Promise<boolean> =>
+  control.first().evaluate((element) => element === element.ownerDocument.activeElement);
+
+/** Roles of the controls that a screen reader could not name. */
+async function namelessControls(page: Page): Promise<unknown[]> {
+  const devTools = await page.context().newCDPSession(page);
+  const { nodes } = await devTools.send('Accessibility.getFullAXTree');
+  const controls = nodes.filter(({ properties = [] }) => properties.some(({ name }) => name === 'focusable'));
+  assert.ok(controls.length > 2);
+  return controls.filter(({ name }) => !name?.value).map(({ role }) => role?.value);
+}

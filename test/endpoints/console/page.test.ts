@@ -1,0 +1,141 @@
+// The console in a real browser: what people see of requests, keys and links, while it changes.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { before, test } from 'node:test';
+import type { BrowserContext, Page } from 'playwright-core';
+import { STYLE } from '#src/endpoints/console/style.js';
+import { freePort, HOST } from '../../network/node.js';
+import { ETHEREUM } from '../../support/corpus/ethereum.js';
+import { DaemonProcesses } from '../../support/daemons/daemon-processes.js';
+import { clusterFolders } from '../../support/processes/cluster-folder.js';
+import { goTo, NO_BROWSER, newBrowser, newPage } from '../../support/programs/browser.js';
+
+const PARTIES = ['alice', 'bob'];
+const makeFolder = clusterFolders();
+let daemons: DaemonProcesses;
+const faults: string[] = [];
+
+async function openPage(context: BrowserContext, link: string, faults: string[]): Promise<Page> {
+  const page = await newPage(context, faults);
+  await page.goto(link);
+  return page;
+}
+
+const linkOf = async (party: string): Promise<string> => (await daemons.order(party, 'console', {})).link;
+
+before(async () => {
+  if (NO_BROWSER) return;
+  const { cwd } = await makeFolder('page', PARTIES, { multiplication: 'ot' });
+  const port = await freePort();
+  daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
+    presignatures: 0,
+    console: self === 'bob' ? { address: `${HOST}:${port}` } : undefined,
+  }));
+  await daemons.startAll();
+});
+
+test('requests appear, and end, without a reload, with all that they say', { skip: NO_BROWSER }, async () => {
+  const page = await openPage(await newBrowser(), await linkOf('bob'), faults);
+  await page.getByText('No requests are open.').waitFor();
+  assert.equal(new URL(page.url()).hash, '', 'the secret of the link is not kept');
+  const made = daemons.request('alice', 'keygen', { name: 'releases', kinds: ['text'] });
+  await page.getByRole('heading', { name: /^Make a key named releases/ }).waitFor();
+  await page.getByRole('status').filter({ hasText: 'New request' }).waitFor();
+  await daemons.approve(['bob']);
+  await made;
+  await goTo(page, 'Keys');
+  await page.getByRole('heading', { name: 'releases', exact: true }).waitFor();
+
+  await goTo(page, 'Requests');
+  // Markup, and characters that turn the text around.
+  const message = Buffer.from('<img src=x onerror=alert(1)>\n\u202eevil');
+  const signed = daemons.request('alice', 'sign', { items: [{ kind: 'text', message }] });
+  await page
+    .getByRole('definition')
+    .filter({ hasText: '<img src=x onerror=alert(1)>\n\\u{202e}evil' })
+    .waitFor();
+  await daemons.approve(['bob']);
+  await signed;
+  await page.getByText('No requests are open.').waitFor();
+  await goTo(page, 'Cluster');
+  await page.getByText('this party gives out its share').waitFor();
+  assert.deepEqual(faults, []);
+});
+
+test('a deleted key says what is lost, and then when', { skip: NO_BROWSER }, async () => {
+  const page = await openPage(await newBrowser(), await linkOf('bob'), faults);
+  const asked = daemons.request('alice', 'delete', { key: 'releases' });
+  await page.getByRole('heading', { name: /^The deletion of the key releases, 30 days after/ }).waitFor();
+  await page.getByText('nobody can sign with the key or its derived keys any more').waitFor();
+  await daemons.approve(['bob']);
+  await asked;
+  await goTo(page, 'Keys');
+  await page.getByText('nothing: it is deleted for good on').waitFor();
+  const cancelled = daemons.request('alice', 'terms', { key: 'releases', state: 'enabled' });
+  await daemons.approve(['bob']);
+  await cancelled;
+  await page.getByText('text, on P-256').waitFor();
+  assert.deepEqual(faults, []);
+});
+
+test('a request says first what is grave about it', { skip: NO_BROWSER }, async () => {
+  const made = daemons.request('alice', 'keygen', {
+    name: 'treasury',
+    curve: 'secp256k1',
+    kinds: ['ethereum'],
+  });
+  await daemons.approve(['bob']);
+  await made;
+  const page = await openPage(await newBrowser(), await linkOf('bob'), faults);
+  const { message } = ETHEREUM['a deployment']!;
+  const signed = daemons.request('alice', 'sign', {
+    key: 'treasury',
+    items: [{ kind: 'ethereum', message }],
+  });
+  await page.locator('.content > :first-child').filter({ hasText: 'Grave: a new contract' }).waitFor();
+  await daemons.approve(['bob']);
+  await signed;
+  assert.deepEqual(faults, []);
+});
+
+test('a narrow window needs no scrolling to the side', { skip: NO_BROWSER }, async () => {
+  const page = await openPage(await newBrowser(320), await linkOf('bob'), faults);
+  await goTo(page, 'Keys');
+  await page.getByRole('heading', { name: 'releases', exact: true }).waitFor();
+  assert.equal(await page.evaluate('document.documentElement.scrollWidth'), 320);
+  assert.deepEqual(faults, []);
+});
+
+test('a window whose link was used says what to do', { skip: NO_BROWSER }, async () => {
+  const link = await linkOf('bob');
+  const first = await openPage(await newBrowser(), link, faults);
+  await first.getByRole('heading', { name: 'Requests' }).waitFor();
+  const second = await openPage(await newBrowser(), link, []);
+  await second.getByText('someone has used this link before').waitFor();
+  await first.getByText('you are signed out').waitFor();
+  await first.getByText('ecdsa-mpc console').waitFor();
+});
+
+test('texts stand out from the paper, by day and by night', () => {
+  for (const palette of STYLE.split('prefers-color-scheme: dark')) {
+    const colours = new Map(
+      [...palette.matchAll(/--([a-z-]+): (#[0-9a-f]{6});/g)].map(([, name, colour]) => [name, colour!]),
+    );
+    for (const text of ['ink', 'quiet', 'accent', 'warning'])
+      assert.ok(contrast(colours.get(text)!, colours.get('paper')!) >= 4.5, text);
+    assert.ok(contrast(colours.get('on-accent')!, colours.get('accent')!) >= 4.5);
+  }
+});
+
+/** WCAG 2.2, contrast ratio. */
+function contrast(one: string, other: string): number {
+  const luminance = (colour: string): number => {
+    const [red, green, blue] = [1, 3, 5].map((at) => {
+      const part = Number.parseInt(colour.slice(at, at + 2), 16) / 255;
+      return part <= 0.04045 ? part / 12.92 : ((part + 0.055) / 1.055) ** 2.4;
+    });
+    return 0.2126 * red! + 0.7152 * green! + 0.0722 * blue!;
+  };
+  const [dark, light] = [luminance(one), luminance(other)].sort((a, b) => a - b);
+  return (light! + 0.05) / (dark! + 0.05);
+}

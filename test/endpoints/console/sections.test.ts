@@ -1,0 +1,315 @@
+// The routes of the pages People and rules, Keys and Cluster, at daemons in memory: who may propose and suspend, and what is shown.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { systemClock } from '#src/core/clock.js';
+import { Awaited } from '#src/endpoints/console/awaited.js';
+import { SECTIONS } from '#src/endpoints/console/sections/all.js';
+import { chartOf } from '#src/endpoints/console/sections/cluster.js';
+import type { Found } from '#src/endpoints/console/sections/history.js';
+import type { KeysView } from '#src/endpoints/console/sections/keys.js';
+import type { PeopleView } from '#src/endpoints/console/sections/people.js';
+import { MAX_HOURLY, MAX_OPEN, type Preview } from '#src/endpoints/console/sections/proposals.js';
+import { MAX_CHALLENGES, type SuspensionChallenge } from '#src/endpoints/console/sections/suspending.js';
+import { type ConsoleState, Snapshot } from '#src/endpoints/console/state.js';
+import { printId } from '#src/protocol/key-share.js';
+import { Service } from '#src/service/service.js';
+import type { Entry } from '#src/storage/history/entry.js';
+import { DEFAULT_TERMS } from '#src/storage/keystore/terms.js';
+import {
+  Authenticator,
+  CONSOLES,
+  PEOPLE,
+  type PolicyFile,
+  policyFile,
+} from '../../support/approvals/approvals.js';
+import { freezeAt, isFrozen } from '../../support/approvals/freezes.js';
+import { approveAt, decisionAt, firstUseAt } from '../../support/approvals/people.js';
+import { giveFreeze } from '../../support/approvals/statements.js';
+import { type DaemonSettings, DaemonsWithKey, nobody, recordsOf } from '../../support/daemons/daemons.js';
+import { testKey } from '../../support/storage/stored-keys.js';
+import { until } from '../../support/until.js';
+
+const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
+after(() => shared[Symbol.dispose]());
+
+const ROUTES = new Map(SECTIONS.flatMap(({ routes }) => Object.entries(routes)));
+type Person = keyof typeof PEOPLE;
+
+async function start(change: (file: PolicyFile) => unknown = () => {}, settings: DaemonSettings = {}) {
+  const file = policyFile();
+  change(file);
+  const { daemons, sharing } = await shared.make();
+  await daemons.startAll({ policy: JSON.stringify(file), facts: true, ...settings });
+  const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
+  const service = new Service({ ...alice, approvals: alice.waiting, status: () => ({ links: [] }) as never });
+  /** Calls a route of alice's console. */
+  const call = async <T>(route: string, person?: string, order: object = {}, params = {}): Promise<T> =>
+    (await ROUTES.get(route)!({
+      service,
+      order: { ...order },
+      params,
+      person,
+      user: nobody(),
+      check() {},
+    })) as T;
+  const propose = async (person: string | undefined, edit: object): Promise<{ id: string }> => {
+    const { hash } = await call<Preview>('POST /proposals/preview', person, edit);
+    return await call('POST /proposals', person, { ...edit, hash });
+  };
+  const signedSuspension = async (person: Person, name: string, origin = CONSOLES.alice) => {
+    const route = 'POST /people/:name/suspension-challenge';
+    const { challenge, nonce } = await call<SuspensionChallenge>(route, undefined, {}, { name });
+    const decided = { person, decision: 'approved', until: 0, policy: '0'.repeat(64) } as const;
+    const made = PEOPLE[person].approve(decided.policy, decided, { origin, clientData: { challenge } });
+    const { credential, authenticatorData, clientData, signature } = made;
+    return { person, nonce, credential, authenticatorData, clientData, signature };
+  };
+  const suspend = (name: string, signed: object) =>
+    call('POST /people/:name/suspension', undefined, signed, { name });
+  return {
+    daemons,
+    key: printId(sharing.keyId),
+    alice,
+    bob,
+    service,
+    call,
+    propose,
+    signedSuspension,
+    suspend,
+  };
+}
+
+const payee = (number: number) => ({ edit: 'add-payee', address: `0x${String(number).padStart(40, '0')}` });
+const forbidden = (message: RegExp) => ({ code: 'FORBIDDEN', message });
+
+test('a proposal changes nothing until people approve it, and the logs name who has made it', async () => {
+  const { daemons, alice, bob, propose } = await start();
+  const { id } = await propose('cleo', { ...payee(1), name: 'Acme Ltd' });
+  const hasPayee = (self: string) =>
+    daemons.at(self).context.policyApprovals.file.policy!.text.includes('Acme');
+  await until(() => bob.context.policyApprovals.isWaiting(id), 'the proposal waits at bob');
+  assert.ok(!daemons.homes.parties.some(hasPayee));
+  assert.ok(alice.daemon.lasting.find(id));
+  await approveAt(alice, bob);
+  await until(() => daemons.homes.parties.every(hasPayee), 'the payee at all parties');
+  assert.match(recordsOf(daemons, 'bob').join(), /Proposed by cleo at the console of alice/);
+});
+
+test('only a person who has signed in and is not suspended can propose, and only where people decide', async () => {
+  const { alice, call, propose } = await start();
+  await assert.rejects(propose(undefined, payee(1)), forbidden(/^only a person who has signed in/));
+  await assert.rejects(call('POST /proposals', undefined, payee(1)), forbidden(/signed in/));
+  await assert.rejects(
+    call('POST /proposals/lifting', undefined, { key: 'a', id: 'b' }),
+    forbidden(/signed in/),
+  );
+  alice.context.statements.prohibitions.suspend('cleo', true);
+  await assert.rejects(propose('cleo', payee(1)), forbidden(/^cleo is suspended/));
+  alice.context.statements.prohibitions.suspend('bea', true);
+  await assert.rejects(
+    propose('ann', payee(1)),
+    forbidden(/^no rule lets people approve .* only 1 can be given/),
+  );
+  alice.context.policyApprovals.isInForce = false;
+  await assert.rejects(propose('ann', payee(1)), forbidden(/does not decide at alice/));
+});
+
+test('a proposal gets around neither `asks` nor `from`', async () => {
+  const { propose } = await start((file) => {
+    file.people.ann!.asks = 'bob';
+    file.people.cleo!.asks = 'alice';
+    file.rules[1]!.from = 'alice';
+  });
+  await assert.rejects(propose('ann', payee(1)), forbidden(/^ann operates bob/));
+  await assert.rejects(propose('bea', payee(1)), forbidden(/leaves proposals to the operators of alice/));
+  await propose('cleo', payee(1));
+});
+
+test('a person proposes only what they have seen', async () => {
+  const { call } = await start();
+  const { hash } = await call<Preview>('POST /proposals/preview', 'ann', payee(1));
+  await assert.rejects(call('POST /proposals', 'ann', { ...payee(2), hash }), /has changed since/);
+});
+
+test('nobody floods the consoles with proposals', async () => {
+  const { alice, propose } = await start();
+  const many = await Promise.allSettled(Array.from({ length: 8 }, (_, at) => propose('ann', payee(at))));
+  assert.equal(many.filter(({ status }) => status === 'fulfilled').length, MAX_OPEN);
+  await assert.rejects(propose('ann', payee(9)), forbidden(/proposals of ann are open/));
+  for (let at = 0; at < MAX_HOURLY; at += 1) {
+    const { id } = await propose('bea', payee(at));
+    await until(() => alice.context.policyApprovals.isWaiting(id), 'the proposal waits');
+    alice.context.statements.decide(id, decisionAt(alice, 'bea', id, { decision: 'rejected' }));
+    await until(() => alice.daemon.initiator.find(id) === undefined, 'the proposal has ended');
+  }
+  await assert.rejects(propose('bea', payee(1)), forbidden(/within an hour/));
+});
+
+test('a new person needs a passkey that two consoles have seen, and faulty input is named', async () => {
+  const { alice, call } = await start();
+  const look = (edit: object) => call<Preview>('POST /proposals/preview', 'ann', edit);
+  const fingerprint = alice.daemon.exchange.enrol(firstUseAt(alice, 'dan', new Authenticator()));
+  const person = { edit: 'add-person', fingerprint, groups: [], asks: [] };
+  await assert.rejects(look(person), /was not used at the consoles of two parties/);
+  await assert.rejects(look({ ...person, fingerprint: 'ab' }), /knows no new passkey/);
+  await assert.rejects(look({ edit: 'add-payee', address: '0x12' }), /is no address/);
+  await assert.rejects(look({ edit: 'add-rule' }), { code: 'USAGE' });
+  const contract = { edit: 'add-contract', chain: 1, address: payee(7).address, name: 'Vault' };
+  await assert.rejects(look({ ...contract, abi: '{"a": 1}' }), /has no ABI/);
+  await assert.rejects(look({ ...contract, abi: '['.repeat(100_000) }), { code: 'CONFIG' });
+});
+
+test('the lifting of a freeze can be proposed', async () => {
+  const { alice, bob, key, call } = await start();
+  const freeze = freezeAt(alice, 'cleo', key);
+  giveFreeze(alice, freeze);
+  await until(() => isFrozen(bob, key), 'frozen at bob');
+  await call('POST /proposals/lifting', 'cleo', { key, id: freeze.id });
+  await approveAt(alice, bob);
+  await until(() => !isFrozen(alice, key) && !isFrozen(bob, key), 'the freeze is lifted');
+});
+
+test('a suspension needs a fresh signature for that person, at this console', async () => {
+  let ahead = 0;
+  const clock = { ...systemClock, millis: () => systemClock.millis() + ahead };
+  const { daemons, alice, bob, signedSuspension, suspend } = await start(undefined, { clock });
+  await assert.rejects(
+    suspend('bea', await signedSuspension('ann', 'cleo')),
+    forbidden(/has signed another/),
+  );
+  await assert.rejects(
+    suspend('cleo', await signedSuspension('ann', 'cleo', CONSOLES.bob)),
+    /another console/,
+  );
+  const old = await signedSuspension('ann', 'cleo');
+  ahead += 5 * 60_000;
+  await assert.rejects(suspend('cleo', old), /too old/);
+  assert.equal(alice.context.statements.suspended.size, 0);
+  const signed = await signedSuspension('ann', 'cleo');
+  await suspend('cleo', signed);
+  await until(() => bob.context.statements.suspended.has('cleo'), 'cleo is suspended at bob');
+  assert.match(recordsOf(daemons, 'alice', 'suspension').join(), /ann has asked for it with a passkey/);
+  alice.context.statements.prohibitions.suspend('cleo', false);
+  await assert.rejects(suspend('cleo', signed), /is used/);
+});
+
+test('one passkey cannot suspend everybody, and a suspended one nobody', async () => {
+  const { signedSuspension, suspend } = await start();
+  await suspend('cleo', await signedSuspension('ann', 'cleo'));
+  await assert.rejects(
+    suspend('bea', await signedSuspension('ann', 'bea')),
+    forbidden(/too few would be left/),
+  );
+  await assert.rejects(
+    suspend('ann', await signedSuspension('cleo', 'ann')),
+    forbidden(/: cleo is suspended/),
+  );
+  await suspend('bea', await signedSuspension('bea', 'bea'));
+});
+
+test('one passkey cannot suspend half of a larger team', async () => {
+  const { signedSuspension, suspend } = await start((file) => {
+    for (const name of ['dan', 'eve', 'fay']) file.people[name] = { passkeys: [new Authenticator().passkey] };
+  });
+  for (const name of ['dan', 'eve']) await suspend(name, await signedSuspension('ann', name));
+  await assert.rejects(
+    suspend('fay', await signedSuspension('ann', 'fay')),
+    forbidden(/too few would be left/),
+  );
+});
+
+test('nobody voids the challenge for their own suspension by asking for many', async () => {
+  const { call, signedSuspension, suspend } = await start();
+  const signed = await signedSuspension('ann', 'cleo');
+  for (let at = 0; at < 5 * MAX_CHALLENGES; at += 1)
+    await call('POST /people/:name/suspension-challenge', 'cleo', {}, { name: 'ann' });
+  await suspend('cleo', signed);
+});
+
+test('the title of a lot says what is asked for, and leaves the names of the keys to the fields', async () => {
+  const { alice, bob, service, call } = await start((file) =>
+    file.rules.push({ name: 'new shares', operation: 'refresh', approvals: 2 }),
+  );
+  const title = 'refresh the shares of many keys: 1 key held by 2 of alice, bob, charlie';
+  const asked = service.ask('refresh-all', {}, { ...nobody(), authorise: <T>(whole: T): T => whole });
+  const shown = await until(async () => {
+    const snapshot = await Snapshot.of(service, new Awaited(alice.context));
+    const { json } = await snapshot.stateFor({ page: 1, find: '', person: 'ann' });
+    const { requests, forMe }: ConsoleState = JSON.parse(json());
+    return requests.find(({ id }) => forMe.includes(id));
+  }, 'the lot waits for ann');
+  assert.deepEqual(shown.contents, [title]);
+  await approveAt(alice, bob);
+  await (await asked).outcome;
+  const row = await until(
+    async () => (await call<Found>('GET /history-page')).rows.find(({ id }) => id === shown.id),
+    'the lot in the history',
+  );
+  assert.ok(title.startsWith(row.title), row.title);
+});
+
+test('a limit shows what the daemon counts, and nothing below zero', async () => {
+  const { alice, call } = await start((file) =>
+    Object.assign(file.rules[0]!, { perDay: '1000000', feesPerDay: '0.5' }),
+  );
+  alice.context.policyApprovals.spent = (_, sum) => (sum === 'fee' ? '0.75' : '250000.25');
+  const { policy } = await call<PeopleView>('GET /people');
+  assert.deepEqual(policy!.rules[0]!.limits, [
+    { sum: 'amount', unit: 'USDC', most: '1,000,000', spent: '250,000.25', left: '749,999.75', share: 0.749 },
+    { sum: 'fee', unit: 'ETH', most: '0.5', spent: '0.75', left: '0', share: 0 },
+  ]);
+});
+
+test('each of more than a hundred keys is on a page, is found, and can be frozen', async () => {
+  const { alice, call } = await start();
+  for (let index = 0; index < 105; index += 1) {
+    using share = testKey().share(0);
+    alice.keystore.addSharing(share, 'keygen', undefined, { ...DEFAULT_TERMS, name: `key-${index}` });
+    alice.keystore.confirmSharing(share.sharing.keyId, share.sharing.shid);
+  }
+  const list = (order: object) => call<KeysView>('GET /keys', undefined, order);
+  const pages = await Promise.all([1, 2, 3, 4, 5, 6].map((page) => list({ page })));
+  const keys = pages.flatMap((page) => page.keys);
+  assert.equal(new Set(keys.map(({ keyId }) => keyId)).size, 106);
+  assert.deepEqual([keys[10]!.name, keys[105]!.holders], ['key-10', '2 of alice, bob, charlie']);
+  assert.ok(keys.every(({ sharesSince }) => sharesSince !== undefined));
+  assert.equal((await list({ find: 'KEY-10' })).found, 6);
+  const last = printId(alice.keystore.list().at(-1)!.keyId);
+  assert.equal((await list({ find: last.slice(0, 8) })).keys[0]!.keyId, last);
+  giveFreeze(alice, freezeAt(alice, 'ann', last));
+  const { keys: shown, frozen } = await list({});
+  assert.deepEqual([frozen, shown[0]!.keyId, shown[0]!.frozen?.people[0]?.person], [1, last, 'ann']);
+});
+
+test('the chart counts messages, takes times from the last approval, and reads a bounded number of requests', async () => {
+  const at = (minutes: number) => new Date(Date.UTC(2026, 2, 2, 12, 0, minutes * 60)).toISOString();
+  const message = { kind: 'text', hash: '', bytes: 1 };
+  const entry = (since: number, time: number, more: Partial<Entry> = {}): Entry => ({
+    ...{ id: '', from: 'alice', operation: 'sign', state: 'done', messages: [message] },
+    ...{ since: at(since), time: at(time), ...more },
+  });
+  const entries = [
+    entry(0, 21, { people: [{ person: 'ann', decision: 'approved', time: at(20) }] }),
+    entry(7, 10, { messages: [message, message] }),
+    entry(0, 5, { state: 'rejected' }),
+    entry(0, 4, { operation: 'keygen' }),
+    entry(-70, -68),
+  ];
+  const chart = (most?: number) =>
+    chartOf(() => entries, { span: '24h', offset: 0 }, Date.parse(at(30)), most);
+  const { bars, whole, cutAt } = await chart();
+  assert.deepEqual(bars.at(-1), {
+    from: Date.parse(at(0)),
+    signed: 3,
+    unsigned: 1,
+    median: 60_000,
+    slowest: 180_000,
+  });
+  assert.deepEqual(
+    [bars.length, bars.at(-3)!.signed, whole.signed, whole.median, cutAt],
+    [24, 1, 4, 120_000, undefined],
+  );
+  const cut = await chart(2);
+  assert.deepEqual([cut.cutAt, cut.whole.unsigned], [at(5), 0]);
+});

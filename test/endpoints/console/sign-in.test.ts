@@ -1,0 +1,132 @@
+// Who gets a session at the console by a passkey, what strangers learn, and which sessions push out which.
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { test } from 'node:test';
+import { parseApprovalPolicy } from '#src/approvals/parse.js';
+import type { ApprovalPolicy } from '#src/approvals/policy.js';
+import { Sessions } from '#src/endpoints/console/sessions.js';
+import { SignIn, type SignInChallenge } from '#src/endpoints/console/sign-in.js';
+import {
+  Authenticator,
+  type Ceremony,
+  CONSOLES,
+  PEOPLE,
+  policyFile,
+} from '../../support/approvals/approvals.js';
+import { TestClock } from '../../support/daemons/clock.js';
+
+const policyOf = (file: object): ApprovalPolicy => parseApprovalPolicy(JSON.stringify(file), 'test');
+
+function consoleOfAlice() {
+  const state = { policy: policyOf(policyFile()) as ApprovalPolicy | undefined, suspended: '' };
+  const clock = new TestClock();
+  const signIn = new SignIn({
+    self: 'alice',
+    origin: CONSOLES.alice,
+    clock,
+    random: randomBytes,
+    policy: () => state.policy,
+    isSuspended: (person) => person === state.suspended,
+  });
+  return { state, clock, signIn };
+}
+
+const signed = (
+  { person, ticket, challenge }: SignInChallenge,
+  by = PEOPLE.ann,
+  ceremony: Partial<Ceremony> = {},
+) => ({ person, ticket, ...by.sign(challenge, { origin: CONSOLES.alice, ...ceremony }) });
+
+const TOO_OLD = { code: 'FORBIDDEN', message: /too old, or was used before/ };
+const NO_PASSKEY = {
+  code: 'FORBIDDEN',
+  message: 'that passkey does not sign in under that name at this console',
+};
+
+test('a challenge signs in once, with a passkey of any algorithm', () => {
+  const { signIn } = consoleOfAlice();
+  for (const [person, authenticator] of Object.entries(PEOPLE)) {
+    const challenge = signIn.challenge({ person: ` ${person.toUpperCase()} ` });
+    assert.deepEqual(challenge.passkeys, [authenticator.passkey.id]);
+    const proof = signed(challenge, authenticator);
+    assert.deepEqual(signIn.check(proof), { person, passkey: authenticator.passkey });
+    assert.throws(() => signIn.check(proof), TOO_OLD);
+  }
+});
+
+test('a challenge ends after five minutes', () => {
+  const { signIn, clock } = consoleOfAlice();
+  const proof = signed(signIn.challenge({ person: 'ann' }));
+  clock.pass(5 * 60_000 + 1);
+  assert.throws(() => signIn.check(proof), TOO_OLD);
+});
+
+test('a challenge of an earlier daemon counts for nothing', () => {
+  const proof = signed(consoleOfAlice().signIn.challenge({ person: 'ann' }));
+  assert.throws(() => consoleOfAlice().signIn.check(proof), TOO_OLD);
+});
+
+test('a signature counts for its own challenge, person and console', () => {
+  const { signIn } = consoleOfAlice();
+  const challenge = signIn.challenge({ person: 'ann' });
+  const { ticket } = signIn.challenge({ person: 'ann' });
+  for (const proof of [
+    signed(challenge, PEOPLE.ann, { origin: CONSOLES.bob }),
+    signed(challenge, PEOPLE.ann, { flags: 0x01 }),
+    signed(challenge, PEOPLE.bea),
+    { ...signed(challenge, new Authenticator()), credential: PEOPLE.ann.passkey.id },
+    { ...signed(challenge), ticket },
+    signed(signIn.challenge({ person: 'nobody' })),
+  ])
+    assert.throws(() => signIn.check(proof), NO_PASSKEY);
+  assert.equal(signIn.check(signed(challenge)).person, 'ann', 'failures use up nothing');
+});
+
+test('nobody signs in or stays who is suspended, or whose passkey is gone', () => {
+  const { signIn, state } = consoleOfAlice();
+  const holder = signIn.check(signed(signIn.challenge({ person: 'ann' })));
+  state.suspended = 'ann';
+  assert.throws(() => signIn.check(signed(signIn.challenge({ person: 'ann' }))), /ann is suspended/);
+  assert.equal(signIn.mayStay(holder), false);
+  state.suspended = 'bea';
+  assert.equal(signIn.mayStay(holder), true);
+  const { passkey } = new Authenticator();
+  for (const other of [passkey, { ...passkey, id: holder.passkey.id }]) {
+    const file = policyFile();
+    file.people.ann!.passkeys = [{ ...other }];
+    state.policy = policyOf(file);
+    assert.equal(signIn.mayStay(holder), false);
+  }
+  state.policy = undefined;
+  assert.throws(() => signIn.check(signed(signIn.challenge({ person: 'ann' }))), NO_PASSKEY);
+});
+
+test('a stranger gets a like answer for every name, and voids no challenge', () => {
+  const { signIn } = consoleOfAlice();
+  const real = signIn.challenge({ person: 'ann' });
+  const { passkeys } = signIn.challenge({ person: 'nobody' });
+  assert.deepEqual(
+    passkeys.map(({ length }) => length),
+    [real.passkeys[0]!.length],
+  );
+  assert.deepEqual(consoleOfAlice().signIn.challenge({ person: 'nobody' }).passkeys, passkeys);
+  assert.notDeepEqual(signIn.challenge({ person: 'somebody' }).passkeys, passkeys);
+  for (let count = 0; count < 1000; count += 1) signIn.challenge({ person: 'ann' });
+  assert.equal(signIn.check(signed(real)).person, 'ann');
+  for (const order of [{}, { person: '' }, { person: 7 }, { person: 'a'.repeat(101) }])
+    assert.throws(() => signIn.challenge(order), { code: 'USAGE' });
+});
+
+test('sessions push out only those of the same person, and end after twelve hours', () => {
+  const clock = new TestClock();
+  const sessions = new Sessions(clock, randomBytes);
+  const open = (person: string): string => sessions.openFor({ person, passkey: PEOPLE.ann.passkey });
+  const others = [sessions.open(sessions.link()), ...Array.from({ length: 300 }, (_, at) => open(`p${at}`))];
+  const own = Array.from({ length: 300 }, () => open('ann'));
+  assert.equal(own.filter((secret) => sessions.find(secret)).length, 16);
+  assert.ok(others.every((secret) => sessions.find(secret)));
+  for (let count = 0; count < 300; count += 1) sessions.open(sessions.link());
+  assert.ok(others.slice(1).every((secret) => sessions.find(secret)));
+  clock.pass(12 * 3_600_000);
+  assert.equal(sessions.find(own.at(-1)!), undefined);
+});

@@ -1,0 +1,81 @@
+// JSON-RPC for Ethereum: what one client can get of other clients' keys and requests, of memory, and of time.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { MAX_ANSWER_BYTES } from '#src/endpoints/http/ethereum/node.js';
+import { Accounts } from '#src/service/ethereum/accounts.js';
+import { JsonRpcEndpoint, PAYEE, REJECTED } from '../../support/daemons/json-rpc.js';
+import { APPROVED } from '../../support/daemons/lasting.js';
+import { until } from '../../support/until.js';
+
+const endpoint = await JsonRpcEndpoint.open();
+const { node, pair } = endpoint;
+const add = (name: string, more: object = {}) =>
+  pair.alice.clients.add({ name, keys: ['treasury'], may: ['sign'], ...more });
+
+test('a client with a path pays from its own accounts only, whatever others have listed', async () => {
+  const client = add('shop', { path: ['7/*'] });
+  const pay = async (path: string, at: string) => {
+    const [from] = await endpoint.result('eth_accounts', [], { at: `1?path=${path}` });
+    return await endpoint.call('eth_sendTransaction', [{ from, to: PAYEE }], { client, at });
+  };
+  // The client may see the extended key of 7, and may not sign with that key.
+  for (const path of ['m', '8/0', '7']) {
+    assert.equal(
+      (await endpoint.call('eth_accounts', [], { client, at: `1?path=${path}` })).error?.code,
+      4100,
+    );
+    for (const at of ['1', `1?path=${path}`]) assert.equal((await pay(path, at)).error?.code, 4100);
+  }
+  assert.equal(node.calls.length, 0);
+  assert.equal((await pay('7/3', '1')).result, node.taken[0]!.hash);
+});
+
+test('a client neither joins, sees nor withdraws the request of another one', async (t) => {
+  t.after(() => Object.assign(endpoint, { decision: APPROVED }));
+  endpoint.decision = undefined;
+  const [client, { from, at }] = [add('other'), await endpoint.newAccount()];
+  const own = endpoint.call('personal_sign', ['hello', from], { at });
+  const [id] = await endpoint.open(1);
+  for (const command of ['request-state', 'cancel'])
+    await assert.rejects(pair.sessionOf(client).run(command, { id }), /no lasting request of that id/);
+  const other = endpoint.call('personal_sign', ['hello', from], { at, client });
+  endpoint.decide((await endpoint.open(2))[1], REJECTED);
+  endpoint.decide(id);
+  assert.deepEqual([(await own).error, (await other).error?.code], [undefined, 4001]);
+});
+
+test('the calls of a batch derive each account once', async (t) => {
+  const [accounts, session] = [new Accounts(), pair.sessionOf(endpoint.client)];
+  const { mock } = t.mock.method(session, 'run');
+  await Promise.all(Array.from({ length: 10 }, () => accounts.list(session, { keys: [], paths: ['9/*'] })));
+  assert.equal(mock.callCount(), 20);
+});
+
+test("a node's answer takes a client's room until the client has read it or has gone", async (t) => {
+  const answer = `{"result":"${'a'.repeat(MAX_ANSWER_BYTES - 100)}"}`;
+  t.after(() => Object.assign(node, { instead: undefined }));
+  node.instead = (method, response) => method === 'eth_getLogs' && response.end(answer);
+  const call = { jsonrpc: '2.0', id: 1, method: 'eth_getLogs' };
+  const unread = await endpoint.begin(JSON.stringify([call, call, call, call]));
+  const refusal = async (client = endpoint.client) =>
+    (await endpoint.call('eth_getLogs', [], { client })).error?.message;
+  assert.match(`${await refusal()}`, /too much at a time/);
+  assert.equal(await refusal(add('reader')), undefined);
+  unread.destroy();
+  await until(async () => (await refusal()) === undefined, 'the room is free');
+});
+
+test('a client has a limited number of open transactions of an account, and others have their own', async () => {
+  endpoint.decision = undefined;
+  await endpoint.serve(true, { transactions: 2 });
+  const { from, at } = await endpoint.newAccount();
+  const order = async (nonce: number, client = endpoint.client) => {
+    const payment = { from, to: PAYEE, nonce, gas: 21_000, gasPrice: 1 };
+    return (await endpoint.call('eth_signTransaction', [payment], { at: `${at}&wait=1s`, client })).error!;
+  };
+  await Promise.all([order(0), order(1)]);
+  const [over, again, other] = await Promise.all([order(2), order(0), order(2, add('late'))]);
+  assert.match(over.message, /^the client has 2 open transactions/);
+  assert.deepEqual([again.code, other.code, endpoint.openNow.length], [-32005, -32005, 3]);
+});

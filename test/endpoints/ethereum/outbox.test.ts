@@ -1,0 +1,422 @@
+// The outbox before anvil: the states of a transaction, and what nodes, reorganisations, freezes and cancellations do to them.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import type { ServerResponse } from 'node:http';
+import { after, beforeEach, test } from 'node:test';
+import { keccak256 } from 'ethers';
+import { wholeLines } from '#src/cli/history-text.js';
+import { storyOf } from '#src/endpoints/console/sections/history-story.js';
+import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
+import { isDefinite } from '#src/service/ethereum/chain-queries.js';
+import { HEAD_START_MILLIS } from '#src/service/ethereum/nonces.js';
+import { TICK_MILLIS } from '#src/service/ethereum/outbox.js';
+import { storedSchema, transactionsOf } from '#src/service/ethereum/transaction-store.js';
+import { CSV_HEAD, csvRows } from '#src/storage/history/csv.js';
+import { nobody } from '../../support/daemons/daemons.js';
+import { CHAIN, JsonRpcEndpoint, PAYEE, REJECTED, type Way } from '../../support/daemons/json-rpc.js';
+import { APPROVED } from '../../support/daemons/lasting.js';
+import { startAnvil } from '../../support/programs/anvil.js';
+import { until } from '../../support/until.js';
+
+const [endpoint, anvil] = await Promise.all([JsonRpcEndpoint.open(), startAnvil(CHAIN)]);
+after(() => anvil.stop());
+const { node, pair } = endpoint;
+let account: { readonly from: string; readonly at: string };
+
+/** The hashes of all that the daemon has sent. */
+let sent: string[];
+/** Answers in the place of anvil. A text is the message of an error. */
+let faults: Record<string, string | ((response: ServerResponse) => unknown)>;
+const SEND = 'eth_sendRawTransaction';
+node.instead = (method, response) => {
+  const { params } = JSON.parse(node.calls.at(-1)!.text);
+  // Besu refuses some transactions with the code that others have for too many calls.
+  const code = method === SEND ? -32005 : -32000;
+  const refuse = (message: string) => response.end(JSON.stringify({ error: { code, message } }));
+  const fault = faults[method];
+  if (method === SEND) sent.push(keccak256(params[0]));
+  if (fault !== undefined) return typeof fault === 'string' ? refuse(fault) : fault(response);
+  return anvil.call(method, ...params).then(
+    (result) => response.end(JSON.stringify({ result })),
+    ({ message }) => refuse(message),
+  );
+};
+
+/** The outbox's time passes only in {@link tick}. */
+const timers = new Set<() => void>();
+const { clock } = pair.alice.context;
+const { after: plan } = clock;
+clock.after = (millis, act) => {
+  if (millis !== TICK_MILLIS) return plan(millis === HEAD_START_MILLIS ? 0 : millis, act);
+  timers.add(act);
+  return { [Symbol.dispose]: () => timers.delete(act) };
+};
+function tick(count = 12): void {
+  for (let n = 0; n < count; n += 1) for (const act of [...timers]) if (timers.delete(act)) act();
+}
+const ticking = (isTrue: () => boolean | Promise<boolean>, what: string) =>
+  until(async () => (await isTrue()) || void tick(), what);
+/** Lets the outbox run several whole rounds. */
+async function rounds(): Promise<void> {
+  const count = () =>
+    node.calls.filter(({ text }) => text.includes(`"${account.from.toLowerCase()}","latest"`)).length;
+  const wanted = count() + 4;
+  await ticking(() => count() >= wanted, 'four rounds');
+}
+
+beforeEach(async () => {
+  timers.clear();
+  [sent, faults, endpoint.decision] = [[], {}, APPROVED];
+  account = await endpoint.newAccount();
+  await anvil.call('evm_setAutomine', true);
+  await anvil.fund(account.from);
+});
+
+const pay = (value: number, fields: object = {}, way: Way = {}) =>
+  endpoint.call('eth_sendTransaction', [{ from: account.from, to: PAYEE, value, ...fields }], {
+    at: account.at,
+    ...way,
+  });
+const store = () => transactionsOf(pair.alice.context);
+const lastId = () => [...pair.alice.daemon.lasting.after()].at(-1)!.id;
+const transactionOf = async (id: string) => (await pair.stateOf(id)).transaction!;
+const becomes = (id: string, state: string) =>
+  ticking(async () => (await transactionOf(id))?.state === state, `the state ${state}`);
+const minedCount = async () => Number(await anvil.call('eth_getTransactionCount', account.from, 'latest'));
+const GWEI = 1_000_000_000;
+const fees = (gwei: number) => ({ maxFeePerGas: gwei * GWEI, maxPriorityFeePerGas: gwei * GWEI });
+
+/** The id of a payment whose first attempt has had no definite answer. */
+async function queued(way?: Way): Promise<string> {
+  faults[SEND] ??= 'context deadline exceeded';
+  const { error } = await pay(1, {}, way);
+  assert.equal(error?.code, -32005);
+  faults = {};
+  return error.data!.request!;
+}
+
+/** The id of a payment that was signed while the node was down. */
+async function unsent(): Promise<string> {
+  endpoint.decision = undefined;
+  const call = pay(1);
+  const [id] = await endpoint.open(1);
+  faults.eth_getTransactionCount = (response) => response.writeHead(503).end();
+  endpoint.decide(id);
+  assert.equal((await call).error?.code, -32005);
+  [faults, endpoint.decision] = [{}, APPROVED];
+  return id!;
+}
+
+/** Uses the account's next nonce without the daemon. */
+async function payElsewhere(): Promise<string> {
+  await anvil.call('anvil_impersonateAccount', account.from);
+  const hash = await anvil.call<string>('eth_sendTransaction', { from: account.from, to: PAYEE });
+  await anvil.call('anvil_mine', '0x9');
+  return hash;
+}
+
+test('only the errors of a check before the pool are definite', () => {
+  const definite = (message: string) => isDefinite(new NodeRefusal(-32000, message, undefined));
+  for (const message of [
+    'insufficient funds for gas * price + value: balance 0, tx cost 1, overshot 1',
+    'intrinsic gas too low',
+    'replacement transaction underpriced',
+    'transaction underpriced: gas tip cap 0, minimum needed 1',
+    'max fee per gas less than block base fee: address 0x1, maxFeePerGas: 1 baseFee: 2',
+    'InsufficientFunds, Account balance: 0',
+    'FeeTooLow, MaxFeePerGas too low',
+    'gas limit reached',
+    'Upfront cost exceeds account balance',
+    'Transaction gas limit exceeds block gas limit',
+    'Gas price below configured minimum gas price',
+  ])
+    assert.ok(definite(message), message);
+  for (const message of [
+    'nonce too low: next nonce 2, tx nonce 1',
+    'Nonce too high',
+    'OldNonce',
+    'transaction invalid, nonce gap',
+    'transaction underpriced',
+    'FeeTooLowToCompete',
+    'txpool is full',
+    'request timed out',
+    'Timeout expired',
+    'failed to publish transaction to any of the forwarding targets',
+  ])
+    assert.ok(!definite(message), message);
+});
+
+test('the request, the history, its CSV and the console tell whether a transaction was mined', async () => {
+  const failing = `0x${'fe'.repeat(20)}`;
+  await anvil.call('anvil_setCode', failing, '0x60006000fd');
+  for (const [nonce, state] of ['mined', 'reverted'].entries()) {
+    const { result: hash } = await pay(1, { to: nonce === 0 ? PAYEE : failing, gas: 50_000 });
+    const id = lastId();
+    await becomes(id, state);
+    const [entry, ...others] = (await pair.run('history', { id }, nobody())).requests;
+    assert.deepEqual([entry?.state, entry?.transaction, others], ['done', { hash, nonce, state }, []]);
+    assert.ok(CSV_HEAD.endsWith(',grave,transactionHash,transactionState\r\n'));
+    assert.ok(csvRows(entry!).endsWith(`,${hash},${state}\r\n`));
+    const line = `transaction ${hash}, nonce ${nonce}: ${state}`;
+    assert.ok(wholeLines(entry!).join().includes(line));
+    assert.deepEqual(storyOf(pair.alice.context, entry!).sending, [line]);
+  }
+});
+
+test('a definite error refuses only on the first attempt', async () => {
+  faults[SEND] = 'Transaction gas limit exceeds block gas limit';
+  assert.equal((await pay(2)).error?.code, -32000);
+  const refused = lastId();
+  // The connection breaks after the bytes have left.
+  faults[SEND] = (response) => {
+    faults[SEND] = 'insufficient funds';
+    response.destroy();
+  };
+  const id = await queued();
+  faults[SEND] = 'insufficient funds';
+  await endpoint.restart();
+  await ticking(async () => (await transactionOf(id)).nodeError !== undefined, 'a further attempt');
+  assert.equal((await transactionOf(id)).state, 'queued');
+  faults = {};
+  await becomes(id, 'mined');
+  assert.deepEqual(
+    [(await pay(1)).result, (await transactionOf(refused)).state, await minedCount()],
+    [sent.at(-1), 'refused', 1],
+  );
+});
+
+test('a transaction that the node forgets keeps its nonce, and is sent again until its block is final', async (t) => {
+  await anvil.call('evm_setAutomine', false);
+  const before = await anvil.call('evm_snapshot');
+  const { result: hash } = await pay(1);
+  const id = lastId();
+  faults[SEND] = 'txpool is full';
+  await anvil.call('anvil_dropTransaction', hash);
+  t.after(() => Object.assign(pair, { ahead: 0 }));
+  pair.ahead = 11_000;
+  await endpoint.result('eth_signTransaction', [{ from: account.from, to: PAYEE }], account);
+  assert.equal(store().ofRequest(lastId())?.head.nonce, '1');
+  await anvil.call('evm_setAutomine', true);
+  faults = {};
+  await becomes(id, 'mined');
+  await rounds();
+  await anvil.call('evm_revert', before);
+  await ticking(async () => (await minedCount()) === 1, 'the transaction is mined again');
+  await anvil.call('anvil_mine', '0x42');
+  await ticking(() => store().signedOf(store().ofRequest(id)!) === undefined, 'the bytes are dropped');
+  assert.deepEqual([(await transactionOf(id)).state, [...new Set(sent)]], ['mined', [hash]]);
+});
+
+test('a stuck payment raises an alert, and only the newest bytes for its nonce are sent again', async () => {
+  await anvil.call('evm_setAutomine', false);
+  await pay(1, fees(5));
+  const slow = lastId();
+  tick(181);
+  assert.match(
+    [...store().problems.values()].join(),
+    new RegExp(`${slow} is not mined: .* nonce 0 and higher fees`),
+  );
+  const { result: hash } = await pay(1, { nonce: 0, ...fees(9) });
+  assert.match((await pay(1, { nonce: 0, ...fees(6) })).error!.message, /refuses it: .*underpriced/);
+  pair.ahead = 16_000;
+  assert.equal((await pay(1, { nonce: 0, ...fees(9) })).result, hash);
+  pair.ahead = 0;
+  assert.equal((await transactionOf(slow)).state, 'sent');
+  sent = [];
+  await anvil.call('anvil_dropTransaction', hash);
+  await anvil.call('evm_setAutomine', true);
+  await becomes(slow, 'replaced');
+  assert.deepEqual([(await transactionOf(slow)).replacedBy, [...new Set(sent)]], [hash, [hash]]);
+});
+
+test('a used nonce replaces a transaction only when the other transaction is seen', async () => {
+  const id = await queued();
+  const other = await payElsewhere();
+  faults.eth_getBlockByNumber = 'pruned';
+  const ordered = store().ofRequest(id)!;
+  const { trouble } = ordered;
+  await ticking(() => ordered.trouble !== trouble || ordered.head.state !== 'queued', 'the search ends');
+  assert.equal((await transactionOf(id)).state, 'queued');
+  faults = {};
+  await becomes(id, 'replaced');
+  assert.match((await pay(1)).error!.message, new RegExp(`${other} has used its nonce 0`));
+});
+
+test('a transaction whose nonce was used before it left is never sent', async () => {
+  const id = await unsent();
+  await payElsewhere();
+  faults.eth_getBlockByNumber = 'pruned';
+  await becomes(id, 'replaced');
+  assert.deepEqual(sent, []);
+});
+
+test('a payment says which one it waits behind, and a gap that stays raises an alert', async () => {
+  endpoint.decision = undefined;
+  const rejected = pay(1);
+  const [first] = await endpoint.open(1);
+  endpoint.decision = APPROVED;
+  faults[SEND] = 'nonce too high';
+  const held = pay(2);
+  await until(() => sent.length === 1, 'the early nonce is offered');
+  const second = lastId();
+  const problem = () => [...store().problems.values()].find((each) => each.includes(second));
+  tick(24);
+  const { error } = await pay(2, {}, { at: `${account.at}&wait=1s` });
+  assert.match(error!.message, new RegExp(`waits behind the request ${first}, which has the nonce 0`));
+  assert.deepEqual(
+    [(await transactionOf(second)).behind, problem(), sent.length],
+    [{ nonce: 0, request: first }, undefined, 1],
+  );
+  endpoint.decide(first, REJECTED);
+  await rejected;
+  await ticking(() => problem()?.includes('waits for the nonce 0') === true, 'the alert');
+  assert.equal((await held).error?.code, -32005);
+  faults = {};
+  await pay(0, { to: account.from });
+  await becomes(second, 'mined');
+  await ticking(() => problem() === undefined, 'the end of the alert');
+});
+
+test('a freeze pauses the sending', async () => {
+  const id = await queued();
+  await pair.run('freeze', { key: 'treasury' }, nobody());
+  await rounds();
+  const whileFrozen = sent.length;
+  await pair.run('freeze', { key: 'treasury', on: false }, nobody());
+  assert.equal(whileFrozen, 1);
+  await becomes(id, 'mined');
+});
+
+test('a cancellation withdraws bytes that never left, and frees their nonce', async () => {
+  const id = await unsent();
+  assert.equal((await endpoint.post('', { withdraws: id })).status, 200);
+  assert.deepEqual([(await pair.stateOf(id)).state, (await transactionOf(id)).state], ['done', 'withdrawn']);
+  const listed = async (order: object) =>
+    (await pair.run('lasting-requests', order, nobody())).requests.at(-1)!.transaction?.state;
+  assert.deepEqual([await listed({}), await listed({ transactions: true })], [undefined, 'withdrawn']);
+  assert.match((await pay(1)).error!.message, /withdrawn before it was sent/);
+  const { result } = await pay(2);
+  assert.deepEqual([sent, (await transactionOf(lastId())).nonce], [[result], 0]);
+});
+
+test('a cancellation after an attempt ends the sending, and leaves the outcome unknown', async () => {
+  const id = await queued();
+  const { params } = JSON.parse(node.calls.findLast(({ method }) => method === SEND)!.text);
+  const { status, text } = await endpoint.post('', { withdraws: id });
+  const transaction = { hash: sent[0], nonce: 0, state: 'queued', stopped: true };
+  assert.deepEqual([status, JSON.parse(text).transaction.stopped], [409, true]);
+  await endpoint.restart();
+  await rounds();
+  for (const _ of [1, 2])
+    assert.deepEqual((await pay(1)).error?.data, { code: 'UNDECIDED', request: id, transaction });
+  assert.equal(sent.length, 1);
+  await anvil.call(SEND, ...params);
+  await becomes(id, 'mined');
+  assert.equal((await pay(1)).result, transaction.hash);
+});
+
+test('a repeated call with a nonce does not undo a cancellation, which also ends what the transaction replaces', async () => {
+  const first = await queued();
+  faults[SEND] = 'context deadline exceeded';
+  const bump = () => pay(1, { nonce: 0, ...fees(9) });
+  await endpoint.post('', { withdraws: (await bump()).error!.data!.request! });
+  await rounds();
+  [faults, sent] = [{}, []];
+  assert.equal((await bump()).error?.data?.code, 'UNDECIDED');
+  await rounds();
+  assert.deepEqual([sent, (await transactionOf(first)).stopped], [[], true]);
+});
+
+for (const value of [1, 2])
+  test(`a caller that retries gets ${value === 1 ? 'the hash of a speed-up' : 'an error after another payment'}`, async () => {
+    const id = await queued();
+    const { result: hash } = await pay(value, { nonce: 0, ...fees(9) });
+    await becomes(id, 'replaced');
+    assert.deepEqual([(await pay(1)).result, await minedCount()], [value === 1 ? hash : undefined, 1]);
+  });
+
+test('a transaction is not sent once its key is gone', async ({ mock }) => {
+  const id = await queued();
+  mock.method(pair.alice.context.store, 'key', () => undefined);
+  await rounds();
+  assert.deepEqual([(await transactionOf(id)).stopped, sent.length], [true, 1]);
+});
+
+test('a used nonce whose transaction is unknown hides no gap', async () => {
+  await queued();
+  await payElsewhere();
+  faults.eth_getBlockByNumber = 'pruned';
+  await pay(1, { nonce: 2, ...fees(9) });
+  const wanted = `${lastId()} waits for the nonce 1`;
+  await ticking(() => [...store().problems.values()].join().includes(wanted), 'the alert');
+});
+
+test('a pending transaction hides no gap above it', async () => {
+  await anvil.call('evm_setAutomine', false);
+  await pay(1);
+  await pay(1, { nonce: 2 });
+  const wanted = `${lastId()} waits for the nonce 1`;
+  await ticking(() => [...store().problems.values()].join().includes(wanted), 'the alert');
+});
+
+test('a transaction of version 0.3.0 that the node has forgotten frees its nonce', async () => {
+  await anvil.call('evm_setAutomine', false);
+  const { result: hash } = await pay(1);
+  const ordered = store().ofRequest(lastId())!;
+  const shelf = pair.alice.context.journal.shelf('ethereum transactions', storedSchema);
+  shelf.put(ordered.id, { ...shelf.get(ordered.id)!, signed: undefined });
+  await anvil.call('anvil_dropTransaction', hash);
+  await ticking(() => ordered.head.final === true, 'the end of the watch');
+  pair.ahead = 11_000;
+  await pay(2);
+  pair.ahead = 0;
+  assert.equal((await transactionOf(lastId())).nonce, 0);
+});
+
+test('the removal of its client ends the sending of a transaction', async () => {
+  const id = await queued({
+    client: pair.alice.clients.add({ name: 'leaving', keys: ['treasury'], may: ['sign'] }),
+  });
+  pair.alice.clients.remove('leaving');
+  await rounds();
+  assert.deepEqual([(await transactionOf(id)).stopped, sent.length], [true, 1]);
+});
+
+test('the orders of version 0.3.0 enter the outbox, and count as offered', async () => {
+  const { result: hash } = await pay(7);
+  const ended = lastId();
+  await becomes(ended, 'mined');
+  endpoint.decision = undefined;
+  faults[SEND] = 'request timed out';
+  const call = pay(1);
+  const [open = ''] = await endpoint.open(1);
+  const shelf = pair.alice.context.journal.shelf('ethereum transactions', storedSchema);
+  const stored = [ended, open].map((id) => shelf.get(store().ofRequest(id)!.id)!);
+  endpoint.decide(open);
+  await call;
+  for (const {
+    head: { request: _, state: _state, offered: _offered, block: _block, final: _final, ...head },
+    body,
+  } of stored)
+    shelf.put(head.idempotencyKey, { head, body });
+  faults[SEND] = 'insufficient funds';
+  await endpoint.restart();
+  await ticking(async () => (await transactionOf(open))?.nodeError !== undefined, 'a further attempt');
+  faults = {};
+  await becomes(open, 'mined');
+  await becomes(ended, 'mined');
+  assert.deepEqual([...new Set(sent)], [hash, (await pay(1)).result]);
+});
+
+test('after a start, peers get a moment to report a freeze before anything is sent', async () => {
+  const id = await queued();
+  const asked = (method: string) =>
+    node.calls.filter(({ text }) => text.includes(`"${method}","params":["${sent[0]}"`)).length;
+  const before = asked('eth_getTransactionByHash');
+  pair.daemons.kill('bob');
+  await endpoint.restart();
+  await until(() => asked('eth_getTransactionByHash') > before, 'the first round');
+  for (const _ of [1, 2, 3]) await endpoint.result('eth_blockNumber');
+  assert.equal(sent.length, 1);
+  await becomes(id, 'mined');
+});

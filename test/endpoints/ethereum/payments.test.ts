@@ -1,0 +1,442 @@
+// eth_sendTransaction pays exactly once, whatever callers, people, the node and the daemon do meanwhile.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { beforeEach, test } from 'node:test';
+import { Transaction } from 'ethers';
+import { FOUNDRY_MILLIS } from '#src/endpoints/http/ethereum.js';
+import { HEAD_START_MILLIS } from '#src/service/ethereum/nonces.js';
+import { nobody } from '../../support/daemons/daemons.js';
+import { type Answer, JsonRpcEndpoint, PAYEE, REJECTED, type Way } from '../../support/daemons/json-rpc.js';
+import { APPROVED } from '../../support/daemons/lasting.js';
+import { until } from '../../support/until.js';
+
+const endpoint = await JsonRpcEndpoint.open();
+const { node, pair } = endpoint;
+let account: { readonly from: string; readonly at: string };
+let made: number;
+
+/** Alice's timers of these lengths get other ones. */
+const lengths = new Map<number, number>();
+const { clock } = pair.alice.context;
+const { after } = clock;
+/** The lengths that alice has asked for. */
+const asks = new Set<number>();
+clock.after = (millis, act) => {
+  asks.add(millis);
+  return after(lengths.get(millis) ?? millis, act);
+};
+
+beforeEach(async () => {
+  lengths.clear();
+  lengths.set(HEAD_START_MILLIS, 0);
+  endpoint.decision = undefined;
+  node.instead = undefined;
+  node.baseFee = 100;
+  account = await endpoint.newAccount();
+  made = pair.made;
+});
+
+const pay = (value: number, fields: object = {}, way: Way = {}) =>
+  endpoint.call('eth_sendTransaction', [{ from: account.from, to: PAYEE, value, ...fields }], {
+    at: account.at,
+    ...way,
+  });
+/** Nonce and value of what the node has taken. */
+const paid = () => node.of(account.from).map(({ nonce, value }) => `${nonce}: ${value}`);
+const untilPaid = (count: number) => until(() => paid().length === count, `the node has ${count} payments`);
+const asked = () => pair.made - made;
+
+/** Orders a payment, and hangs up when it waits for bob. Returns the id of its request. */
+async function abandon(value: number, fields?: object): Promise<string> {
+  const [caller, answered] = [new AbortController(), endpoint.answered];
+  const call = assert.rejects(pay(value, fields, { signal: caller.signal }));
+  const [id] = await endpoint.open(1);
+  caller.abort();
+  await call;
+  await until(() => endpoint.answered > answered, 'the endpoint has seen the caller leave');
+  return id!;
+}
+
+test('nonce, gas and fees are filled in, and what the client gives is kept', async () => {
+  endpoint.decision = APPROVED;
+  const sent = async (fields: object) => {
+    const { result } = await pay(1, fields);
+    const { hash, type, nonce, gasLimit, gasPrice, maxFeePerGas, maxPriorityFeePerGas } = node
+      .of(account.from)
+      .at(-1)!;
+    assert.equal(result, hash);
+    return [type, nonce, gasLimit, gasPrice ?? `${maxFeePerGas}/${maxPriorityFeePerGas}`].join(' ');
+  };
+  assert.equal(await sent({}), '2 0 21000 205/5');
+  assert.equal(await sent({ gas: 30_000, maxFeePerGas: 3 }), '2 1 30000 3/3');
+  assert.equal(await sent({ type: 0, nonce: 2 }), '0 2 21000 107');
+  node.instead = (method, response) =>
+    method === 'eth_estimateGas'
+      ? response.end('{"result":"0xc350"}')
+      : method === 'eth_maxPriorityFeePerGas' && response.end('{"error":{"code":-32601,"message":"no"}}');
+  assert.equal(await sent({}), '2 3 60000 207/7');
+  node.baseFee = undefined;
+  assert.equal(await sent({}), '0 4 60000 107');
+  assert.match((await pay(1, { type: 2 })).error!.message, /has no base fee/);
+  assert.match((await pay(1, { nonce: 4 })).error!.message, /^nonce too low/);
+  assert.equal(asked(), 5);
+});
+
+test('eth_signTransaction fills in too, and sends nothing', async () => {
+  endpoint.decision = APPROVED;
+  const sign = async () =>
+    Transaction.from(
+      await endpoint.result('eth_signTransaction', [{ from: account.from, to: PAYEE }], account),
+    );
+  const [first, second] = [await sign(), await sign()];
+  assert.deepEqual([first.from, first.nonce, second.nonce, paid()], [account.from, 0, 1, []]);
+});
+
+test('equal calls are one request while it is open, and its fees are filled once', async () => {
+  const id = await abandon(1);
+  node.baseFee = 999;
+  const { error } = await pay(1, { value: '0x01' }, { at: `${account.at}&wait=1s` });
+  assert.deepEqual(
+    [error?.code, error?.data],
+    [-32005, { code: 'TIMEOUT', request: id, rate: { backoff_seconds: 1 } }],
+  );
+  const again = pay(1);
+  endpoint.decide(id);
+  assert.equal((await again).result, node.of(account.from)[0]?.hash);
+  assert.deepEqual([asked(), paid(), node.of(account.from)[0]?.maxFeePerGas], [1, ['0: 1'], 205n]);
+});
+
+test('Foundry is told to come back before it hangs up, after a pause that grows', async (t) => {
+  const id = await abandon(1);
+  lengths.set(FOUNDRY_MILLIS, 0);
+  t.after(() => Object.assign(pair, { ahead: 0 }));
+  pair.ahead = 3_600_000;
+  const { error } = await pay(1, {}, { headers: { 'user-agent': 'foundry/1.7.1' } });
+  assert.deepEqual([error?.code, error?.data?.rate], [-32005, { backoff_seconds: 300 }]);
+  pair.ahead = 0;
+  const other = pay(1);
+  endpoint.decide(id);
+  assert.equal((await other).error, undefined);
+});
+
+test('a payment that is refused within its head start leaves its nonce to the one that came with it', async (t) => {
+  // With the clock set back, the whole head start is left.
+  t.after(() => Object.assign(pair, { ahead: 0 }));
+  lengths.set(HEAD_START_MILLIS, 60_000);
+  const first = pay(1);
+  const [id] = await endpoint.open(1);
+  pair.ahead = -20_000;
+  endpoint.decision = APPROVED;
+  asks.clear();
+  const second = pay(2);
+  await until(() => asks.has(HEAD_START_MILLIS), 'the second payment waits');
+  endpoint.decide(id, REJECTED);
+  await Promise.all([first, second]);
+  assert.deepEqual(paid(), ['0: 2']);
+});
+
+test('equal calls that come together are one request, and those of two clients are two', async () => {
+  const client = pair.alice.clients.add({ name: 'second', keys: ['treasury'], may: ['sign'] });
+  const calls = Promise.all([pay(1), pay(1), pay(1, {}, { client })]);
+  for (const id of await endpoint.open(2)) endpoint.decide(id);
+  const [one, same, other] = (await calls).map(({ result }) => result);
+  assert.deepEqual([one === same, one === other, asked()], [true, false, 2]);
+});
+
+test('a payment goes on without its caller, the next equal call gets its hash, and the one after that pays again', async () => {
+  endpoint.decide(await abandon(1));
+  await untilPaid(1);
+  endpoint.decision = APPROVED;
+  assert.equal((await pay(1)).result, node.of(account.from)[0]?.hash);
+  assert.equal(asked(), 1);
+  assert.equal((await pay(1)).result, node.of(account.from)[1]?.hash);
+  assert.deepEqual(paid(), ['0: 1', '1: 1']);
+});
+
+test('a caller of a batch that hangs up is not told of the payment that has ended', async () => {
+  const batch = [1, 2].map((value) => ({
+    jsonrpc: '2.0',
+    id: value,
+    method: 'eth_sendTransaction',
+    params: [{ from: account.from, to: PAYEE, value }],
+  }));
+  const caller = new AbortController();
+  const call = assert.rejects(
+    endpoint.post(JSON.stringify(batch), { at: account.at, signal: caller.signal }),
+  );
+  const [first, second] = await endpoint.open(2);
+  endpoint.decide(first);
+  await untilPaid(1);
+  endpoint.decision = APPROVED;
+  await pay(3);
+  const answered = endpoint.answered;
+  caller.abort();
+  await call;
+  await until(() => endpoint.answered > answered, 'the endpoint has seen the caller leave');
+  endpoint.decide(second);
+  await Promise.all([pay(1), pay(2)]);
+  assert.deepEqual(paid(), ['0: 1', '2: 3', '1: 2']);
+});
+
+test('an end that nobody has fetched answers equal calls for an hour only', async (t) => {
+  endpoint.decide(await abandon(1), REJECTED);
+  await endpoint.open(0);
+  t.after(() => Object.assign(pair, { ahead: 0 }));
+  // The end is stored when a further payment gets the nonce.
+  endpoint.decision = APPROVED;
+  await pay(2);
+  pair.ahead = 60 * 60_000;
+  await pay(1);
+  assert.equal(asked(), 3);
+});
+
+test('a hash that nobody has fetched answers for an hour; later an error names it, and then the call is new', async (t) => {
+  t.after(() => Object.assign(pair, { ahead: 0 }));
+  for (const value of [1, 2]) {
+    const id = await abandon(value);
+    endpoint.decide(id);
+    await until(async () => (await pair.stateOf(id)).transaction?.state === 'mined', 'the payment is mined');
+  }
+  const [first, second] = node.of(account.from).map(({ hash }) => hash);
+  // The system clock is ahead, and at most 55 minutes are known to have passed.
+  pair.ahead = 5 * 3_600_000;
+  clock.bounds = () => ({
+    agreed: Date.now() + 55 * 60_000,
+    earliest: Date.now() + 55 * 60_000,
+    latest: Date.now() + pair.ahead,
+    settled: 0,
+  });
+  const { result } = await pay(1);
+  delete clock.bounds;
+  assert.equal(result, first);
+  assert.match((await pay(2)).error!.message, new RegExp(`has made the transaction ${second}`));
+  endpoint.decision = APPROVED;
+  await pay(2);
+  assert.deepEqual(paid(), ['0: 1', '1: 2', '2: 2']);
+});
+
+test('of equal payments without a nonce in one batch, only the first is made', async () => {
+  endpoint.decision = APPROVED;
+  const batch = [1, 1, 2, 1].map((value, id) => ({
+    jsonrpc: '2.0',
+    id,
+    method: 'eth_sendTransaction',
+    params: [{ from: account.from, to: PAYEE, value }],
+  }));
+  const answers: Answer[] = JSON.parse((await endpoint.post(JSON.stringify(batch), account)).text);
+  assert.deepEqual(
+    [answers.map(({ error }) => error?.code), asked()],
+    [[undefined, -32602, undefined, -32602], 2],
+  );
+});
+
+test('a call with a nonce gets its rejection again for some seconds, as forge repeats it', async (t) => {
+  endpoint.decision = REJECTED;
+  const { error } = await pay(1, { nonce: 0 });
+  assert.equal(error?.code, 4001);
+  assert.doesNotMatch(error.message, /idempotency/);
+  endpoint.decision = APPROVED;
+  assert.deepEqual([(await pay(1, { nonce: 0 })).error, asked()], [error, 1]);
+  t.after(() => Object.assign(pair, { ahead: 0 }));
+  pair.ahead = 15_000;
+  await pay(1, { nonce: 0 });
+  assert.deepEqual(paid(), ['0: 1']);
+});
+
+test('payments at the same time get different nonces, in whatever order they are approved', async (t) => {
+  const calls = [pay(1)];
+  await endpoint.open(1);
+  calls.push(pay(2));
+  const [first, second] = await endpoint.open(2);
+  endpoint.decide(second);
+  await untilPaid(1);
+  await calls[1];
+  // The node keeps the second payment, and does not count it.
+  t.after(() => Object.assign(pair, { ahead: 0 }));
+  pair.ahead = 11_000;
+  calls.push(pay(3));
+  endpoint.decide((await endpoint.open(2))[1]);
+  await untilPaid(2);
+  endpoint.decide(first);
+  await Promise.all(calls);
+  assert.deepEqual(paid(), ['1: 2', '2: 3', '0: 1']);
+});
+
+test('a rejected payment leaves no gap: the last open one takes its nonce, or else the next one', async () => {
+  const calls = [pay(1)];
+  for (const value of [2, 3]) {
+    await endpoint.open(value - 1);
+    calls.push(pay(value));
+  }
+  const [first, second, third] = await endpoint.open(3);
+  endpoint.decide(first, REJECTED);
+  assert.equal((await calls[0]!).error?.code, 4001);
+  assert.match((await pair.endOf(third!)).error!.message, /asks again with the nonce 0/);
+  const [, moved] = await endpoint.open(2);
+  endpoint.decide(second);
+  await calls[1];
+  await pair.run('cancel', { id: moved }, nobody());
+  assert.equal((await calls[2]!).error?.data?.request, moved);
+  endpoint.decision = APPROVED;
+  await pay(4);
+  assert.deepEqual([paid(), asked()], [['1: 2', '0: 4'], 5]);
+});
+
+test('a payment that was moved is paid once, and one with a given nonce is never moved', async () => {
+  const calls = [pay(1)];
+  await endpoint.open(1);
+  calls.push(pay(2));
+  await endpoint.open(2);
+  calls.push(pay(3, { nonce: 2 }));
+  const [first, second, given] = await endpoint.open(3);
+  endpoint.decide(first, REJECTED);
+  await pair.endOf(second!);
+  const [kept, moved] = await endpoint.open(2);
+  assert.equal(kept, given);
+  endpoint.decide(moved);
+  assert.equal((await calls[1]!).result, node.of(account.from)[0]?.hash);
+  endpoint.decide(given);
+  await Promise.all(calls);
+  assert.deepEqual(paid(), ['0: 2', '2: 3']);
+});
+
+test('the id that a caller was told withdraws its payment, also after the payment was moved twice', async () => {
+  const calls = [pay(1)];
+  for (const value of [2, 3]) {
+    await endpoint.open(value - 1);
+    calls.push(pay(value, value === 2 ? { nonce: 1 } : {}));
+  }
+  const [first, second, third] = await endpoint.open(3);
+  endpoint.decide(second, REJECTED);
+  await pair.endOf(third!);
+  const [, moved] = await endpoint.open(2);
+  endpoint.decide(first, REJECTED);
+  await pair.endOf(moved!);
+  const [last = ''] = await endpoint.open(1);
+  assert.deepEqual(pair.bob.audit.unfinished().get(last)?.request.predecessors, [third, moved]);
+  await pair.sessionOf(endpoint.client).run('cancel', { id: third });
+  assert.deepEqual(endpoint.openNow, []);
+  assert.match((await calls[2]!).error!.message, /the client tools has withdrawn it/);
+});
+
+test('a payment that is withdrawn while it is moved stays withdrawn', async (t) => {
+  const calls = [pay(1)];
+  await endpoint.open(1);
+  calls.push(pay(2));
+  const [first, second] = await endpoint.open(2);
+  const { initiator } = pair.alice.daemon;
+  const cancel = initiator.cancel.bind(initiator);
+  const withdrawn = new Promise((resolve) =>
+    t.mock.method(initiator, 'cancel').mock.mockImplementationOnce((...asked) => {
+      queueMicrotask(() => resolve(pair.run('cancel', { id: second }, nobody())));
+      return cancel(...asked);
+    }),
+  );
+  endpoint.decide(first, REJECTED);
+  await withdrawn;
+  endpoint.decision = APPROVED;
+  await pay(3);
+  assert.deepEqual([endpoint.openNow, paid()], [[], ['0: 3']]);
+  await Promise.all(calls);
+});
+
+test('the withdrawal of a moved payment that is signed is too late', async () => {
+  const calls = [pay(1)];
+  await endpoint.open(1);
+  calls.push(pay(2));
+  const [first, second] = await endpoint.open(2);
+  endpoint.decision = APPROVED;
+  endpoint.decide(first, REJECTED);
+  await Promise.all(calls);
+  await assert.rejects(pair.run('cancel', { id: second }, nobody()), /too late/);
+  const { status, text } = await endpoint.post('', { withdraws: second });
+  assert.deepEqual([status, JSON.parse(text).state], [409, 'done']);
+});
+
+test('a payment goes on after a restart, with its nonce, and equal calls still join it', async () => {
+  const id = await abandon(1);
+  await endpoint.restart();
+  const other = pay(2);
+  endpoint.decision = APPROVED;
+  await other;
+  await endpoint.open(1);
+  endpoint.decide(id);
+  await untilPaid(2);
+  await endpoint.restart();
+  assert.equal((await pay(1)).result, node.of(account.from)[1]?.hash);
+  assert.deepEqual([paid(), asked()], [['1: 2', '0: 1'], 2]);
+});
+
+test('a signed payment is sent again until the node answers, also after a restart', async () => {
+  endpoint.decision = APPROVED;
+  node.instead = (method, response) => method === 'eth_sendRawTransaction' && response.writeHead(502).end();
+  const { error } = await pay(1);
+  assert.match(
+    `${error?.code} ${error?.message}`,
+    /^-32005 the transaction 0x\w{64} is signed, but .* status 502/,
+  );
+  assert.match(endpoint.logged.join('\n'), /is signed, but/);
+  node.instead = undefined;
+  await endpoint.restart();
+  assert.equal((await pay(1)).result, node.of(account.from)[0]?.hash);
+  assert.deepEqual([paid(), asked()], [['0: 1'], 1]);
+});
+
+test("a node's refusal ends a payment and frees its nonce, unless the node has the transaction", async () => {
+  endpoint.decision = APPROVED;
+  const refuse = (has: boolean) => {
+    node.instead = (method, response) => {
+      if (method !== 'eth_sendRawTransaction') return false;
+      if (has) node.taken.push(Transaction.from(JSON.parse(node.calls.at(-1)!.text).params[0]));
+      return response.end('{"error":{"code":-32000,"message":"insufficient funds"}}');
+    };
+  };
+  refuse(false);
+  assert.match(
+    (await pay(1)).error!.message,
+    /is signed, but the node refuses it: insufficient funds.*nonce 0/,
+  );
+  refuse(true);
+  assert.equal((await pay(2)).result, node.of(account.from)[0]?.hash);
+  assert.deepEqual(paid(), ['0: 2']);
+});
+
+test('a payment that the node calls known is sent, also if the node does not find it', async () => {
+  endpoint.decision = APPROVED;
+  const words = ['already known', 'AlreadyKnown', 'Known transaction', 'transaction already imported'];
+  const answer = (value: number, message: string, fields?: object) => {
+    node.instead = (method, response) =>
+      method === 'eth_sendRawTransaction' &&
+      response.end(JSON.stringify({ error: { code: -32000, message } }));
+    return pay(value, fields);
+  };
+  for (const [at, message] of words.entries()) assert.match(`${(await answer(at, message)).result}`, /^0x/);
+  assert.equal((await answer(9, 'unknown transaction type', { nonce: 0 })).error?.code, -32005);
+});
+
+test('a node that limits its calls has refused nothing, and has made no order', async () => {
+  endpoint.decision = APPROVED;
+  const limit = (name: string, code: number) => {
+    node.instead = (method, response) =>
+      method === name && response.end(JSON.stringify({ error: { code, message: 'too many calls' } }));
+  };
+  limit('eth_estimateGas', -32005);
+  assert.equal((await pay(1)).error?.code, -32000);
+  limit('eth_sendRawTransaction', 429);
+  lengths.set(5_000, 20);
+  assert.equal((await pay(1)).error?.code, -32005);
+  node.instead = undefined;
+  await untilPaid(1);
+  assert.equal(asked(), 1);
+});
+
+test('the payment of a client that is removed ends, and frees its nonce', async () => {
+  const client = pair.alice.clients.add({ name: 'leaving', keys: ['treasury'], may: ['sign'] });
+  const call = pay(1, {}, { client });
+  await endpoint.open(1);
+  pair.alice.clients.remove('leaving');
+  assert.equal((await call).error?.code, 4100);
+  endpoint.decision = APPROVED;
+  await pay(2);
+  assert.deepEqual(paid(), ['0: 2']);
+});

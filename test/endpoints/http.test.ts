@@ -1,0 +1,374 @@
+// The endpoint for applications: what strangers and clients can cost a daemon, and what becomes of requests that come twice.
+import '../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import type { IncomingMessage } from 'node:http';
+import { Agent, request } from 'node:https';
+import { connect as connectTcp } from 'node:net';
+import { after, before, test } from 'node:test';
+import { connect } from 'node:tls';
+import { Sha256 } from '@smithy/core/checksum';
+import { SignatureV4 } from '@smithy/signature-v4';
+import { OPERATION_NAMES } from '#src/config/operations.js';
+import { toHex } from '#src/core/bytes.js';
+import { systemClock } from '#src/core/clock.js';
+import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
+import { type ApiLimits, serveApplications } from '#src/endpoints/http/server.js';
+import { type Client, secretText } from '#src/service/clients/clients.js';
+import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
+import { isForClients } from '#src/service/clients/rights.js';
+import { COMMANDS, type Status } from '#src/service/schemas.js';
+import { Service } from '#src/service/service.js';
+import { freePort, HOST } from '../network/node.js';
+import {
+  always,
+  DaemonsWithKey,
+  hasRequests,
+  type TestDaemon,
+  undecided,
+} from '../support/daemons/daemons.js';
+import { type Credentials, TestAuthority } from '../support/network/certs.js';
+import { mismatchOf } from '../support/network/openapi.js';
+
+const TIMEOUT = { timeout: 60_000 };
+const shared = new DaemonsWithKey(['alice', 'bob'], 2);
+after(() => shared[Symbol.dispose]());
+let alice: TestDaemon;
+let bob: TestDaemon;
+let ca: string;
+let identity: Credentials;
+/** Bob decides nothing of what `patient` asks for, and approves what `shop` wants. */
+let patient: Client;
+let shop: Client;
+
+before(async () => {
+  const { daemons, sharing } = await shared.make();
+  bob = await daemons.start('bob', {
+    approval: (asked, signal) => (asked.client === 'patient' ? undecided : always)(asked, signal),
+  });
+  alice = await daemons.start('alice', { resumes: true });
+  const keys = [toHex(sharing.keyId)];
+  patient = alice.clients.add({ name: 'patient', keys, may: ['sign'] });
+  shop = alice.clients.add({ name: 'shop', keys, may: ['sign', 'refresh'] });
+  const authority = await TestAuthority.create();
+  ca = authority.cert;
+  identity = await authority.issue(['localhost']);
+});
+
+/** Serves alice's clients; the port. */
+async function serve(limits: Partial<ApiLimits> = {}): Promise<number> {
+  const port = await freePort();
+  const server = await serveApplications({
+    address: { host: HOST, port, address: `${HOST}:${port}`, tls: true },
+    identity,
+    context: {
+      service: new Service({
+        ...alice,
+        approvals: new ManualApprovals(),
+        status: async () => ({ event: 'status', party: 'alice' }) as Status,
+      }),
+      requests: new ClientRequests(systemClock),
+      announcements: new Announcements(systemClock),
+    },
+    version: '0.0.0',
+    log: () => {},
+    failed: (error) => assert.fail(error),
+    limits,
+  });
+  after(() => server.close());
+  return port;
+}
+
+interface Answer {
+  readonly status: number;
+  readonly body: Readonly<Record<string, unknown>>;
+}
+
+interface Sent {
+  readonly method?: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  /** Several parts are sent without their length before them. */
+  readonly body?: string | readonly string[];
+}
+
+const call = (port: number, path: string, { method = 'POST', headers = {}, body = '' }: Sent) =>
+  new Promise<Answer>((resolve, reject) => {
+    const options = { method, ca, host: HOST, servername: 'localhost', port, path, headers, agent: false };
+    const asking = request(options, async (response) => {
+      const text = (await response.toArray()).join('');
+      resolve({ status: response.statusCode!, body: JSON.parse(text) });
+    }).on('error', reject);
+    if (typeof body === 'string') asking.end(body);
+    else {
+      for (const part of body) asking.write(part);
+      asking.end();
+    }
+  });
+
+const bearer = (client: Client) => ({
+  authorization: `Bearer ${client.accessKeyId}.${secretText(client)}`,
+});
+
+const callKms = (port: number, client: Client, command: string, order: object) =>
+  call(port, '/', {
+    headers: { ...bearer(client), 'x-amz-target': `TrentService.${command}` },
+    body: JSON.stringify(order),
+  });
+
+const orderOf = (message: string): string =>
+  JSON.stringify({ items: [{ message: Buffer.from(message).toString('base64') }] });
+
+test('strangers are refused before their body comes', TIMEOUT, async () => {
+  const port = await serve();
+  const wrong = { authorization: `Bearer ${shop.accessKeyId}.${'x'.repeat(40)}` };
+  for (const headers of [{}, wrong]) {
+    const socket = connect({ host: HOST, port, ca, servername: 'localhost' });
+    const lines = Object.entries({ host: 'localhost', 'content-length': '1000000', ...headers });
+    socket.write(`POST /v1/sign HTTP/1.1\r\n${lines.map((line) => `${line.join(': ')}\r\n`).join('')}\r\n`);
+    const [answer] = await once(socket, 'data');
+    assert.match(String(answer), /^HTTP\/1.1 401 /);
+    socket.destroy();
+  }
+});
+
+test('idle connections end, and keep no client out', TIMEOUT, async () => {
+  const port = await serve({ strangers: 4, strangerMillis: 1_000 });
+  const ends = Array.from({ length: 20 }, async (_, i) => {
+    const socket =
+      i % 2 === 0 ? connectTcp(port, HOST) : connect({ host: HOST, port, ca, servername: 'localhost' });
+    socket.on('error', () => {});
+    await once(socket, 'close');
+  });
+  const { status } = await call(port, '/v1/keys', { method: 'GET', headers: bearer(shop) });
+  assert.equal(status, 200);
+  await Promise.all(ends);
+});
+
+test('a client that waits for many answers keeps no other client waiting', TIMEOUT, async () => {
+  const port = await serve({ ofClient: 2 });
+  const headers = bearer(patient);
+  const { Keys } = (await callKms(port, patient, 'ListKeys', {})).body as { Keys: [{ KeyId: string }] };
+  const order = { ...Keys[0], Message: 'eA==', SigningAlgorithm: 'ECDSA_SHA_256' };
+  const waiting = [
+    call(port, '/v1/sign', { headers, body: orderOf('1') }),
+    callKms(port, patient, 'Sign', order),
+  ];
+  await hasRequests(bob, 2);
+  assert.equal((await call(port, '/v1/sign', { headers, body: orderOf('3') })).status, 503);
+  const signed = await call(port, '/v1/sign', { headers: bearer(shop), body: orderOf('4') });
+  assert.equal(signed.status, 200);
+  // Clients of AWS ask again after this error, and get the answer to the same request.
+  const [own, kms] = await Promise.all(waiting);
+  assert.deepEqual([own?.status, kms?.status, kms?.body.__type], [202, 503, 'DependencyTimeoutException']);
+  // There is room again.
+  assert.equal((await call(port, '/v1/keys', { method: 'GET', headers })).status, 200);
+});
+
+test('requests of a client end when it is removed', TIMEOUT, async () => {
+  const port = await serve();
+  const keys = patient.keys.map(toHex);
+  alice.clients.remove('patient');
+  await hasRequests(bob, 0);
+  patient = alice.clients.add({ name: 'patient', keys, may: ['sign'] });
+  const waiting = call(port, '/v1/sign', { headers: bearer(patient), body: orderOf('5') });
+  await hasRequests(bob, 1);
+  alice.clients.remove('patient');
+  assert.equal((await waiting).status, 403);
+  await hasRequests(bob, 0);
+});
+
+test('a body may come in parts of any length, up to a limit', TIMEOUT, async () => {
+  const port = await serve();
+  const headers = bearer(shop);
+  const signed = await call(port, '/v1/sign', { headers, body: [...orderOf('hello')] });
+  assert.equal(signed.status, 200);
+  const long = Array.from({ length: 20 }, () => 'x'.repeat(100_000));
+  assert.equal((await call(port, '/v1/sign', { headers, body: long })).status, 413);
+  // Anybody could name a client: the proof needs the whole body.
+  const claimed = { authorization: `AWS4-HMAC-SHA256 Credential=${shop.accessKeyId}/` };
+  assert.equal((await call(port, '/v1/sign', { headers: claimed, body: long.slice(0, 2) })).status, 413);
+  const deep = `{"items":[],"x":${'['.repeat(700_000)}${']'.repeat(700_000)}}`;
+  assert.equal((await call(port, '/v1/sign', { headers, body: deep })).status, 400);
+});
+
+test('the bodies that a client has under way have a limit', TIMEOUT, async () => {
+  const port = await serve({ bytes: 2_000 });
+  const listKeys = async (bytes: number) =>
+    (await call(port, '/v1/keys', { headers: bearer(shop), body: '{}'.padEnd(bytes) })).status;
+  assert.deepEqual([await listKeys(1_001), await listKeys(1_000), await listKeys(1_000)], [503, 200, 200]);
+});
+
+test('a body with a field twice is refused', TIMEOUT, async () => {
+  const port = await serve();
+  const body = '{"items":[{"message":"eA==","message":"eQ=="}]}';
+  const message = 'the body: the field items[0].message stands twice';
+  const own = await call(port, '/v1/sign', { headers: bearer(shop), body });
+  assert.deepEqual([own.status, own.body.message], [400, message]);
+  const headers = { ...bearer(shop), 'x-amz-target': 'TrentService.ListKeys' };
+  const kms = await call(port, '/', { headers, body });
+  assert.deepEqual([kms.status, kms.body.__type], [400, 'ValidationException']);
+  assert.ok(String(kms.body.message).startsWith(message));
+});
+
+test('a signed request is carried out once', TIMEOUT, async () => {
+  const port = await serve();
+  const credentials = { accessKeyId: shop.accessKeyId, secretAccessKey: secretText(shop) };
+  const signer = new SignatureV4({ credentials, region: 'x', service: 'kms', sha256: Sha256 });
+  const signed = async (path: string, body: string, signingDate = new Date()) => {
+    const headers = { host: `localhost:${port}` };
+    const message = { method: 'POST', protocol: 'https:', hostname: 'localhost', path, headers, body };
+    return { headers: (await signer.sign(message, { signingDate })).headers, body };
+  };
+  const before = await signed('/v1/refresh', '{}', new Date(Date.now() - 60_000));
+  assert.equal((await call(port, '/v1/refresh', before)).status, 401);
+  const refresh = await signed('/v1/refresh', '{}', new Date(Date.now() + 1_000));
+  const refreshed = await call(port, '/v1/refresh', refresh);
+  assert.equal(refreshed.body.epoch, 1, JSON.stringify(refreshed));
+  assert.equal((await call(port, '/v1/refresh', refresh)).status, 401);
+  assert.equal((await call(port, '//', refresh)).status, 401);
+  // A signature is not made again: the answer is the first one.
+  const sign = await signed('/v1/sign', orderOf('once'));
+  const first = await call(port, '/v1/sign', sign);
+  assert.equal(first.status, 200);
+  assert.deepEqual(await call(port, '/v1/sign', sign), first);
+});
+
+test('a refusal says whether a client can be given the right', TIMEOUT, async () => {
+  const port = await serve();
+  for (const [name, hint] of [
+    ['backup', /`ecdsa-mpc clients add`/],
+    ['delete', /^only the user of the daemon/],
+    ['suspend', /^only the user of the daemon/],
+    ['nonsense', /^there is no such command/],
+  ] as const) {
+    const { status, body: error } = await call(port, `/v1/${name}`, { headers: bearer(shop), body: '{}' });
+    assert.deepEqual([status, error.code], [403, 'FORBIDDEN']);
+    assert.match(String(error.hint), hint);
+  }
+});
+
+test('a client that may refresh a key cannot have its share backed up', TIMEOUT, async () => {
+  const port = await serve();
+  const body = JSON.stringify({ backup: { to: 'a key', file: '/tmp/share' } });
+  const { status, body: error } = await call(port, '/v1/refresh', { headers: bearer(shop), body });
+  assert.deepEqual([status, error.message], [403, 'the client shop may not backup']);
+});
+
+/** The response to a request without a body, and the text of the response. */
+const respond = (port: number, method: string, path: string, headers = {}, agent: Agent | false = false) =>
+  new Promise<{ response: IncomingMessage; text: string; isReused: boolean }>((resolve, reject) => {
+    const options = { method, ca, host: HOST, servername: 'localhost', port, path, headers, agent };
+    const asking = request(options, async (response) => {
+      resolve({ response, text: (await response.toArray()).join(''), isReused: asking.reusedSocket });
+    });
+    asking.on('error', reject).end();
+  });
+
+test('the scheme of a token may be in any case, and status 401 names the scheme', TIMEOUT, async () => {
+  const port = await serve();
+  const token = `${shop.accessKeyId}.${secretText(shop)}`;
+  for (const [authorization, status, challenge] of [
+    [`bearer ${token}`, 200, undefined],
+    [`BEARER  ${token}`, 200, undefined],
+    [`bearer ${token.toLowerCase()}`, 401, 'Bearer realm="ecdsa-mpc", error="invalid_token"'],
+    [`bEARER ${token}x`, 401, 'Bearer realm="ecdsa-mpc", error="invalid_token"'],
+    ['', 401, 'Bearer realm="ecdsa-mpc"'],
+  ] as const) {
+    const { response } = await respond(port, 'GET', '/v1/keys', { authorization });
+    assert.deepEqual([response.statusCode, response.headers['www-authenticate']], [status, challenge]);
+  }
+});
+
+test('a wrong method gets status 405 with the right ones, and HEAD gets no body', TIMEOUT, async () => {
+  const port = await serve();
+  for (const [method, path, status, allow] of [
+    ['GET', '/v1/sign', 405, 'POST'],
+    ['GET', '/', 405, 'POST'],
+    ['PUT', '/v1/messages', 405, 'POST'],
+    ['DELETE', '/v1/keys', 405, 'GET, HEAD, POST'],
+    ['DELETE', '/v1/keys/any', 405, 'GET, HEAD'],
+    ['POST', '/v1/requests/any', 405, 'GET, HEAD, DELETE'],
+    ['DELETE', '/v1/requests', 405, 'GET, HEAD, POST'],
+    ['POST', '/v1/openapi.json', 405, 'GET, HEAD'],
+    ['GET', '/v1/nonsense', 404, undefined],
+    ['HEAD', '/v1/keys', 200, undefined],
+  ] as const) {
+    const { response, text } = await respond(port, method, path, bearer(shop));
+    assert.deepEqual([response.statusCode, response.headers.allow], [status, allow], `${method} ${path}`);
+    assert.equal(response.headers['content-type'], 'application/json');
+    assert.equal(text && JSON.parse(text).code, method === 'HEAD' ? '' : 'USAGE');
+  }
+});
+
+test('a name that is taken gets status 409 and a hint that fits', TIMEOUT, async () => {
+  const port = await serve();
+  const maker = alice.clients.add({ name: 'maker', keys: shop.keys.map(toHex), may: ['keygen'] });
+  const make = () => call(port, '/v1/keygen', { headers: bearer(maker), body: '{"name":"mine"}' });
+  await make();
+  await hasRequests(alice, 0);
+  const { status, body } = await make();
+  assert.deepEqual([status, body.code, body.hint], [409, 'DISAGREEMENT', 'choose another name']);
+});
+
+test('the description for programs says that each POST needs a body', TIMEOUT, async () => {
+  const { text } = await respond(await serve(), 'GET', '/v1/openapi.json');
+  const paths: { post?: { requestBody: { required?: boolean } } }[] = Object.values(JSON.parse(text).paths);
+  const required = paths.flatMap(({ post }) => (post === undefined ? [] : [post.requestBody.required]));
+  assert.deepEqual(new Set(required), new Set([true]));
+});
+
+test('OpenAPI has every command for clients, and its own id for each operation', TIMEOUT, async () => {
+  const { paths } = JSON.parse((await respond(await serve(), 'GET', '/v1/openapi.json')).text);
+  for (const name of [...OPERATION_NAMES, ...Object.keys(COMMANDS)].filter(isForClients))
+    assert.ok(paths[`/v1/${name}`]?.post, name);
+  const ids = Object.values<object>(paths)
+    .flatMap(Object.values)
+    .map(({ operationId }) => operationId);
+  for (const id of ids) assert.match(id, /^[a-z][A-Za-z]+$/);
+  assert.equal(new Set(ids).size, ids.length);
+});
+
+test('the check of all answers notices those that OpenAPI does not allow', async () => {
+  for (const [path, status, body, why] of [
+    ['/v1/keys/any/jwks', 200, { keys: [{ kty: 'RSA' }] }, /keys\[0\]\.kty/],
+    ['/v1/keys/any/jwks', 200, { keys: [], more: true }, /"more"/],
+    ['/v1/requests/any', 202, { request: 'any', state: 'lost' }, /state/],
+    ['/v1/keys', 202, { code: 'USAGE', message: '' }, /not described/],
+    ['/v1/nonsense', 200, {}, /not described/],
+    ['/v1/nonsense', 404, { code: 'USAGE' }, /message/],
+  ] as const)
+    assert.match((await mismatchOf('GET', path, Response.json(body, { status })))!, why);
+});
+
+test('the answers about keys on Ed25519 and BIP-340 fit OpenAPI', TIMEOUT, async () => {
+  const port = await serve();
+  const headers = bearer(alice.clients.add({ name: 'schnorr', keys: [], may: ['keygen'] }));
+  for (const [name, curve, ofJwks] of [
+    ['edwards', 'Ed25519', 200],
+    ['taproot', 'BIP-340', 400],
+  ] as const) {
+    await call(port, '/v1/keygen', { headers, body: JSON.stringify({ name, curve }) });
+    await hasRequests(alice, 0);
+    for (const [path, status] of [
+      ['', 200],
+      [`/${name}`, 200],
+      [`/${name}/jwks`, ofJwks],
+    ])
+      assert.equal((await call(port, `/v1/keys${path}`, { method: 'GET', headers })).status, status);
+  }
+});
+
+test('an idle connection outlasts those of load balancers, and a flood of strangers', TIMEOUT, async () => {
+  const port = await serve({ strangers: 4, strangerMillis: 2_000 });
+  const [own, anonymous] = [new Agent({ keepAlive: true }), new Agent({ keepAlive: true })];
+  const { response } = await respond(port, 'GET', '/v1/keys', bearer(shop), own);
+  assert.equal(response.headers['keep-alive'], 'timeout=620');
+  await respond(port, 'GET', '/v1/keys', {}, anonymous);
+  const stranger = () =>
+    new Promise((closed) => connectTcp(port, HOST).on('error', closed).on('close', closed));
+  // The time of a new connection passes.
+  await stranger();
+  assert.ok((await respond(port, 'GET', '/v1/keys', {}, anonymous)).isReused);
+  await Promise.race(Array.from({ length: 20 }, stranger));
+  assert.ok((await respond(port, 'GET', '/v1/keys', bearer(shop), own)).isReused);
+});

@@ -1,0 +1,548 @@
+// The endpoint for programs that know AWS's KMS, judged by AWS's own client and its model of the service.
+import '../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { createHash, createHmac, createPublicKey, verify } from 'node:crypto';
+import { request } from 'node:http';
+import { after, before, test } from 'node:test';
+import { KMS, type KMSClientConfig, paginateListAliases, paginateListKeys } from '@aws-sdk/client-kms';
+import type { KindName } from '#src/content/content.js';
+import { type Clock, systemClock } from '#src/core/clock.js';
+import type { Approval } from '#src/daemon/approvals/approval-request.js';
+import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
+import { serveApplications } from '#src/endpoints/http/server.js';
+import { KeyDates } from '#src/party/key-dates.js';
+import { type Client, type Permission, secretText } from '#src/service/clients/clients.js';
+import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
+import type { ServiceParts } from '#src/service/parts.js';
+import type { OperationResult, Status } from '#src/service/schemas.js';
+import { Service } from '#src/service/service.js';
+import { freePort, HOST } from '../network/node.js';
+import { policyFile } from '../support/approvals/approvals.js';
+import { always, type Daemons, DaemonsWithKey, nobody } from '../support/daemons/daemons.js';
+import { handleLine } from '../support/daemons/orders.js';
+import { solanaTransfer } from '../support/input/solana.js';
+import { certificateContent, keyBlob, string } from '../support/programs/ssh.js';
+import { until } from '../support/until.js';
+
+process.env.AWS_EC2_METADATA_DISABLED = 'true';
+
+const shared = new DaemonsWithKey(['alice', 'bob'], 2);
+const closers: (() => unknown)[] = [];
+after(async () => {
+  for (const close of closers) await close();
+  shared[Symbol.dispose]();
+});
+
+let daemons: Daemons;
+let alice: ServiceParts;
+let port: number;
+let began: number;
+
+/** While `isHeld`, requests wait at bob. While `isHurried`, the endpoint tells a client at once that it should ask again. */
+let isHeld = false;
+let isHurried = false;
+const bob = new ManualApprovals();
+const approval: Approval = (...asked) => (isHeld ? bob.wait(...asked) : always(...asked));
+const clock: Clock = {
+  ...systemClock,
+  after: (millis, act) => systemClock.after(millis === 10_000 ? (isHurried ? 20 : 60_000) : millis, act),
+};
+
+async function serve(): Promise<void> {
+  const started = daemons.at('alice');
+  alice = {
+    ...started,
+    context: { ...started.context, clock },
+    approvals: started.waiting,
+    status: async () => ({}) as Status,
+  };
+  port = await freePort();
+  const server = await serveApplications({
+    address: { host: HOST, port, address: `${HOST}:${port}`, tls: false },
+    context: {
+      service: new Service(alice),
+      requests: new ClientRequests(clock),
+      announcements: new Announcements(clock),
+    },
+    version: '0.0.0',
+    log: () => {},
+    failed: (error) => assert.fail(error),
+  });
+  closers.push(() => server.close());
+}
+
+const order = (line: object) => handleLine(alice, line, nobody()) as Promise<OperationResult>;
+
+before(async () => {
+  ({ daemons } = await shared.make());
+  await daemons.start('bob', { approval });
+  await daemons.start('alice');
+  await serve();
+  began = Date.now();
+  await order({ do: 'keygen', name: 'notes', kinds: ['jwt', 'certificate', 'text', 'ssh'] });
+  await order({ do: 'keygen', name: 'hashes', kinds: ['digest'] });
+});
+
+let clients = 0;
+const clientOf = (keys: string[], may: Permission[] = ['sign'], kinds?: KindName[]): Client =>
+  alice.clients.add({ name: `app-${++clients}`, keys, may, kinds });
+const maker = (kinds?: KindName[]): Client => clientOf(['notes'], ['sign', 'keygen'], kinds);
+
+function kmsOf(client: Client, config: KMSClientConfig = {}): KMS {
+  const credentials = { accessKeyId: client.accessKeyId, secretAccessKey: secretText(client) };
+  const endpoint = `http://${HOST}:${port}`;
+  const kms = new KMS({ region: 'local', endpoint, credentials, maxAttempts: 1, ...config });
+  closers.unshift(() => kms.destroy());
+  return kms;
+}
+
+const NOTES = { KeyId: 'alias/notes' };
+const HELLO = { Message: Buffer.from('hello'), SigningAlgorithm: 'ECDSA_SHA_256' } as const;
+const NEW_KEY = { KeySpec: 'ECC_NIST_P256', KeyUsage: 'SIGN_VERIFY' } as const;
+const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
+
+const countKeys = (): number => alice.context.store.list().length;
+const termsOf = (KeyId = '') => alice.context.store.find(KeyId.replaceAll('-', ''))[0]!.terms;
+const sha256 = (data: string | Uint8Array) => createHash('sha256').update(data).digest();
+
+async function assertSigns(kms: KMS, KeyId: string, MessageType: 'RAW' | 'DIGEST' = 'RAW'): Promise<void> {
+  const Message = MessageType === 'RAW' ? HELLO.Message : sha256(HELLO.Message);
+  const { Signature } = await kms.sign({ ...HELLO, KeyId, Message, MessageType });
+  const { PublicKey } = await kms.getPublicKey({ KeyId });
+  const key = createPublicKey({ key: Buffer.from(PublicKey!), format: 'der', type: 'spki' });
+  assert.ok(verify('sha256', HELLO.Message, key, Signature!));
+}
+
+type Headers = Record<string, string>;
+const basicTime = (time = new Date()): string => time.toISOString().replace(/[-:]|\.\d+/g, '');
+
+/** The headers of a command, signed step by step as AWS's specification says. `dates` tell the `time`. */
+function signed(client: Client, command: string, body: string, time = new Date(), dates?: Headers): Headers {
+  const headers: Headers = {
+    host: `${HOST}:${port}`,
+    'x-amz-target': `TrentService.${command}`,
+    ...(dates ?? { 'x-amz-date': basicTime(time) }),
+  };
+  const names = Object.keys(headers).sort();
+  const lines = names.map((name) => `${name}:${headers[name]}`);
+  const canonical = ['POST', '/', '', ...lines, '', names.join(';'), sha256(body).toString('hex')].join('\n');
+  const scope = [basicTime(time).slice(0, 8), 'local', 'kms', 'aws4_request'];
+  const text = ['AWS4-HMAC-SHA256', basicTime(time), scope.join('/'), sha256(canonical).toString('hex')];
+  let mac: Buffer = Buffer.from(`AWS4${secretText(client)}`);
+  for (const part of [...scope, text.join('\n')]) mac = createHmac('sha256', mac).update(part).digest();
+  const credential = `Credential=${client.accessKeyId}/${scope.join('/')}`;
+  const authorization = `AWS4-HMAC-SHA256 ${credential}, SignedHeaders=${names.join(';')}, Signature=${mac.toString('hex')}`;
+  return { ...headers, authorization };
+}
+
+const post = (headers: Headers, body: string, signal?: AbortSignal) =>
+  new Promise<{ status: number; id: unknown; body: Record<string, unknown> }>((resolve, reject) => {
+    request({ method: 'POST', host: HOST, port, headers, agent: false, signal }, async (response) => {
+      const text = (await response.toArray()).join('');
+      resolve({
+        status: response.statusCode!,
+        id: response.headers['x-amzn-requestid'],
+        body: JSON.parse(text),
+      });
+    })
+      .on('error', reject)
+      .end(body);
+  });
+
+test('a key has the date of its making, also after a refresh and a restart', async () => {
+  const kms = kmsOf(clientOf(['notes']));
+  const { CreationDate } = (await kms.describeKey(NOTES)).KeyMetadata!;
+  assert.ok(began <= CreationDate!.getTime() && CreationDate! <= new Date());
+  assert.deepEqual((await kms.listAliases({})).Aliases![0]!.CreationDate, CreationDate);
+  await order({ do: 'refresh', key: 'notes' });
+  const { store } = alice.context;
+  const dates = new KeyDates(store.folder);
+  assert.deepEqual(await dates.of(store.find('notes')), [CreationDate]);
+  // No daemon has made the first key.
+  const [oldest] = await dates.of(store.list().filter(({ terms }) => terms.name === null));
+  assert.ok(oldest!.getTime() < began);
+});
+
+test('every answer has a request id, and every error a type', async () => {
+  const client = clientOf(['notes']);
+  const { $metadata } = await kmsOf(client).listKeys({});
+  assert.match($metadata.requestId!, UUID);
+  const sent = (body: string, command = 'ListKeys') => post(signed(client, command, body), body);
+  const ids = new Set<unknown>();
+  for (const [status, type, answer] of [
+    [413, 'ValidationException', () => sent('{}'.padEnd(129 * 1024))],
+    [400, 'ValidationException', () => sent(`{"a":[${'0,'.repeat(3_000)}0]}`)],
+    [400, 'ValidationException', () => sent('{')],
+    [400, 'ValidationException', () => sent('[]')],
+    [400, 'ValidationException', () => sent('{"KeyId":{"length":{"toString":1}}}', 'DescribeKey')],
+    [400, 'UnsupportedOperationException', () => sent('{}', 'Encrypt')],
+    [400, 'MissingAuthenticationTokenException', () => post({}, '{}')],
+  ] as const) {
+    const { status: got, id, body } = await answer();
+    assert.deepEqual([got, body.__type], [status, type]);
+    assert.match(String(id), UUID);
+    assert.ok(!ids.has(id) && ids.add(id));
+  }
+  for (const body of ['', '{"Limit":null,"Marker":null}']) assert.equal((await sent(body)).status, 200);
+});
+
+test('a signature may be dated by the header Date', async () => {
+  const client = clientOf(['notes']);
+  const now = new Date();
+  const [basic, date] = [basicTime(now), now.toUTCString()];
+  const dated = (dates: Headers, time = now) => signed(client, 'ListKeys', '{}', time, dates);
+  const typeOf = async (headers: Headers) => (await post(headers, '{}')).body.__type;
+  for (const each of [basic, date, date.replace('GMT', '-0000')])
+    assert.equal(await typeOf(dated({ date: each })), undefined, each);
+  assert.equal(await typeOf(dated({ date, 'x-amz-date': basic })), undefined);
+  assert.equal(await typeOf({ ...dated({ date: basic }), date: `${basic}, ${basic}` }), undefined);
+  const old = new Date(now.getTime() - 6 * 60_000);
+  const stale = dated({ date: old.toUTCString() }, old);
+  for (const headers of [stale, { ...stale, date }, { ...stale, 'x-amz-date': basic }])
+    assert.equal(await typeOf(headers), 'InvalidSignatureException');
+  assert.equal(await typeOf({ ...dated({}), date }), 'IncompleteSignatureException');
+});
+
+test('lists come in pages, and refuse a marker that is not theirs', async () => {
+  const kms = kmsOf(clientOf(['notes', 'hashes']));
+  const names: unknown[] = [];
+  for await (const { Aliases } of paginateListAliases({ client: kms, pageSize: 1 }, {}))
+    names.push(Aliases!.map(({ AliasName }) => AliasName));
+  assert.deepEqual(names, [['alias/hashes'], ['alias/notes']]);
+  const ids = new Set<unknown>();
+  for await (const { Keys } of paginateListKeys({ client: kms, pageSize: 1 }, {})) ids.add(Keys![0]!.KeyId);
+  assert.equal(ids.size, 2);
+  const { NextMarker } = await kms.listKeys({ Limit: 1 });
+  const invalid = { name: 'InvalidMarkerException' };
+  await assert.rejects(kms.listKeys({ Marker: 'nonsense' }), invalid);
+  for (const list of ['listAliases', 'listGrants', 'listResourceTags'] as const)
+    await assert.rejects(kms[list]({ ...NOTES, Marker: NextMarker }), invalid, list);
+});
+
+test('the policy of a key tells the rights of the client, and there are no grants', async () => {
+  const kms = kmsOf(clientOf(['notes']));
+  const maySign = async (of: KMS) =>
+    JSON.parse((await of.getKeyPolicy(NOTES)).Policy!).Statement[0].Action.includes('kms:Sign');
+  assert.deepEqual([await maySign(kms), await maySign(kmsOf(clientOf(['notes'], [])))], [true, false]);
+  assert.deepEqual((await kms.listKeyPolicies(NOTES)).PolicyNames, ['default']);
+  const { Grants, Truncated } = await kms.listGrants(NOTES);
+  assert.deepEqual([Grants, Truncated], [[], false]);
+  assert.equal((await kms.getKeyRotationStatus(NOTES)).KeyRotationEnabled, false);
+  const missing = { name: 'NotFoundException' };
+  await assert.rejects(kms.getKeyPolicy({ ...NOTES, PolicyName: 'other' }), missing);
+  await assert.rejects(kms.getKeyPolicy({ KeyId: 'alias/hashes' }), missing);
+  await assert.rejects(kms.listGrants({ KeyId: 'alias/hashes' }), missing);
+});
+
+test('a key that signs digests signs the SHA-256 of a raw message', async () => {
+  await assertSigns(kmsOf(clientOf(['hashes'])), 'alias/hashes');
+  const limited = kmsOf(clientOf(['hashes'], ['sign'], ['text']));
+  await assert.rejects(limited.sign({ ...HELLO, KeyId: 'alias/hashes' }), { name: 'AccessDeniedException' });
+});
+
+test('a faulty message gets the refusal of the reader that it is meant for', async () => {
+  const kms = kmsOf(clientOf(['notes']));
+  const refusalOf = (asked: Promise<unknown>) =>
+    asked.then(
+      () => assert.fail('it was signed'),
+      (error: Error) => error,
+    );
+  const token = `${Buffer.from('{"alg":"HS256"}').toString('base64url')}.e30`;
+  for (const [kind, Message] of [
+    ['jwt', Buffer.from(token)],
+    ['text', Buffer.from('one\r\ntwo')],
+    ['certificate', Buffer.from('3008a003020102020181', 'hex')],
+    ['ssh', Buffer.from('SSHSIG\0\0\0\0')],
+  ] as const) {
+    const items = [{ kind, message: Message.toString('base64') }];
+    const own = await refusalOf(order({ do: 'sign', key: 'notes', items }));
+    const { name, message } = await refusalOf(kms.sign({ ...NOTES, ...HELLO, Message }));
+    assert.deepEqual([name, message.slice(0, own.message.length)], ['ValidationException', own.message]);
+  }
+  await assert.rejects(kms.sign({ ...NOTES, ...HELLO, Message: Buffer.of(0xff) }), /as jwt, .*; as text, /);
+  const claims = ['{"alg":"ES256"}', '{"sub":"ann"}'].map((part) => Buffer.from(part).toString('base64url'));
+  const line = Buffer.from(`${claims.join('.')}\n`);
+  await assert.rejects(kms.sign({ ...NOTES, ...HELLO, Message: line }), /kind jwt in another form/);
+  const tokens = kmsOf(clientOf(['notes'], ['sign'], ['jwt']));
+  await assert.rejects(tokens.sign({ ...NOTES, ...HELLO }), { name: 'AccessDeniedException' });
+});
+
+test('Verify has a dry run, and refuses an empty message and a disabled key', async () => {
+  const kms = kmsOf(clientOf(['notes']));
+  const { Signature } = await kms.sign({ ...NOTES, ...HELLO });
+  const check = (more: object) => kms.verify({ ...NOTES, ...HELLO, Signature, ...more });
+  const empty = new Uint8Array(0);
+  await assert.rejects(kms.sign({ ...NOTES, ...HELLO, Message: empty }), { name: 'ValidationException' });
+  for (const [name, more] of [
+    ['DryRunOperationException', { DryRun: true }],
+    ['KMSInvalidSignatureException', { DryRun: true, Signature: Buffer.of(1) }],
+    ['ValidationException', { Message: empty }],
+    ['ValidationException', { Signature: empty }],
+  ] as const)
+    await assert.rejects(check(more), { name });
+  await order({ do: 'terms', key: 'notes', state: 'disabled' });
+  try {
+    for (const DryRun of [false, true])
+      await assert.rejects(check({ DryRun }), { name: 'DisabledException' });
+  } finally {
+    await order({ do: 'terms', key: 'notes', state: 'enabled' });
+  }
+});
+
+test('a frozen key is unavailable: it signs nothing, and still verifies', async () => {
+  const kms = kmsOf(clientOf(['notes']));
+  const { Signature } = await kms.sign({ ...NOTES, ...HELLO });
+  await order({ do: 'freeze', key: 'notes' });
+  try {
+    await assert.rejects(kms.sign({ ...NOTES, ...HELLO }), {
+      name: 'KMSInvalidStateException',
+      message: /frozen at alice/,
+    });
+    const { Enabled, KeyState } = (await kms.describeKey(NOTES)).KeyMetadata!;
+    assert.deepEqual([Enabled, KeyState], [false, 'Unavailable']);
+    assert.ok((await kms.verify({ ...NOTES, ...HELLO, Signature })).SignatureValid);
+  } finally {
+    await order({ do: 'freeze', key: 'notes', on: false });
+  }
+});
+
+test('a dry run asks nobody, and fails where the call would', async () => {
+  const kms = kmsOf(clientOf(['hashes']));
+  const dry = { ...HELLO, KeyId: 'alias/hashes', MessageType: 'DIGEST', DryRun: true } as const;
+  const { n } = alice.context.audit.head;
+  await assert.rejects(kms.sign({ ...dry, Message: sha256('a') }), { name: 'DryRunOperationException' });
+  await assert.rejects(kms.sign({ ...dry, Message: Buffer.alloc(32) }), /the digest is 0/);
+  assert.equal(alice.context.audit.head.n, n);
+});
+
+test('a client makes a key, names it once, and signs with it', async () => {
+  const kms = kmsOf(maker());
+  const Tags = [{ TagKey: 'name', TagValue: 'release' }];
+  const { KeyMetadata } = await kms.createKey({ ...NEW_KEY, Description: 'Created by a tool', Tags });
+  const { KeyId: TargetKeyId, Arn } = KeyMetadata!;
+  assert.deepEqual((await kms.describeKey({ KeyId: Arn })).KeyMetadata, KeyMetadata);
+  assert.deepEqual(termsOf(TargetKeyId).kinds, ['bytes']);
+  const alias = (AliasName: string, by = kms) => by.createAlias({ AliasName, TargetKeyId });
+  for (const name of ['release', 'alias/Release', 'alias/aws/kms', 'alias/beef'])
+    await assert.rejects(alias(name), { name: 'InvalidAliasNameException' }, name);
+  await assert.rejects(alias('alias/hashes'), { name: 'AlreadyExistsException' });
+  const denied = { name: 'AccessDeniedException' };
+  const given = kmsOf(clientOf([TargetKeyId!.replaceAll('-', '')], ['sign', 'keygen']));
+  await assert.rejects(alias('alias/mine', given), denied);
+  await assert.rejects(alias('alias/mine', kmsOf(maker())), { name: 'NotFoundException' });
+  await alias('alias/release');
+  await assertSigns(kms, 'alias/release');
+  assert.equal(daemons.at('bob').keystore.find('release').length, 1);
+  await assert.rejects(alias('alias/release'), { name: 'AlreadyExistsException' });
+  await assert.rejects(alias('alias/second'), denied);
+});
+
+test('tags and a description are kept across a restart, and only a client with keygen changes them', async () => {
+  const client = maker();
+  let kms = kmsOf(client);
+  const tag = (TagKey: string, TagValue = '') => ({ TagKey, TagValue });
+  const { KeyMetadata } = await kms.createKey({
+    ...NEW_KEY,
+    Description: 'für Läden',
+    Tags: [tag('a', '1'), tag('b')],
+  });
+  const key = { KeyId: KeyMetadata!.KeyId! };
+  const labels = async () => [
+    (await kms.describeKey(key)).KeyMetadata!.Description,
+    (await kms.listResourceTags(key)).Tags,
+  ];
+  assert.deepEqual(await labels(), ['für Läden', [tag('a', '1'), tag('b')]]);
+  await kms.tagResource({ ...key, Tags: [tag('a', '2'), tag('c')] });
+  await kms.untagResource({ ...key, TagKeys: ['b', 'unknown'] });
+  await kms.updateKeyDescription({ ...key, Description: 'new' });
+
+  const untag = JSON.stringify({ ...key, TagKeys: ['b'] });
+  const headers = signed(client, 'UntagResource', untag);
+  assert.equal((await post(headers, untag)).status, 200);
+  assert.equal((await post(headers, untag)).body.__type, 'ThrottlingException');
+
+  const many = (length: number) => Array.from({ length }, (_, at) => tag(`t${at}`));
+  const count = countKeys();
+  await assert.rejects(kms.createKey({ ...NEW_KEY, Tags: many(51) }), { name: 'LimitExceededException' });
+  assert.equal(countKeys(), count);
+  for (const [by, Tags, name] of [
+    [kms, many(49), 'LimitExceededException'],
+    [kms, [tag('\ud800')], 'ValidationException'],
+    [kmsOf(clientOf([key.KeyId.replaceAll('-', '')])), many(1), 'AccessDeniedException'],
+    [kmsOf(maker()), many(1), 'NotFoundException'],
+  ] as const)
+    await assert.rejects(by.tagResource({ ...key, Tags: [...Tags] }), { name });
+  await daemons.restart('alice');
+  await serve();
+  kms = kmsOf(client);
+  assert.deepEqual(await labels(), ['new', [tag('a', '2'), tag('c')]]);
+});
+
+test('a key for digests among those of a client does not make its new keys blind', async () => {
+  const { KeyMetadata } = await kmsOf(clientOf(['hashes'], ['keygen'])).createKey(NEW_KEY);
+  assert.deepEqual(termsOf(KeyMetadata!.KeyId).kinds, ['bytes']);
+});
+
+test('a key for logins and SSH certificates says what is wrong with a certificate', async () => {
+  const { publicKey } = await order({ do: 'keygen', name: 'ssh-ca', kinds: ['ssh', 'ssh-certificate'] });
+  const Message = certificateContent(keyBlob(Buffer.from(publicKey!, 'hex')), { principals: string('') });
+  await assert.rejects(kmsOf(clientOf(['ssh-ca'])).sign({ ...HELLO, KeyId: 'alias/ssh-ca', Message }), {
+    message: /^the SSH certificate has no principal/,
+  });
+});
+
+test('a key on Ed25519 is made, signs and verifies by the names of AWS, and by no others', async () => {
+  const kms = kmsOf(maker());
+  const { KeyMetadata } = await kms.createKey({ ...NEW_KEY, KeySpec: 'ECC_NIST_EDWARDS25519' });
+  const { KeyId, KeySpec, SigningAlgorithms } = KeyMetadata!;
+  assert.deepEqual([KeySpec, SigningAlgorithms], ['ECC_NIST_EDWARDS25519', ['ED25519_SHA_512']]);
+  const order = { ...HELLO, KeyId, SigningAlgorithm: 'ED25519_SHA_512' } as const;
+  const { Signature, SigningAlgorithm } = await kms.sign(order);
+  const { PublicKey } = await kms.getPublicKey({ KeyId });
+  const key = createPublicKey({ key: Buffer.from(PublicKey!), format: 'der', type: 'spki' });
+  assert.ok(verify(null, HELLO.Message, key, Signature!));
+  assert.equal(SigningAlgorithm, 'ED25519_SHA_512');
+  assert.ok((await kms.verify({ ...order, Signature })).SignatureValid);
+  for (const wrong of [{ Message: Buffer.from('other') }, { Signature: Signature!.subarray(1) }])
+    await assert.rejects(kms.verify({ ...order, Signature, ...wrong }), {
+      name: 'KMSInvalidSignatureException',
+    });
+  for (const wrong of [HELLO, { SigningAlgorithm: 'ED25519_PH_SHA_512' } as const, NOTES])
+    await assert.rejects(kms.sign({ ...order, ...wrong }), { name: 'InvalidKeyUsageException' });
+  const digest = { Message: sha256('hello'), MessageType: 'DIGEST' } as const;
+  await assert.rejects(kms.sign({ ...order, ...digest }), { name: 'ValidationException' });
+});
+
+test('a message of Solana is read, and signed whole', async () => {
+  const kms = kmsOf(maker(['solana', 'text']));
+  const KeyId = (await kms.createKey({ ...NEW_KEY, KeySpec: 'ECC_NIST_EDWARDS25519' })).KeyMetadata!.KeyId;
+  assert.deepEqual(termsOf(KeyId).kinds, ['solana']);
+  const der = Buffer.from((await kms.getPublicKey({ KeyId })).PublicKey!);
+  const Message = solanaTransfer(der);
+  const order = { KeyId, Message, MessageType: 'RAW', SigningAlgorithm: 'ED25519_SHA_512' } as const;
+  const { Signature } = await kms.sign(order);
+  assert.ok(verify(null, Message, { key: der, format: 'der', type: 'spki' }, Signature!));
+  await assert.rejects(kms.sign({ ...order, Message: Message.subarray(0, -1) }), /is cut off/);
+});
+
+test('a new key signs the kinds of its client', async () => {
+  const wallet = kmsOf(maker(['text', 'digest']));
+  const made = await wallet.createKey({ CustomerMasterKeySpec: 'ECC_NIST_P256', KeyUsage: 'SIGN_VERIFY' });
+  await assertSigns(wallet, made.KeyMetadata!.KeyId!, 'DIGEST');
+  const { KeyMetadata } = await kmsOf(maker(['ethereum', 'jwt', 'text'])).createKey(NEW_KEY);
+  assert.deepEqual(termsOf(KeyMetadata!.KeyId).kinds, ['jwt', 'text']);
+  await assert.rejects(kmsOf(maker(['ethereum'])).createKey(NEW_KEY), /signs none of the kinds/);
+});
+
+test('CreateKey refuses what it cannot keep, and a client without the right', async () => {
+  const count = countKeys();
+  const kms = kmsOf(maker());
+  for (const more of [
+    { KeySpec: undefined },
+    { KeySpec: 'RSA_2048' },
+    { KeyUsage: 'KEY_AGREEMENT' },
+    { Origin: 'EXTERNAL' },
+    { MultiRegion: true },
+    { Policy: '{}' },
+  ] as const)
+    await assert.rejects(kms.createKey({ ...NEW_KEY, ...more }), { name: 'UnsupportedOperationException' });
+  const signer = kmsOf(clientOf(['notes']));
+  const denied = { name: 'AccessDeniedException' };
+  await assert.rejects(signer.createKey(NEW_KEY), denied);
+  await assert.rejects(signer.createAlias({ AliasName: 'alias/hashes', TargetKeyId: NOTES.KeyId }), denied);
+  assert.equal(countKeys(), count);
+});
+
+/** Has requests wait at bob until `act` has ended, and approves them then. There must be one. */
+async function approvingOne(act: () => Promise<unknown>, hurried = true): Promise<void> {
+  [isHeld, isHurried] = [true, hurried];
+  try {
+    await act();
+    await until(() => bob.waiting.length > 0, 'a request');
+    assert.equal(bob.waiting.length, 1);
+  } finally {
+    [isHeld, isHurried] = [false, false];
+    for (const id of bob.waiting) bob.approve(id);
+  }
+}
+
+test('retries, and a new call after them, get the one key and alias that people approve', async () => {
+  const count = countKeys();
+  const kms = kmsOf(maker(), { maxAttempts: 3 });
+  const waits = { name: 'DependencyTimeoutException' };
+  await approvingOne(() => assert.rejects(kms.createKey(NEW_KEY), waits));
+  await until(() => alice.daemon.initiator.list().length === 0, 'the key');
+  const { KeyMetadata } = await kms.createKey(NEW_KEY);
+  assert.equal(countKeys(), count + 1);
+  const alias = { AliasName: 'alias/patient', TargetKeyId: KeyMetadata!.KeyId };
+  await approvingOne(() => assert.rejects(kms.createAlias(alias), waits));
+  await until(() => alice.daemon.initiator.list().length === 0, 'the alias');
+  await kms.createAlias(alias);
+  assert.equal(termsOf(alias.TargetKeyId).name, 'patient');
+});
+
+test('a client that has hung up gets its key with the next call', async () => {
+  const count = countKeys();
+  const [client, body] = [maker(), JSON.stringify(NEW_KEY)];
+  await approvingOne(async () => {
+    const hangUp = new AbortController();
+    const asked = post(signed(client, 'CreateKey', body), body, hangUp.signal);
+    await until(() => bob.waiting.length > 0, 'the request');
+    hangUp.abort();
+    await assert.rejects(asked, { name: 'AbortError' });
+    // Once this is answered, the endpoint has seen the end of the other connection.
+    await kmsOf(client).listKeys({});
+  }, false);
+  await kmsOf(client).createKey(NEW_KEY);
+  await until(() => alice.daemon.initiator.list().length === 0, 'the end of all requests');
+  assert.equal(countKeys(), count + 1);
+});
+
+test('calls at the same time get a key each', async () => {
+  const kms = kmsOf(maker());
+  const made = await Promise.all([kms.createKey(NEW_KEY), kms.createKey(NEW_KEY)]);
+  assert.notEqual(made[0].KeyMetadata!.KeyId, made[1].KeyMetadata!.KeyId);
+});
+
+test('a CreateKey that is sent again makes no second key', async () => {
+  const count = countKeys();
+  const [client, body] = [maker(), JSON.stringify(NEW_KEY)];
+  // boto3 does not sign this header.
+  const call = { 'amz-sdk-invocation-id': 'one' };
+  const headers = signed(client, 'CreateKey', body);
+  const first = await post({ ...headers, ...call }, body);
+  assert.equal(first.status, 200);
+  const later = signed(client, 'CreateKey', body, new Date(Date.now() + 5_000));
+  assert.deepEqual((await post({ ...later, ...call }, body)).body, first.body);
+  const replays = [headers, { ...headers, 'amz-sdk-invocation-id': 'two' }, later].map((each) =>
+    post(each, body),
+  );
+  for (const replay of await Promise.all(replays)) assert.equal(replay.body.__type, 'ThrottlingException');
+  assert.equal(countKeys(), count + 1);
+});
+
+test('the approval rules judge a dry run, and keep a client from a name that they mention', async () => {
+  const rules = [
+    { name: 'new keys', operation: 'keygen', approvals: 0 },
+    { name: 'terms', operation: 'terms', approvals: 0 },
+    { name: 'petty cash', operation: 'sign', key: 'petty', approvals: 0 },
+    { name: 'notes', operation: 'sign', key: 'notes', approvals: 1 },
+  ];
+  const { alice: atAlice, bob: atBob } = policyFile().consoles;
+  const file = { ...policyFile(), consoles: { alice: atAlice, bob: atBob }, rules, tests: [] };
+  await daemons.restart('alice', { policy: JSON.stringify(file) });
+  await serve();
+  const kms = kmsOf(maker());
+  const { KeyId } = (await kms.createKey(NEW_KEY)).KeyMetadata!;
+  await assert.rejects(kms.createAlias({ AliasName: 'alias/petty', TargetKeyId: KeyId }), {
+    name: 'AccessDeniedException',
+    message: /takes or gives up the name petty/,
+  });
+  assert.equal(termsOf(KeyId).name, null);
+  await assert.rejects(kms.sign({ ...HELLO, ...NOTES, DryRun: true }), { name: 'DryRunOperationException' });
+  await assert.rejects(kms.sign({ ...HELLO, KeyId, DryRun: true }), (error: Error) => {
+    assert.equal(error.name, 'AccessDeniedException');
+    assert.match(error.message, /would reject/);
+    return !error.message.includes('petty');
+  });
+});

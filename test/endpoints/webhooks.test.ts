@@ -1,0 +1,302 @@
+// Webhooks, judged by the package of Standard Webhooks at receivers on this machine.
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { createServer, type RequestListener, type ServerResponse } from 'node:http';
+import { createServer as createTlsServer } from 'node:https';
+import type { AddressInfo } from 'node:net';
+import { after, test } from 'node:test';
+import { setImmediate as turn } from 'node:timers/promises';
+import { Webhook as Verifier } from 'standardwebhooks';
+import { z } from 'zod';
+import { Secret } from '#src/core/bytes.js';
+import type { Clock } from '#src/core/clock.js';
+import { Backlog } from '#src/endpoints/webhooks/backlog.js';
+import { ATTEMPT_MILLIS, post } from '#src/endpoints/webhooks/post.js';
+import { Webhooks } from '#src/endpoints/webhooks/webhooks.js';
+import { type Client, Clients } from '#src/service/clients/clients.js';
+import { newWebhook, webhookSecretText } from '#src/service/clients/webhook.js';
+import { Keystore } from '#src/storage/keystore/keystore.js';
+import { HOST } from '../network/node.js';
+import { openJournal } from '../storage/journal/journals.js';
+import { TestClock } from '../support/daemons/clock.js';
+import { type Credentials, TestAuthority } from '../support/network/certs.js';
+import { settled } from '../support/settled.js';
+import { FolderInMemory } from '../support/storage/growing-folder.js';
+import { until } from '../support/until.js';
+
+interface Post {
+  readonly path: string | undefined;
+  readonly headers: Record<string, string>;
+  readonly body: string;
+  readonly response: ServerResponse;
+}
+
+/** A receiver that answers as the test says. */
+async function newReceiver(
+  answer: (post: Post) => unknown = ({ response }) => response.end(),
+  tls?: Credentials,
+) {
+  const posts: Post[] = [];
+  const listener: RequestListener = async (request, response) => {
+    const body = Buffer.concat(await request.toArray()).toString();
+    posts.push({ path: request.url, headers: request.headers as Post['headers'], body, response });
+    answer(posts.at(-1)!);
+  };
+  const server = (tls ? createTlsServer(tls, listener) : createServer(listener)).listen(0, HOST);
+  await once(server, 'listening');
+  after(() => server.close().closeAllConnections());
+  return {
+    url: `${tls ? 'https' : 'http'}://${HOST}:${(server.address() as AddressInfo).port}/signed?token=hush`,
+    posts,
+    got: (count: number) => until(() => posts.length === count, `${count} posts`),
+  };
+}
+
+const answers = (status: number) => (post: Post) => post.response.writeHead(status).end();
+const never = (): void => {};
+
+/** The part of a daemon that posts. Its clock is the test's, and tells of the pauses that are planned. */
+function newDaemon() {
+  const store = Keystore.inMemory('alice');
+  after(() => store[Symbol.dispose]());
+  const [disk, time] = [new FolderInMemory(), new TestClock()];
+  const pauses: number[] = [];
+  let attempts = 0;
+  const clock: Clock = {
+    now: () => time.now(),
+    millis: () => time.millis(),
+    after(millis, act) {
+      if (millis === ATTEMPT_MILLIS) attempts += 1;
+      else pauses.push(millis);
+      return time.after(millis, act);
+    },
+  };
+  const ends = new Map<string, number>();
+  const warnings: string[] = [];
+  const start = (synced = async (): Promise<void> => {}) => {
+    const journal = openJournal(disk.on({ write: (change) => change(), later: () => turn() }));
+    journal.onChange = () => journal.sync();
+    const [end, clients] = [new AbortController(), new Clients(store)];
+    const webhooks = new Webhooks({
+      context: { journal, synced, clock, signal: end.signal },
+      clients,
+      find: (id) =>
+        ends.has(id) ? { body: JSON.stringify({ id, note: 'Zoë 💸' }), at: ends.get(id)! } : undefined,
+      warn: (client, reason) => warnings.push(`${client}: ${reason}`),
+    });
+    const kill = (): void => {
+      end.abort();
+      journal[Symbol.dispose]();
+    };
+    after(kill);
+    return {
+      clients,
+      kill,
+      add: (name: string, webhook?: string) => clients.add({ name, keys: [], may: ['keygen'], webhook }),
+      end({ accessKeyId }: Client, id: string): void {
+        ends.set(id, clock.now().getTime());
+        webhooks.tell(accessKeyId, id, undefined);
+      },
+      owed: (): number => journal.shelf('webhooks', z.null()).keys().length,
+    };
+  };
+  return { start, time, pauses, ends, warnings, attempts: () => attempts };
+}
+
+const verified = ({ webhook }: Client, { body, headers }: Post): unknown =>
+  new Verifier(webhookSecretText(webhook!)).verify(body, headers);
+
+test('an end is posted when it is on the disk, with a signature that only its own secret verifies', async () => {
+  let store = (): void => {};
+  const { start, attempts } = newDaemon();
+  const daemon = start(() => new Promise((resolve) => (store = resolve)));
+  const { url, posts, got } = await newReceiver();
+  const [shop, other] = [daemon.add('shop', url), daemon.add('other', url)];
+  daemon.end(daemon.add('without'), 'none');
+  for (const _ of [1, 2]) daemon.end(shop, 'one');
+  await settled();
+  assert.deepEqual([attempts(), daemon.owed()], [0, 1]);
+  store();
+  await got(1);
+  const [first] = posts as [Post];
+  assert.deepEqual(verified(shop, first), { id: 'one', note: 'Zoë 💸' });
+  assert.throws(() => verified(other, first), /No matching signature/);
+  assert.deepEqual([first.path, first.headers['content-type']], ['/signed?token=hush', 'application/json']);
+  await until(() => daemon.owed() === 0, 'the end of the delivery');
+});
+
+test('an end is repeated with growing pauses and one id, also after a restart, until it is taken', async () => {
+  const { start, time, pauses, warnings } = newDaemon();
+  let status = 500;
+  const { url, posts, got } = await newReceiver((post) => answers(status)(post));
+  const first = start();
+  const shop = first.add('shop', url);
+  first.end(shop, 'one');
+  for (let count = 1; count <= 3; count += 1) {
+    await until(() => pauses.length === count, 'a pause');
+    if (count < 3) time.pass(pauses.at(-1)!);
+  }
+  first.kill();
+  time.pass(5_000);
+  const second = start();
+  await until(() => pauses.length === 4, 'a pause after the restart');
+  assert.deepEqual(pauses, [1_000, 2_000, 4_000, 8_000]);
+  status = 204;
+  time.pass(8_000);
+  await got(5);
+  await until(() => second.owed() === 0, 'the end of the delivery');
+  for (const each of posts)
+    assert.deepEqual([each.headers['webhook-id'], verified(shop, each)], ['one', verified(shop, posts[0]!)]);
+  assert.equal(new Set(posts.map(({ headers }) => headers['webhook-timestamp'])).size, 5);
+  assert.deepEqual(warnings, Array(2).fill('shop: status 500: the daemon tries again'));
+});
+
+test('no pause is longer than an hour, and new ends go before old ones', () => {
+  const backlog = new Backlog();
+  backlog.repeat('old', 6 * 86_400_000, 0);
+  assert.deepEqual([backlog.due, backlog.take(3_599_999)], [3_600_000, undefined]);
+  backlog.add('new');
+  assert.deepEqual([backlog.take(3_600_000), backlog.take(3_600_000), backlog.due], ['new', 'old', Infinity]);
+});
+
+test('an end is given up at status 410, and when it is not kept any more', async () => {
+  const { start, time, pauses, ends, warnings } = newDaemon();
+  const daemon = start();
+  daemon.end(daemon.add('gone', (await newReceiver(answers(410))).url), 'one');
+  const down = await newReceiver(answers(503));
+  daemon.end(daemon.add('down', down.url), 'two');
+  await until(() => pauses.length === 1 && daemon.owed() === 1, 'both answers');
+  ends.clear();
+  time.pass(60_000);
+  await until(() => daemon.owed() === 0, 'the end of the delivery');
+  assert.equal(down.posts.length, 1);
+  assert.ok(warnings.includes('gone: the end of one is given up: status 410'));
+  assert.equal(warnings.at(-1), 'down: the end of two is given up: it has expired');
+});
+
+test('receivers that never answer get few connections, lose them in time, and hold up no other client', async () => {
+  const { start, time } = newDaemon();
+  const daemon = start();
+  const [slow, quick] = [await newReceiver(never), await newReceiver()];
+  for (let client = 0; client < 18; client += 1) {
+    const added = daemon.add(`slow-${client}`, slow.url);
+    for (let count = 0; count < 5; count += 1) daemon.end(added, `${client}-${count}`);
+  }
+  await slow.got(16 * 4 + 2);
+  const shop = daemon.add('shop', quick.url);
+  for (let count = 0; count < 10; count += 1) daemon.end(shop, `quick-${count}`);
+  await quick.got(10);
+  assert.equal(slow.posts.length, 66);
+  time.pass(ATTEMPT_MILLIS);
+  await until(() => slow.posts.length >= 66 + 18, 'the next attempts');
+  await until(
+    () => slow.posts.slice(0, 66).every(({ response }) => response.destroyed),
+    'closed connections',
+  );
+});
+
+test('a receiver that is down is not asked without a rest', async () => {
+  const { start, time, pauses } = newDaemon();
+  const daemon = start();
+  const { url, posts, got } = await newReceiver(answers(503));
+  const shop = daemon.add('shop', url);
+  for (let count = 0; count < 100; count += 1) daemon.end(shop, `end-${count}`);
+  await until(() => pauses.length === 4, 'a rest of each attempt');
+  assert.equal(posts.length, 20);
+  time.pass(1_000);
+  await got(24);
+});
+
+test('nothing is posted for a removed client, also not to a later client of its name', async () => {
+  const { start, time, pauses, attempts } = newDaemon();
+  const { url, posts, got } = await newReceiver((post) => posts.length === 1 && answers(500)(post));
+  const first = start();
+  const shop = first.add('shop', url);
+  first.end(shop, 'repeated');
+  await until(() => pauses.length === 1, 'a pause');
+  first.end(shop, 'running');
+  await got(2);
+  first.clients.remove('shop');
+  first.end(shop, 'late');
+  first.add('shop', url);
+  await until(() => posts[1]!.response.destroyed, 'a closed connection');
+  time.pass(3_600_000);
+  await settled();
+  first.kill();
+  assert.deepEqual([start().owed(), attempts(), posts.length], [0, 2, 2]);
+});
+
+const postTo = (url: string, ca?: string) =>
+  post(newWebhook(url, ca)!, { id: 'one', body: '{}' }, new TestClock(), new AbortController().signal);
+
+test('a redirection is not followed, and an endless answer is cut off', async () => {
+  const elsewhere = await newReceiver();
+  const moved = await newReceiver(({ response }) =>
+    response.writeHead(307, { location: elsewhere.url }).end(),
+  );
+  assert.deepEqual([await postTo(moved.url), elsewhere.posts.length], [307, 0]);
+  const endless = await newReceiver(({ response }) => response.write(Buffer.alloc(100_000)));
+  assert.equal(await postTo(endless.url), 200);
+  const interim = await newReceiver(({ response }) =>
+    response.socket!.end('HTTP/1.1 102 Processing\r\n\r\n'.repeat(10_000)),
+  );
+  assert.equal(await postTo(interim.url), 'too long an answer');
+  const upgrading = await newReceiver(({ response }) =>
+    response.socket!.write('HTTP/1.1 101 Switching\r\nConnection: upgrade\r\nUpgrade: other\r\n\r\n'),
+  );
+  assert.notEqual(await postTo(upgrading.url), 200);
+});
+
+test('the secret of a webhook is read again, and wiped with its client or its daemon', () => {
+  using store = Keystore.inMemory('alice');
+  const live = Secret.live;
+  {
+    using clients = new Clients(store);
+    const add = (name: string) =>
+      clients.add({ name, keys: [], may: ['keygen'], webhook: `http://${HOST}/` });
+    const [shop, other] = [add('shop'), add('other')];
+    clients.remove('other');
+    assert.ok(other.webhook!.secret.disposed);
+    using again = new Clients(store);
+    assert.equal(
+      webhookSecretText(again.withId(shop.accessKeyId)!.webhook!),
+      webhookSecretText(shop.webhook!),
+    );
+  }
+  assert.equal(Secret.live, live);
+});
+
+test('a receiver with TLS must have a certificate for its name, of a known or a given authority', async () => {
+  const [authority, other] = [await TestAuthority.create(), await TestAuthority.create()];
+  const identity = await authority.issue(['localhost'], { ips: [HOST] });
+  const { url, posts } = await newReceiver(undefined, identity);
+  const misnamed = await newReceiver(undefined, await authority.issue(['shop.example']));
+  for (const ca of [undefined, other.cert]) assert.match(String(await postTo(url, ca)), /UNABLE_TO|CERT/);
+  assert.equal(await postTo(misnamed.url, authority.cert), 'ERR_TLS_CERT_ALTNAME_INVALID');
+  assert.equal(posts.length, 0);
+  assert.equal(await postTo(url, identity.cert + identity.key + authority.cert), 200);
+  assert.doesNotMatch(newWebhook(url, identity.key + authority.cert)!.ca!, /PRIVATE/);
+});
+
+test('a webhook is https, or http on this machine', () => {
+  for (const url of [
+    'https://shop.example/a?b',
+    'http://localhost:1/',
+    'http://127.0.0.2/',
+    'http://[::1]:1/',
+  ])
+    assert.equal(newWebhook(url, undefined)!.url, url);
+  for (const [url, ca, message] of [
+    ['http://shop.example/', undefined, /without TLS/],
+    ['http://127.0.0.1.shop.example/', undefined, /without TLS/],
+    ['http://localhost@shop.example/', undefined, /without TLS/],
+    ['https://shop:hush@shop.example/', undefined, /a user or a password/],
+    ['shop.example/signed', undefined, /not a URL/],
+    ['ftp://shop.example/', undefined, /not a URL/],
+    ['', undefined, /not a URL/],
+    ['https://shop.example/', 'a text', /not a certificate/],
+    ['http://localhost/', 'a text', /no https URL/],
+    [undefined, 'a text', /no https URL/],
+  ] as const)
+    assert.throws(() => newWebhook(url, ca), { code: 'USAGE', message });
+});
