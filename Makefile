@@ -43,7 +43,7 @@ help:
 	@echo 'make check         check types, style and format'
 	@echo 'make bench         measure all tables of docs/performance.md, for half an hour; ARGS=service for some'
 	@echo 'make bench-against REF=COMMIT  measure this version against an earlier one'
-	@echo 'make reference     write the tables of docs/reference.md anew'
+	@echo 'make reference     write the tables of docs/reference/cli.md anew'
 	@echo 'make package       write ecdsa-mpc-VERSION.tgz, to be installed on machines without network'
 	@echo 'make build         install and compile, without checking types'
 	@echo 'make clean         delete what was built, and the certificates in certs/; backups stay'

@@ -1,4 +1,4 @@
-# Alert rules for Prometheus to begin with. docs/monitoring.md explains the metrics.
+# Alert rules for Prometheus to begin with. docs/operate/monitoring.md explains the metrics.
 groups:
   - name: ecdsa-mpc
     rules:
@@ -15,7 +15,7 @@ groups:
         expr: ecdsa_mpc_certificate_expiry_timestamp_seconds - time() < 14 * 86400
       - alert: SshCertificateExpires
         expr: ecdsa_mpc_ssh_certificate_expiry_timestamp_seconds - time() < 3600
-      # docs/monitoring.md says for each resource what to do.
+      # docs/operate/monitoring.md says for each resource what to do.
       - alert: CapacityLow
         expr: ecdsa_mpc_capacity_used > 0.8 * ecdsa_mpc_capacity_limit
       # A receiver is failing. Its webhooks are given up when their results expire.

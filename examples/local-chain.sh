@@ -1,5 +1,5 @@
 #!/bin/bash
-# Sets up a local anvil for docs/treasury.md: examples/local-chain.sh NODE_URL TREASURY_ADDRESS
+# Sets up a local anvil for docs/integrations/treasury.md: examples/local-chain.sh NODE_URL TREASURY_ADDRESS
 # The script installs the contracts that Uniswap and Safe publish into the current folder, and deploys them from anvil's first
 # account. It prints their addresses as variables of the shell. It needs npm and Foundry's cast.
 set -euo pipefail

@@ -1,4 +1,4 @@
-// Writes the generated parts of docs/reference.md and of other pages anew: `make reference`. They come from the program itself, so that they
+// Writes the generated parts of docs/reference/cli.md and of other pages anew: `make reference`. They come from the program itself, so that they
 // cannot say anything else than it does. A test fails when the page is not current.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -206,19 +206,19 @@ const grave = () =>
 
 /** The generated parts of each page, by the names that their marks have. */
 const PAGES = {
-  'reference.md': {
+  'reference/cli.md': {
     commands,
     cluster: () => fieldTable(clusterSchema),
     settings: () => fieldTable(settingsSchema(root)),
     events,
     'exit-status': exitStatus,
   },
-  'control-socket.md': { orders },
-  'approvals.md': {
+  'develop/control-socket.md': { orders },
+  'approvals/approvers.md': {
     file: () => fieldTable(approvalPolicySchema, ['tokens', 'rules', 'tests']),
     people: () => fieldTable(personSchema),
   },
-  'rules.md': {
+  'approvals/rules.md': {
     grave,
     rules: () => fieldTable(ruleSchema),
     tests: () => fieldTable(testSchema, ['request']),

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # `make trial`: lets one person try out how people approve what is signed. Four daemons with their consoles run on this
 # machine, in a folder of their own, until Ctrl-C. The script prints the commands that it runs: on real machines people type
-# the same, as docs/approvals.md says.
+# the same, as docs/approvals/approvers.md says.
 set -euo pipefail
 umask 077
 

@@ -15,7 +15,9 @@ const DOCUMENTS = [
   'README.md',
   'CONTRIBUTING.md',
   'CHANGELOG.md',
-  ...readdirSync(join(root, 'docs'))
+  'src/README.md',
+  'test/README.md',
+  ...readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
     .filter((name) => name.endsWith('.md'))
     .map((name) => `docs/${name}`),
 ];
@@ -56,19 +58,20 @@ test('the generated tables are those that the program makes now', async () => {
     assert.ok(read(path) === text, `${path}: write them anew with \`make reference\``);
 });
 
-test('docs/deciding.md lists what a program that decides is given', () => {
+test('docs/approvals/hooks.md lists what a program that decides is given', () => {
   const request = /^export interface ApprovalRequest \{\n(.*?)^\}/ms.exec(
     read('src/daemon/approvals/approval-request.ts'),
   )![1]!;
-  const given = section('docs/deciding.md', '## Who approves');
+  const given = section('docs/approvals/hooks.md', '## Who approves');
   for (const field of matches(request, /^ {2}readonly (\w+)/gm))
     assert.ok(given.includes(`\`${field}\``), field);
 });
 
-test('the rules and tests in docs/rules.md are sound', () => {
+test('the rules and tests in docs/approvals/rules.md are sound', () => {
   const examples = (title: string): unknown[] =>
-    [...section('docs/rules.md', title).matchAll(/^```json\n(.*?)^```/gms)].flatMap(([, json = '']) =>
-      JSON.parse(`[${json.replaceAll('}\n{', '},{').replace(/^"(tests|arguments)": /, '')}]`).flat(),
+    [...section('docs/approvals/rules.md', title).matchAll(/^```json\n(.*?)^```/gms)].flatMap(
+      ([, json = '']) =>
+        JSON.parse(`[${json.replaceAll('}\n{', '},{').replace(/^"(tests|arguments)": /, '')}]`).flat(),
     );
   const file = {
     ...policyFile(),
@@ -93,7 +96,7 @@ test('no example of a rule in the guides has a warning', () => {
     decimals: 6,
   };
   for (const page of ['releases', 'smart-accounts', 'solana', 'ssh', 'x509']) {
-    const text = readFileSync(new URL(`../../docs/${page}.md`, import.meta.url), 'utf8');
+    const text = readFileSync(new URL(`../../docs/integrations/${page}.md`, import.meta.url), 'utf8');
     const rules = text.match(/^\{ "name": "[^"]+", "operation".*?\}$/gms)!.map((rule) => JSON.parse(rule));
     const file = { ...policyFile(), lists: { ...lists, staff: ['ann'] }, tokens: [...tokens, mint], rules };
     const warnings = [...warningsOf(readApprovalPolicy(JSON.stringify(file), page))];
@@ -104,12 +107,12 @@ test('no example of a rule in the guides has a warning', () => {
   }
 });
 
-test('docs/monitoring.md lists every metric, and the alert rules use no others', () => {
+test('docs/operate/monitoring.md lists every metric, and the alert rules use no others', () => {
   const source = read('src/endpoints/metrics.ts');
   const named = matches(source, /(?:name: `\$\{PREFIX\}|gauge\(\s*')([a-z_]+)/g).map(
     (name) => `ecdsa_mpc_${name}`,
   );
-  const listed = rows(read('docs/monitoring.md')).slice(1);
+  const listed = rows(read('docs/operate/monitoring.md')).slice(1);
   assert.deepEqual(listed.map(([name]) => name!.replaceAll('`', '')).sort(), named.sort());
   const used = matches(read('docs/alerts.yml'), /(ecdsa_mpc_[a-z_]+)/g);
   assert.deepEqual(
@@ -127,17 +130,17 @@ test('each alert rule has a test in which it fires, and one in which it does not
   assert.deepEqual(matches(tests.join(), /alertname: (\w+),?\s+exp_alerts: \[\]/g), alerts);
 });
 
-test('docs/protocol.md lists every hash tag', () => {
+test('docs/security/protocol.md lists every hash tag', () => {
   const used = matches(allSources, /\b(?:hash|hashToScalar|hashStream|challenge)\(\s*'([^']+)'/g);
-  const listed = rows(section('docs/protocol.md', '## Appendix A: every hash'))
+  const listed = rows(section('docs/security/protocol.md', '## Appendix A: every hash'))
     .slice(1)
     .map(([tag]) => tag!.replaceAll('`', ''));
   assert.deepEqual([...listed].sort(), used);
 });
 
-test('sections of docs/protocol.md that sources cite exist', () => {
-  const cited = matches(allSources, /docs\/protocol\.md §(\d+)/g);
-  const sections = matches(read('docs/protocol.md'), /^## (\d+)\. /gm);
+test('sections of docs/security/protocol.md that sources cite exist', () => {
+  const cited = matches(allSources, /docs\/security\/protocol\.md §(\d+)/g);
+  const sections = matches(read('docs/security/protocol.md'), /^## (\d+)\. /gm);
   assert.ok(cited.length > 0);
   assert.deepEqual(
     cited.filter((number) => !sections.includes(number)),
@@ -145,9 +148,9 @@ test('sections of docs/protocol.md that sources cite exist', () => {
   );
 });
 
-test('docs/dependencies.md lists every dependency at its exact version', () => {
+test('docs/security/dependencies.md lists every dependency at its exact version', () => {
   const { dependencies, devDependencies } = JSON.parse(read('package.json'));
-  const listed = rows(read('docs/dependencies.md'))
+  const listed = rows(read('docs/security/dependencies.md'))
     .filter(([, version]) => /^\d/.test(version!))
     .map(([name, version]) => [name!.replaceAll('`', ''), version!]);
   assert.deepEqual(Object.fromEntries(listed), { ...dependencies, ...devDependencies });
@@ -161,7 +164,7 @@ interface Locked {
   readonly license?: string;
 }
 
-test('no package needs an install script; docs/dependencies.md counts the packages and names their licences', () => {
+test('no package needs an install script; docs/security/dependencies.md counts the packages and names their licences', () => {
   const { packages } = JSON.parse(read('package-lock.json')) as { packages: Record<string, Locked> };
   const locked = Object.entries(packages).filter(([path]) => path !== '');
   assert.deepEqual(
@@ -176,12 +179,12 @@ test('no package needs an install script; docs/dependencies.md counts the packag
   }))
     assert.match(version, /^\d+\.\d+\.\d+$/, `${name} is given by a range`);
 
-  const text = read('docs/dependencies.md').replace(/\s+/g, ' ');
+  const text = read('docs/security/dependencies.md').replace(/\s+/g, ' ');
   const atRunTime = locked.filter(([, { dev }]) => !dev);
   const needed = atRunTime.filter(([, { optional }]) => !optional);
   assert.ok(text.includes(`has ${locked.length} packages, of which ${atRunTime.length} at run time`));
   assert.ok(text.includes(`${needed.length} packages, none of them native`));
-  const licences = section('docs/dependencies.md', '## Licences and audit');
+  const licences = section('docs/security/dependencies.md', '## Licences and audit');
   for (const [path, { license = '' }] of atRunTime) {
     const name = path.split('node_modules/').at(-1)!;
     if (license !== 'MIT') assert.ok(licences.includes(`\`${name}\``) && licences.includes(license), name);
@@ -195,9 +198,9 @@ const anchorOf = (heading: string): string =>
     .replace(/[^\p{L}\p{N} _-]/gu, '')
     .replaceAll(' ', '-');
 
-test('messages that docs/troubleshooting.md explains are those of the program', () => {
+test('messages that docs/operate/troubleshooting.md explains are those of the program', () => {
   const strings = [allSources, read('scripts/ecdsa-mpc.js')].join('\n').replace(/(['`]) \+\s*['`]/g, '');
-  const explained = rows(read('docs/troubleshooting.md')).flatMap(([message = '']) =>
+  const explained = rows(read('docs/operate/troubleshooting.md')).flatMap(([message = '']) =>
     matches(message, /`([^`]+)`/g),
   );
   assert.ok(explained.length > 30);
@@ -285,8 +288,8 @@ function declaresTest(source: string, name: string): boolean {
   });
 }
 
-test('the tests that docs/pitfalls.md names exist', () => {
-  const text = read('docs/pitfalls.md').replace(/\n {4}/g, ' ');
+test('the tests that docs/security/pitfalls.md names exist', () => {
+  const text = read('docs/security/pitfalls.md').replace(/\n {4}/g, ' ');
   const lists = [...text.matchAll(/^ {2}- Tests: (.+)$/gm)].map(([, tests = '']) => tests);
   assert.ok(lists.length > 20);
   assert.equal(lists.length, text.match(/^ {2}- Defence: /gm)?.length);

@@ -19,11 +19,11 @@ test('the alert rules fire when they should', (context) => {
   promtool(context, folder, 'test', 'rules', ...readdirSync(folder));
 });
 
-test('Prometheus takes the configuration in docs/monitoring.md', (context) => {
+test('Prometheus takes the configuration in docs/operate/monitoring.md', (context) => {
   const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-prometheus-'));
   context.after(() => rmSync(folder, { recursive: true }));
   const [, configuration = ''] = /^```yaml\n(.*?)^```/ms.exec(
-    readFileSync(join(REPOSITORY, 'docs/monitoring.md'), 'utf8').split('\n## Prometheus\n')[1]!,
+    readFileSync(join(REPOSITORY, 'docs/operate/monitoring.md'), 'utf8').split('\n## Prometheus\n')[1]!,
   )!;
   writeFileSync(join(folder, 'prometheus.yml'), configuration);
   cpSync(join(REPOSITORY, 'docs', 'alerts.yml'), join(folder, 'alerts.yml'));

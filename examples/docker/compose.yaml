@@ -1,4 +1,4 @@
-# Four parties. docs/deployment.md says how to use this file.
+# Four parties. docs/deploy/services.md says how to use this file.
 x-party: &party
   image: ecdsa-mpc
   # The image comes from `docker build`: a registry may have another image of that name.

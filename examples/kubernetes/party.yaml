@@ -1,4 +1,4 @@
-# One party, alice, whose address in cluster.json is mpc-a.example.org:8001. docs/deployment.md says how to use this file.
+# One party, alice, whose address in cluster.json is mpc-a.example.org:8001. docs/deploy/services.md says how to use this file.
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -64,7 +64,7 @@ export interface Judged {
 
 /** A field of rules, whose value is of the type `V`. The value is `undefined` in a rule without the field. */
 export interface Condition<V, S extends z.ZodType = z.ZodType> {
-  /** The field in a rule. Its description is that of docs/rules.md. */
+  /** The field in a rule. Its description is that of docs/approvals/rules.md. */
   readonly schema: S;
   /** The reasons why the request does not meet the condition. What holds for some parts must hold for fewer of them, too. */
   refusals(wanted: V, judged: Judged): Iterable<string>;

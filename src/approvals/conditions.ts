@@ -109,7 +109,9 @@ export const CONTENT_CONDITIONS = {
     fact: 'chain',
     example: chainId.optional(),
     ...condition({
-      schema: chainId.optional().describe('id of the chain; 1 is Ethereum. Or [`"solana"`](solana.md#rules)'),
+      schema: chainId
+        .optional()
+        .describe('id of the chain; 1 is Ethereum. Or [`"solana"`](../integrations/solana.md#rules)'),
       refusals: (wanted, judged) =>
         ofEach(judged, function* ({ facts: { chain } }) {
           if (wanted === undefined || chain === wanted) return;

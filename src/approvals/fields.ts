@@ -22,7 +22,11 @@ export const title = textField(
   'use up to 80 characters, without spaces around them',
 );
 export const partyName = textField(isPartyName, 'is not the name of a party', 'use a name from cluster.json');
-export const kindName = textField(isKindName, 'is not a kind of content', 'use a kind from docs/content.md');
+export const kindName = textField(
+  isKindName,
+  'is not a kind of content',
+  'use a kind from docs/reference/message-types.md',
+);
 export const keyName = textField(
   (text) => isKeyName(text) || /^[0-9a-f]{32}$/.test(text),
   'is neither the name nor the whole id of a key',

@@ -1,5 +1,5 @@
 /**
- * A person's freeze of a key, and the lifting of that freeze (docs/freeze.md). Both prove themselves by passkeys: whoever has the
+ * A person's freeze of a key, and the lifting of that freeze (docs/operate/incidents.md). Both prove themselves by passkeys: whoever has the
  * approval policy can check them.
  */
 

@@ -41,7 +41,7 @@ const words: FileWords = {
     issue.code === 'too_small'
       ? { what: `${field} is empty`, hint: 'name something, or remove the field if it can be left out' }
       : { what: `${field} is too long`, hint: `use at most ${issue.maximum}` },
-  documentation: 'docs/approvals.md',
+  documentation: 'docs/approvals/approvers.md',
 };
 
 /**

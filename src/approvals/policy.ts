@@ -1,6 +1,6 @@
 /**
  * `approvals.json`, the approval policy: which people must approve what. It is the same file at every daemon. Its rules
- * are permissions: each suffices alone, their order means nothing, and what no rule allows is refused. docs/approvals.md
+ * are permissions: each suffices alone, their order means nothing, and what no rule allows is refused. docs/approvals/approvers.md
  * describes the file; rules.ts judges requests by it.
  */
 import { z } from 'zod';
@@ -40,7 +40,7 @@ export const MAX_POLICY_BYTES = 128 * 1024;
 /** Also most tests. Each is judged by all rules, when a peer proposes the file. */
 export const MAX_RULES = 100;
 
-// The schema. Its descriptions are those of docs/approvals.md and docs/rules.md.
+// The schema. Its descriptions are those of docs/approvals/approvers.md and docs/approvals/rules.md.
 
 export const passkeySchema = z.strictObject({
   id: base64url.describe('id of the credential, base64url'),

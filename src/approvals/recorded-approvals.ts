@@ -1,7 +1,7 @@
 /**
  * Checks again, offline, what the audit log of a party says of people. Each approval must be signed by the passkey of the person,
  * for the id of the recorded request. Where the approval policy decides, each approved request must meet a rule, with enough
- * approvals. docs/audit.md says what a rewritten log can still claim.
+ * approvals. docs/operate/audit.md says what a rewritten log can still claim.
  */
 
 import { isForPeopleOnly, isLot, ruleOperationOf } from '../config/operations.js';

@@ -29,7 +29,7 @@ const allowsSsh = (rule: Neighbours): boolean => rule.kind?.includes(KIND) ?? !i
 const anyType = oneText(
   'type',
   'type',
-  'type of typed data, of the predicate of an [attestation](releases.md#rules), or of an [SSH certificate](ssh.md#rules-for-certificates): `user`, which is the default, or `host`',
+  'type of typed data, of the predicate of an [attestation](../integrations/releases.md#rules), or of an [SSH certificate](../integrations/ssh.md#rules-for-certificates): `user`, which is the default, or `host`',
 );
 
 /** The holder of a host certificate can pass for a server, so a rule must ask for that type. */
@@ -173,7 +173,7 @@ export const SSH_CONDITIONS = {
     ...oneText(
       'claimedHost',
       'claimed server',
-      'the [claimed server](ssh.md#logins-that-name-no-server) of an SSH login that names none: its name or fingerprint',
+      'the [claimed server](../integrations/ssh.md#logins-that-name-no-server) of an SSH login that names none: its name or fingerprint',
       asHost,
     ),
     narrowsUse: true as const,

@@ -32,7 +32,7 @@ const AGAIN = 'have `certs sign` make the bundle again';
 const words = {
   fieldsAt: () => Object.keys(bundleSchema.shape),
   size: (field: string) => ({ what: `${field} has another length`, hint: AGAIN }),
-  documentation: 'docs/getting-started.md',
+  documentation: 'docs/deploy/production.md',
 };
 
 const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');

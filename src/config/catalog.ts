@@ -13,14 +13,14 @@ export const catalogShape = (remark = '') =>
     tokens: tokenList
       .prefault([])
       .describe(
-        `[ERC-20 tokens](ethereum.md#tokens) and [tokens of Solana](solana.md#tokens) that can be read${remark}`,
+        `[ERC-20 tokens](../integrations/ethereum.md#tokens) and [tokens of Solana](../integrations/solana.md#tokens) that can be read${remark}`,
       ),
     chains: chainList
       .default([])
-      .describe(`[chains](ethereum.md#chains) beside those that are built in${remark}`),
+      .describe(`[chains](../integrations/ethereum.md#chains) beside those that are built in${remark}`),
     contracts: contractList
       .default([])
-      .describe(`[contracts](ethereum.md#contracts) whose calls can be read${remark}`),
+      .describe(`[contracts](../integrations/ethereum.md#contracts) whose calls can be read${remark}`),
     wallets: walletList.default([]).describe(`Bitcoin wallets of several keys${remark}`),
   }) satisfies Record<keyof Catalog, z.ZodType>;
 

@@ -160,7 +160,7 @@ const partySchema = z.strictObject({
 });
 
 /**
- * The file. crypto/access/policy.ts parses `policy`. docs/reference.md is generated from the descriptions.
+ * The file. crypto/access/policy.ts parses `policy`. docs/reference/cli.md is generated from the descriptions.
  */
 export const clusterSchema = z.strictObject({
   ca_cert: pathField.describe('certificate of the CA that issued the certificates of all parties, PEM'),
@@ -206,7 +206,7 @@ const words: FileWords = {
           hint: `list 2 to ${MAX_PARTIES} parties`,
         }
       : { what: `${field} is empty`, hint: 'name a file' },
-  documentation: 'docs/reference.md',
+  documentation: 'docs/reference/cli.md',
 };
 
 /** The first value that two fields share. `values` are [field, value] pairs. */

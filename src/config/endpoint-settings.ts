@@ -60,7 +60,7 @@ export const apiSchema = z
     nodes: nodeList
       .optional()
       .describe(
-        'the Ethereum nodes that JSON-RPC reads from and sends to, one for each chain; see docs/json-rpc.md',
+        'the Ethereum nodes that JSON-RPC reads from and sends to, one for each chain; see docs/integrations/json-rpc.md',
       ),
     publicJwks: z
       .array(
@@ -69,7 +69,9 @@ export const apiSchema = z
           .refine(isKeyName, rule('is not the name of a key', 'use a name that `ecdsa-mpc keys` lists')),
       )
       .optional()
-      .describe('names of the keys whose JWKS anybody may fetch, without a secret; see docs/tokens.md'),
+      .describe(
+        'names of the keys whose JWKS anybody may fetch, without a secret; see docs/integrations/jwt.md',
+      ),
   })
   .refine(({ address, tls }) => tls || isLoopback(address), needsTls('leave out "tls"'))
   .transform(withAddress);
@@ -103,7 +105,9 @@ export const consoleSchema = (folder: string) =>
       signIn: z
         .boolean()
         .default(false)
-        .describe('whether people can [sign in](console.md#sign-in) with their passkeys, without a link'),
+        .describe(
+          'whether people can [sign in](../deploy/console.md#sign-in) with their passkeys, without a link',
+        ),
     })
     .refine(
       ({ cert, key }) => (cert === undefined) === (key === undefined),

@@ -1,7 +1,7 @@
 /**
  * `settings.json`: how the daemon of one party works on its machine, and which requests of other parties it approves. The
  * file is optional, because every field has a default. Each setting is declared once: its schema checks the field,
- * describes it for docs/reference.md, and makes the value and the type that the daemon uses.
+ * describes it for docs/reference/cli.md, and makes the value and the type that the daemon uses.
  *
  * Whoever can change this file, or a program that it names, decides what gets signed. So the daemon uses them only if nobody
  * but this user and root can change them: see {@link checkUnalterable}.
@@ -136,14 +136,14 @@ export const settingsSchema = (folder: string) =>
       .array(z.enum(GRAVE))
       .default([])
       .describe(
-        `what \`"auto"\` and programs may approve, too, in the place of a person: bare digests, whose messages nobody can read, [grave readings](deciding.md#grave-readings), what changes who has a key, and a whole [lot](resharing.md#all-keys-at-once) in one call; any of ${GRAVE.map((name) => `\`${name}\``).join(', ')}`,
+        `what \`"auto"\` and programs may approve, too, in the place of a person: bare digests, whose messages nobody can read, [grave readings](../approvals/hooks.md#grave-readings), what changes who has a key, and a whole [lot](resharing.md#all-keys-at-once) in one call; any of ${GRAVE.map((name) => `\`${name}\``).join(', ')}`,
       ),
     notify: programField
       .transform((command) => programOf(command, folder, NOTIFY_MILLIS))
       .optional()
       .describe(
         'a program that gets each request that begins to wait for people here, as JSON on its standard input: ' +
-          '`["/path/of/a/program", "argument", …]`; see docs/deciding.md',
+          '`["/path/of/a/program", "argument", …]`; see docs/approvals/hooks.md',
       ),
     requestTimeout: durationField
       .prefault('24h')
@@ -155,7 +155,7 @@ export const settingsSchema = (folder: string) =>
       .prefault('forever')
       .describe(
         'how long the messages of a request that people have decided on are kept, sealed: `"forever"`, a time such as `"90d"`, ' +
-          'or `"0d"` for not at all; see docs/history.md',
+          'or `"0d"` for not at all; see docs/operate/history.md',
       ),
     audit: z
       .strictObject({
@@ -168,7 +168,7 @@ export const settingsSchema = (folder: string) =>
           ),
       })
       .prefault({})
-      .describe('what the audit log records; see docs/audit.md'),
+      .describe('what the audit log records; see docs/operate/audit.md'),
     presignatures: z
       .number()
       .refine(
@@ -192,7 +192,7 @@ export const settingsSchema = (folder: string) =>
     )
       .optional()
       .describe(
-        'the daemon asks for a refresh of all keys whose shares are older, such as `"30d"`; see docs/resharing.md. Run `backup setup` at every party',
+        'the daemon asks for a refresh of all keys whose shares are older, such as `"30d"`; see docs/operate/resharing.md. Run `backup setup` at every party',
       ),
     monitor: z
       .preprocess((value) => (typeof value === 'string' ? { address: value } : value), monitorSchema(folder))
@@ -200,16 +200,18 @@ export const settingsSchema = (folder: string) =>
       .describe(
         'where `/healthz` and `/metrics` are served; `"127.0.0.1:9561"` is short for `{"address": "127.0.0.1:9561"}`',
       ),
-    api: apiSchema.optional().describe('where applications are served; see docs/api.md'),
+    api: apiSchema.optional().describe('where applications are served; see docs/develop/rest-api.md'),
     console: consoleSchema(folder)
       .optional()
       .describe('where the console is served, the web page on which people see and approve requests'),
     sshAgent: sshAgentSchema(folder)
       .optional()
-      .describe('an ssh-agent for the keys that sign `ssh` or `ssh-certificate`; see docs/ssh.md'),
+      .describe(
+        'an ssh-agent for the keys that sign `ssh` or `ssh-certificate`; see docs/integrations/ssh.md',
+      ),
     pkcs11: pkcs11Schema(folder)
       .optional()
-      .describe('a PKCS#11 token for OpenSSL, Java and other programs; see docs/pkcs11.md'),
+      .describe('a PKCS#11 token for OpenSSL, Java and other programs; see docs/integrations/pkcs11.md'),
     control: pathField(folder)
       .optional()
       .describe(
@@ -300,7 +302,7 @@ function settingsOf(json: unknown, path: string, stateFolder: string) {
   const words: FileWords = {
     fieldsAt: (at) => fieldsAt(schema, at),
     size: (field) => ({ what: `${field} is empty`, hint: 'name one' }),
-    documentation: 'docs/reference.md',
+    documentation: 'docs/reference/cli.md',
   };
   const { requestTimeout, keepResults, keepMessages, stopTimeout, refreshEvery, ...fields } = parseFields<
     z.output<typeof schema>

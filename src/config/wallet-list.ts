@@ -18,7 +18,9 @@ export const walletSchema = z.strictObject({
     .describe('the name of the wallet for approvers'),
   descriptor: z
     .string()
-    .describe('its [output descriptor](bitcoin.md#multisig), which may stand alone as the item'),
+    .describe(
+      'its [output descriptor](../integrations/bitcoin.md#multisig), which may stand alone as the item',
+    ),
 });
 
 /** The list in a file, for its schema. Descriptors are judged apart: an error of a schema would repeat a private key. */

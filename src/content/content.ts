@@ -9,7 +9,7 @@
  *     reading.facts                                     // what rules judge
  *     for (const { digest, path } of reading.digests) … // what is signed, by which derived key
  *
- * A new kind is a file beside this one and a line in {@link KINDS}. docs/content.md describes all of them.
+ * A new kind is a file beside this one and a line in {@link KINDS}. docs/reference/message-types.md describes all of them.
  */
 
 import { MpcError } from '../core/errors.js';

@@ -4,7 +4,7 @@ import { visible } from '../core/untrusted.js';
 import { countOf, excerpt, type Kind, one, refusal, sha256, utf8 } from './kind.js';
 
 const FOR_FILES =
-  'sign a list of checksums of binary files (docs/releases.md), or use a key that signs the kind bytes';
+  'sign a list of checksums of binary files (docs/integrations/releases.md), or use a key that signs the kind bytes';
 
 export const text: Kind = {
   about: 'a text in UTF-8',

@@ -8,7 +8,7 @@
 /** A party's name, as in `cluster.json`. */
 export type PartyName = string;
 
-/** Every error code with its exit status and meaning, as in docs/reference.md. */
+/** Every error code with its exit status and meaning, as in docs/reference/cli.md. */
 export const ERROR_CODES = {
   BUG: { exit: 1, meaning: 'a bug in this program' },
   USAGE: { exit: 2, meaning: 'a command, option or request is wrong' },

@@ -1,4 +1,4 @@
-/** The states of a request, as users see them: docs/requests.md. This file imports nothing, since the package's types name it. */
+/** The states of a request, as users see them: docs/develop/requests.md. This file imports nothing, since the package's types name it. */
 
 /** The ends of a request that has no result, and for which no share has left. */
 export const FAILED_STATES = ['rejected', 'cancelled', 'expired', 'failed'] as const;

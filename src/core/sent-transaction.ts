@@ -1,4 +1,4 @@
-/** The transaction of a request of `eth_sendTransaction`: docs/json-rpc.md. This file imports nothing, since the SDK's types name it. */
+/** The transaction of a request of `eth_sendTransaction`: docs/integrations/json-rpc.md. This file imports nothing, since the SDK's types name it. */
 
 export const TRANSACTION_STATES = [
   'queued',

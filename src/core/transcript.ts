@@ -1,5 +1,5 @@
 /**
- * The hash H(tag; f1, …, fk) of docs/protocol.md: SHAKE256 of the fields, encoded unambiguously as in NIST SP 800-185
+ * The hash H(tag; f1, …, fk) of docs/security/protocol.md: SHAKE256 of the fields, encoded unambiguously as in NIST SP 800-185
  * (encode_string, right_encode). Long outputs are an AES-256-CTR stream with the hash as key.
  */
 import { createCipheriv, createHash, type Hash } from 'node:crypto';

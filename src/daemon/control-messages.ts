@@ -1,5 +1,5 @@
 /**
- * What daemons tell each other outside of sessions (docs/protocol.md §12). Control messages agree on who wants something
+ * What daemons tell each other outside of sessions (docs/security/protocol.md §12). Control messages agree on who wants something
  * and when it begins. What is done is agreed on once more, and checked, by the sessions of the operation.
  */
 

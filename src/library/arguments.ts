@@ -69,7 +69,7 @@ export const checkText = (value: unknown, name: string): void =>
   checkArgument(
     value === undefined || typeof value === 'string',
     `${name} is not a string`,
-    'see docs/package.md',
+    'see docs/develop/sdk.md',
   );
 
 /** Throws `USAGE` for anything but the id of a request. */

@@ -7,7 +7,7 @@ import type { Key, OrderOptions } from './connect.js';
 
 /**
  * Adds the signatures of `key`, and of keys derived from it, to all inputs. An input of a derived key names it by `bip32Derivation`,
- * or in Taproot by `tapBip32Derivation`. docs/bitcoin.md says which inputs can be signed.
+ * or in Taproot by `tapBip32Derivation`. docs/integrations/bitcoin.md says which inputs can be signed.
  */
 export async function signPsbt(psbt: Psbt, key: Key, options: OrderOptions = {}): Promise<void> {
   checkOptions(options, ['note', 'idempotencyKey']);

@@ -5,7 +5,7 @@
  *     const key = await service.key('treasury');
  *     const { der } = await key.sign({ kind: 'text', message: 'hello' });
  *
- * With `{ url, accessKeyId, secretAccessKey }` it goes over HTTPS, as a client with rights of its own (docs/clients.md).
+ * With `{ url, accessKeyId, secretAccessKey }` it goes over HTTPS, as a client with rights of its own (docs/develop/clients.md).
  */
 
 import { fromHex } from '../core/bytes.js';
@@ -55,7 +55,7 @@ export interface SocketAddress {
   readonly socket: string;
 }
 
-/** A message to sign. `kind` is one of docs/content.md, by default the only one of the key. A text is taken as UTF-8. */
+/** A message to sign. `kind` is one of docs/reference/message-types.md, by default the only one of the key. A text is taken as UTF-8. */
 export interface Message {
   readonly kind?: string | undefined;
   readonly message: string | Uint8Array;
@@ -313,7 +313,7 @@ function itemOf(given: Message, path: string | undefined): SignOrder['items'][nu
   checkArgument(
     kind === undefined || typeof kind === 'string',
     'the kind is not a string',
-    'see docs/content.md',
+    'see docs/reference/message-types.md',
   );
   // Orders over HTTPS name a path in this place. Passing over it would have another key sign.
   const named = 'path' in given ? (given.path ?? path) : path;

@@ -23,7 +23,7 @@ export interface Endpoint {
 /** The hint of the error when a daemon stays away while its lasting request is open. */
 export const WAIT_AGAIN = 'the request goes on: when the daemon is back, call `service.wait` with its id';
 
-/** A request is open while it is `waiting` or `running`. All other states are final: see docs/requests.md. */
+/** A request is open while it is `waiting` or `running`. All other states are final: see docs/develop/requests.md. */
 export type RequestState = (typeof REQUEST_STATES)[number];
 
 /** A request that goes on without its caller. */

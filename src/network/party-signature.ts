@@ -1,4 +1,4 @@
-/** Signatures with a party's TLS key, which any peer can relay: docs/protocol.md §12. */
+/** Signatures with a party's TLS key, which any peer can relay: docs/security/protocol.md §12. */
 import {
   constants,
   type KeyObject,

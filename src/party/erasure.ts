@@ -1,5 +1,5 @@
 /**
- * The only place that erases shares (docs/protocol.md §9). Each erasure is in the audit log, on the disk, before it happens: what
+ * The only place that erases shares (docs/security/protocol.md §9). Each erasure is in the audit log, on the disk, before it happens: what
  * is erased, why, and on whose word. A party's last share of a key goes only
  *
  * - for a resharing that the party has approved and noted,

@@ -1,5 +1,5 @@
 /**
- * The stored keys of one party in use (docs/protocol.md §5, §9): participants agree on a sharing and a set-up, which
+ * The stored keys of one party in use (docs/security/protocol.md §5, §9): participants agree on a sharing and a set-up, which
  * are loaded, made where they are missing, and shared by all operations of the process.
  *
  * A party tells its peers nothing before it has stored it, and erases nothing before all have confirmed what replaces

@@ -1,4 +1,4 @@
-/** Opens the sessions of this party's operations, with all that their participants must agree on (docs/protocol.md §1). */
+/** Opens the sessions of this party's operations, with all that their participants must agree on (docs/security/protocol.md §1). */
 import type { ClusterConfig } from '../config/cluster.js';
 import { anyOf } from '../core/abort-signal.js';
 import type { Random } from '../core/bytes.js';

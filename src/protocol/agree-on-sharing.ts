@@ -1,5 +1,5 @@
 /**
- * The first step of every operation on a stored key (docs/protocol.md §9). The hellos have determined the newest
+ * The first step of every operation on a stored key (docs/security/protocol.md §9). The hellos have determined the newest
  * sharing that all participants hold. Now they complete its confirmation, if that was interrupted, and choose a
  * set-up that all of them hold.
  */

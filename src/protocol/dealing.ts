@@ -1,5 +1,5 @@
 /**
- * Joint Feldman verifiable secret sharing: what all ways to make shares have in common (docs/protocol.md §5, §9). Every
+ * Joint Feldman verifiable secret sharing: what all ways to make shares have in common (docs/security/protocol.md §5, §9). Every
  * participant shares a secret a_i along the policy: it commits to its Feldman commitments F_i, then opens them and sends each
  * party of the policy its share, which that party checks. Feldman, FOCS 1987; Benaloh–Leichter, CRYPTO 1988.
  *

@@ -1,4 +1,4 @@
-/** The last two rounds of a signing session, which all schemes have in common (docs/protocol.md §8): the shares, and the answer. */
+/** The last two rounds of a signing session, which all schemes have in common (docs/security/protocol.md §8): the shares, and the answer. */
 import { z } from 'zod';
 import { MpcError, type PartyName, throwIfAborted } from '../core/errors.js';
 import type { Signature } from '../crypto/curve/ecdsa.js';

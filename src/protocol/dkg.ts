@@ -1,5 +1,5 @@
 /**
- * Distributed key generation (docs/protocol.md §5). All parties commit to a Feldman sharing before they open it, so
+ * Distributed key generation (docs/security/protocol.md §5). All parties commit to a Feldman sharing before they open it, so
  * that no party chooses its part after it has seen the others'. All confirm the key before anybody uses or shows it.
  */
 import { type NetworkName, onNetwork } from '../core/bitcoin-networks.js';

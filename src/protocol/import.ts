@@ -1,5 +1,5 @@
 /**
- * Import of a private key from elsewhere (docs/protocol.md §5): the importer shares it among all parties, and the others share 0.
+ * Import of a private key from elsewhere (docs/security/protocol.md §5): the importer shares it among all parties, and the others share 0.
  * Everybody knows X = x·G beforehand, so the importer cannot share another key, and nobody else can change it.
  */
 

@@ -1,5 +1,5 @@
 /**
- * A sharing of a key and one party's share. Key generation makes them and a refresh replaces them (docs/protocol.md
+ * A sharing of a key and one party's share. Key generation makes them and a refresh replaces them (docs/security/protocol.md
  * §5, §9).
  */
 
@@ -35,7 +35,7 @@ export type Confirmation = {
   readonly proofs: Uint8Array[];
 };
 
-/** The public data of a sharing, the same at every party: its record (docs/protocol.md §9). */
+/** The public data of a sharing, the same at every party: its record (docs/security/protocol.md §9). */
 export interface Sharing {
   readonly curve: Curve;
   readonly policy: Policy;

@@ -1,5 +1,5 @@
 /**
- * The first step of key generation with stored keys (docs/protocol.md §5). If an earlier key generation was
+ * The first step of key generation with stored keys (docs/security/protocol.md §5). If an earlier key generation was
  * interrupted during the confirmation, and every party has stored its key, the parties complete that key instead of
  * making another.
  */

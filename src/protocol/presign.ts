@@ -1,5 +1,5 @@
 /**
- * Presigning (docs/protocol.md §8): Doerner–Kondi–Lee–shelat, "Threshold ECDSA in Three Rounds" (ePrint 2023/765),
+ * Presigning (docs/security/protocol.md §8): Doerner–Kondi–Lee–shelat, "Threshold ECDSA in Three Rounds" (ePrint 2023/765),
  * Protocol 3.6, rounds 1 to 3, over any two-party multiplication.
  *
  * Symbols are the paper's: P_i multiplies its nonce share r_i and key share sk_i with every other party's φ_j by

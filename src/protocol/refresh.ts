@@ -1,5 +1,5 @@
 /**
- * Proactive refresh (docs/protocol.md §9). Every party deals a sharing of 0, which changes all shares but not the
+ * Proactive refresh (docs/security/protocol.md §9). Every party deals a sharing of 0, which changes all shares but not the
  * key. The parties also make a new pairwise set-up. Each party stores both before it confirms them.
  */
 

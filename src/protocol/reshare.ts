@@ -1,5 +1,5 @@
 /**
- * Other parties, another policy, the same key (docs/protocol.md §9). A quorum of the old holders shares what its shares add up
+ * Other parties, another policy, the same key (docs/security/protocol.md §9). A quorum of the old holders shares what its shares add up
  * to, the private key, among the new ones. Desmedt and Jajodia 1997; Wong, Wang and Wing 2002.
  *
  * All participants note the new sharing before anybody stores a share of it, and the old shares are erased only when all new

@@ -1,5 +1,5 @@
 /**
- * Pairwise set-up (docs/protocol.md §6): a seed shared with each peer, from which every quorum derives sharings of
+ * Pairwise set-up (docs/security/protocol.md §6): a seed shared with each peer, from which every quorum derives sharings of
  * zero, and the state of the two-party multiplication.
  */
 import { z } from 'zod';

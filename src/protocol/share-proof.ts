@@ -1,5 +1,5 @@
 /**
- * Proofs of shares (docs/protocol.md §9): a party confirms a sharing by a proof that it knows its own
+ * Proofs of shares (docs/security/protocol.md §9): a party confirms a sharing by a proof that it knows its own
  * share of it. A hash would not do: whoever has stolen a party's TLS key, but not its share, could send that, too, and
  * make the others erase what still works.
  *

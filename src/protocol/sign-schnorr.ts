@@ -1,5 +1,5 @@
 /**
- * Makes up to 64 Schnorr signatures in one session (docs/protocol.md §8, Schnorr signatures). This is FROST (RFC 9591), with the
+ * Makes up to 64 Schnorr signatures in one session (docs/security/protocol.md §8, Schnorr signatures). This is FROST (RFC 9591), with the
  * coefficients of a policy in the place of Lagrange's. Nonces are drawn here, after the messages are fixed, and never leave this file.
  */
 import { z } from 'zod';

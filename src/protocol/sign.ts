@@ -1,5 +1,5 @@
 /**
- * Signs up to 64 digests in one session, each with a presignature of its own (docs/protocol.md §8; DKLs23, Protocol 3.6,
+ * Signs up to 64 digests in one session, each with a presignature of its own (docs/security/protocol.md §8; DKLs23, Protocol 3.6,
  * signing phase). Every presignature is re-randomised by values that are fixed after the digest (Groth–Shoup, ePrint
  * 2021/1330). No share of a signature leaves before all signers are known to have the same view of the session.
  */

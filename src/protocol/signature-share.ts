@@ -1,4 +1,4 @@
-/** A party's share of one signature, in either scheme, and the form in which it is stored (docs/protocol.md §8, Stored shares). */
+/** A party's share of one signature, in either scheme, and the form in which it is stored (docs/security/protocol.md §8, Stored shares). */
 import { z } from 'zod';
 import { bytesToBigint } from '../core/bytes.js';
 import { bytesField } from '../core/codec.js';

@@ -1,5 +1,5 @@
 /**
- * A sharing in files and messages: its record, the same at all of its parties (docs/protocol.md §9).
+ * A sharing in files and messages: its record, the same at all of its parties (docs/security/protocol.md §9).
  */
 
 import { z } from 'zod';

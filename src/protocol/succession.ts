@@ -1,5 +1,5 @@
 /**
- * Which sharing of a key follows which, when its parties change (docs/protocol.md §9). These rules, with the order in which
+ * Which sharing of a key follows which, when its parties change (docs/security/protocol.md §9). These rules, with the order in which
  * things are stored, see to it that no crash loses the key, and that no two sharings of it live on.
  */
 import { MpcError, type PartyName } from '../core/errors.js';

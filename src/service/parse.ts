@@ -52,11 +52,11 @@ function safeParse<T>(schema: z.ZodType<T>, order: unknown): z.ZodSafeParseResul
 
 const faulty = (field: string, what: string): MpcError =>
   new MpcError('USAGE', `${field} ${what}`, {
-    hint: 'correct it, and ask again; docs/control-socket.md lists the fields',
+    hint: 'correct it, and ask again; docs/develop/control-socket.md lists the fields',
   });
 
 /** The error for a command or a field that this daemon does not have. */
 export const notUnderstood = (what: string): MpcError =>
   new MpcError('USAGE', `the daemon does not understand this command: ${what}`, {
-    hint: 'see docs/control-socket.md; an ecdsa-mpc must be of the same version as its daemon',
+    hint: 'see docs/develop/control-socket.md; an ecdsa-mpc must be of the same version as its daemon',
   });

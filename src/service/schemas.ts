@@ -59,7 +59,7 @@ const requestDescription = z.strictObject({
   more: z.int().optional(),
   /** A line of `contents` has lost its end. The messages of the whole request have all. */
   cut: z.boolean().optional(),
-  /** All that is grave about the messages; see docs/deciding.md. Missing if nothing is. */
+  /** All that is grave about the messages; see docs/approvals/hooks.md. Missing if nothing is. */
   grave: z.array(z.string()).optional(),
   earlierRejections,
   /** The requests for the same payment with other nonces, as `from` tells. A rejection of one of them rejects this one. */
@@ -84,7 +84,7 @@ const messageDescription = z.strictObject({
   fields: z.array(z.strictObject({ name: z.string(), value: z.string() })),
   /** The typed parts of the summary and the fields. */
   marks: z.array(markSchema).optional(),
-  /** The facts of the message, for programs; see docs/content.md. */
+  /** The facts of the message, for programs; see docs/reference/message-types.md. */
   facts: z.record(z.string(), z.unknown()),
   /** What is grave about the message and its calls. */
   grave: z.array(z.string()).optional(),

@@ -1,4 +1,4 @@
-/** How the order of a user becomes an answer, whichever endpoint it has come through. docs/way-of-a-request.md has a picture. */
+/** How the order of a user becomes an answer, whichever endpoint it has come through. src/README.md has a picture. */
 import { compiled } from '../core/codec.js';
 import { commandEvent } from '../party/one-shot.js';
 import type { Requester } from '../party/operations/operation.js';

@@ -1,5 +1,5 @@
 // A dealer that cheats in a key generation. Except for the attack itself it follows the protocol as far as possible, so
-// that only the intended check of docs/protocol.md §5 can catch it.
+// that only the intended check of docs/security/protocol.md §5 can catch it.
 import { test } from 'node:test';
 import { z } from 'zod';
 import { randomBytes } from '#src/core/bytes.js';

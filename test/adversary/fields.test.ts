@@ -1,6 +1,6 @@
 // The table of attacks on messages. It changes every field of every message of every protocol in every way, and drops,
 // repeats, delays, reorders and replaces every message. A party that detects the attack aborts and names the cheat, or
-// nobody where docs/protocol.md §11 says so. The parties that succeed have the same result, and no key is lost.
+// nobody where docs/security/protocol.md §11 says so. The parties that succeed have the same result, and no key is lost.
 //
 // The table is derived from the schemas of the rounds, so it covers new fields automatically. A normal run takes a sample
 // that contains every field. Set TORTURE in the environment to run the whole table.

@@ -1,5 +1,5 @@
 // A party whose Paillier modulus is not a product of two large primes ≡ 3 mod 4. It knows the factors and makes the best
-// possible proofs. Π^mod and Π^fac catch it (docs/protocol.md §3, §7). Attacks with such moduli: Makriyannis, Yomtov and
+// possible proofs. Π^mod and Π^fac catch it (docs/security/protocol.md §3, §7). Attacks with such moduli: Makriyannis, Yomtov and
 // Galansky, "Practical key extraction attacks in leading MPC wallets" (ePrint 2023/1234, BitForge, CVE-2023-33241);
 // Tymokhanov and Shlomovits, "Alpha-Rays" (ePrint 2021/1621).
 import assert from 'node:assert/strict';

@@ -1,5 +1,5 @@
 // A party that sends invalid ciphertexts: plaintexts out of range, or numbers that are not ciphertexts. All equations of
-// its proofs hold, so only the checks of ranges and groups catch it (docs/protocol.md §3, §7). Without them a reduction
+// its proofs hold, so only the checks of ranges and groups catch it (docs/security/protocol.md §3, §7). Without them a reduction
 // modulo N would depend on the victim's secret, as in the abort attacks on Lindell17 (CVE-2023-33242) and GG18
 // (Tymokhanov–Shlomovits, "Alpha-Rays", ePrint 2021/1621).
 import { test } from 'node:test';

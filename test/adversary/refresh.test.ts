@@ -1,5 +1,5 @@
 // A dealer that cheats in a refresh: it does not share 0, which would change the key or make the shares inconsistent
-// (docs/protocol.md §9). Tymokhanov–Shlomovits, "Forget-and-forgive", and Aumasson–Shlomovits, "Attacking threshold
+// (docs/security/protocol.md §9). Tymokhanov–Shlomovits, "Forget-and-forgive", and Aumasson–Shlomovits, "Attacking threshold
 // wallets" (ePrint 2020/1052), describe refreshes after which the shares no longer belong to the key.
 import { test } from 'node:test';
 import { z } from 'zod';

@@ -1,6 +1,6 @@
 // Replayed proofs and messages: valid proofs from another session, by another prover or for another verifier, and whole
 // messages of an earlier session. The statements are correct, so only the context of a proof shows the replay
-// (docs/protocol.md §0, ctx). Proofs of tss-lib could be replayed: CVE-2022-47930, CVE-2022-47931.
+// (docs/security/protocol.md §0, ctx). Proofs of tss-lib could be replayed: CVE-2022-47930, CVE-2022-47931.
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { randomBytes } from '#src/core/bytes.js';

@@ -66,7 +66,7 @@ const rangeOf = (path: string): string => path.replace(/\/\d+$/, '/*').replace(/
 
 const isTooFar = (path: string): boolean => Number(path.split('/').at(-1)) > 1e6;
 
-/** The outputs that leave the places where docs/bitcoin.md allows change. */
+/** The outputs that leave the places where docs/integrations/bitcoin.md allows change. */
 function lost({ inputs, outputs }: Transaction): readonly Holding[] {
   const family = (form: Form): Form => (form === 'wrapped' || form === 'pkh' ? 'wpkh' : form);
   return outputs.filter(([form, path]) => {

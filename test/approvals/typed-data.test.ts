@@ -1,4 +1,4 @@
-/** The rules of docs/typed-data.md judge what the readers find in real messages. */
+/** The rules of docs/integrations/typed-data.md judge what the readers find in real messages. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,7 +18,7 @@ const OWN = privateKeyToAddress(toHex(7, { size: 32 }));
 const STRANGER = `0x${'35'.repeat(20)}`;
 const { tokens } = policyFile();
 
-const page = readFileSync(join(REPOSITORY, 'docs/typed-data.md'), 'utf8');
+const page = readFileSync(join(REPOSITORY, 'docs/integrations/typed-data.md'), 'utf8');
 const [payments, orders, logins] = [...page.matchAll(/^```json\n(.*?)^```/gms)].map(([, text]) =>
   JSON.parse(text!),
 );

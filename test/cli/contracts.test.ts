@@ -56,7 +56,7 @@ test('the entry has the functions that change state, from the file of any tool, 
   for (const [index, file] of files.entries()) {
     const { status, stdout, stderr } = await entryOf(file);
     assert.equal(status, 0, `file ${index}`);
-    assert.match(stderr, /^note: .*"asset", "amount" and "to".*docs\/ethereum.md\n$/);
+    assert.match(stderr, /^note: .*"asset", "amount" and "to".*docs\/integrations\/ethereum.md\n$/);
     assert.deepEqual(JSON.parse(stdout), expected, `file ${index}`);
   }
   const { stdout } = await entryOf(abi, '--json');

@@ -1,4 +1,4 @@
-// The commands of docs/getting-started.md, in their order, print what it shows. The four machines are folders here. What runs as root
+// The commands of docs/deploy/production.md, in their order, print what it shows. The four machines are folders here. What runs as root
 // is tried in scripts/package.test.ts.
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -71,8 +71,8 @@ const lasting = (text: string): string =>
     .replace(/[0-9a-f]{12,}/g, 'HEX')
     .trimEnd();
 
-test('docs/getting-started.md leads from nothing to a signature, and the program in README makes another', async () => {
-  const page = readFileSync(join(REPOSITORY, 'docs', 'getting-started.md'), 'utf8');
+test('docs/deploy/production.md leads from nothing to a signature, and the program in README makes another', async () => {
+  const page = readFileSync(join(REPOSITORY, 'docs', 'deploy/production.md'), 'utf8');
   const blocks = [...page.matchAll(/^```\n(.*?)^```/gms)].map(([, text = '']) => text.trimEnd());
   /** The next lines of the page, which begin like this. */
   const next = (beginning: string): string[] => {

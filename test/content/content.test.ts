@@ -47,9 +47,9 @@ test('kinds that hash alike stand together only where none can pass for another'
   assert.throws(together(['text', 'text']), { code: 'USAGE', message: /twice/ });
 });
 
-test('docs/content.md lists every kind', () => {
+test('docs/reference/message-types.md lists every kind', () => {
   const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
-  const rows = readFileSync(join(root, 'docs/content.md'), 'utf8').matchAll(
+  const rows = readFileSync(join(root, 'docs/reference/message-types.md'), 'utf8').matchAll(
     /^\| `([a-z-]+)` \| (.*) \| (.*) \| (.*) \|$/gm,
   );
   const listed = [...rows].map(([, name, about, hash, curves]) => [name, about, hash, curves]);

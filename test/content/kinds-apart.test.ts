@@ -1,4 +1,4 @@
-// No message is read as two kinds that share a key, and no lax verifier takes it for the other one. docs/content.md has the table.
+// No message is read as two kinds that share a key, and no lax verifier takes it for the other one. docs/reference/message-types.md has the table.
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -168,8 +168,8 @@ const samplesOf = (kind: KindName): Uint8Array[] =>
     each.kind === kind ? [each.message] : [],
   );
 
-test('the table in docs/content.md has a row for every kind, with its hash', () => {
-  const page = readFileSync(join(REPOSITORY, 'docs/content.md'), 'utf8');
+test('the table in docs/reference/message-types.md has a row for every kind, with its hash', () => {
+  const page = readFileSync(join(REPOSITORY, 'docs/reference/message-types.md'), 'utf8');
   const section = /^## Which kinds one key can sign$.*?^## /ms.exec(page)![0];
   const rows = Array.from(section.matchAll(/^\| ([^|]+) \| `([a-z-]+)` \| (.+) \|$/gm), (row) => [
     row[2],

@@ -25,7 +25,7 @@ const rightEncode = (value: number): string => {
 const encodeString = (hex: string): string => leftEncode(hex.length * 4) + hex;
 const utf8 = (text: string): string => Buffer.from(text, 'utf8').toString('hex');
 
-/** The byte strings (hex) that one field of docs/protocol.md §0 contributes. */
+/** The byte strings (hex) that one field of docs/security/protocol.md §0 contributes. */
 function flatten(field: Field): string[] {
   if (field instanceof Uint8Array) return [toHex(field)];
   if (typeof field === 'string') return [utf8(field)];

@@ -166,7 +166,7 @@ test('open requests, clients, daily limits and the machine are measured, and the
     const [used = 0, limit = 0] = await usage(resource);
     assert.ok(used > 0 && used < limit, resource);
   }
-  const manual = readFileSync(join(REPOSITORY, 'docs/monitoring.md'), 'utf8');
+  const manual = readFileSync(join(REPOSITORY, 'docs/operate/monitoring.md'), 'utf8');
   for (const [, resource] of (await scrape()).matchAll(/resource="(.*?)(bob|ether)?"/g))
     assert.ok(manual.includes(`\`${resource}`), resource);
 });

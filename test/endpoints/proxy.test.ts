@@ -1,4 +1,4 @@
-// The block for nginx in docs/api.md, with a real nginx before a daemon.
+// The block for nginx in docs/develop/rest-api.md, with a real nginx before a daemon.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { execFile, spawn, spawnSync } from 'node:child_process';
@@ -28,7 +28,7 @@ const skip = spawnSync('nginx', ['-v']).error !== undefined && 'nginx is not on 
 /** The block of the docs with these ports, in a configuration that keeps all of its files in `folder`. */
 function configuration(folder: string, port: number, daemonPort: number): string {
   const [, block = ''] =
-    /```nginx\n(.*?)```/s.exec(readFileSync(join(REPOSITORY, 'docs/api.md'), 'utf8')) ?? [];
+    /```nginx\n(.*?)```/s.exec(readFileSync(join(REPOSITORY, 'docs/develop/rest-api.md'), 'utf8')) ?? [];
   const fitted = block
     .replace('127.0.0.1:8443', `${HOST}:${daemonPort}`)
     .replace('listen 443', `listen ${HOST}:${port}`)

@@ -1,4 +1,4 @@
-// The commands of docs/authority.md run in one bash, in their order, while two people approve in a browser. Only ports and the paths
+// The commands of docs/integrations/authority.md run in one bash, in their order, while two people approve in a browser. Only ports and the paths
 // of the modules differ.
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -10,10 +10,10 @@ import { temporaryFolder } from '../support/storage/stored-keys.js';
 const { folder, remove } = temporaryFolder();
 after(remove);
 
-test('docs/authority.md leads from nothing to a certificate that is revoked', {
+test('docs/integrations/authority.md leads from nothing to a certificate that is revoked', {
   skip: NO_BROWSER || NO_PROVIDER,
 }, async (context) => {
-  const { blocks, next } = await blocksOf('authority.md');
+  const { blocks, next } = await blocksOf('integrations/authority.md');
   const shell = new Shell(folder);
   context.after(() => shell.end());
 

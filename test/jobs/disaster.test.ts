@@ -1,4 +1,4 @@
-/** "If all machines are lost" in docs/recovery.md, with real daemons that are killed during a refresh. */
+/** "If all machines are lost" in docs/operate/recovery.md, with real daemons that are killed during a refresh. */
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';

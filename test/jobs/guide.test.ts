@@ -1,4 +1,4 @@
-// The commands of docs/treasury.md run in one bash, in their order, while two people approve in a browser. Only the ports differ.
+// The commands of docs/integrations/treasury.md run in one bash, in their order, while two people approve in a browser. Only the ports differ.
 import assert from 'node:assert/strict';
 import { dirname } from 'node:path';
 import { after, test } from 'node:test';
@@ -10,10 +10,10 @@ import { temporaryFolder } from '../support/storage/stored-keys.js';
 const { folder, remove } = temporaryFolder();
 after(remove);
 
-test('docs/treasury.md leads from nothing to a swap and a payment of a Safe', {
+test('docs/integrations/treasury.md leads from nothing to a swap and a payment of a Safe', {
   skip: NO_BROWSER,
 }, async (context) => {
-  const { blocks, next } = await blocksOf('treasury.md');
+  const { blocks, next } = await blocksOf('integrations/treasury.md');
   const shell = new Shell(folder, [dirname(foundryProgram('anvil')), dirname(foundryProgram('cast'))]);
   context.after(() => shell.end());
 

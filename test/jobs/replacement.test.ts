@@ -1,4 +1,4 @@
-/** docs/recovery.md with real daemons: refreshes by schedule, and the replacement of a machine. REPLACED_KEYS sets the number of keys. */
+/** docs/operate/recovery.md with real daemons: refreshes by schedule, and the replacement of a machine. REPLACED_KEYS sets the number of keys. */
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
@@ -99,7 +99,7 @@ test('six commands from the page replace a machine', async (context) => {
   for (const path of ['state/alice', 'certs/alice-key.pem', 'certs/alice.csr'])
     rmSync(join(cwd, path), { recursive: true });
 
-  const page = readFileSync(join(REPOSITORY, 'docs', 'recovery.md'), 'utf8');
+  const page = readFileSync(join(REPOSITORY, 'docs', 'operate/recovery.md'), 'utf8');
   const section = page.slice(page.indexOf('\n## Recover a lost machine')).split('\n### ')[0]!;
   const lines = [...section.matchAll(/^ *ecdsa-mpc (.*)$/gm)].map(([, line]) => line!);
   assert.equal(lines.length, 6);

@@ -1,4 +1,4 @@
-// The commands of docs/approvals.md set up a team of three, at three running daemons and with passkeys in browsers. They are counted.
+// The commands of docs/approvals/approvers.md set up a team of three, at three running daemons and with passkeys in browsers. They are counted.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -21,10 +21,10 @@ after(() => {
   for (const child of typed) child.kill();
 });
 
-test('docs/approvals.md leads three people to a signature in five commands', {
+test('docs/approvals/approvers.md leads three people to a signature in five commands', {
   skip: NO_BROWSER,
 }, async () => {
-  const { next } = await blocksOf('approvals.md');
+  const { next } = await blocksOf('approvals/approvers.md');
   const { cwd } = await makeFolder('team', PARTIES, {
     multiplication: 'ot',
     policy: { threshold: 2, of: PARTIES },

@@ -1,4 +1,4 @@
-// examples/kubernetes has the types of the Kubernetes API, and its pod runs as docs/deployment.md says, as far as that is possible
+// examples/kubernetes has the types of the Kubernetes API, and its pod runs as docs/deploy/services.md says, as far as that is possible
 // without a kubelet.
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
@@ -53,7 +53,7 @@ test('the manifests have no unknown field, lack none, and have values of the rig
 test('the pod waits to be told that it is new, serves, reloads, and comes back after a kill', {
   skip: NO_COPY,
 }, async () => {
-  const page = readFileSync(join(REPOSITORY, 'docs/deployment.md'), 'utf8').split('## Kubernetes')[1]!;
+  const page = readFileSync(join(REPOSITORY, 'docs/deploy/services.md'), 'utf8').split('## Kubernetes')[1]!;
   const [create, isNew, commands, reload] = [...page.matchAll(/^```sh\n(.*?)^```/gms)].map(
     ([, text]) => text,
   );

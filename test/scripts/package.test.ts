@@ -1,4 +1,4 @@
-// `make package`, and the way from its file to a service that docs/getting-started.md shows. The service and the containers each
+// `make package`, and the way from its file to a service that docs/deploy/production.md shows. The service and the containers each
 // install the file again, and belong to the long form.
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
@@ -88,13 +88,13 @@ test('the package installs without scripts and network, and its demo leaves an e
 /** The commands of the page that begin like this, for this version. The test is root. */
 function documented(beginning: string): string {
   const [, commands = ''] = new RegExp(`^\`\`\`\n(${beginning} .*?)^\`\`\``, 'ms').exec(
-    read('docs/getting-started.md'),
+    read('docs/deploy/production.md'),
   )!;
   return commands.replaceAll(/ecdsa-mpc-[\d.]+\.tgz/g, file).replaceAll(/^sudo /gm, '');
 }
 
 if (TORTURE)
-  test('it becomes a service by the commands in docs/getting-started.md, without a network', {
+  test('it becomes a service by the commands in docs/deploy/production.md, without a network', {
     skip: NO_COPY || (!existsSync('/usr/bin/systemd-creds') && 'systemd is not installed'),
   }, async () => {
     const asUser = (commands: string) => `su - ecdsa-mpc <<'END'\nset -eu\n${commands}\nEND\n`;
@@ -137,10 +137,10 @@ if (TORTURE)
   });
 
 if (TORTURE)
-  test('four parties sign in containers, by the commands in docs/deployment.md', {
+  test('four parties sign in containers, by the commands in docs/deploy/services.md', {
     skip: NO_COPY,
   }, async () => {
-    const [, section = ''] = /^## Containers\n(.*)/ms.exec(read('docs/deployment.md'))!;
+    const [, section = ''] = /^## Containers\n(.*)/ms.exec(read('docs/deploy/services.md'))!;
     const [setUp = '', keygen = '', approve = '', sign = ''] = [
       ...section.matchAll(/^```\n(.*?)^```/gms),
     ].map(([, commands = '']) => commands.trimEnd());

@@ -219,7 +219,7 @@ test('an order that no command understands is refused', async () => {
   ])
     await assert.rejects(
       handleLine(alice, line, { emit: () => assert.fail('it has begun'), signal }),
-      { code: 'USAGE', hint: /docs\/control-socket\.md/ },
+      { code: 'USAGE', hint: /docs\/develop\/control-socket\.md/ },
       JSON.stringify(line),
     );
 });

@@ -59,7 +59,7 @@ function* unapproved({ plan, witness, approvers, users }: Run): Iterable<string>
 }
 
 /**
- * A request has one signature. The exception of docs/protocol.md §12: each honest signer of both quorums has forgotten its share
+ * A request has one signature. The exception of docs/security/protocol.md §12: each honest signer of both quorums has forgotten its share
  * by an old image. Then an honest initiator must not have heard from a signer that remembers.
  */
 function* repeated({ witness: { shares }, users, plan }: Run): Iterable<string> {

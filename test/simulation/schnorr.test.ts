@@ -1,4 +1,4 @@
-// Keys for Schnorr signatures in the simulation: docs/testing.md. Both liars must reach each of their rounds, and faults that are
+// Keys for Schnorr signatures in the simulation: test/README.md. Both liars must reach each of their rounds, and faults that are
 // put in on purpose must be found, or the seeds with such keys would prove nothing.
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';

@@ -1,4 +1,4 @@
-// Histories of daemons among which machines end, links break and one party lies: docs/testing.md. Before that,
+// Histories of daemons among which machines end, links break and one party lies: test/README.md. Before that,
 // faults that are put in on purpose must be found, or the rest would prove nothing.
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';

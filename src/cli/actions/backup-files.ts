@@ -94,6 +94,6 @@ function runWith(program: string, input: Uint8Array): Uint8Array {
       ? (error?.message ?? 'the program was killed')
       : `the program ended with status ${status}`;
   throw new MpcError('FILE', `the program of --decrypt-with did not decrypt: ${why}`, {
-    hint: 'docs/recovery.md describes the input and output of the program',
+    hint: 'docs/operate/recovery.md describes the input and output of the program',
   });
 }

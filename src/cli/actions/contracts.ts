@@ -20,7 +20,7 @@ interface EntryOptions extends SharedOptions {
 const MAX_ARTIFACT_MIB = 64;
 
 const LIMITS_NOTE =
-  'note: rules can limit what a function pays only if its entry has "asset", "amount" and "to"; see "Say what a function pays" in docs/ethereum.md';
+  'note: rules can limit what a function pays only if its entry has "asset", "amount" and "to"; see "Say what a function pays" in docs/integrations/ethereum.md';
 
 export function printEntry(file: string, { chain, address, name, json }: EntryOptions): void {
   checkFlags({ chain, address, name });

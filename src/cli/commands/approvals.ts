@@ -107,7 +107,7 @@ export function approvalsCommand(context: CommandContext): Command {
     .description(
       'Write, check and change the approval policy: the file approvals.json, in which every party has the ' +
         'same rules. Where the settings say `"approval": "policy"`, nothing happens that the policy does not ' +
-        'allow; see docs/approvals.md.',
+        'allow; see docs/approvals/approvers.md.',
     )
     .addCommand(setupCommand(context));
   for (const each of editCommands(context)) command.addCommand(each);

@@ -69,7 +69,7 @@ export function clientsCommand(context: CommandContext): Command {
     .option(
       '--webhook <url>',
       "post each end of the program's lasting requests to this URL, signed with a secret that is shown only once; " +
-        'https, or http on this machine; see docs/webhooks.md',
+        'https, or http on this machine; see docs/develop/webhooks.md',
     )
     .option('--webhook-ca <file>', "the only authority that is trusted for the webhook's certificate, PEM")
     .action(async (name: string, _options, self: Command) =>
@@ -95,7 +95,7 @@ export function clientsCommand(context: CommandContext): Command {
     .summary('choose which programs may use the daemon over the network')
     .description(
       "Choose which programs may use the daemon of --self over the network. `api` in the daemon's settings " +
-        'gives the address; see docs/clients.md.',
+        'gives the address; see docs/develop/clients.md.',
     )
     .addCommand(add)
     .addCommand(list)

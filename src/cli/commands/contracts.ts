@@ -36,7 +36,9 @@ export function contractsCommand(): Command {
     );
   const command = new Command('contracts')
     .summary('list contracts, so that their calls can be read')
-    .description('Write entries for the list of contracts whose calls can be read; see docs/ethereum.md.')
+    .description(
+      'Write entries for the list of contracts whose calls can be read; see docs/integrations/ethereum.md.',
+    )
     .addCommand(addExamples(entry, EXAMPLES));
   return addExamples(command, EXAMPLES);
 }

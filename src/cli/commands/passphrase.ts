@@ -22,7 +22,7 @@ export function passphraseCommand(context: CommandContext): Command {
     .description('Test whether a passphrase opens the state folder. The daemon may be running.');
   return addExamples(new Command('passphrase'), EXAMPLES)
     .summary('change or test the passphrase of the state folder')
-    .description('Change or test the passphrase of the state folder; see docs/keys.md.')
+    .description('Change or test the passphrase of the state folder; see docs/operate/keys.md.')
     .addCommand(change)
     .addCommand(check);
 }

@@ -18,7 +18,7 @@ export function serveCommand(context: CommandContext): Command {
     .description(
       'Run this party as a daemon. The daemon keeps the links to the other parties, and takes part in the ' +
         'requests that this party approves: by hand (`requests`, `approve`, `reject`), automatically, by a ' +
-        'program, or by the approval policy; see the settings in docs/deciding.md. The commands `sign`, ' +
+        'program, or by the approval policy; see the settings in docs/approvals/hooks.md. The commands `sign`, ' +
         '`refresh`, `keygen`, `keys` and `status` of this party use its daemon. SIGTERM or Ctrl-C ends the ' +
         'daemon when running operations have ended; a second signal ends the daemon at once.',
     )

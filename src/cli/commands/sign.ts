@@ -43,7 +43,7 @@ export function signCommand(context: CommandContext): Command {
     .summary('sign messages with a stored key')
     .description(
       'Sign with a stored key. Without daemons, the parties of the quorum run this command with the same ' +
-        'key, messages, quorum and receiver. The kind says how a message is read and hashed; docs/content.md ' +
+        'key, messages, quorum and receiver. The kind says how a message is read and hashed; docs/reference/message-types.md ' +
         'lists all kinds.',
     )
     .addOption(keyOption())

@@ -11,7 +11,7 @@ const HELP = `sigstore-kms-mpc lets cosign sign with a key of ecdsa-mpc. cosign 
 
   ECDSA_MPC_SOCKET=state/alice/control.sock cosign sign-blob --key mpc://NAME ...
 
-Over HTTPS, set ECDSA_MPC_URL, ECDSA_MPC_ACCESS_KEY_ID and ECDSA_MPC_SECRET_ACCESS_KEY. See docs/releases.md.`;
+Over HTTPS, set ECDSA_MPC_URL, ECDSA_MPC_ACCESS_KEY_ID and ECDSA_MPC_SECRET_ACCESS_KEY. See docs/integrations/releases.md.`;
 
 /** cosign kills the plug-in at its deadline. So much earlier, the plug-in can still say why. */
 const LAST_WORD_MILLIS = 1_000;

@@ -1,4 +1,4 @@
-/** `solana`: the message of a transaction, legacy or of version 0, which Ed25519 signs whole. docs/solana.md says what is read. */
+/** `solana`: the message of a transaction, legacy or of version 0, which Ed25519 signs whole. docs/integrations/solana.md says what is read. */
 import { unwrapped } from '../../core/saved-text.js';
 import { BASE64, HEX } from '../forms.js';
 import type { Kind, TextForm } from '../kind.js';

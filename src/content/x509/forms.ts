@@ -34,7 +34,7 @@ function elementsOf(der: Uint8Array): readonly DerElement[] {
 const isTime = (each?: DerElement): boolean => each?.tag === UTC_TIME || each?.tag === GENERALIZED_TIME;
 const isResponder = (each?: DerElement): boolean => each?.tag === TAG_1 || each?.tag === TAG_2;
 
-/** What `der` is the signed part of, by its tags. docs/content.md has the table. */
+/** What `der` is the signed part of, by its tags. docs/reference/message-types.md has the table. */
 export function subjectOf(der: Uint8Array): Subject | undefined {
   const [first, second, third, fourth] = elementsOf(der);
   if (isResponder(first?.tag === TAG_0 ? second : first)) return 'OCSP response';

@@ -1,5 +1,5 @@
 /**
- * Access policies (docs/protocol.md §4): which parties together may use a key. A policy is a tree. Its leaves are parties,
+ * Access policies (docs/security/protocol.md §4): which parties together may use a key. A policy is a tree. Its leaves are parties,
  * each exactly once. Its gates are thresholds over their children: AND needs all of them, OR needs one.
  *
  * A policy has three forms:
@@ -54,7 +54,7 @@ export function parsePolicy(json: unknown, parties: readonly PartyName[], ofSome
   return policy;
 }
 
-/** A policy of trustees (docs/protocol.md §10): like that of a key, but one of them may satisfy it alone. */
+/** A policy of trustees (docs/security/protocol.md §10): like that of a key, but one of them may satisfy it alone. */
 export const parseTrusteePolicy = (json: unknown): Policy => parse(json, true).policy;
 
 /** The policy that needs all parties. Throws `CONFIG` for fewer than two. */

@@ -1,5 +1,5 @@
 /**
- * The polynomials of a sharing (docs/protocol.md §4). Apart from sharing.ts, because worker threads use this: what reads
+ * The polynomials of a sharing (docs/security/protocol.md §4). Apart from sharing.ts, because worker threads use this: what reads
  * policies takes longer to load than their jobs take to run.
  */
 import type { PartyName } from '../../core/errors.js';

@@ -1,5 +1,5 @@
 /**
- * Secret sharing for a policy (Benaloh–Leichter 1988; docs/protocol.md §4) with Feldman's commitments (1987).
+ * Secret sharing for a policy (Benaloh–Leichter 1988; docs/security/protocol.md §4) with Feldman's commitments (1987).
  *
  * A gate with threshold k shares its value by a polynomial f of degree k − 1: f(0) is the value, and f(u) is the value of
  * the u-th child. The commitments are the coefficients times G: first the root's constant, then the non-constant

@@ -3,7 +3,7 @@
  * suites are P256_XMD:SHA-256_SSWU_RO_ and secp256k1_XMD:SHA-256_SSWU_RO_.
  *
  * The hash to the field is noble's. The map to the curve is ours, because noble's map is too slow for a set-up
- * (docs/dependencies.md). Nearly all of the time goes into square roots and inversions. OpenSSL computes the roots: the map
+ * (docs/security/dependencies.md). Nearly all of the time goes into square roots and inversions. OpenSSL computes the roots: the map
  * yields two x-coordinates, exactly one of which belongs to a point, and decoding that point gives its y. All messages share
  * each inversion.
  *

@@ -1,4 +1,4 @@
-/** Security levels, and the parameters of the zero-knowledge proofs about Paillier keys (docs/protocol.md §0). */
+/** Security levels, and the parameters of the zero-knowledge proofs about Paillier keys (docs/security/protocol.md §0). */
 
 /** Security of the Paillier modulus, in bits of a symmetric key (NIST SP 800-57 part 1, table 2). */
 export type SecurityBits = 112 | 128;

@@ -1,5 +1,5 @@
 /**
- * Paillier encryption of signed integers (docs/protocol.md §2; Paillier, EUROCRYPT 1999, with generator 1 + N).
+ * Paillier encryption of signed integers (docs/security/protocol.md §2; Paillier, EUROCRYPT 1999, with generator 1 + N).
  *
  * Plaintexts are −(N−1)/2 … (N−1)/2. Sums and multiples outside this range wrap around modulo N, so protocols limit
  * plaintexts by range proofs.

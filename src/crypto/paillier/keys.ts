@@ -1,5 +1,5 @@
 /**
- * Paillier keys, with arithmetic modulo N and N² (docs/protocol.md §2).
+ * Paillier keys, with arithmetic modulo N and N² (docs/security/protocol.md §2).
  *
  * Public and private keys have the same interface, {@link PaillierKey}. The private key is faster: it knows the prime
  * factors, so it computes modulo each of them (Chinese remainder theorem) and reduces exponents by the group order.

@@ -1,5 +1,5 @@
 /**
- * Ring-Pedersen parameters (N, s, t) and commitments s^a·t^b mod N (docs/protocol.md §2; CGGMP24, §3.3).
+ * Ring-Pedersen parameters (N, s, t) and commitments s^a·t^b mod N (docs/security/protocol.md §2; CGGMP24, §3.3).
  *
  * As with Paillier keys, a peer's parameters and the party's own have the same interface. The owner knows κ with s = t^κ
  * and the factors of N, so a commitment takes only one exponentiation.

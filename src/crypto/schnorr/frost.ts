@@ -1,4 +1,4 @@
-/** The arithmetic of FROST (RFC 9591 §4, §5), with the symbols of docs/protocol.md §8, Schnorr signatures. */
+/** The arithmetic of FROST (RFC 9591 §4, §5), with the symbols of docs/security/protocol.md §8, Schnorr signatures. */
 import { bytesToBigint, concatBytes, type Secret } from '../../core/bytes.js';
 import type { Curve, Point } from '../curve/curve.js';
 import { short, suiteOf } from './suites.js';

@@ -1,4 +1,4 @@
-/** The key under which a Schnorr signature verifies (docs/protocol.md §8, Schnorr signatures; BIP-340, BIP-341). */
+/** The key under which a Schnorr signature verifies (docs/security/protocol.md §8, Schnorr signatures; BIP-340, BIP-341). */
 import { schnorr } from '@noble/curves/secp256k1.js';
 import { bytesToBigint } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';

@@ -2,7 +2,7 @@
  * Π^aff — D = C^x · encrypt(y; ρ) under the verifier's key, with x ∈ ±2^ℓ and y ∈ ±2^{ℓ'}.
  *
  * CGGMP24, "Paillier affine operation", without the group element and without the encryption of y under the prover's key:
- * the checks of docs/protocol.md §8.3 bind x to its point. A cheating prover is bound to x ∈ ±2^{ℓ+ε+1} and
+ * the checks of docs/security/protocol.md §8.3 bind x to its point. A cheating prover is bound to x ∈ ±2^{ℓ+ε+1} and
  * y ∈ ±2^{ℓ'+ε+1}.
  *
  * The verifier's key and parameters (N̂, s, t) have the same modulus N̂, and must have passed Π^prm, Π^mod and Π^fac. C must

@@ -1,7 +1,7 @@
 /**
  * Π^dlog — the prover knows x with X = x·G.
  *
- * Schnorr's proof, non-interactive; docs/protocol.md §3. The context names the curve. Nothing must be verified before,
+ * Schnorr's proof, non-interactive; docs/security/protocol.md §3. The context names the curve. Nothing must be verified before,
  * because every decoded point is in the group, whose order q is prime.
  */
 import { z } from 'zod';

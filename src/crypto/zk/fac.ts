@@ -1,7 +1,7 @@
 /**
  * Π^fac — both factors of the prover's modulus N_P are larger than 2^ℓ.
  *
- * CGGMP24, "no small factor"; docs/protocol.md §3. N_P must also pass Π^mod, so that it has two prime factors. This proof
+ * CGGMP24, "no small factor"; docs/security/protocol.md §3. N_P must also pass Π^mod, so that it has two prime factors. This proof
  * shows that each is at most about 2^{ℓ+ε}√N_P, hence neither is smaller than about √N_P / 2^{ℓ+ε}. The prover must have
  * checked Π^prm for the verifier's (N̂, s, t), because that keeps its primes hidden. It needs to know nothing else of N̂.
  */

@@ -1,7 +1,7 @@
 /**
  * Π^mod — N is a Paillier–Blum modulus: N = p₁p₂ with primes p₁ ≡ p₂ ≡ 3 mod 4 and gcd(N, φ(N)) = 1.
  *
- * CGGMP24, "Paillier–Blum modulus", with only eight N-th roots as in GRSB19; docs/protocol.md §3. Nothing must be
+ * CGGMP24, "Paillier–Blum modulus", with only eight N-th roots as in GRSB19; docs/security/protocol.md §3. Nothing must be
  * verified about N before.
  *
  * Why it is sound, for an odd N without prime factors below 2^16:

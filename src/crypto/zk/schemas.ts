@@ -1,5 +1,5 @@
 /**
- * The proofs about Paillier keys and ciphertexts as messages (docs/protocol.md §3). Apart from the files that make and verify
+ * The proofs about Paillier keys and ciphertexts as messages (docs/security/protocol.md §3). Apart from the files that make and verify
  * them, so that worker threads need not load zod.
  */
 import { z } from 'zod';

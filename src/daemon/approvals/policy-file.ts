@@ -219,7 +219,7 @@ export class PolicyFile {
 
   #stored(): string | undefined {
     // In UTF-16 with CRLF a character takes up to four bytes.
-    const bytes = this.#folder.read(APPROVALS_FILE, 4 * MAX_POLICY_BYTES, 'see docs/approvals.md');
+    const bytes = this.#folder.read(APPROVALS_FILE, 4 * MAX_POLICY_BYTES, 'see docs/approvals/approvers.md');
     return bytes && savedText(bytes);
   }
 

@@ -1,5 +1,5 @@
 /**
- * Hands on the confirmations of sharings (docs/protocol.md §9): a party that was cut off while the shares of a key were replaced
+ * Hands on the confirmations of sharings (docs/security/protocol.md §9): a party that was cut off while the shares of a key were replaced
  * learns from any other that all new ones are stored, and erases its old one.
  */
 import { partiesOf } from '../../config/cluster.js';

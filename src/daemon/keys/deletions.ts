@@ -1,5 +1,5 @@
 /**
- * Erases the shares of deleted keys when their days of waiting are over (docs/protocol.md §9). This party's clock alone does not
+ * Erases the shares of deleted keys when their days of waiting are over (docs/security/protocol.md §9). This party's clock alone does not
  * decide that: one start with a wrong date would destroy a key whose deletion could still be cancelled. So its peers must agree, or
  * its operator.
  */

@@ -1,4 +1,4 @@
-/** The control messages by which a party with recovered shares asks for what it has lost (docs/protocol.md §12). */
+/** The control messages by which a party with recovered shares asks for what it has lost (docs/security/protocol.md §12). */
 import { z } from 'zod';
 import { entrySchema } from '../../approvals/spend-entries.js';
 import { bytesField } from '../../core/codec.js';

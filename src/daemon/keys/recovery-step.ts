@@ -1,5 +1,5 @@
 /**
- * The next step in the recovery of one key, given what its other holders report (docs/protocol.md §12). Every report is only a claim.
+ * The next step in the recovery of one key, given what its other holders report (docs/security/protocol.md §12). Every report is only a claim.
  * One holder can delay the recovery. Only holders that satisfy the policy without this party, or that its operator trusts, can change
  * anything.
  */

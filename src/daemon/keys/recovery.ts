@@ -1,5 +1,5 @@
 /**
- * Completes a recovery with the help of the peers, and helps them with theirs (docs/protocol.md §12).
+ * Completes a recovery with the help of the peers, and helps them with theirs (docs/security/protocol.md §12).
  *
  * - A recovered key is held until recovery-step.ts releases it. A peer's report counts only once it has sent all its statements.
  * - Every new state folder asks for the spend totals of an earlier one. These only forbid, so one peer's word counts.

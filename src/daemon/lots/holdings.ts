@@ -1,5 +1,5 @@
 /**
- * Finds the keys from which a party has to be removed (docs/protocol.md §9). The sharing in force at the initiator does not show them
+ * Finds the keys from which a party has to be removed (docs/security/protocol.md §9). The sharing in force at the initiator does not show them
  * all: the party may withhold the confirmation of another sharing, or stall an approved request, and perhaps only peers know of these.
  */
 import { partiesOf } from '../../config/cluster.js';

@@ -1,4 +1,4 @@
-/** The control messages with which an initiator surveys its peers before a batch operation (docs/protocol.md §12). */
+/** The control messages with which an initiator surveys its peers before a batch operation (docs/security/protocol.md §12). */
 import { z } from 'zod';
 import { bytesField } from '../../core/codec.js';
 import { MAX_LOT_KEYS } from '../../party/lots/entry.js';

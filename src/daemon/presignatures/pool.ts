@@ -1,5 +1,5 @@
 /**
- * Presignatures made ahead, in memory only (docs/protocol.md §8). Each belongs to the party that had it made. Only that
+ * Presignatures made ahead, in memory only (docs/security/protocol.md §8). Each belongs to the party that had it made. Only that
  * party names it when a signature begins, so no two signatures take the same one. The other members of the quorum hold
  * their parts of it for that party.
  */

@@ -1,5 +1,5 @@
 /**
- * Decides what becomes of an attempt of this party that was cut off after its shares were stored (docs/protocol.md §8, Stored
+ * Decides what becomes of an attempt of this party that was cut off after its shares were stored (docs/security/protocol.md §8, Stored
  * shares). The same signers finish the attempt if they can. The initiator gives it up only while its own share has not left: then
  * no signature can come of it, and parties that have not given a share may begin another one.
  */

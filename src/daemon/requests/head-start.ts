@@ -1,5 +1,5 @@
 /**
- * A head start saves a lone signing one round trip: `begin` and the hello leave together with the request (docs/protocol.md §12).
+ * A head start saves a lone signing one round trip: `begin` and the hello leave together with the request (docs/security/protocol.md §12).
  * Each peer decides first, and only then opens its session. This party's session stands still after the hellos until all have
  * approved. Until then the request waits like any other, and a head start that fails is no failure of anybody.
  */

@@ -1,5 +1,5 @@
 /**
- * This party's shares of the signatures of lasting requests, sealed in the journal (docs/protocol.md §8, Stored shares). A request
+ * This party's shares of the signatures of lasting requests, sealed in the journal (docs/security/protocol.md §8, Stored shares). A request
  * has one stored share at most. The next attempt takes its place only while the audit log has no record `signing`.
  */
 import { z } from 'zod';

@@ -1,4 +1,4 @@
-/** Statements: what approvers and operators have signed, as it travels between daemons (docs/protocol.md §12). */
+/** Statements: what approvers and operators have signed, as it travels between daemons (docs/security/protocol.md §12). */
 import { z } from 'zod';
 import { receivedApprovalSchema, receivedDecisionSchema } from '../../approvals/assertion.js';
 import { liftingSchema, personalFreezeSchema } from '../../approvals/freeze.js';

@@ -1,5 +1,5 @@
 /**
- * The replicated set of statements (docs/protocol.md §12). Each statement proves itself, so any peer may bring it, and its absence
+ * The replicated set of statements (docs/security/protocol.md §12). Each statement proves itself, so any peer may bring it, and its absence
  * means nothing. A party relays what is new to it, and sends all that it holds on each new connection; approvals go with their request.
  * A statement that does not count now is deferred, and tried again when something has changed, and every minute.
  */

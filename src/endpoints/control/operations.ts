@@ -55,5 +55,6 @@ async function lineOf<N extends OperationName>(name: N, order: OrderOf<N>): Prom
 
 const faultyOrder = ({ path, message }: z.core.$ZodIssue): MpcError =>
   new MpcError('USAGE', `the command is not valid: ${printable(`${path.join('.')} ${message}`.trim())}`, {
-    hint: path.at(-1) === 'kind' ? `name one of ${KIND_NAMES.join(', ')}` : 'see docs/control-socket.md',
+    hint:
+      path.at(-1) === 'kind' ? `name one of ${KIND_NAMES.join(', ')}` : 'see docs/develop/control-socket.md',
   });

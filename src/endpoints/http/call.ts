@@ -74,7 +74,8 @@ export function orderIn(call: Call): Order {
   for (let i = 0; i < body.length; i += 1) if (MARKS.has(body[i]!)) marks += 1;
   if (marks > MAX_MARKS) fail(400, 'the request has too many parts');
   const value = isUtf8(body) ? jsonOf(decoder.decode(body), 'the body', 'USAGE') : undefined;
-  if (value === undefined) throw new MpcError('USAGE', 'the body is not JSON', { hint: 'see docs/api.md' });
+  if (value === undefined)
+    throw new MpcError('USAGE', 'the body is not JSON', { hint: 'see docs/develop/rest-api.md' });
   // The path names the command, also where the body is a line of the control socket.
   const { do: _, ...order } = parse(orderSchema, value);
   return order;

@@ -45,7 +45,7 @@ export class Signing {
       throw new CallError(
         CKR.MECHANISM_INVALID,
         `a program offers only a digest (CKM_ECDSA), which approvers cannot read, and the key ${nameOf(key)} does not sign the ` +
-          'kind digest: have the program send the whole message (CKM_ECDSA_SHA256); see docs/programs.md',
+          'kind digest: have the program send the whole message (CKM_ECDSA_SHA256); see docs/integrations/overview.md',
       );
   }
 

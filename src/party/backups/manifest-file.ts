@@ -1,5 +1,5 @@
 /**
- * The backup manifest (docs/protocol.md §10): which sharing of a key is in force, and the key's attributes. The party signs it with its
+ * The backup manifest (docs/security/protocol.md §10): which sharing of a key is in force, and the key's attributes. The party signs it with its
  * share, so anybody can check it against the public share, before any backup is opened.
  */
 import { z } from 'zod';

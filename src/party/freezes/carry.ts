@@ -1,5 +1,5 @@
 /**
- * Carries the freezes of people along in a resharing (docs/protocol.md §9). A session before the resharing tells the parties that
+ * Carries the freezes of people along in a resharing (docs/security/protocol.md §9). A session before the resharing tells the parties that
  * bring no share which freezes stand, and which were lifted. So no new holder has a share before it has the freezes.
  */
 import { z } from 'zod';

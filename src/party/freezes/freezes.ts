@@ -1,5 +1,5 @@
 /**
- * Which keys are frozen at this party (docs/freeze.md): the sealed file `freezes` of its state folder, and what its peers have
+ * Which keys are frozen at this party (docs/operate/incidents.md): the sealed file `freezes` of its state folder, and what its peers have
  * told. Daemons and one-shot commands read the same file. freezer.ts makes the changes, and records them.
  */
 import { z } from 'zod';

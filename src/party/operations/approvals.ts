@@ -1,5 +1,5 @@
 /**
- * Replaces the approval policy: docs/approvals.md. Each participant judges the change by the rules in force.
+ * Replaces the approval policy: docs/approvals/approvers.md. Each participant judges the change by the rules in force.
  * The approvals and the gate records prove the change to parties that take no part, or are cut off.
  */
 import { createHash } from 'node:crypto';

@@ -1,5 +1,5 @@
 /**
- * Makes a private key from elsewhere a key of all parties of a policy (docs/protocol.md §5). It is for daemons: the initiator has the
+ * Makes a private key from elsewhere a key of all parties of a policy (docs/security/protocol.md §5). It is for daemons: the initiator has the
  * private key, and the other parties learn of the public key by the request.
  */
 

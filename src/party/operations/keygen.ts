@@ -1,4 +1,4 @@
-/** Makes a key of all parties, or completes one whose making was cut off (docs/protocol.md §5). */
+/** Makes a key of all parties, or completes one whose making was cut off (docs/security/protocol.md §5). */
 
 import { z } from 'zod';
 import { partiesOf } from '../../config/cluster.js';

@@ -1,5 +1,5 @@
 /**
- * A lot has the parties approve the refresh, or the resharing, of many keys at once (docs/protocol.md §12). The lot names an ordinary
+ * A lot has the parties approve the refresh, or the resharing, of many keys at once (docs/security/protocol.md §12). The lot names an ordinary
  * request for each key, and has no session of its own: see daemon/lots.
  */
 import { z } from 'zod';

@@ -1,4 +1,4 @@
-/** Makes presignatures (docs/protocol.md §8): for a signature at once, or for a daemon's pool. */
+/** Makes presignatures (docs/security/protocol.md §8): for a signature at once, or for a daemon's pool. */
 
 import { reduceQuorum } from '../../crypto/access/policy.js';
 import { isEcdsa } from '../../crypto/curve/names.js';

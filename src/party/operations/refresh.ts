@@ -1,4 +1,4 @@
-/** Renews the shares of a stored key, under the same public key (docs/protocol.md §9). */
+/** Renews the shares of a stored key, under the same public key (docs/security/protocol.md §9). */
 
 import { z } from 'zod';
 import { equalBytes } from '../../core/bytes.js';

@@ -1,6 +1,6 @@
 /**
  * Gives a key other holders, under the same public key: other parties, another policy, or a new machine in the place of one that
- * is lost (docs/protocol.md §9). It is for daemons: parties that do not hold the key yet learn of it by the request.
+ * is lost (docs/security/protocol.md §9). It is for daemons: parties that do not hold the key yet learn of it by the request.
  */
 
 import { z } from 'zod';

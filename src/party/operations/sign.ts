@@ -1,4 +1,4 @@
-/** Signs messages with a stored key (docs/protocol.md §8). Every signer reads each message and makes its digest itself. */
+/** Signs messages with a stored key (docs/security/protocol.md §8). Every signer reads each message and makes its digest itself. */
 
 import { z } from 'zod';
 import type { ClusterConfig } from '../../config/cluster.js';

@@ -1,5 +1,5 @@
 /**
- * Lifts a person's freeze of a key: docs/freeze.md. People decide by the rules for `approvals`, whatever the approval mode of a
+ * Lifts a person's freeze of a key: docs/operate/incidents.md. People decide by the rules for `approvals`, whatever the approval mode of a
  * party is. Their approvals and the gate records prove the lifting to parties that take no part, or are cut off.
  */
 

@@ -1,4 +1,4 @@
-/** Signs by ECDSA, with presignatures that are ready or are made now (docs/protocol.md §8). */
+/** Signs by ECDSA, with presignatures that are ready or are made now (docs/security/protocol.md §8). */
 import { equalBytes } from '../../core/bytes.js';
 import { invariant, MpcError } from '../../core/errors.js';
 import type { Signature } from '../../crypto/curve/ecdsa.js';

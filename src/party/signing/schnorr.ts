@@ -1,4 +1,4 @@
-/** Signs by FROST, on Ed25519 and BIP-340 (docs/protocol.md §8, Schnorr signatures). */
+/** Signs by FROST, on Ed25519 and BIP-340 (docs/security/protocol.md §8, Schnorr signatures). */
 import { equalBytes } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
 import { messageDigest } from '../../crypto/curve/digest.js';
@@ -70,7 +70,7 @@ export const schnorr: Scheme = {
 
 /**
  * The sharings among which the hellos choose, newest first. A signing beside others may confirm nothing, and FROST needs no set-up: so
- * only a signing that has the key alone settles first (docs/protocol.md §9).
+ * only a signing that has the key alone settles first (docs/security/protocol.md §9).
  */
 async function sharingsOffered(context: KeyContext, asked: Asked): Promise<readonly Sharing[]> {
   const { keys, shared } = context;

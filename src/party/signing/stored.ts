@@ -1,4 +1,4 @@
-/** The session that finishes a signing with stored shares (docs/protocol.md §8, Stored shares). */
+/** The session that finishes a signing with stored shares (docs/security/protocol.md §8, Stored shares). */
 import { toHex } from '../../core/bytes.js';
 import { refused } from '../operations/fields.js';
 import type { KeyContext, SignInputs, StoredSigning } from '../operations/operation.js';

@@ -1,5 +1,5 @@
 /**
- * The backup file (docs/protocol.md §10): the encrypted share, the proof that it can be opened, and the public facts
+ * The backup file (docs/security/protocol.md §10): the encrypted share, the proof that it can be opened, and the public facts
  * that the proof is about. Canonical CBOR; on disk as hex, which is read however it was saved.
  *
  * Every version of the format is a CBOR map of at most 1 MiB with the fields `format` and `version`. So a program can

@@ -1,4 +1,4 @@
-/** Makes, verifies and opens backups of shares (docs/protocol.md §10). */
+/** Makes, verifies and opens backups of shares (docs/security/protocol.md §10). */
 import { equalBytes, type Secret, toHex } from '../../core/bytes.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
 import { leaves, policyBytes } from '../../crypto/access/policy.js';

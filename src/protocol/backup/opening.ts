@@ -1,5 +1,5 @@
 /**
- * How trustees open a backup (docs/protocol.md §10, "Trustees"). The machine that recovers the share makes a one-time
+ * How trustees open a backup (docs/security/protocol.md §10, "Trustees"). The machine that recovers the share makes a one-time
  * P-256 key. Each trustee decrypts a part of one row, and returns it encrypted to that key.
  */
 import { concatBytes, type Random, Secret, toHex } from '../../core/bytes.js';

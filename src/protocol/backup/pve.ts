@@ -1,5 +1,5 @@
 /**
- * Publicly verifiable encryption (PVE) of a discrete logarithm x of Q = x·G (docs/protocol.md §10). Anybody can check
+ * Publicly verifiable encryption (PVE) of a discrete logarithm x of Q = x·G (docs/security/protocol.md §10). Anybody can check
  * that the recipient's private key opens the ciphertext to x, and learns nothing about x.
  *
  * Cut and choose in the asymmetric form (Camenisch–Damgård, ASIACRYPT 2000), with the seed tree and parameters of

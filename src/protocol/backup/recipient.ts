@@ -1,5 +1,5 @@
 /**
- * Recovery keys, and the encryption to them: `Encrypt(ek, info, plaintext; coins)` of docs/protocol.md §10. It is
+ * Recovery keys, and the encryption to them: `Encrypt(ek, info, plaintext; coins)` of docs/security/protocol.md §10. It is
  * deterministic, and standard on the decrypting side, so that the private key can stay in an HSM or a cloud KMS.
  *
  * - `rsa-oaep`: RSA-OAEP-SHA256 (RFC 8017 §7.1, MGF1-SHA256, empty label) of plaintext ‖ H("pve bind"; info), with

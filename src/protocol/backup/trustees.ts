@@ -1,5 +1,5 @@
 /**
- * Trustees: several recovery keys and a policy, such as 3 of 5 (docs/protocol.md §10, "Trustees"). What is encrypted to
+ * Trustees: several recovery keys and a policy, such as 3 of 5 (docs/security/protocol.md §10, "Trustees"). What is encrypted to
  * them is shared along the policy, and each share is encrypted to its trustee.
  *
  * All P-256 keys share one ephemeral key (Bellare–Boldyreva–Staddon, PKC 2003). Each trustee's part, with `enc`, is

@@ -1,4 +1,4 @@
-/** The whole key from the backups of a quorum (docs/protocol.md §4): whether they give it, and how. */
+/** The whole key from the backups of a quorum (docs/security/protocol.md §4): whether they give it, and how. */
 import { equalBytes, Secret } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy, isSatisfied, leaves, type Policy, reduceQuorum } from '../../crypto/access/policy.js';

@@ -1,5 +1,5 @@
 /**
- * Two-party multiplication (docs/protocol.md §7). The receiver has a random χ, the sender two inputs a_0 and a_1. They
+ * Two-party multiplication (docs/security/protocol.md §7). The receiver has a random χ, the sender two inputs a_0 and a_1. They
  * end with additive shares c_l + d_l = a_l·χ mod q.
  *
  * There are two implementations, paillier.ts and ot.ts. Nothing outside this folder may depend on which of them runs.
@@ -99,7 +99,7 @@ export interface MultiplicationSetup extends Disposable {
   /**
    * As receiver: checks the peer's message 2 and computes d_0, d_1 for each χ. The function that it returns gives the
    * result, once; `undefined`: the check has failed, and the peer is at fault. A failure has consequences
-   * ({@link voided}), so call the function only after all checks that come earlier in docs/protocol.md §8 have passed for
+   * ({@link voided}), so call the function only after all checks that come earlier in docs/security/protocol.md §8 have passed for
    * every peer.
    */
   finish(use: Use, opened: Opened, message2: unknown): Promise<() => readonly ScalarPair[] | undefined>;

@@ -1,5 +1,5 @@
 /**
- * Base transfers: 128 oblivious transfers of random 16-byte keys (docs/protocol.md §7, `ot`). Endemic oblivious
+ * Base transfers: 128 oblivious transfers of random 16-byte keys (docs/security/protocol.md §7, `ot`). Endemic oblivious
  * transfer of Masny and Rindal (ePrint 2019/706) from Diffie–Hellman, with RFC 9380 as the random oracle to the curve.
  *
  * The roles are reversed: the multiplication's sender S chooses, by the bits Δ_i, and its receiver R gets both keys

@@ -1,5 +1,5 @@
 /**
- * Oblivious-transfer extension (docs/protocol.md §7, `ot`): makes the correlated transfers of one or more multiplications
+ * Oblivious-transfer extension (docs/security/protocol.md §7, `ot`): makes the correlated transfers of one or more multiplications
  * from 128 base transfers, with symmetric cryptography only: Keller–Orsini–Scholl (ePrint 2015/546, revision of 2022).
  *
  * R has both keys of each base transfer, S the ones that Δ chose. R draws choice bits x. Its matrix has the columns
@@ -28,7 +28,7 @@ import {
 
 /**
  * Correlated transfers of one multiplication. 454 are needed for 80 bits of statistical security, because the gadget is
- * known beforehand (Doerner–Roy, ePrint 2026/654; docs/protocol.md §7); 456 are whole bytes.
+ * known beforehand (Doerner–Roy, ePrint 2026/654; docs/security/protocol.md §7); 456 are whole bytes.
  */
 export const TRANSFERS = 456;
 /** Bits of a sum in the check. A wrong column passes it with probability 2^−128. */

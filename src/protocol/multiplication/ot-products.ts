@@ -1,5 +1,5 @@
 /**
- * Products from correlated oblivious transfers (docs/protocol.md §7, `ot`): Doerner–Kondi–Lee–shelat, "Threshold ECDSA
+ * Products from correlated oblivious transfers (docs/security/protocol.md §7, `ot`): Doerner–Kondi–Lee–shelat, "Threshold ECDSA
  * in Three Rounds" (ePrint 2023/765), §5, vectorised random multiplication, with two inputs and one check.
  *
  * S has rows q_j and R has rows t_j, with q_j = t_j ⊕ β_j·Δ. Hashing gives S the pads α⁰_j and α¹_j, and R the one that

@@ -1,5 +1,5 @@
 /**
- * Two-party multiplication from oblivious transfer (docs/protocol.md §7, `ot`). The arithmetic is in ot-base.ts,
+ * Two-party multiplication from oblivious transfer (docs/security/protocol.md §7, `ot`). The arithmetic is in ot-base.ts,
  * ot-extension.ts and ot-products.ts, and runs on worker threads.
  *
  * Set-up: 128 base transfers for each ordered pair, in which the multiplication's sender chooses by its secret Δ.

@@ -1,5 +1,5 @@
 /**
- * Two-party multiplication from Paillier encryption (docs/protocol.md §7, `paillier`). The arithmetic is in
+ * Two-party multiplication from Paillier encryption (docs/security/protocol.md §7, `paillier`). The arithmetic is in
  * paillier-jobs.ts, which runs on worker threads.
  *
  * Set-up: CGGMP24 (ePrint 2021/060), auxiliary information. Each party makes a Paillier modulus N_i and ring-Pedersen

@@ -1,4 +1,4 @@
-/** The errors that peers cause, and the parties that each error names (docs/protocol.md §11). */
+/** The errors that peers cause, and the parties that each error names (docs/security/protocol.md §11). */
 import { ERROR_CODES, type ErrorCode, MpcError, type PartyName } from '../../core/errors.js';
 import { printable, quoted } from '../../core/untrusted.js';
 import { type AbortFrame, MAX_PARTIES, MAX_REASON, type WaitingFrame } from './frames.js';

@@ -1,6 +1,6 @@
 /**
  * Exchanges the frames of one operation with its other participants: hellos, messages of the rounds, notes about whom
- * a party waits for, aborts. The first failure ends the operation (docs/protocol.md §1).
+ * a party waits for, aborts. The first failure ends the operation (docs/security/protocol.md §1).
  */
 import { equalBytes } from '../../core/bytes.js';
 import { asMpcError, invariant, type MpcError, type PartyName } from '../../core/errors.js';

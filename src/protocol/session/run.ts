@@ -1,6 +1,6 @@
 /**
  * The interface between a protocol and its session: rounds of messages, reliable broadcast, checks that name the
- * culprits, jobs on worker threads, and progress (docs/protocol.md §1 and §11).
+ * culprits, jobs on worker threads, and progress (docs/security/protocol.md §1 and §11).
  */
 import type { z } from 'zod';
 import type { Random } from '../../core/bytes.js';
@@ -27,7 +27,7 @@ export async function peerMapAsync<T>(
 }
 
 /**
- * How the participants compare a round's broadcast parts (docs/protocol.md §1, reliable broadcast):
+ * How the participants compare a round's broadcast parts (docs/security/protocol.md §1, reliable broadcast):
  * - `own`: by an exchange of hashes that follows the round at once.
  * - `rides`: by a hash in the protocol's next message, from {@link Run.echo}, checked with {@link Run.checkEcho}.
  * - `none`: the round has no broadcast part.
@@ -90,7 +90,7 @@ export const DIGEST_BYTES = 32;
 export const confirmRound = (step: string, name: string): Round<never, Uint8Array> =>
   directRound({ step, name, maxBytes: DIGEST_BYTES + 8, direct: bytesField(DIGEST_BYTES) });
 
-/** Names a sharing of the key that a party holds (docs/protocol.md §9). */
+/** Names a sharing of the key that a party holds (docs/security/protocol.md §9). */
 export interface HeldSharing {
   readonly epoch: number;
   readonly shid: Uint8Array;

@@ -37,7 +37,7 @@ export interface SessionOptions {
  * The first failure, here or at a peer, ends the session: everything that `body` waits for is rejected with it, the
  * peers are told, and it is thrown. Errors: `DISAGREEMENT` when descriptors differ, `EQUIVOCATION` when the
  * participants received different hellos, `PEER_LEFT`, `PEER_ABORTED`, `PROTOCOL` and `TIMEOUT` as in
- * docs/protocol.md §11, and what `body` threw. A failure after `body` has received its last message does not affect
+ * docs/security/protocol.md §11, and what `body` threw. A failure after `body` has received its last message does not affect
  * the result.
  */
 export async function withSession<T>(

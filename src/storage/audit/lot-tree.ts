@@ -1,5 +1,5 @@
 /**
- * The hash tree over the ids of the requests in a lot (docs/protocol.md §12). The id of the lot is computed from its root. The record
+ * The hash tree over the ids of the requests in a lot (docs/security/protocol.md §12). The id of the lot is computed from its root. The record
  * of each request has the hashes that lead there. So a log grows with the keys that are asked for, not with those that a lot names.
  */
 import { toHex } from '../../core/bytes.js';

@@ -1,5 +1,5 @@
 /**
- * The id of a request (docs/protocol.md §12). The audit log records everything that the id is computed from, and no message.
+ * The id of a request (docs/security/protocol.md §12). The audit log records everything that the id is computed from, and no message.
  * So whoever reads the log can tie each approval of a person to the hashes of the messages.
  */
 import { createHash } from 'node:crypto';

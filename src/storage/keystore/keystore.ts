@@ -1,6 +1,6 @@
 /**
  * The keys of one party in its state folder: shares and set-ups, encrypted under a passphrase. Presignatures are never
- * stored (docs/protocol.md §8). Every change is whole or not made at all: key-files.ts.
+ * stored (docs/security/protocol.md §8). Every change is whole or not made at all: key-files.ts.
  *
  *     keystore.json             how the passphrase gives the key of the files: header.ts
  *     KEY.key                   what is stored of a key: manifest.ts

@@ -1,5 +1,5 @@
 /**
- * What a confirmed sharing replaces at one party (docs/protocol.md §9): everything of the key that was made before it. Epochs
+ * What a confirmed sharing replaces at one party (docs/security/protocol.md §9): everything of the key that was made before it. Epochs
  * tell that order. But a peer can drive them to their limit, and then several sharings have the same epoch. Of these, the party's
  * own lists tell it, which have the newest first:
  *

@@ -383,8 +383,8 @@ test('an unknown or contradictory field is refused before anybody is asked', asy
   assert.equal(pair.made, made);
 });
 
-test('docs/json-rpc.md names exactly the methods that are served', () => {
-  const page = readFileSync(join(REPOSITORY, 'docs/json-rpc.md'), 'utf8');
+test('docs/integrations/json-rpc.md names exactly the methods that are served', () => {
+  const page = readFileSync(join(REPOSITORY, 'docs/integrations/json-rpc.md'), 'utf8');
   const section = page.slice(page.indexOf('## Methods'), page.indexOf('No other method does'));
   const named = section.match(/(?<=`)(eth|wallet|net|web3|personal|hardhat)_\w+/g);
   assert.deepEqual(named?.toSorted(), [...OWN_METHODS, ...READING_METHODS].toSorted());

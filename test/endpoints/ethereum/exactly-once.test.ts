@@ -157,7 +157,7 @@ test('a stuck payment is sped up as the manual shows', async () => {
   const signer = await provider.getSigner(accounts.at(-1));
   const { hash } = await signer.sendTransaction({ to: payeeOf(-1), value: 1 });
   const { id } = (await service.requests()).find(({ transaction }) => transaction?.hash === hash)!;
-  const manual = readFileSync(join(REPOSITORY, 'docs/json-rpc.md'), 'utf8');
+  const manual = readFileSync(join(REPOSITORY, 'docs/integrations/json-rpc.md'), 'utf8');
   const code = /## Speed up a stuck payment.*?```js\n(.*?)```/s.exec(manual)![1];
   await new Function('signer', 'hash', `return (async () => { ${code} })()`)(signer, hash);
   await anvil.call('evm_mine');

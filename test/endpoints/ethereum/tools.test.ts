@@ -1,4 +1,4 @@
-// cast, forge, Hardhat, ethers and viem sign through JSON-RPC as docs/json-rpc.md tells, bob's operator approves, and anvil mines.
+// cast, forge, Hardhat, ethers and viem sign through JSON-RPC as docs/integrations/json-rpc.md tells, bob's operator approves, and anvil mines.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';

@@ -1,4 +1,4 @@
-/** Verifiable backups (docs/protocol.md §10). */
+/** Verifiable backups (docs/security/protocol.md §10). */
 import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [

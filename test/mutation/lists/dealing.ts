@@ -1,4 +1,4 @@
-/** Key generation, import, set-up and proofs of shares (docs/protocol.md §5, §6, §9). */
+/** Key generation, import, set-up and proofs of shares (docs/security/protocol.md §5, §6, §9). */
 import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [

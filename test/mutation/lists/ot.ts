@@ -1,4 +1,4 @@
-/** Multiplication by oblivious transfer (docs/protocol.md §7). */
+/** Multiplication by oblivious transfer (docs/security/protocol.md §7). */
 import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [

@@ -1,4 +1,4 @@
-/** Multiplication by Paillier encryption (docs/protocol.md §7). */
+/** Multiplication by Paillier encryption (docs/security/protocol.md §7). */
 import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [

@@ -1,4 +1,4 @@
-/** Presigning and signing (docs/protocol.md §8). */
+/** Presigning and signing (docs/security/protocol.md §8). */
 import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [

@@ -1,4 +1,4 @@
-/** Zero-knowledge proofs (docs/protocol.md §3). */
+/** Zero-knowledge proofs (docs/security/protocol.md §3). */
 import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [

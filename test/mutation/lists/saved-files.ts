@@ -1,4 +1,4 @@
-/** Files that users bring (docs/files.md). */
+/** Files that users bring (docs/reference/files.md). */
 import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [

@@ -1,4 +1,4 @@
-/** Sessions: agreement, identifiers, echoes, rounds and blame (docs/protocol.md §1, §11). */
+/** Sessions: agreement, identifiers, echoes, rounds and blame (docs/security/protocol.md §1, §11). */
 import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [

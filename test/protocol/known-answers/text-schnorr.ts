@@ -1,4 +1,4 @@
-/** A session of FROST, computed from docs/protocol.md §8, Schnorr signatures, alone. */
+/** A session of FROST, computed from docs/security/protocol.md §8, Schnorr signatures, alone. */
 import assert from 'node:assert/strict';
 import { createHash, createHmac } from 'node:crypto';
 import { expand_message_xmd } from '@noble/curves/abstract/hash-to-curve.js';

@@ -1,4 +1,4 @@
-// The text of docs/protocol.md is enough to compute the known answers.
+// The text of docs/security/protocol.md is enough to compute the known answers.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';

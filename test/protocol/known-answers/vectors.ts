@@ -1,4 +1,4 @@
-/** The file of known answers (docs/protocol.md, appendix C). Bytes, scalars and points are hex. */
+/** The file of known answers (docs/security/protocol.md, appendix C). Bytes, scalars and points are hex. */
 import { readFileSync } from 'node:fs';
 
 export const FILE = new URL('../../../../test/fixtures/known-answers.json', import.meta.url);

@@ -121,7 +121,7 @@ for (const name of CURVES) {
     for (const i of indices(128)) assert.notDeepEqual(key(elsewhere, i), key(chosen, i));
   });
 
-  test(`${name}: points and keys of base transfers are those of docs/protocol.md`, () => {
+  test(`${name}: points and keys of base transfers are those of docs/security/protocol.md`, () => {
     const ctx = { ...contextOf(name), step: 'ot' };
     const drawn: bigint[] = [];
     const recorded = (length: number) => {

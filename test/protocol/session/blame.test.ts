@@ -1,4 +1,4 @@
-/** Which parties an error names (docs/protocol.md §11). */
+/** Which parties an error names (docs/security/protocol.md §11). */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { z } from 'zod';

@@ -1,4 +1,4 @@
-// One party forges messages, cuts sessions off and goes away, and the others still own the key: docs/testing.md. The forger must
+// One party forges messages, cuts sessions off and goes away, and the others still own the key: test/README.md. The forger must
 // reach every field, and faults that are put in on purpose must be found, or the rest would prove nothing.
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';

@@ -1,4 +1,4 @@
-/** Simulates the whole product: docs/testing.md. Exits with 1 if there is a violation that is not known. */
+/** Simulates the whole product: test/README.md. Exits with 1 if there is a violation that is not known. */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { availableParallelism } from 'node:os';

@@ -167,7 +167,7 @@ export class Site {
     }
   }
 
-  /** Sets up the new machine as docs/recovery.md says: `backup recover FOLDER`, a copy of the approval policy, and `serve`. */
+  /** Sets up the new machine as docs/operate/recovery.md says: `backup recover FOLDER`, a copy of the approval policy, and `serve`. */
   async recover(policy: string, trust?: readonly string[]): Promise<void> {
     const folder = this.backupFolder;
     this.mountBackups(true);

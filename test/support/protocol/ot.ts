@@ -1,6 +1,6 @@
 /**
  * Set-ups of oblivious transfers without base transfers, and a naive second implementation of the transfers, written from
- * docs/protocol.md §7 alone. Columns and rows are BigInts, least significant bit first. It makes one multiplication at a
+ * docs/security/protocol.md §7 alone. Columns and rows are BigInts, least significant bit first. It makes one multiplication at a
  * time, under one sid. Tests can make it deviate from the protocol.
  */
 import { createCipheriv } from 'node:crypto';

@@ -30,7 +30,7 @@ export class CallError extends MpcError {
   constructor(
     readonly number: number,
     message: string,
-    hint = 'see docs/json-rpc.md',
+    hint = 'see docs/integrations/json-rpc.md',
   ) {
     super('USAGE', message, { hint });
   }

@@ -8,7 +8,7 @@ import { valueIn } from '../../../core/json-parts.js';
 import { quoted } from '../../../core/untrusted.js';
 import type { TransactionOrder } from '../../../service/ethereum/fill.js';
 
-const faulty = (what: string, hint = 'see docs/json-rpc.md'): MpcError =>
+const faulty = (what: string, hint = 'see docs/integrations/json-rpc.md'): MpcError =>
   new MpcError('USAGE', what, { hint });
 
 type Read<T> = (value: unknown, name: string) => T;

@@ -1,4 +1,4 @@
-/** The guarantees G1 to G8 of docs/testing.md, as checks of a trace. Each check yields the facts that contradict it, with a sentence. */
+/** The guarantees G1 to G8 of test/README.md, as checks of a trace. Each check yields the facts that contradict it, with a sentence. */
 import {
   allowingAt,
   approvalsAt,
