@@ -42,7 +42,7 @@ async function runKey(
 ): Promise<BackupOutcome> {
   lot.signal.throwIfAborted();
   // A peer that was lost has forgotten the lot, and would wait for a decision on this key alone.
-  const culprits = request.participants.parties.filter((name) => !lot.canvass.approvals.has(name));
+  const culprits = request.participants.parties.filter((name) => !lot.quorumTracker.approvals.has(name));
   if (culprits.length > 0)
     throw new MpcError('PEER_LEFT', `${culprits.join(', ')} has left since the approval`, { culprits });
   const own = daemon.open(request, { emit() {}, signal, backupTarget });
@@ -51,7 +51,7 @@ async function runKey(
     return (await daemon.run(own)) as BackupOutcome;
   } catch (cause) {
     // The approvals of people have stopped counting.
-    if (own.state === 'rejected' && !own.canvass.approvals.has(self))
+    if (own.state === 'rejected' && !own.quorumTracker.approvals.has(self))
       lot.end({ error: asMpcError(cause), state: 'rejected' });
     throw cause;
   } finally {

@@ -18,7 +18,7 @@ const RESERVE: Load = { count: 1_000, bytes: 2 * 1024 * 1024 };
 /** A client or the operator. Their requests that wait for people count apart, and so hold up none of their other requests. */
 type Asker = string;
 
-const askerOf = ({ request, canvass }: OwnRequest, isToAll = canvass.isToAll): Asker =>
+const askerOf = ({ request, quorumTracker }: OwnRequest, isToAll = quorumTracker.isToAll): Asker =>
   `${request.facts.client ?? ''} ${isToAll}`;
 
 /** The requests of this party that may be open at one peer. */
@@ -39,7 +39,7 @@ class Room {
     const asker = askerOf(request);
     const own = this.#askers.get(asker) ?? { count: 0, bytes: 0 };
     const reserved = { count: this.#all.count + RESERVE.count, bytes: this.#all.bytes + RESERVE.bytes };
-    if (request.canvass.isToAll && !hasRoom(reserved, bytes)) return 'share';
+    if (request.quorumTracker.isToAll && !hasRoom(reserved, bytes)) return 'share';
     if (!hasRoom(this.#all, bytes)) return 'full';
     if (facts.client !== undefined && !leavesRoom(own, this.#all, bytes)) return 'share';
     this.#open.set(id, { asker, bytes });
@@ -173,10 +173,10 @@ export class Announcer {
 
   #send(own: OwnRequest, peer: PartyName, room: Room): void {
     const { post } = this.#context;
-    const { id, content } = own.canvass.asked.get(peer)!;
+    const { id, content } = own.quorumTracker.asked.get(peer)!;
     room.drop(own);
     own.sentTo(peer);
-    post(peer, 'request', { content, lasts: own.lasts, toAll: own.canvass.isToAll });
+    post(peer, 'request', { content, lasts: own.lasts, toAll: own.quorumTracker.isToAll });
     if (own.approvalsWantedBy.length > 0)
       post(peer, 'approvals-wanted', { id: own.id, by: [...own.approvalsWantedBy] });
     this.#context.statements.share(peer, id);

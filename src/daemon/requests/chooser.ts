@@ -5,8 +5,8 @@
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { withOtherQuorum } from '../../party/quorum.js';
 import type { Announcer } from './announcer.js';
-import { Canvass, type CanvassContext, type Withheld } from './canvass.js';
 import type { InitiatorContext, OwnRequest } from './own-request.js';
+import { QuorumTracker, type QuorumTrackerContext, type Withheld } from './quorum-tracker.js';
 import { requestEvent, type ValidRequest } from './validate-request.js';
 
 /** How long a lost peer may take to come back before another one is asked. */
@@ -23,7 +23,7 @@ const BUSY_ATTEMPTS = 12;
 
 export class Chooser {
   readonly #context: InitiatorContext;
-  readonly #canvassContext: CanvassContext;
+  readonly #quorumTrackerContext: QuorumTrackerContext;
   readonly #announcer: Announcer;
   readonly #isStale: (peer: PartyName) => boolean;
   /** Called when a request has got its parties, or has lost them. */
@@ -42,7 +42,7 @@ export class Chooser {
     this.#announcer = announcer;
     this.#isStale = isStale;
     this.#changed = changed;
-    this.#canvassContext = {
+    this.#quorumTrackerContext = {
       ...{ self, store, clock, policyApprovals, fingerprintOf },
       get cluster() {
         return context.cluster;
@@ -51,8 +51,8 @@ export class Chooser {
     };
   }
 
-  canvass(request: ValidRequest): Canvass {
-    return new Canvass(this.#canvassContext, request);
+  quorumTracker(request: ValidRequest): QuorumTracker {
+    return new QuorumTracker(this.#quorumTrackerContext, request);
   }
 
   failuresOf(peer: PartyName): number {
@@ -76,9 +76,9 @@ export class Chooser {
 
   /** `peer` takes no part in the request. An attempt with it ends. */
   withhold(own: OwnRequest, peer: PartyName, withheld: Withheld): void {
-    const { canvass } = own;
-    if (withheld.by !== undefined && !canvass.withheld.has(peer)) this.#failed(peer);
-    canvass.withhold(peer, withheld);
+    const { quorumTracker } = own;
+    if (withheld.by !== undefined && !quorumTracker.withheld.has(peer)) this.#failed(peer);
+    quorumTracker.withhold(peer, withheld);
     own.headStart?.callOff();
     if (own.peers.includes(peer)) own.batch?.abort(withheld.error);
   }
@@ -105,7 +105,7 @@ export class Chooser {
       own.partialSignature !== 'none'
     )
       return;
-    if (own.canvass.among((name) => name !== peer && this.#context.isUp(name)))
+    if (own.quorumTracker.among((name) => name !== peer && this.#context.isUp(name)))
       this.withhold(own, peer, { error });
   }
 
@@ -113,10 +113,10 @@ export class Chooser {
   #passOverStalled(own: OwnRequest): void {
     const { disks, isUp } = this.#context;
     for (const peer of own.peers) {
-      if (!disks.isStalled(peer) || own.canvass.withheld.has(peer) || own.isCommitted) continue;
+      if (!disks.isStalled(peer) || own.quorumTracker.withheld.has(peer) || own.isCommitted) continue;
       // The signers of an attempt with stored partial signatures may have given theirs.
       const used = own.partialSignature === 'none' ? [] : own.peers;
-      if (own.canvass.among((name) => isUp(name) && !disks.isStalled(name) && !used.includes(name)))
+      if (own.quorumTracker.among((name) => isUp(name) && !disks.isStalled(name) && !used.includes(name)))
         this.withhold(own, peer, {
           error: new MpcError('TIMEOUT', `the disk of ${peer} hangs`, { culprits: [peer] }),
         });
@@ -124,18 +124,19 @@ export class Chooser {
   }
 
   /** The request for parties that are up and can make a share. The signers of an attempt that was cut off may have given theirs. */
-  withoutCutOff({ canvass, cutOff, isReleased, self }: OwnRequest): ValidRequest | undefined {
+  withoutCutOff({ quorumTracker, cutOff, isReleased, self }: OwnRequest): ValidRequest | undefined {
     const signers = cutOff?.participants.parties.filter((name) => name !== self) ?? [];
     return isReleased
       ? undefined
-      : canvass.among((peer) => this.#context.isUp(peer) && !signers.includes(peer));
+      : quorumTracker.among((peer) => this.#context.isUp(peer) && !signers.includes(peer));
   }
 
   /** Has the parties of `request` finish their attempt, which was cut off. */
   finish(own: OwnRequest, request: ValidRequest): void {
-    const { canvass } = own;
+    const { quorumTracker } = own;
     own.resumeCutOff(request);
-    if (canvass.proposal.facts.quorum?.join() !== request.facts.quorum?.join()) this.#propose(own, request);
+    if (quorumTracker.proposal.facts.quorum?.join() !== request.facts.quorum?.join())
+      this.#propose(own, request);
     this.consider(own);
   }
 
@@ -150,7 +151,8 @@ export class Chooser {
     if (own.ending === undefined) this.#passOverStalled(own);
     if (own.step !== 'waiting' || own.ending !== undefined) return;
     const before = own.chosen;
-    if (before !== undefined && (own.cutOff ?? before) === before && own.canvass.isApproved(before)) return;
+    if (before !== undefined && (own.cutOff ?? before) === before && own.quorumTracker.isApproved(before))
+      return;
     if (before !== undefined) own.choose(undefined);
     const chosen = this.#hasProposal(own) ? this.#choose(own, isLate) : undefined;
     if (chosen !== undefined) {
@@ -163,28 +165,28 @@ export class Chooser {
 
   /** Sends the request to every holder, since it waits for approvers at some party. */
   askAll(own: OwnRequest): void {
-    const { canvass } = own;
-    if (canvass.isToAll) return;
-    const before = new Set(canvass.asked.keys());
-    canvass.askAll(this.#context.isUp);
-    for (const peer of canvass.asked.keys()) if (!before.has(peer)) this.#announcer.announce(own, peer);
+    const { quorumTracker } = own;
+    if (quorumTracker.isToAll) return;
+    const before = new Set(quorumTracker.asked.keys());
+    quorumTracker.askAll(this.#context.isUp);
+    for (const peer of quorumTracker.asked.keys()) if (!before.has(peer)) this.#announcer.announce(own, peer);
   }
 
   /** Proposes parties among the key's new holders. Throws if there are none. */
   holdersChanged(own: OwnRequest): void {
-    const { canvass } = own;
+    const { quorumTracker } = own;
     if (own.cutOff !== undefined) this.giveUpCutOff(own);
     this.#announcer.forget(own);
-    canvass.proposeAnew(this.#context.isUp);
-    for (const peer of canvass.asked.keys())
-      if (!canvass.withheld.has(peer)) this.#announcer.announce(own, peer);
+    quorumTracker.proposeAnew(this.#context.isUp);
+    for (const peer of quorumTracker.asked.keys())
+      if (!quorumTracker.withheld.has(peer)) this.#announcer.announce(own, peer);
   }
 
   /** Has all consoles ask for approvals that only some parties need. The answers to the last approval get a moment to arrive. */
   #askForApprovals(own: OwnRequest): void {
     const { self, clock, post } = this.#context;
     const wanting = (): readonly PartyName[] => {
-      const { approvals, lackingApprovals } = own.canvass;
+      const { approvals, lackingApprovals } = own.quorumTracker;
       return own.isApproved || approvals.size === 0
         ? []
         : lackingApprovals.concat(approvals.has(self) ? [] : self).sort();
@@ -200,28 +202,28 @@ export class Chooser {
   }
 
   /** `error`, which also names others who could sign. */
-  withHints({ request, canvass }: OwnRequest, error: MpcError): MpcError {
+  withHints({ request, quorumTracker }: OwnRequest, error: MpcError): MpcError {
     const { self, isUp } = this.#context;
     const { sharing } = request.participants;
     if (request.facts.quorum === undefined || sharing === undefined) return error;
     // Every holder was asked already, and another quorum would wait for the same approvers.
-    if (error.code === 'TIMEOUT' && canvass.lackingApprovals.length > 0) return error;
+    if (error.code === 'TIMEOUT' && quorumTracker.lackingApprovals.length > 0) return error;
     const present = sharing.parties.filter(
-      (name) => name === self || (isUp(name) && !canvass.withheld.has(name)),
+      (name) => name === self || (isUp(name) && !quorumTracker.withheld.has(name)),
     );
     return withOtherQuorum(error, sharing, self, present);
   }
 
   #choose(own: OwnRequest, isLate: boolean): ValidRequest | undefined {
     const { self, isUp, clock } = this.#context;
-    const { canvass, peers } = own;
-    if (!canvass.approvals.has(self) || own.isRecalling) return undefined;
-    if (own.cutOff !== undefined) return canvass.isApproved(own.cutOff) ? own.cutOff : undefined;
-    const proposed = canvass.isApproved(canvass.proposal) ? canvass.proposal : undefined;
+    const { quorumTracker, peers } = own;
+    if (!quorumTracker.approvals.has(self) || own.isRecalling) return undefined;
+    if (own.cutOff !== undefined) return quorumTracker.isApproved(own.cutOff) ? own.cutOff : undefined;
+    const proposed = quorumTracker.isApproved(quorumTracker.proposal) ? quorumTracker.proposal : undefined;
     const areUp = peers.every(isUp);
     if (proposed !== undefined && areUp) return proposed;
-    if (canvass.approvals.size === 1) return undefined;
-    const other = canvass.approved(isUp);
+    if (quorumTracker.approvals.size === 1) return undefined;
+    const other = quorumTracker.approved(isUp);
     if (other === undefined || isLate || !areUp) return other ?? proposed;
     own.startTimer('proposed', () =>
       clock.after(PROPOSED_MILLIS, () => {
@@ -235,8 +237,8 @@ export class Chooser {
   /** Replaces a proposal that has a withheld party. Returns false while there is no other, and may end the request then. */
   #hasProposal(own: OwnRequest, mayWait = own.lasts): boolean {
     const { isUp, clock } = this.#context;
-    const { canvass } = own;
-    const { obstacle } = canvass;
+    const { quorumTracker } = own;
+    const { obstacle } = quorumTracker;
     if (obstacle === undefined) return true;
     if (own.partialSignature === 'given') {
       own.end({ error: obstacle.error, state: 'undecided' });
@@ -244,8 +246,9 @@ export class Chooser {
     }
     if (own.cutOff !== undefined) this.giveUpCutOff(own);
     // A lasting request outlives failures. After a refusal it waits only for parties that may be restarting.
-    const later = own.lasts ? canvass.among(() => true) : undefined;
-    const other = canvass.among(isUp) ?? (STATES[obstacle.by ?? 'end'] === 'failed' ? later : undefined);
+    const later = own.lasts ? quorumTracker.among(() => true) : undefined;
+    const other =
+      quorumTracker.among(isUp) ?? (STATES[obstacle.by ?? 'end'] === 'failed' ? later : undefined);
     if (other !== undefined) {
       own.stopTimer('absent');
       this.#propose(own, other);
@@ -264,21 +267,21 @@ export class Chooser {
 
   /** Asks the peers again that were only too slow or lost in an attempt, or `only` one of them. Returns whether there are such. */
   askAgain(own: OwnRequest, only?: PartyName): boolean {
-    const { withheld } = own.canvass;
+    const { withheld } = own.quorumTracker;
     const peers = [...withheld].filter(
       ([peer, { by, error }]) =>
         peer === (only ?? peer) && by === undefined && ['TIMEOUT', 'PEER_LEFT'].includes(error.code),
     );
     for (const [peer] of peers) {
-      own.canvass.readmit(peer);
-      if (own.canvass.asked.has(peer)) this.#announcer.announce(own, peer);
+      own.quorumTracker.readmit(peer);
+      if (own.quorumTracker.asked.has(peer)) this.#announcer.announce(own, peer);
     }
     return peers.length > 0;
   }
 
   #propose(own: OwnRequest, request: ValidRequest): void {
-    for (const peer of own.canvass.propose(request)) this.#announcer.announce(own, peer);
-    if (!own.canvass.isToAll) this.#show(own, request);
+    for (const peer of own.quorumTracker.propose(request)) this.#announcer.announce(own, peer);
+    if (!own.quorumTracker.isToAll) this.#show(own, request);
   }
 
   /** Tells the caller of another quorum. The last event `request` names the parties that sign. */

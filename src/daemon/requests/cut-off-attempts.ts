@@ -31,7 +31,7 @@ export class CutOffAttempts {
     own.storePartialSignature(stored.isGiven ? 'given' : 'stored');
     const signers = this.#requestOf(own, stored);
     own.resumeCutOff(signers);
-    own.canvass.propose(signers);
+    own.quorumTracker.propose(signers);
   }
 
   /**

@@ -132,7 +132,7 @@ export class Initiator {
     if (!caller.isResumed || !audit.unfinished().has(id)) recordRequested(this.#context, request);
     recordFacts(this.#context, request);
     const decisions = statements.decisions.open(id, operation.name, request);
-    const own = new OwnRequest(this.#chooser.canvass(request), caller, clock.millis(), decisions, self);
+    const own = new OwnRequest(this.#chooser.quorumTracker(request), caller, clock.millis(), decisions, self);
     this.#own.set(id, own);
     this.#scheduler.add(own);
     own.startTimer('expiry', () =>
@@ -246,7 +246,7 @@ export class Initiator {
       return undefined;
     return {
       request: own.request,
-      isApproved: own.canvass.approvals.has(own.self),
+      isApproved: own.quorumTracker.approvals.has(own.self),
       redecode: (valid) => this.#redecode(own, valid),
       finish: () => own.end(alreadyDone()),
       reopen: () => {
@@ -272,7 +272,7 @@ export class Initiator {
   #revoke(own: OwnRequest): void {
     this.#context.record({ event: 'proposed', id: own.request.id });
     own.headStart?.callOff();
-    own.canvass.forgetAnswer(own.self);
+    own.quorumTracker.forgetAnswer(own.self);
     this.#chooser.consider(own);
   }
 
@@ -300,20 +300,20 @@ export class Initiator {
   /** Has this party decide, and sends the request. A request that waits for people goes to every holder. */
   #ask(own: OwnRequest): void {
     const { self, isUp, policyApprovals } = this.#context;
-    const { canvass } = own;
+    const { quorumTracker } = own;
     const { id } = own.request;
-    if (own.isReleased) canvass.approve(self, 'any');
+    if (own.isReleased) quorumTracker.approve(self, 'any');
     else this.#decideHere(own);
-    if (policyApprovals.isWaiting(id)) canvass.askAll(isUp);
-    for (const peer of canvass.asked.keys()) this.#announcer.announce(own, peer);
+    if (policyApprovals.isWaiting(id)) quorumTracker.askAll(isUp);
+    for (const peer of quorumTracker.asked.keys()) this.#announcer.announce(own, peer);
     this.#chooser.consider(own);
     this.#hurry(own);
   }
 
   /** Gives the request a head start if this party has approved it at once, and its peers are likely to. */
   #hurry(own: OwnRequest): void {
-    const { canvass, caller, self } = own;
-    if (canvass.isToAll || caller.isResumed || !canvass.approvals.has(self)) return;
+    const { quorumTracker, caller, self } = own;
+    if (quorumTracker.isToAll || caller.isResumed || !quorumTracker.approvals.has(self)) return;
     if (this.answers.areQuick(own)) this.#scheduler.hurry(own);
   }
 
@@ -323,7 +323,7 @@ export class Initiator {
     if (policyApprovals.decides(operation.name)) void this.#waitForPeople(own);
     else {
       record({ event: 'decided', id, decision: 'approved', by: 'asker' });
-      own.canvass.approve(self, 'any');
+      own.quorumTracker.approve(self, 'any');
     }
   }
 
@@ -344,7 +344,7 @@ export class Initiator {
     const event = { event: 'decided', id, ...recorded(decided) } as const;
     if (decided.decision === 'approved') {
       record(event);
-      own.canvass.approve(self, 'any');
+      own.quorumTracker.approve(self, 'any');
       this.#chooser.consider(own);
       this.#hurry(own);
     } else {
@@ -390,7 +390,7 @@ export class Initiator {
 
   /** Ends the request, unless it lasts and only the daemon stops. Returns the error for the caller. */
   #fail(own: OwnRequest, thrown: MpcError): MpcError {
-    const { ending, canvass } = own;
+    const { ending, quorumTracker } = own;
     if (own.lasts && ending !== undefined && ending.state === undefined)
       return asMpcError(afterStorageFailure(ending.error, own.request.id));
     // A signing knows by itself whether its partial signature has left.
@@ -405,7 +405,9 @@ export class Initiator {
     const cause = state !== 'undecided' && isByPerson ? (ending?.error ?? failure) : failure;
     const error = isByPerson ? cause : this.#chooser.withHints(own, cause);
     const isByRules =
-      state === 'rejected' && !isByPerson && [...canvass.withheld.values()].some(({ by }) => by === 'rules');
+      state === 'rejected' &&
+      !isByPerson &&
+      [...quorumTracker.withheld.values()].some(({ by }) => by === 'rules');
     if (!own.hasEnded)
       this.#record(own, { state, error, isByRules }, failureRecord(own.request.id, error, state));
     this.#tellEnd(own, error);

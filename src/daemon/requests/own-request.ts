@@ -14,9 +14,9 @@ import type { EventSink } from '../../party/events.js';
 import type { Outcome, RunContext } from '../../party/operations/operation.js';
 import { MAX_ITEMS } from '../../protocol/sign.js';
 import type { DaemonContext } from '../context.js';
-import type { Canvass } from './canvass.js';
 import type { HeadStart } from './head-start.js';
 import { OpenRequest } from './open-request.js';
+import type { QuorumTracker } from './quorum-tracker.js';
 import type { RequestQueue } from './request-queue.js';
 import type { Ending, EndState } from './states.js';
 import { byCaller } from './states.js';
@@ -86,7 +86,7 @@ export class OwnRequest extends OpenRequest implements Disposable {
   #stopListening: (() => void) | undefined;
 
   constructor(
-    readonly canvass: Canvass,
+    readonly quorumTracker: QuorumTracker,
     readonly caller: Caller,
     /** The time of this daemon's first look at the request, in milliseconds of a clock that nobody sets back. */
     readonly madeAt: number,
@@ -94,9 +94,9 @@ export class OwnRequest extends OpenRequest implements Disposable {
     private readonly decisions: Disposable,
     readonly self: PartyName,
   ) {
-    super(canvass.proposal.id, 'waiting');
-    this.#shownQuorum = canvass.proposal.facts.quorum;
-    this.#mode = canvass.proposal.operation.exclusive ? 'exclusive' : 'prepared';
+    super(quorumTracker.proposal.id, 'waiting');
+    this.#shownQuorum = quorumTracker.proposal.facts.quorum;
+    this.#mode = quorumTracker.proposal.operation.exclusive ? 'exclusive' : 'prepared';
   }
 
   /** The request for parties that have all approved it. The next attempt runs with them. */
@@ -164,7 +164,7 @@ export class OwnRequest extends OpenRequest implements Disposable {
 
   /** The request for the chosen parties, or else for the proposed ones. */
   get request(): ValidRequest {
-    return this.chosen ?? this.canvass.proposal;
+    return this.chosen ?? this.quorumTracker.proposal;
   }
 
   get since(): Date {
@@ -181,7 +181,7 @@ export class OwnRequest extends OpenRequest implements Disposable {
 
   /** Participants that have not approved the request yet. */
   get waitingFor(): readonly PartyName[] {
-    return this.isApproved ? [] : this.canvass.waitingFor;
+    return this.isApproved ? [] : this.quorumTracker.waitingFor;
   }
 
   /** The request ends when its caller leaves, unless it becomes durable first. */
@@ -202,14 +202,15 @@ export class OwnRequest extends OpenRequest implements Disposable {
   losePeer(peer: PartyName): void {
     this.#notified.delete(peer);
     this.#awaited?.delete(peer);
-    this.canvass.forgetAnswer(peer);
-    if (this.lasts && this.canvass.withheld.get(peer)?.by === undefined) this.canvass.readmit(peer);
+    this.quorumTracker.forgetAnswer(peer);
+    if (this.lasts && this.quorumTracker.withheld.get(peer)?.by === undefined)
+      this.quorumTracker.readmit(peer);
   }
 
   /** Sets the parties of the next attempt, or none. */
   choose(request: ValidRequest | undefined): void {
     invariant(
-      !this.isRunning && (request === undefined || this.canvass.isApproved(request)),
+      !this.isRunning && (request === undefined || this.quorumTracker.isApproved(request)),
       'parties were chosen during an attempt, or without their approval',
     );
     this.#chosen = request;
@@ -219,7 +220,7 @@ export class OwnRequest extends OpenRequest implements Disposable {
 
   /** Replaces what this party has decoded. The parties must be chosen again. */
   redecode(decoded: ValidRequest): void {
-    this.canvass.redecode(decoded);
+    this.quorumTracker.redecode(decoded);
     this.#cutOff &&= withDecoding(this.#cutOff, decoded);
     this.choose(undefined);
   }

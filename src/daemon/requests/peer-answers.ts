@@ -65,7 +65,7 @@ export class PeerAnswers {
   /** `peer` has restarted or is gone. It has to approve again. */
   lost(peer: PartyName, error: MpcError): void {
     this.#quick.delete(peer);
-    const asked = [...this.#own.values()].filter(({ canvass }) => canvass.asked.has(peer));
+    const asked = [...this.#own.values()].filter(({ quorumTracker }) => quorumTracker.asked.has(peer));
     for (const own of asked) {
       own.losePeer(peer);
       own.headStart?.callOff();
@@ -75,7 +75,7 @@ export class PeerAnswers {
     }
     this.#announcer.lost(
       peer,
-      asked.filter(({ canvass }) => !canvass.withheld.has(peer)),
+      asked.filter(({ quorumTracker }) => !quorumTracker.withheld.has(peer)),
     );
     for (const own of asked) this.#chooser.consider(own);
     if (asked.length === 0 || this.#absences.has(peer)) return;
@@ -100,7 +100,7 @@ export class PeerAnswers {
     const { approved, reason, quorum, refusal = { type: 'operator', reason } } = body;
     const own = this.#own.get(id);
     if (!awaitsAnswer(own, from)) return;
-    const { approvals, asked } = own.canvass;
+    const { approvals, asked } = own.quorumTracker;
     // The peer drops its approval of an earlier proposal when it gets the present one.
     if (approved && quorum !== undefined && quorum.join() !== asked.get(from)?.facts.quorum?.join()) return;
     const approval = quorum ?? 'any';
@@ -109,7 +109,7 @@ export class PeerAnswers {
     // An approver's own words come with the signed rejection.
     const told = refusal.type === 'person' ? { ...refusal, reason: '' } : refusal;
     const said = (approved ? printable(reason, MAX_REASON) : reasonOf(told)) || undefined;
-    if (approved) own.canvass.approve(from, approval);
+    if (approved) own.quorumTracker.approve(from, approval);
     else
       this.#chooser.withhold(own, from, {
         error: refusalError(from, refusal, own.request),
@@ -118,7 +118,7 @@ export class PeerAnswers {
     const { self: party, emit } = this.#context;
     const decision = approved ? 'approved' : 'rejected';
     // A peer that waits and approves in turn must not fill the output.
-    if (!approved || own.canvass.lapses <= MAX_ATTEMPTS)
+    if (!approved || own.quorumTracker.lapses <= MAX_ATTEMPTS)
       for (const tell of [own.caller.emit, emit])
         tell({ event: 'decision', party, id, peer: from, decision, reason: said });
     this.#chooser.consider(own);
@@ -130,7 +130,7 @@ export class PeerAnswers {
     // Each key of a running batch operation is judged by itself.
     if (!awaitsAnswer(own, from) || (own.caller.runLot && own.isApproved)) return;
     this.#noteSpeed(own, from, false);
-    own.canvass.lacksApprovals(from);
+    own.quorumTracker.lacksApprovals(from);
     own.headStart?.callOff();
     if (own.peers.includes(from)) own.batch?.abort(new BusyError(`a request waits for approvers at ${from}`));
     this.#chooser.askAll(own);
@@ -223,7 +223,7 @@ export class PeerAnswers {
       ? []
       : own.caller.isResumed
         ? this.#peersUp()
-        : this.#peersUp().filter((peer) => own.canvass.asked.has(peer));
+        : this.#peersUp().filter((peer) => own.quorumTracker.asked.has(peer));
     for (const peer of new Set([...own.notified, ...others])) post(peer, 'end', { id, state, ...told });
   }
 
@@ -240,8 +240,8 @@ export class PeerAnswers {
   }
 
   /** Only requests that could have a head start count. */
-  #noteSpeed({ request, canvass, madeAt }: OwnRequest, peer: PartyName, isApproved: boolean): void {
-    if (request.operation.together === undefined || canvass.isToAll) return;
+  #noteSpeed({ request, quorumTracker, madeAt }: OwnRequest, peer: PartyName, isApproved: boolean): void {
+    if (request.operation.together === undefined || quorumTracker.isToAll) return;
     if (isApproved && this.#context.clock.millis() - madeAt <= AT_ONCE_MILLIS) this.#quick.add(peer);
     else this.#quick.delete(peer);
   }
@@ -257,7 +257,9 @@ export class PeerAnswers {
 }
 
 const awaitsAnswer = (own: OwnRequest | undefined, peer: PartyName): own is OwnRequest =>
-  own?.notified.has(peer) === true && own.canvass.asked.has(peer) && !own.canvass.withheld.has(peer);
+  own?.notified.has(peer) === true &&
+  own.quorumTracker.asked.has(peer) &&
+  !own.quorumTracker.withheld.has(peer);
 
 const STATES: Readonly<Record<FinalEnd, EndState>> = {
   done: 'done',

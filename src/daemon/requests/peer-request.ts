@@ -2,8 +2,8 @@ import { invariant } from '../../core/errors.js';
 import type { DaemonContext } from '../context.js';
 import type { ControlBody } from '../control-messages.js';
 import { MAX_ATTEMPTS } from '../control-messages.js';
-import type { ApprovalScope } from './canvass.js';
 import { OpenRequest } from './open-request.js';
+import type { ApprovalScope } from './quorum-tracker.js';
 import type { AnyRequest, ValidRequest } from './validate-request.js';
 
 /** The part of the daemon that serves the requests of peers. */

@@ -144,7 +144,7 @@ export class Scheduler {
         if (again === 'later') await this.#pause(LOSS_PAUSE_MILLIS, pauses++, signal);
         if (again !== undefined) continue;
         // A party has withdrawn. Another one may take its place.
-        if (own.peers.some((peer) => own.canvass.withheld.has(peer))) continue;
+        if (own.peers.some((peer) => own.quorumTracker.withheld.has(peer))) continue;
         // A durable request outlasts a hanging disk, also that of this party.
         const isStalled = [own.self, ...own.peers].some((name) => this.#context.disks.isStalled(name));
         if (

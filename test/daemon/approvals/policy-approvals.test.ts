@@ -125,7 +125,7 @@ test('a daemon whose program skips the rules gets no share of the others', async
   alice.context.policyApprovals.isInForce = false;
   const { signed } = askFor(daemons, sharing);
   const id = await waitingAt(bob);
-  await until(() => alice.daemon.initiator.find(id)!.canvass.isToAll, 'bob says that he waits');
+  await until(() => alice.daemon.initiator.find(id)!.quorumTracker.isToAll, 'bob says that he waits');
   // It believes, or pretends, that bob has approved.
   const answer = encodeControl('answer', { id: fromHex(id)!, approved: true, reason: '' });
   await alice.daemon.receive('bob', 'answer', answer);

@@ -22,7 +22,7 @@ for (const client of [undefined, 'shop'])
         sentTo: (peer: string) => notified.add(peer),
         approvalsWantedBy: [],
         request,
-        canvass: { isToAll, asked: new Map([['bob', request]]) },
+        quorumTracker: { isToAll, asked: new Map([['bob', request]]) },
         notified,
       };
       announcer.announce(own as never, 'bob');

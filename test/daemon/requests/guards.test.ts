@@ -82,7 +82,7 @@ for (const [end, state] of [
     void failure(daemon.run(own));
     clock.pass(15_000);
     await daemons.start('bob');
-    await until(() => own.hasEnded || own.canvass.withheld.has('bob'), 'the word of bob');
+    await until(() => own.hasEnded || own.quorumTracker.withheld.has('bob'), 'the word of bob');
     assert.equal(own.state, state);
   });
 
@@ -141,12 +141,12 @@ test('an approval does not count once its party has got another proposal', async
   const content = signContent(sharing, { ...ANY, quorum: ['alice', 'bob', 'charlie'] });
   const own = daemon.open(await daemon.read(content), nobody());
   daemon.run(own).catch(() => {});
-  await until(() => own.canvass.approvals.has('bob'), 'the approval of bob');
+  await until(() => own.quorumTracker.approvals.has('bob'), 'the approval of bob');
   daemons.kill('charlie');
   await daemons.lose('charlie');
   clock.pass(15_000);
   await daemons.start('charlie');
-  await until(() => own.canvass.approvals.has('charlie'), 'the approval of charlie');
+  await until(() => own.quorumTracker.approvals.has('charlie'), 'the approval of charlie');
   // An answer to the first proposal may still be on its way.
   const late = { id: own.id, approved: true, reason: '', quorum: content.quorum };
   for (const isLate of [false, true]) {
@@ -165,7 +165,7 @@ test('a lasting request that needs its key alone outlives the stop of a peer', a
   const own = daemon.open(await daemon.read(refreshContent(sharing)), { ...nobody(), lasts: true });
   const outcome = daemon.run(own);
   outcome.catch(() => {});
-  await until(() => own.canvass.approvals.has('bob'), 'the approval of bob');
+  await until(() => own.quorumTracker.approvals.has('bob'), 'the approval of bob');
   bob.daemon.stop();
   await daemons.start('charlie');
   await until(() => own.turn > 0, 'the reservation');

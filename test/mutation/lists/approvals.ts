@@ -166,7 +166,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a party that was not asked refuses a request',
     file: 'daemon/requests/peer-answers',
-    edits: [['own?.notified.has(peer) === true && own.canvass.asked.has(peer)', 'own']],
+    edits: [['own?.notified.has(peer) === true && own.quorumTracker.asked.has(peer)', 'own']],
     test: 'daemon/approvals/last-checks',
     named: 'was not asked',
   },

@@ -89,7 +89,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a peer fills the output with decisions',
     file: 'daemon/requests/peer-answers',
-    edits: [['own.canvass.lapses <= MAX_ATTEMPTS', 'true']],
+    edits: [['own.quorumTracker.lapses <= MAX_ATTEMPTS', 'true']],
     test: 'daemon/requests/reviews',
     named: 'in turn',
   },

@@ -19,14 +19,14 @@ export interface Withheld {
   readonly by?: 'rules' | 'others' | 'time' | 'end' | undefined;
 }
 
-export interface CanvassContext extends KeyHolder {
+export interface QuorumTrackerContext extends KeyHolder {
   readonly self: PartyName;
   readonly failuresOf: (peer: PartyName) => number;
 }
 
 const partiesIn = ({ participants }: ValidRequest): readonly PartyName[] => participants.parties;
 
-export class Canvass {
+export class QuorumTracker {
   #proposal: ValidRequest;
   readonly #asked = new Map<PartyName, ValidRequest>();
   readonly #approvals = new Map<PartyName, ApprovalScope>();
@@ -34,9 +34,9 @@ export class Canvass {
   #lackingApprovals: readonly PartyName[] = [];
   #isToAll = false;
   #lapses = 0;
-  readonly #context: CanvassContext;
+  readonly #context: QuorumTrackerContext;
 
-  constructor(context: CanvassContext, request: ValidRequest) {
+  constructor(context: QuorumTrackerContext, request: ValidRequest) {
     this.#context = context;
     this.#proposal = request;
     this.propose(request);
