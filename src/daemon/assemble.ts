@@ -20,7 +20,7 @@ import { EarlierRejections } from './history/earlier-rejections.js';
 import { KeptRequests } from './history/kept-requests.js';
 import { rememberDecision } from './history/remember.js';
 import { Backups } from './keys/backups.js';
-import { type Distances, Flights } from './presignatures/flights.js';
+import { type Distances, PipelineDepth } from './presignatures/pipeline-depth.js';
 import { PresignaturePool } from './presignatures/pool.js';
 import type { Recorder } from './recorder.js';
 import { KeyLocks } from './requests/key-lock.js';
@@ -121,7 +121,7 @@ export function assemble(parts: DaemonParts): Assembled {
       clock,
       (party, isStalled) => signal.aborted || daemon.diskChanged(party, isStalled),
     ),
-    flights: new Flights(self, peers),
+    pipelineDepth: new PipelineDepth(self, peers),
     running: new RunningOperations(clock, parts.took),
     backups: new Backups(settings.backup, peers.cluster, self, recorder),
     kept: new KeptRequests(

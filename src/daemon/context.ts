@@ -18,7 +18,7 @@ import type { DiskWatch } from './disk-watch.js';
 import type { EarlierRejections } from './history/earlier-rejections.js';
 import type { KeptRequests } from './history/kept-requests.js';
 import type { Backups } from './keys/backups.js';
-import type { Flights } from './presignatures/flights.js';
+import type { PipelineDepth } from './presignatures/pipeline-depth.js';
 import type { PresignaturePool } from './presignatures/pool.js';
 import type { Recording } from './recorder.js';
 import type { KeyLocks } from './requests/key-lock.js';
@@ -42,7 +42,7 @@ export interface DaemonContext extends Recording {
   readonly shares: StoredShares;
   readonly pool: PresignaturePool;
   readonly disks: DiskWatch;
-  readonly flights: Flights;
+  readonly pipelineDepth: PipelineDepth;
   readonly running: RunningOperations;
   readonly compute: Compute;
   /** Whether the link to `peer` is up. */

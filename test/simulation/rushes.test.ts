@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { encodeControl } from '#src/daemon/control-messages.js';
-import { MAX_FLIGHTS } from '#src/daemon/presignatures/flights.js';
+import { MAX_PIPELINE_DEPTH } from '#src/daemon/presignatures/pipeline-depth.js';
 import { encodeFrame } from '#src/protocol/session/frames.js';
 import { Distant, ROUND_TRIP } from './distant.js';
 
@@ -28,7 +28,7 @@ for (const presignatures of [undefined, 0, 64])
     await using distant = await Distant.start({ presignatures });
     const perSecond = await distant.rush(256, 2_500, () => {
       if (presignatures) assert.ok(poolOf(distant).ready <= presignatures);
-      assert.ok(refillsAt(distant, 'alice') <= MAX_FLIGHTS);
+      assert.ok(refillsAt(distant, 'alice') <= MAX_PIPELINE_DEPTH);
     });
     context.diagnostic(`${perSecond} a second`);
     assert.ok(perSecond > 280, `${perSecond} a second`);
@@ -108,10 +108,10 @@ test('a peer has only some batches made at a time, however many it asks for', as
     wires.sendUndistorted('alice', 'bob', encodeFrame({ kind: 'control', subject: 'presign', body }));
   }
   await distant.pass(ROUND_TRIP);
-  assert.equal(refillsAt(distant, 'bob'), MAX_FLIGHTS);
+  assert.equal(refillsAt(distant, 'bob'), MAX_PIPELINE_DEPTH);
   const reasons = distant.said('bob', 'failed').map(({ reason }) => reason);
   assert.match(reasons[0]!, /being made already/);
-  assert.equal(reasons.filter((reason) => reason.includes('too many')).length, 20 - 2 * MAX_FLIGHTS);
+  assert.equal(reasons.filter((reason) => reason.includes('too many')).length, 20 - 2 * MAX_PIPELINE_DEPTH);
 });
 
 test('a peer discards only its own presignatures', async () => {

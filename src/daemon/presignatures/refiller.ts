@@ -15,8 +15,8 @@ import { type ControlBody, failureAt, failureToTell } from '../control-messages.
 import { BusyError } from '../requests/key-lock.js';
 import type { FailureListener } from '../requests/participant.js';
 import { LEAST_SIZE, MOST_SIZE, SHRINK_MILLIS } from './demand.js';
-import { BATCH, MAX_FLIGHTS } from './flights.js';
 import { HelpedKinds } from './helped-kinds.js';
+import { BATCH, MAX_PIPELINE_DEPTH } from './pipeline-depth.js';
 import { kindName, MAX_HELD } from './pool.js';
 
 /** For how many presignatures work is done ahead: Paillier takes long. */
@@ -29,7 +29,7 @@ const QUIET_MILLIS = 250;
 const LONG_QUIET_MILLIS = 5_000;
 
 /** Batches that a peer may ask for at a time: half of them wait while this party finishes the others. */
-const MAX_HELPING = 2 * MAX_FLIGHTS;
+const MAX_HELPING = 2 * MAX_PIPELINE_DEPTH;
 
 /** Pause when another operation has the key alone at a peer. */
 const BUSY_MILLIS = 1_000;
@@ -44,7 +44,7 @@ const UNUSED_MILLIS = 6 * 3_600_000;
 type RefillerContext = Pick<
   DaemonContext,
   | ('self' | 'cluster' | 'store' | 'keys' | 'settings' | 'locks' | 'pool' | 'running' | 'clock' | 'random')
-  | ('record' | 'isUp' | 'post' | 'during' | 'flights')
+  | ('record' | 'isUp' | 'post' | 'during' | 'pipelineDepth')
 >;
 
 interface RefillerListeners {
@@ -66,7 +66,7 @@ export class PoolRefiller implements Disposable {
   readonly #context: RefillerContext;
   readonly #listeners: RefillerListeners;
   readonly #over = new AbortController();
-  /** The batches for this party, and those for each peer, of which the first {@link MAX_FLIGHTS} are being made. */
+  /** The batches for this party, and those for each peer, of which the first {@link MAX_PIPELINE_DEPTH} are being made. */
   readonly #own = new Set<Batch>();
   readonly #helping = new Map<PartyName, readonly Batch[]>();
   readonly #condition = new Condition();
@@ -90,12 +90,12 @@ export class PoolRefiller implements Disposable {
 
   /** Refills the lowest level that can be refilled now. Called whenever there may be something to do. */
   look(): void {
-    const { settings, pool, flights, isUp, self } = this.#context;
+    const { settings, pool, pipelineDepth, isUp, self } = this.#context;
     if (this.#over.signal.aborted) return;
     // First, since refilling may wait for peers: what a refresh has erased must not stay in memory.
     this.#dropUseless();
     if (settings.presignatures === undefined) this.#shrink();
-    if ([...this.#own].some(({ quorum }) => flights.of(quorum) <= this.#own.size)) return;
+    if ([...this.#own].some(({ quorum }) => pipelineDepth.of(quorum) <= this.#own.size)) return;
     // Peers hold no more than that.
     pool.forget(UNUSED_MILLIS, Math.floor(MAX_HELD / Math.max(1, settings.presignatures ?? LEAST_SIZE)));
     const wanting = pool.kinds.filter(
@@ -105,7 +105,7 @@ export class PoolRefiller implements Disposable {
         kind.quorum.every((name) => name === self || isUp(name)),
     );
     const [lowest] = wanting
-      .filter((kind) => this.#isDue(kind) && this.#own.size < flights.of(kind.quorum))
+      .filter((kind) => this.#isDue(kind) && this.#own.size < pipelineDepth.of(kind.quorum))
       .toSorted((a, b) => pool.level(a) + pool.coming(a) - pool.level(b) - pool.coming(b));
     const known = new Set(pool.kinds.map(kindName));
     for (const name of this.#failures.keys()) if (!known.has(name)) this.#failures.delete(name);
@@ -118,10 +118,10 @@ export class PoolRefiller implements Disposable {
 
   /** A session of this party has begun so many signatures of the kind. */
   used(kind: PresignatureKind, count: number): void {
-    const { pool, flights, settings, cluster } = this.#context;
+    const { pool, pipelineDepth, settings, cluster } = this.#context;
     const most = cluster.multiplication === 'paillier' ? MOST_SIZE.paillier : MOST_SIZE.ot;
     if (settings.presignatures === undefined) pool.used(kind, count, most);
-    if (flights.areFar(kind.quorum)) this.look();
+    if (pipelineDepth.areFar(kind.quorum)) this.look();
   }
 
   /** How many presignatures of the kind are wanted, and neither ready nor being made. */
@@ -149,7 +149,7 @@ export class PoolRefiller implements Disposable {
    * the processors mostly wait, and a refill takes long: it begins when half of the pool is used up.
    */
   #isDue(kind: PresignatureKind): boolean {
-    const { pool, flights, settings, running, cluster } = this.#context;
+    const { pool, pipelineDepth, settings, running, cluster } = this.#context;
     const [size, level, missing] = [
       pool.size(kind, settings.presignatures),
       pool.level(kind),
@@ -158,7 +158,7 @@ export class PoolRefiller implements Disposable {
     const isSmall = missing < Math.min(BATCH, size / 2);
     if (pool.hasRunDry(kind) && missing >= BATCH) return true;
     if (
-      flights.areFar(kind.quorum) &&
+      pipelineDepth.areFar(kind.quorum) &&
       2 * level <= size &&
       !isSmall &&
       (size >= BATCH || !pool.hasRunDry(kind))
@@ -221,7 +221,7 @@ export class PoolRefiller implements Disposable {
       this.#helping.set(from, [...before, batch]);
       try {
         await this.#condition.until(
-          () => this.#helpingFor(from).indexOf(batch) < MAX_FLIGHTS,
+          () => this.#helpingFor(from).indexOf(batch) < MAX_PIPELINE_DEPTH,
           batch.stop.signal,
         );
         const kind = { keyId, quorum };
@@ -249,7 +249,7 @@ export class PoolRefiller implements Disposable {
   }
 
   async #refill(kind: PresignatureKind): Promise<void> {
-    const { pool, flights, post, self, random, clock } = this.#context;
+    const { pool, pipelineDepth, post, self, random, clock } = this.#context;
     const id = random(32);
     const { keyId: key, quorum } = kind;
     const batch = { id: toHex(id), quorum, stop: new AbortController() };
@@ -259,14 +259,14 @@ export class PoolRefiller implements Disposable {
     const peers = quorum.filter((name) => name !== self);
     try {
       using _coming = pool.expect(kind, count);
-      using _turn = await pool.turnOf(kind, flights.of(quorum)).enter(this.#over.signal);
+      using _turn = await pool.turnOf(kind, pipelineDepth.of(quorum)).enter(this.#over.signal);
       let began = 0;
       const begin = (): void => {
         began = clock.millis();
         for (const peer of peers) post(peer, 'presign', { id, key, quorum: [...quorum], count });
       };
       pool.add(kind, await this.#presign(self, kind, batch, count, begin));
-      flights.took(count, clock.millis() - began);
+      pipelineDepth.took(count, clock.millis() - began);
       this.#failures.delete(kindName(kind));
     } catch (error) {
       for (const peer of peers) post(peer, 'failed', { id, attempt: 0, ...failureToTell(error) });

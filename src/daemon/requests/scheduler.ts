@@ -9,7 +9,7 @@ import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import type { Outcome, PresignatureKind } from '../../party/operations/operation.js';
 import { MAX_ITEMS } from '../../protocol/sign.js';
 import { MAX_ATTEMPTS } from '../control-messages.js';
-import { BATCH } from '../presignatures/flights.js';
+import { BATCH } from '../presignatures/pipeline-depth.js';
 import type { CutOffAttempts } from './cut-off-attempts.js';
 import { AT_ONCE_MILLIS, HeadStart } from './head-start.js';
 import { BusyError, type KeyLock } from './key-lock.js';
@@ -91,7 +91,7 @@ export class Scheduler {
 
   /** Begins a new signing before its peers have answered, unless the request could share a session with others. */
   hurry(own: OwnRequest): void {
-    const { pool, flights } = this.#context;
+    const { pool, pipelineDepth } = this.#context;
     const { request } = own;
     const { operation, content, participants } = request;
     if (operation.together === undefined || own.ending !== undefined || own.isApproved || own.attempts > 0)
@@ -102,7 +102,7 @@ export class Scheduler {
       this.#lastSize === 1 &&
       !this.#headStart?.isPending &&
       !this.#isGathering(own.madeAt, own) &&
-      this.#approved.size < (flights.areFar(participants.parties) ? MAX_OF_QUEUE : 1);
+      this.#approved.size < (pipelineDepth.areFar(participants.parties) ? MAX_OF_QUEUE : 1);
     if (isLone) void this.#startEarly(own);
   }
 
@@ -233,9 +233,9 @@ export class Scheduler {
     { request, madeAt }: OwnRequest,
     mode: Mode,
   ): Promise<void> {
-    const { locks, pool, flights, clock, signal } = this.#context;
+    const { locks, pool, pipelineDepth, clock, signal } = this.#context;
     const { operation, content, facts, participants } = request;
-    const width = flights.of(participants.parties);
+    const width = pipelineDepth.of(participants.parties);
     const session = width > 1 ? await sessions.enter(signal) : undefined;
     const kind = operation.presignatures?.(content, participants);
     const ready = (): number => (kind !== undefined && mode === 'prepared' ? pool.level(kind) : 0);
@@ -261,7 +261,7 @@ export class Scheduler {
           const began = clock.millis();
           const presigned = (): void => {
             if (kind !== undefined)
-              flights.took(countSignatures(batch.map((own) => own.request)), clock.millis() - began);
+              pipelineDepth.took(countSignatures(batch.map((own) => own.request)), clock.millis() - began);
             // While this session signs, the next one makes its presignatures.
             turn?.[Symbol.dispose]();
             next();

@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { randomBytes } from '#src/core/bytes.js';
 import { Semaphore } from '#src/core/condition.js';
 import { Demand, LEAST_SIZE, MOST_EXTRA, MOST_SIZE } from '#src/daemon/presignatures/demand.js';
-import { BATCH, Flights } from '#src/daemon/presignatures/flights.js';
+import { BATCH, PipelineDepth } from '#src/daemon/presignatures/pipeline-depth.js';
 import { PresignaturePool } from '#src/daemon/presignatures/pool.js';
 import { TestClock } from '../../support/daemons/clock.js';
 
@@ -41,21 +41,32 @@ test('a hundred busy keys share the room of a few large pools, and idle ones giv
 });
 
 test('batches are made side by side only while the network takes a good part of their time', () => {
-  const flightsAt = (
+  const pipelineDepthAt = (
     roundTrip: number | undefined,
     millis: number,
     multiplication: 'ot' | 'paillier' = 'ot',
   ): number => {
-    const flights = new Flights('alice', { cluster: { multiplication }, roundTripTo: () => roundTrip });
-    flights.took(BATCH, millis);
-    flights.took(1, 10);
-    return flights.of(quorum);
+    const pipelineDepth = new PipelineDepth('alice', {
+      cluster: { multiplication },
+      roundTripTo: () => roundTrip,
+    });
+    pipelineDepth.took(BATCH, millis);
+    pipelineDepth.took(1, 10);
+    return pipelineDepth.of(quorum);
   };
   assert.deepEqual(
-    [flightsAt(undefined, 200), flightsAt(2, 200), flightsAt(80, 500), flightsAt(300, 1_300)],
+    [
+      pipelineDepthAt(undefined, 200),
+      pipelineDepthAt(2, 200),
+      pipelineDepthAt(80, 500),
+      pipelineDepthAt(300, 1_300),
+    ],
     [1, 1, 4, 4],
   );
-  assert.deepEqual([flightsAt(80, 1_000), flightsAt(80, 5_000), flightsAt(80, 500, 'paillier')], [3, 1, 1]);
+  assert.deepEqual(
+    [pipelineDepthAt(80, 1_000), pipelineDepthAt(80, 5_000), pipelineDepthAt(80, 500, 'paillier')],
+    [3, 1, 1],
+  );
 });
 
 test('a semaphore with other places lets in as many as it has', async () => {

@@ -49,7 +49,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a peer has any number of batches made at a time',
-    edits: [['.indexOf(batch) < MAX_FLIGHTS', '.includes(batch)']],
+    edits: [['.indexOf(batch) < MAX_PIPELINE_DEPTH', '.includes(batch)']],
     named: 'only some batches made at a time',
     ...rushes,
   },

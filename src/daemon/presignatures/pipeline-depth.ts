@@ -9,7 +9,7 @@ import type { PartyName } from '../../core/errors.js';
 export const BATCH = 32;
 
 /** Most batches that one party has made side by side. */
-export const MAX_FLIGHTS = 4;
+export const MAX_PIPELINE_DEPTH = 4;
 
 /** The messages of one batch take so many round trips. */
 const ROUND_TRIPS = 3.5;
@@ -26,7 +26,7 @@ export interface Distances {
   readonly roundTripTo?: ((peer: PartyName) => number | undefined) | undefined;
 }
 
-export class Flights {
+export class PipelineDepth {
   readonly #self: PartyName;
   readonly #distances: Distances;
   /** The time of the last whole batch. It grows when the processors are what holds back. */
@@ -37,14 +37,14 @@ export class Flights {
     this.#distances = distances;
   }
 
-  /** How many batches these parties make side by side: 1 to {@link MAX_FLIGHTS}. */
+  /** How many batches these parties make side by side: 1 to {@link MAX_PIPELINE_DEPTH}. */
   of(parties: readonly PartyName[]): number {
     const { cluster, roundTripTo } = this.#distances;
     // Paillier computes for much longer than any network takes.
     if (cluster.multiplication === 'paillier') return 1;
     const trips = parties.map((name) => (name === this.#self ? 0 : (roundTripTo?.(name) ?? 0)));
     const part = (ROUND_TRIPS * Math.max(...trips)) / this.#millis;
-    return Math.min(1 + Math.floor(part / NETWORK_PART), MAX_FLIGHTS);
+    return Math.min(1 + Math.floor(part / NETWORK_PART), MAX_PIPELINE_DEPTH);
   }
 
   /** Whether the network holds these parties back. */
