@@ -8,7 +8,7 @@
 import { z } from 'zod';
 import { unitsOf } from '../content/amount.js';
 import { MpcError } from '../core/errors.js';
-import type { Shelf } from '../storage/journal/journal.js';
+import type { Table } from '../storage/journal/journal.js';
 import { DAY_MILLIS, type Entry, entrySchema, isSameAccount } from './spend-entries.js';
 
 /** Older members are merged into one, which cannot be taken back. */
@@ -29,7 +29,7 @@ export type Group = z.output<typeof groupSchema>;
 
 /** By nonce or input: a group, or its key. */
 export const storedGroupSchema = z.union([groupSchema, z.string()]);
-export type GroupTable = Pick<Shelf<Group | string>, 'get' | 'put'>;
+export type GroupTable = Pick<Table<Group | string>, 'get' | 'put'>;
 
 /** What the members add to the spend totals. */
 export function countedOf({ members }: Pick<Group, 'members'>): Entry[] {

@@ -35,7 +35,7 @@ export interface DaemonContext extends Recording {
     >;
   readonly store: Keystore;
   /** A change is durable when `synced` resolves, and reaches the disk no later than any record that is made after it. */
-  readonly journal: Pick<Journal, 'shelf'>;
+  readonly journal: Pick<Journal, 'table'>;
   readonly keys: KeyRing;
   readonly locks: KeyLocks;
   /** This party's shares of the signatures of lasting requests. */

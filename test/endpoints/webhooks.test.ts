@@ -97,7 +97,7 @@ function newDaemon() {
         ends.set(id, clock.now().getTime());
         webhooks.tell(accessKeyId, id, undefined);
       },
-      owed: (): number => journal.shelf('webhooks', z.null()).keys().length,
+      owed: (): number => journal.table('webhooks', z.null()).keys().length,
     };
   };
   return { start, time, pauses, ends, warnings, attempts: () => attempts };

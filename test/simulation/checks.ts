@@ -205,7 +205,7 @@ function* leftovers({ honest }: Run): Iterable<string> {
     for (const { request } of daemon.participant.list()) yield `${self} still has the request ${request.id}`;
     for (const { id } of daemon.lasting.after())
       if (daemon.lasting.isOpen(id)) yield `${self} still has ${id} open in its journal`;
-    for (const id of context.journal.shelf('shares of signatures', z.unknown()).keys())
+    for (const id of context.journal.table('shares of signatures', z.unknown()).keys())
       yield `${self} still has a stored share of ${id}`;
     for (const id of context.policyApprovals.waiting)
       yield `${self} still waits for people to decide on ${id}`;

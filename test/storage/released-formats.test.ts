@@ -25,9 +25,9 @@ import { holderSchema, LOCK_VERSION } from '#src/storage/keystore/lock.js';
 import { manifestSchema } from '#src/storage/keystore/manifest.js';
 import { FILE_VERSION } from '#src/storage/keystore/sealed.js';
 import { REPOSITORY } from '../support/processes/command.js';
+import { JOURNAL_TABLES } from '../support/released/journal-tables.js';
 import { checkFormat } from '../support/released/released-formats.js';
 import { describeSchema } from '../support/released/schema-description.js';
-import { SHELVES } from '../support/released/shelves.js';
 
 for (const [name, version, schema] of [
   ['keystore-header', HEADER_VERSION, headerSchema],
@@ -52,16 +52,19 @@ for (const [name, version, schema] of [
     checkFormat(name, version, describeSchema('fields', schema).join('\n')));
 
 test('the values of the journal have changed since the last release only if its version has', () => {
-  const values = [...Object.entries(SHELVES), ['content of a lasting request', requestSchema] as const];
+  const values = [
+    ...Object.entries(JOURNAL_TABLES),
+    ['content of a lasting request', requestSchema] as const,
+  ];
   const description = values.map(([name, schema]) => describeSchema(name, schema).join('\n'));
   checkFormat('journal', JOURNAL_VERSION, description.join('\n\n'));
 });
 
-test('the comparison covers every shelf of the journal', () => {
+test('the comparison covers every table of the journal', () => {
   const sources = join(REPOSITORY, 'src');
   const used = readdirSync(sources, { recursive: true, encoding: 'utf8' })
     .filter((name) => name.endsWith('.ts'))
-    .flatMap((name) => [...readFileSync(join(sources, name), 'utf8').matchAll(/\.shelf\(\s*'?([^',]+)/g)])
-    .map(([, shelf]) => shelf);
-  assert.deepEqual(used.sort(), Object.keys(SHELVES).sort());
+    .flatMap((name) => [...readFileSync(join(sources, name), 'utf8').matchAll(/\.table\(\s*'?([^',]+)/g)])
+    .map(([, table]) => table);
+  assert.deepEqual(used.sort(), Object.keys(JOURNAL_TABLES).sort());
 });

@@ -62,7 +62,7 @@ export class PolicyApprovals {
     this.#spending = new Spending(
       folder,
       (id) => context.audit.unfinished().get(id)?.hasBegun === false,
-      context.journal.shelf('replacements', storedGroupSchema),
+      context.journal.table('replacements', storedGroupSchema),
     );
     this.#waiting = waiting;
     const state: PolicyState = {

@@ -17,7 +17,7 @@ export interface PolicyContext extends PolicyFileContext {
   readonly store: Keystore;
   readonly identity: PartyIdentity;
   readonly clock: Clock;
-  readonly journal: Pick<Journal, 'shelf'>;
+  readonly journal: Pick<Journal, 'table'>;
   readonly approvalMode: () => Settings['approval']['by'] | undefined;
   /** Whether this party may still get a policy change from `peer` that it has missed. */
   readonly isBehind: (peer: PartyName) => boolean;

@@ -1,6 +1,6 @@
 /** Remembers the messages that people have rejected, so that an asker cannot try them on other people unnoticed. */
 import { z } from 'zod';
-import type { Journal, Shelf } from '../../storage/journal/journal.js';
+import type { Journal, Table } from '../../storage/journal/journal.js';
 
 /** So many messages are remembered: the newest ones. */
 export const MAX_REJECTED_MESSAGES = 20_000;
@@ -25,35 +25,35 @@ interface Messages {
 }
 
 /** The same bytes are the same message, also as another kind or for another derived key. */
-const shelfKeys = ({ key, items = [] }: Messages): string[] =>
+const tableKeys = ({ key, items = [] }: Messages): string[] =>
   items.map((item) => `${key} ${item.split(' ')[1]}`);
 
 export class EarlierRejections {
-  readonly #shelf: Shelf<EarlierRejection>;
-  /** The keys of the shelf, the oldest first. */
+  readonly #table: Table<EarlierRejection>;
+  /** The keys of the table, the oldest first. */
   readonly #keys: Set<string>;
 
   constructor(
-    journal: Pick<Journal, 'shelf'>,
+    journal: Pick<Journal, 'table'>,
     private readonly most = MAX_REJECTED_MESSAGES,
   ) {
-    this.#shelf = journal.shelf('rejected messages', earlierRejectionSchema);
-    this.#keys = new Set(this.#shelf.keys());
+    this.#table = journal.table('rejected messages', earlierRejectionSchema);
+    this.#keys = new Set(this.#table.keys());
   }
 
   /** Takes the place of older rejections of the same messages. */
   add(rejected: Messages, rejection: EarlierRejection): void {
-    for (const key of shelfKeys(rejected)) {
+    for (const key of tableKeys(rejected)) {
       // A request that two people reject, or that is rejected again after a restart, keeps its first rejection.
-      if (this.#shelf.get(key)?.id === rejection.id) continue;
-      if (this.#keys.delete(key)) this.#shelf.delete(key);
-      this.#shelf.put(key, rejection);
+      if (this.#table.get(key)?.id === rejection.id) continue;
+      if (this.#keys.delete(key)) this.#table.delete(key);
+      this.#table.put(key, rejection);
       this.#keys.add(key);
     }
     for (const oldest of this.#keys) {
       if (this.#keys.size <= this.most) break;
       this.#keys.delete(oldest);
-      this.#shelf.delete(oldest);
+      this.#table.delete(oldest);
     }
   }
 
@@ -61,8 +61,8 @@ export class EarlierRejections {
   of(id: string, messages: Messages): EarlierRejection[] | undefined {
     if (this.#keys.size === 0) return undefined;
     const found = new Map<string, EarlierRejection>();
-    for (const key of shelfKeys(messages)) {
-      const rejection = this.#shelf.get(key);
+    for (const key of tableKeys(messages)) {
+      const rejection = this.#table.get(key);
       if (rejection !== undefined && rejection.id !== id) found.set(rejection.id, rejection);
     }
     const newestFirst = [...found.values()].sort((one, other) => other.time.localeCompare(one.time));

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { markSchema } from '../../content/mark-schema.js';
 import type { Clock } from '../../core/clock.js';
 import { boundsOf } from '../../core/clock.js';
-import type { Journal, Shelf } from '../../storage/journal/journal.js';
+import type { Journal, Table } from '../../storage/journal/journal.js';
 import { describeReading } from '../approvals/approval-request.js';
 import type { ValidRequest } from '../requests/validate-request.js';
 
@@ -34,23 +34,23 @@ export type KeptRequest = z.output<typeof keptSchema>;
 
 const SWEEP_MILLIS = 3_600_000;
 
-/** The time is part of the shelf's key, so that a change of the setting also holds for what is kept already. */
-const shelfKey = (id: string, since: number): string => `${id} ${since}`;
+/** The time is part of the table's key, so that a change of the setting also holds for what is kept already. */
+const tableKey = (id: string, since: number): string => `${id} ${since}`;
 
 export class KeptRequests implements Disposable {
   readonly #clock: Clock;
   readonly #setting: () => number | undefined;
-  readonly #shelf: Shelf<KeptRequest>;
+  readonly #table: Table<KeptRequest>;
   /** Since when each request is kept, by id. */
   readonly #since = new Map<string, number>();
   #timer: Disposable | undefined;
 
   /** `setting` tells `keepMessages` in milliseconds. Default: for ever. */
-  constructor(journal: Pick<Journal, 'shelf'>, clock: Clock, setting: () => number | undefined) {
+  constructor(journal: Pick<Journal, 'table'>, clock: Clock, setting: () => number | undefined) {
     this.#clock = clock;
     this.#setting = setting;
-    this.#shelf = journal.shelf('kept requests', keptSchema);
-    for (const [id = '', since] of this.#shelf.keys().map((key) => key.split(' ')))
+    this.#table = journal.table('kept requests', keptSchema);
+    for (const [id = '', since] of this.#table.keys().map((key) => key.split(' ')))
       this.#since.set(id, Number(since));
     this.sweep();
   }
@@ -59,7 +59,7 @@ export class KeptRequests implements Disposable {
   keep({ id, facts: { summary, note }, messages }: ValidRequest): void {
     const now = this.#clock.now().getTime();
     if (this.#since.has(id) || this.#isOver(now)) return;
-    this.#shelf.put(shelfKey(id, now), {
+    this.#table.put(tableKey(id, now), {
       summary,
       note,
       messages: messages.map((read) => ({
@@ -78,7 +78,7 @@ export class KeptRequests implements Disposable {
   /** Throws `FILE` when the journal is damaged. */
   get(id: string): KeptRequest | undefined {
     const since = this.#since.get(id);
-    return since === undefined || this.#isOver(since) ? undefined : this.#shelf.get(shelfKey(id, since));
+    return since === undefined || this.#isOver(since) ? undefined : this.#table.get(tableKey(id, since));
   }
 
   /** Deletes the requests whose time is over by the settings in force. */
@@ -86,7 +86,7 @@ export class KeptRequests implements Disposable {
     const { settled } = boundsOf(this.#clock);
     for (const [id, since] of this.#since) {
       if (!this.#isOver(since, settled)) continue;
-      this.#shelf.delete(shelfKey(id, since));
+      this.#table.delete(tableKey(id, since));
       this.#since.delete(id);
     }
     this.#planSweep();

@@ -15,7 +15,7 @@ import type { StoredSigning } from '../../party/operations/operation.js';
 import { printId } from '../../protocol/key-share.js';
 import { fromStoredShare, storedShareField, toStoredShare } from '../../protocol/signature-share.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
-import type { Journal, Shelf } from '../../storage/journal/journal.js';
+import type { Journal, Table } from '../../storage/journal/journal.js';
 import type { ControlBody } from '../control-messages.js';
 import type { Recording } from '../recorder.js';
 import { failureRecord } from './validate-request.js';
@@ -55,20 +55,20 @@ export interface StoredAttempt {
 
 interface Context extends Pick<Recording, 'audit' | 'synced'> {
   readonly self: PartyName;
-  readonly journal: Pick<Journal, 'shelf'>;
+  readonly journal: Pick<Journal, 'table'>;
   readonly clock: Clock;
 }
 
 export class StoredShares {
   readonly #context: Context;
-  readonly #entries: Shelf<Entry>;
-  readonly #givenUp: Shelf<z.output<typeof givenUpSchema>>;
+  readonly #entries: Table<Entry>;
+  readonly #givenUp: Table<z.output<typeof givenUpSchema>>;
 
   /** Erases the shares of requests that the last daemon has ended. */
   constructor(context: Context) {
     this.#context = context;
-    this.#entries = context.journal.shelf('shares of signatures', entrySchema);
-    this.#givenUp = context.journal.shelf('attempts given up', givenUpSchema);
+    this.#entries = context.journal.table('shares of signatures', entrySchema);
+    this.#givenUp = context.journal.table('attempts given up', givenUpSchema);
     for (const id of this.#entries.keys()) this.#eraseIfEnded(id);
   }
 

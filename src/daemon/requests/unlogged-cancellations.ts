@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import type { PartyName } from '../../core/errors.js';
-import type { Shelf } from '../../storage/journal/journal.js';
+import type { Table } from '../../storage/journal/journal.js';
 import type { ParticipantContext } from './peer-request.js';
 
 /** A peer can name any id. So many of each peer are kept, the latest ones. */
@@ -14,17 +14,17 @@ type Context = Pick<ParticipantContext, 'journal' | 'audit' | 'clock' | 'setting
 
 export class UnloggedCancellations {
   readonly #context: Context;
-  readonly #shelf: Shelf<true>;
-  /** The keys on the shelf by peer, the oldest first. */
+  readonly #table: Table<true>;
+  /** The keys in the table by peer, the oldest first. */
   readonly #keys = new Map<PartyName, Set<string>>();
 
   constructor(context: Context) {
     this.#context = context;
-    this.#shelf = context.journal.shelf('cancellations', z.literal(true));
+    this.#table = context.journal.table('cancellations', z.literal(true));
   }
 
   has(from: PartyName, id: string): boolean {
-    return this.#shelf.has(`${from} ${id}`);
+    return this.#table.has(`${from} ${id}`);
   }
 
   /** Keeps the cancellation until the request would have expired here, unless the log can tell of it. */
@@ -32,12 +32,12 @@ export class UnloggedCancellations {
     const { audit, clock, settings } = this.#context;
     if (audit.unfinished().has(id) || audit.begun(from).has(id) || this.has(from, id)) return;
     const keys =
-      this.#keys.get(from) ?? new Set(this.#shelf.keys().filter((key) => key.startsWith(`${from} `)));
+      this.#keys.get(from) ?? new Set(this.#table.keys().filter((key) => key.startsWith(`${from} `)));
     this.#keys.set(from, keys.add(`${from} ${id}`));
-    this.#shelf.put(`${from} ${id}`, true, clock.now().getTime() + settings.requestTimeoutMillis);
+    this.#table.put(`${from} ${id}`, true, clock.now().getTime() + settings.requestTimeoutMillis);
     const [oldest] = keys;
     if (keys.size <= MAX_CANCELLATIONS) return;
     keys.delete(oldest!);
-    this.#shelf.delete(oldest!);
+    this.#table.delete(oldest!);
   }
 }

@@ -23,7 +23,7 @@ export interface StatementsContext extends Recording {
   readonly identity: PartyIdentity;
   readonly store: Keystore;
   readonly keys: Pick<KeyRing, 'freezer'>;
-  readonly journal: Pick<Journal, 'shelf'>;
+  readonly journal: Pick<Journal, 'table'>;
   readonly policyApprovals: {
     readonly file: { readonly policy: ApprovalPolicy | undefined };
     readonly people: People;

@@ -18,7 +18,7 @@ import { MpcError, type PartyName } from '../../core/errors.js';
 import { partiesField } from '../../party/operations/fields.js';
 import type { RequestFacts } from '../../party/operations/operation.js';
 import { madeOf, requestId } from '../../storage/audit/request-id.js';
-import type { Shelf } from '../../storage/journal/journal.js';
+import type { Table } from '../../storage/journal/journal.js';
 import { MAX_APPROVALS } from '../control-messages.js';
 import { type DecidedRequests, holdersOfKey, policyOf, type StatementsContext } from './context.js';
 import type { Prohibitions } from './prohibitions.js';
@@ -65,7 +65,7 @@ export class Decisions {
   /** The predecessors of the open requests that have some. */
   readonly #predecessors = new Map<string, readonly string[]>();
   /** By the id of the request. */
-  readonly #relayed: Shelf<z.output<typeof relayedRejection>>;
+  readonly #relayed: Table<z.output<typeof relayedRejection>>;
   /** By approver: when this daemon stored or read each of those, the oldest first. */
   readonly #quotas = new Map<string, Map<string, number>>();
 
@@ -73,7 +73,7 @@ export class Decisions {
     this.#context = context;
     this.#requests = requests;
     this.#prohibitions = prohibitions;
-    this.#relayed = context.journal.shelf('rejections', relayedRejection);
+    this.#relayed = context.journal.table('rejections', relayedRejection);
     for (const { id, approval } of this.rejections()) this.#quotaOf(approval).set(id, context.clock.millis());
   }
 

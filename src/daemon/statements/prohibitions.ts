@@ -19,7 +19,7 @@ import { hash } from '../../core/transcript.js';
 import { quoted } from '../../core/untrusted.js';
 import { lossesOf } from '../../party/backups/losses.js';
 import { freezesOf } from '../../party/freezes/freezes.js';
-import type { Shelf } from '../../storage/journal/journal.js';
+import type { Table } from '../../storage/journal/journal.js';
 import { holdersOfKey, policyOf, type StatementsContext } from './context.js';
 import { partyLiftingSchema, prohibitionSchema, type StatementOf, type StatementRules } from './statement.js';
 
@@ -84,7 +84,7 @@ export class Prohibitions {
   readonly suspended = new Set<string>();
   readonly #context: StatementsContext;
   readonly #listeners: Listeners;
-  readonly #shelf: Shelf<Entry>;
+  readonly #table: Table<Entry>;
   /** By type, subject and author. */
   readonly #entries: Record<Entry['of'], Map<string, Map<PartyName, Entry>>> = {
     suspension: new Map(),
@@ -97,8 +97,8 @@ export class Prohibitions {
   constructor(context: StatementsContext, listeners: Listeners) {
     this.#context = context;
     this.#listeners = listeners;
-    this.#shelf = context.journal.shelf('prohibitions', entrySchema);
-    for (const key of this.#shelf.keys()) this.#index(this.#shelf.get(key)!);
+    this.#table = context.journal.table('prohibitions', entrySchema);
+    for (const key of this.#table.keys()) this.#index(this.#table.get(key)!);
   }
 
   readonly rules: StatementRules<ByParty> = {
@@ -390,7 +390,7 @@ export class Prohibitions {
   #store(entry: Entry, changes: Partial<Entry>): void {
     entry.wasNamed ||= this.#isNamed(entry.subject);
     this.#index(Object.assign(entry, changes));
-    this.#shelf.put(`${entry.of} ${entry.subject} ${entry.author}`, entry);
+    this.#table.put(`${entry.of} ${entry.subject} ${entry.author}`, entry);
   }
 
   #index(entry: Entry): void {

@@ -10,7 +10,7 @@ import { z } from 'zod';
 import type { DaemonContext } from '../../daemon/context.js';
 import type { ClientRequest } from '../../service/clients/requests.js';
 import type { ClientSession } from '../../service/clients/session.js';
-import type { Shelf } from '../../storage/journal/journal.js';
+import type { Table } from '../../storage/journal/journal.js';
 import { AuthenticationError, MAX_SKEW_MILLIS, type Signed } from './authenticate.js';
 
 /** Most signatures that are remembered, of all clients together. */
@@ -54,14 +54,14 @@ export class ReplayGuard {
   readonly #most: number;
   /** When this daemon began, by the monotonic clock: the time of day may have been wrong then. */
   readonly #began: number;
-  readonly #seconds: Shelf<null>;
+  readonly #seconds: Table<null>;
   readonly #clients = new Map<string, Remembered>();
   #count = 0;
 
   constructor(context: Context, most = MAX_REMEMBERED) {
     this.#context = context;
     this.#most = most;
-    this.#seconds = context.journal.shelf('signed seconds', z.null());
+    this.#seconds = context.journal.table('signed seconds', z.null());
     this.#began = context.clock.millis();
   }
 

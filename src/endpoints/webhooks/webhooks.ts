@@ -11,7 +11,7 @@ import { asMpcError } from '../../core/errors.js';
 import type { DaemonContext } from '../../daemon/context.js';
 import type { Client, Clients } from '../../service/clients/clients.js';
 import type { Webhook } from '../../service/clients/webhook.js';
-import type { Shelf } from '../../storage/journal/journal.js';
+import type { Table } from '../../storage/journal/journal.js';
 import { Backlog } from './backlog.js';
 
 /** Most attempts at a time for one client. Beyond the most for all clients, each client still gets one. */
@@ -60,7 +60,7 @@ const keyOf = (owner: string, id: string): string => `${owner} ${id}`;
 
 export class Webhooks {
   readonly #options: WebhooksOptions;
-  readonly #owed: Shelf<null>;
+  readonly #owed: Table<null>;
   /** By access key id: another client may get the name of one that was removed. */
   readonly #lanes = new Map<string, Lane>();
   #running = 0;
@@ -68,7 +68,7 @@ export class Webhooks {
   /** Goes on with what the last daemon has left. Works until the daemon ends. */
   constructor(options: WebhooksOptions) {
     this.#options = options;
-    this.#owed = options.context.journal.shelf('webhooks', z.null());
+    this.#owed = options.context.journal.table('webhooks', z.null());
     for (const key of this.#owed.keys()) {
       const [owner = '', id = ''] = key.split(' ');
       const lane = this.#laneOf(owner);

@@ -1,7 +1,7 @@
 /** The descriptions and tags that KMS clients give to keys. They stay in this daemon's journal, and no rule reads them. */
 import { z } from 'zod';
 import { toHex } from '../../core/bytes.js';
-import type { Shelf } from '../../storage/journal/journal.js';
+import type { Table } from '../../storage/journal/journal.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import type { ServiceParts } from '../parts.js';
 
@@ -13,20 +13,20 @@ export type Labels = z.output<typeof labelsSchema>;
 
 export class KeyLabels {
   readonly #context: ServiceParts['context'];
-  readonly #shelf: Shelf<Labels>;
+  readonly #table: Table<Labels>;
 
   constructor(context: ServiceParts['context']) {
     this.#context = context;
-    this.#shelf = context.journal.shelf('key labels', labelsSchema);
+    this.#table = context.journal.table('key labels', labelsSchema);
   }
 
   of({ keyId }: ListedKey): Labels | undefined {
-    return this.#shelf.get(toHex(keyId));
+    return this.#table.get(toHex(keyId));
   }
 
   /** Resolves when the change is on the disk. */
   async change(key: ListedKey, change: Partial<Labels>): Promise<void> {
-    this.#shelf.put(toHex(key.keyId), { description: null, tags: [], ...this.of(key), ...change });
+    this.#table.put(toHex(key.keyId), { description: null, tags: [], ...this.of(key), ...change });
     await this.#context.synced();
   }
 }

@@ -12,7 +12,7 @@ import {
 } from '../../core/sent-transaction.js';
 import type { DaemonContext } from '../../daemon/context.js';
 import { transactionField } from '../../storage/audit/fields.js';
-import type { Shelf } from '../../storage/journal/journal.js';
+import type { Table } from '../../storage/journal/journal.js';
 
 const headSchema = z.strictObject({
   /** The access key id of the client, and the hash by which its repeated call finds the transaction. */
@@ -120,9 +120,9 @@ export class TransactionStore {
   /** The alerts of the outboxes, by account. */
   readonly problems = new Map<string, string>();
   readonly #context: DaemonContext;
-  readonly #shelf: Shelf<z.output<typeof storedSchema>>;
+  readonly #table: Table<z.output<typeof storedSchema>>;
   /** The last states of transactions, by the ids of their requests. They outlast the orders. */
-  readonly #outcomes: Shelf<SentTransaction>;
+  readonly #outcomes: Table<SentTransaction>;
   readonly #byName = new Map<string, OrderedTransaction>();
   readonly #byRequest = new Map<string, OrderedTransaction>();
   readonly #byAccount: Index = new Map();
@@ -131,10 +131,10 @@ export class TransactionStore {
 
   constructor(context: DaemonContext) {
     this.#context = context;
-    this.#shelf = context.journal.shelf('ethereum transactions', storedSchema);
-    this.#outcomes = context.journal.shelf('ethereum outcomes', transactionField);
-    for (const id of this.#shelf.keys()) {
-      const head = this.#shelf.get(id)?.head;
+    this.#table = context.journal.table('ethereum transactions', storedSchema);
+    this.#outcomes = context.journal.table('ethereum outcomes', transactionField);
+    for (const id of this.#table.keys()) {
+      const head = this.#table.get(id)?.head;
       if (head !== undefined) this.#track(this.#index(new OrderedTransaction(id, head)));
     }
   }
@@ -179,25 +179,25 @@ export class TransactionStore {
 
   /** `undefined` when its time is over. */
   bodyOf({ id }: OrderedTransaction): Body | undefined {
-    return this.#shelf.get(id)?.body;
+    return this.#table.get(id)?.body;
   }
 
   add(head: Head, message: Uint8Array): OrderedTransaction {
-    this.#shelf.put(head.idempotencyKey, { head, body: { message } });
+    this.#table.put(head.idempotencyKey, { head, body: { message } });
     return this.#index(new OrderedTransaction(head.idempotencyKey, head));
   }
 
   /** The signed transaction in hex, while the outbox watches it. */
   signedOf({ id }: OrderedTransaction): string | undefined {
-    return this.#shelf.get(id)?.signed;
+    return this.#table.get(id)?.signed;
   }
 
   change(ordered: OrderedTransaction, fields: Partial<Head>, body?: Body, signed?: string): void {
-    const stored = this.#shelf.get(ordered.id);
+    const stored = this.#table.get(ordered.id);
     if (stored === undefined) return;
     const head = { ...ordered.head, ...fields };
     const kept = isWatched({ head }) ? (signed ?? stored.signed) : undefined;
-    this.#shelf.put(ordered.id, { head, body: body ?? stored.body, signed: kept }, this.#keptUntil(head));
+    this.#table.put(ordered.id, { head, body: body ?? stored.body, signed: kept }, this.#keptUntil(head));
     const isNews = head.state !== ordered.head.state || head.replacedBy !== ordered.head.replacedBy;
     this.#byRequest.delete(ordered.request);
     if (head.nonce !== ordered.head.nonce) setIn(this.#byNonce, nonceOf(ordered.head), ordered, false);
@@ -246,7 +246,7 @@ export class TransactionStore {
 
   /** Forgets a transaction for which nobody was asked. */
   remove(ordered: OrderedTransaction): void {
-    this.#shelf.delete(ordered.id);
+    this.#table.delete(ordered.id);
     this.#forget(ordered);
   }
 
@@ -275,7 +275,7 @@ export class TransactionStore {
     ordered.expiry?.[Symbol.dispose]();
     if (this.#keptUntil(ordered.head) === undefined) return;
     ordered.expiry = this.#context.clock.after(KEPT_MILLIS, () =>
-      this.#shelf.has(ordered.id) ? this.#track(ordered) : this.#forget(ordered),
+      this.#table.has(ordered.id) ? this.#track(ordered) : this.#forget(ordered),
     );
   }
 

@@ -69,7 +69,7 @@ function* collect(files: JournalFiles, group: readonly Segment[], kept: Kept[]):
     for (const { changes, values } of reader.frames(false)) {
       let at = values;
       for (const change of changes) {
-        const entry = files.entries.of(change.shelf).get(change.key);
+        const entry = files.entries.of(change.table).get(change.key);
         if (entry?.serial === change.serial)
           kept.push({ change, entry, sealed: Buffer.from(reader.bytes(at, change.length)) });
         at += change.length;
@@ -97,7 +97,7 @@ async function rewrite(files: JournalFiles, group: readonly Segment[], kept: rea
       entry.segment = segment;
       entry.at = at;
       // The key may have changed since its value was collected.
-      if (files.entries.of(change.shelf).get(change.key) !== entry) segment.unneeded += change.length;
+      if (files.entries.of(change.table).get(change.key) !== entry) segment.unneeded += change.length;
     }
   });
 }

@@ -13,7 +13,7 @@ export interface Entry extends Pick<Change, 'serial' | 'order' | 'until' | 'leng
 }
 
 export class Entries {
-  readonly #shelves = new Map<string, Map<string, Entry>>();
+  readonly #tables = new Map<string, Map<string, Entry>>();
   /** No entry expires before this time. */
   #firstExpiry = Number.POSITIVE_INFINITY;
 
@@ -22,20 +22,20 @@ export class Entries {
     return this.#firstExpiry !== Number.POSITIVE_INFINITY;
   }
 
-  /** The entries of a shelf, expired ones included, in the order of their first puts. */
-  of(shelf: string): Map<string, Entry> {
-    let entries = this.#shelves.get(shelf);
+  /** The entries of a table, expired ones included, in the order of their first puts. */
+  of(table: string): Map<string, Entry> {
+    let entries = this.#tables.get(table);
     if (entries === undefined) {
       entries = new Map();
-      this.#shelves.set(shelf, entries);
+      this.#tables.set(table, entries);
     }
     return entries;
   }
 
   /** Takes in a change that stands in `segment`. Returns the entry of a put. */
   take(change: Change, segment: Segment, at: Entry['at']): Entry | undefined {
-    const { shelf, key, serial, order, until, length } = change;
-    const entries = this.of(shelf);
+    const { table, key, serial, order, until, length } = change;
+    const entries = this.of(table);
     const before = entries.get(key);
     if (before !== undefined) {
       before.segment.unneeded += before.length + LISTED_BYTES;
@@ -53,16 +53,16 @@ export class Entries {
 
   /** Restores the order of first puts after all files were read: a compaction drops a first put that was overwritten. */
   sort(): void {
-    for (const [shelf, entries] of this.#shelves)
+    for (const [table, entries] of this.#tables)
       if (!isInOrder(entries.values()))
-        this.#shelves.set(shelf, new Map([...entries].sort(([, a], [, b]) => a.order - b.order)));
+        this.#tables.set(table, new Map([...entries].sort(([, a], [, b]) => a.order - b.order)));
   }
 
   /** Forgets the entries that have expired at `now`. Yields after each entry that it has looked at. */
   *expire(now: number): Generator<void> {
     if (now < this.#firstExpiry) return;
     this.#firstExpiry = Number.POSITIVE_INFINITY;
-    for (const entries of this.#shelves.values())
+    for (const entries of this.#tables.values())
       for (const [key, { until, segment, length }] of entries) {
         if (until > now) this.#firstExpiry = Math.min(this.#firstExpiry, until);
         else {

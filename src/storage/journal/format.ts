@@ -4,10 +4,10 @@
  *     file   = "ecdsa-mpc journal 2\n", frame…
  *     frame  = mark (4), length of the frame (4), its complement (4), length of the list (4), sealed list, sealed value…
  *     list   = length of the file before (6), next serial number (6), change…
- *     change = serial number (6), order (6), end of keeping (8), length of the sealed value (4; 0 deletes), shelf, key
+ *     change = serial number (6), order (6), end of keeping (8), length of the sealed value (4; 0 deletes), table, key
  *
  * A list is sealed under a key of its file and bound to its place there, so no frame can be dropped, repeated or moved. A value
- * is bound to its serial number, shelf and key, and can be copied to another file as it is. One key seals 2^24 values, far fewer
+ * is bound to its serial number, table and key, and can be copied to another file as it is. One key seals 2^24 values, far fewer
  * than the 2^32 that random nonces allow. All keys are derived from the key of the store.
  */
 import { createCipheriv, createDecipheriv } from 'node:crypto';
@@ -29,7 +29,7 @@ const CHANGE_BYTES = 27;
 
 /** A put or a deletion. */
 export interface Change {
-  readonly shelf: string;
+  readonly table: string;
   readonly key: string;
   /** The number of the change among all changes of the journal. */
   readonly serial: number;
@@ -85,12 +85,12 @@ export class Seals implements Disposable {
     this.#derive = derive;
   }
 
-  sealValue(change: Pick<Change, 'shelf' | 'key' | 'serial'>, value: Uint8Array): Uint8Array {
+  sealValue(change: Pick<Change, 'table' | 'key' | 'serial'>, value: Uint8Array): Uint8Array {
     return seal(this.#valueKey(change.serial), bindingOf(change), value);
   }
 
   /** The value, or `undefined` when it is not the one of that change. */
-  openValue(change: Pick<Change, 'shelf' | 'key' | 'serial'>, sealed: Uint8Array): Uint8Array | undefined {
+  openValue(change: Pick<Change, 'table' | 'key' | 'serial'>, sealed: Uint8Array): Uint8Array | undefined {
     return open(this.#valueKey(change.serial), bindingOf(change), sealed);
   }
 
@@ -132,8 +132,8 @@ export class Seals implements Disposable {
   }
 }
 
-const bindingOf = ({ shelf, key, serial }: Pick<Change, 'shelf' | 'key' | 'serial'>): string =>
-  `${serial} ${shelf.length} ${shelf}${key}`;
+const bindingOf = ({ table, key, serial }: Pick<Change, 'table' | 'key' | 'serial'>): string =>
+  `${serial} ${table.length} ${table}${key}`;
 
 function seal(key: Secret, binding: string, clear: Uint8Array): Uint8Array {
   const nonce = randomBytes(NONCE_BYTES);
@@ -160,23 +160,23 @@ function open(key: Secret, binding: string, sealed: Uint8Array): Uint8Array | un
 function encodeList({ follows, nextSerial, changes }: List): Uint8Array {
   const bytes = Buffer.alloc(
     changes.reduce(
-      (sum, { shelf, key }) => sum + CHANGE_BYTES + Buffer.byteLength(shelf) + Buffer.byteLength(key),
+      (sum, { table, key }) => sum + CHANGE_BYTES + Buffer.byteLength(table) + Buffer.byteLength(key),
       LIST_HEAD_BYTES,
     ),
   );
   bytes.writeUIntBE(follows, 0, 6);
   bytes.writeUIntBE(nextSerial, 6, 6);
   let at = LIST_HEAD_BYTES;
-  for (const { shelf, key, serial, order, until, length } of changes) {
-    const shelfBytes = bytes.write(shelf, at + CHANGE_BYTES);
-    const keyBytes = bytes.write(key, at + CHANGE_BYTES + shelfBytes);
+  for (const { table, key, serial, order, until, length } of changes) {
+    const tableBytes = bytes.write(table, at + CHANGE_BYTES);
+    const keyBytes = bytes.write(key, at + CHANGE_BYTES + tableBytes);
     bytes.writeUIntBE(serial, at, 6);
     bytes.writeUIntBE(order, at + 6, 6);
     bytes.writeDoubleBE(until, at + 12);
     bytes.writeUInt32BE(length, at + 20);
-    bytes.writeUInt8(shelfBytes, at + 24);
+    bytes.writeUInt8(tableBytes, at + 24);
     bytes.writeUInt16BE(keyBytes, at + 25);
-    at += CHANGE_BYTES + shelfBytes + keyBytes;
+    at += CHANGE_BYTES + tableBytes + keyBytes;
   }
   return bytes;
 }
@@ -188,7 +188,7 @@ function decodeList(bytes: Buffer): List {
     const keyStart = at + CHANGE_BYTES + bytes.readUInt8(at + 24);
     const end = keyStart + bytes.readUInt16BE(at + 25);
     changes.push({
-      shelf: bytes.toString('utf8', at + CHANGE_BYTES, keyStart),
+      table: bytes.toString('utf8', at + CHANGE_BYTES, keyStart),
       key: bytes.toString('utf8', keyStart, end),
       serial: bytes.readUIntBE(at, 6),
       order: bytes.readUIntBE(at + 6, 6),

@@ -78,22 +78,22 @@ export class JournalFiles implements Disposable {
   }
 
   /** The value of an entry. Throws `FILE` when it is damaged. */
-  read(shelf: string, key: string, { serial, segment, at, length }: Entry): Uint8Array {
+  read(table: string, key: string, { serial, segment, at, length }: Entry): Uint8Array {
     invariant(!this.#isClosed, 'a closed journal was used');
     const sealed = typeof at === 'number' ? this.folder.read(segment.name, at, length) : at;
-    const value = this.seals.openValue({ shelf, key, serial }, sealed);
+    const value = this.seals.openValue({ table, key, serial }, sealed);
     if (value === undefined) throw damaged(this.folder, segment.name, `is damaged at byte ${at}`);
     return value;
   }
 
   /** Makes a change, which the next sync writes. Without a `value` it deletes. Without an `order` the key is new. */
-  change(shelf: string, key: string, value: Uint8Array | undefined, until: number, order?: number): void {
+  change(table: string, key: string, value: Uint8Array | undefined, until: number, order?: number): void {
     this.#guarded(() => {
       if (this.#file === undefined || this.#file.length >= this.fullBytes) this.beginNext();
     });
     const serial = this.#nextSerial++;
-    const sealed = value === undefined ? NO_VALUE : this.seals.sealValue({ shelf, key, serial }, value);
-    const change: Change = { shelf, key, serial, order: order ?? serial, until, length: sealed.length };
+    const sealed = value === undefined ? NO_VALUE : this.seals.sealValue({ table, key, serial }, value);
+    const change: Change = { table, key, serial, order: order ?? serial, until, length: sealed.length };
     this.#waiting.push({ change, sealed, entry: this.entries.take(change, this.#segments.at(-1)!, sealed) });
   }
 

@@ -1,5 +1,5 @@
 /**
- * The journal: what a daemon must know after a restart, beside its keys and its audit log. It has shelves of values by key. The
+ * The journal: what a daemon must know after a restart, beside its keys and its audit log. It has tables of values by key. The
  * values are sealed in files of the state folder (format.ts), and only their places are in memory (entries.ts).
  *
  * A change is seen at once, and is durable after the next sync. Changes reach the disk in their order. A journal that was never
@@ -20,7 +20,7 @@ import { JournalFiles } from './journal-files.js';
 import { damaged } from './segment.js';
 
 /** Values of one kind, by key. A value that has expired is gone. */
-export interface Shelf<T> {
+export interface Table<T> {
   /** Reads the disk. Throws `FILE` when the value is damaged. */
   get(key: string): T | undefined;
   /**
@@ -91,9 +91,9 @@ export class Journal implements Disposable {
     }
   }
 
-  /** The shelf of that name. `schema` must be able to encode, and must read all that was ever put on the shelf. */
-  shelf<S extends z.ZodType>(name: string, schema: S): Shelf<z.output<S>> {
-    invariant(/^[\x20-\x7e]{1,64}$/.test(name), 'not a name for a shelf');
+  /** The table of that name. `schema` must be able to encode, and must read all that was ever put in the table. */
+  table<S extends z.ZodType>(name: string, schema: S): Table<z.output<S>> {
+    invariant(/^[\x20-\x7e]{1,64}$/.test(name), 'not a name for a table');
     const files = this.#files;
     const entries = files.entries.of(name);
     const now = (): number => boundsOf(this.#options.clock).earliest;
@@ -101,8 +101,8 @@ export class Journal implements Disposable {
       const entry = entries.get(key);
       return entry !== undefined && entry.until > now() ? entry : undefined;
     };
-    const shelf: Shelf<z.output<S>> = {
-      getIfIntact: (key) => this.#ifIntact(() => shelf.get(key)),
+    const table: Table<z.output<S>> = {
+      getIfIntact: (key) => this.#ifIntact(() => table.get(key)),
       has: (key) => find(key) !== undefined,
       get: (key) => {
         const entry = find(key);
@@ -118,8 +118,8 @@ export class Journal implements Disposable {
       put: (key, value, keepUntil = Number.POSITIVE_INFINITY) => {
         const [bytes, until] = [encodeAs(schema, value), Number(keepUntil)];
         // Half of a surrogate pair has no UTF-8.
-        invariant(Buffer.byteLength(key) <= MAX_KEY_BYTES && !/\p{Cs}/u.test(key), 'not a key for a shelf');
-        invariant(bytes.length <= MAX_VALUE_BYTES && !Number.isNaN(until), 'not a value for a shelf');
+        invariant(Buffer.byteLength(key) <= MAX_KEY_BYTES && !/\p{Cs}/u.test(key), 'not a key for a table');
+        invariant(bytes.length <= MAX_VALUE_BYTES && !Number.isNaN(until), 'not a value for a table');
         this.#change(() => files.change(name, key, bytes, until, find(key)?.order));
       },
       delete: (key) => {
@@ -131,7 +131,7 @@ export class Journal implements Disposable {
         return keys;
       },
     };
-    return shelf;
+    return table;
   }
 
   #ifIntact<T>(read: () => T, tries = READ_TRIES): T | undefined {

@@ -101,7 +101,7 @@ onKeys(
   async (payments) => {
     const stored: number[] = [];
     payments.trap = (sent) =>
-      void (nameOf(sent) === 'ready' && stored.push(payments.shelfAt(sent.from).keys().length));
+      void (nameOf(sent) === 'ready' && stored.push(payments.tableAt(sent.from).keys().length));
     await payments.end(await payments.pay('alice', false));
     assert.deepEqual(stored, [0, 0]);
     for (const self of ['alice', 'bob']) {
@@ -109,7 +109,7 @@ onKeys(
       const payment = await payments.pay();
       await killed;
       await payments.start(self);
-      assert.ok(payments.shelfAt(self).has(payment.id), self);
+      assert.ok(payments.tableAt(self).has(payment.id), self);
       if (self === 'alice')
         payments.daemons
           .at(self)
@@ -221,8 +221,8 @@ onKeys(
   async (payments) => {
     const payment = await cutOff(payments, 'alice', 'bob');
     await payments.start('alice');
-    const shelf = payments.shelfAt('bob');
-    const entry = shelf.get(payment.id);
+    const table = payments.tableAt('bob');
+    const entry = table.get(payment.id);
     const items = [{ ...entry.items[0], digest: new Uint8Array(32) }];
     for (const [changed, why] of [
       [{ quorum: ['bob', 'charlie'] }, /another quorum or other receivers/],
@@ -231,7 +231,7 @@ onKeys(
       // As in a journal that is older than the audit log.
       [{ isGiven: false }, /no stored share/],
     ] as const) {
-      shelf.put(payment.id, { ...entry, ...changed });
+      table.put(payment.id, { ...entry, ...changed });
       assert.match(await refusalOf(payments, payment, { again: true }), why);
     }
   },
@@ -241,12 +241,12 @@ onKeys(
   'signers whose stored shares are of different nonce points give none',
   async (payments) => {
     const payment = await cutOff(payments, 'alice', 'alice', 'bob');
-    const shelf = payments.shelfAt('bob');
-    const entry = shelf.get(payment.id);
+    const table = payments.tableAt('bob');
+    const entry = table.get(payment.id);
     const other = isOfEcdsa(payments)
       ? { R: payments.sharing.publicKey.toBytes() }
       : { presignature: new Uint8Array(32) };
-    shelf.put(payment.id, { ...entry, items: [{ ...entry.items[0], ...other }] });
+    table.put(payment.id, { ...entry, items: [{ ...entry.items[0], ...other }] });
     await payments.start('alice', payment);
     await assertFails(payments, payment, 'undecided', isOfEcdsa(payments) ? /nonce point 1/ : /nonces 1/);
     assert.equal(payments.sharesOf('alice').size, 0);

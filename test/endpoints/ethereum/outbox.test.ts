@@ -363,8 +363,8 @@ test('a transaction of version 0.3.0 that the node has forgotten frees its nonce
   await anvil.call('evm_setAutomine', false);
   const { result: hash } = await pay(1);
   const ordered = store().ofRequest(lastId())!;
-  const shelf = pair.alice.context.journal.shelf('ethereum transactions', storedSchema);
-  shelf.put(ordered.id, { ...shelf.get(ordered.id)!, signed: undefined });
+  const table = pair.alice.context.journal.table('ethereum transactions', storedSchema);
+  table.put(ordered.id, { ...table.get(ordered.id)!, signed: undefined });
   await anvil.call('anvil_dropTransaction', hash);
   await ticking(() => ordered.head.final === true, 'the end of the watch');
   pair.ahead = 11_000;
@@ -390,15 +390,15 @@ test('the orders of version 0.3.0 enter the outbox, and count as offered', async
   faults[SEND] = 'request timed out';
   const call = pay(1);
   const [open = ''] = await endpoint.open(1);
-  const shelf = pair.alice.context.journal.shelf('ethereum transactions', storedSchema);
-  const stored = [ended, open].map((id) => shelf.get(store().ofRequest(id)!.id)!);
+  const table = pair.alice.context.journal.table('ethereum transactions', storedSchema);
+  const stored = [ended, open].map((id) => table.get(store().ofRequest(id)!.id)!);
   endpoint.decide(open);
   await call;
   for (const {
     head: { request: _, state: _state, offered: _offered, block: _block, final: _final, ...head },
     body,
   } of stored)
-    shelf.put(head.idempotencyKey, { head, body });
+    table.put(head.idempotencyKey, { head, body });
   faults[SEND] = 'insufficient funds';
   await endpoint.restart();
   await ticking(async () => (await transactionOf(open))?.nodeError !== undefined, 'a further attempt');

@@ -40,7 +40,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'messages are kept beyond keepMessages',
     file: 'daemon/history/kept-requests',
-    edits: [['this.#shelf.delete(shelfKey(id, since));', '']],
+    edits: [['this.#table.delete(tableKey(id, since));', '']],
     test: 'daemon/history/decided',
     named: 'keepMessages ends the keeping',
   },

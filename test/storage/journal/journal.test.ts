@@ -82,20 +82,20 @@ test('values are read back before a sync, after it, and after a restart; the dis
   const live = Secret.live;
   {
     using journal = open();
-    const shelf = journal.shelf('payments', schema);
-    shelf.put('Zoë 💸', value);
-    notesOf(journal).put('Zoë 💸', 'another shelf');
-    assert.deepEqual(shelf.get('Zoë 💸'), value);
+    const table = journal.table('payments', schema);
+    table.put('Zoë 💸', value);
+    notesOf(journal).put('Zoë 💸', 'another table');
+    assert.deepEqual(table.get('Zoë 💸'), value);
     await journal.syncInBackground();
-    assert.deepEqual(shelf.get('Zoë 💸'), value);
-    assert.throws(() => shelf.put('\ud800', value), { code: 'BUG' });
+    assert.deepEqual(table.get('Zoë 💸'), value);
+    assert.throws(() => table.put('\ud800', value), { code: 'BUG' });
   }
   assert.equal(Secret.live, live);
   using journal = open();
-  assert.deepEqual(journal.shelf('payments', schema).get('Zoë 💸'), value);
-  assert.deepEqual(contentsOf(journal), [['Zoë 💸', 'another shelf']]);
-  assert.throws(() => journal.shelf('notes', schema).get('Zoë 💸'), { code: 'FILE', message: /cannot read/ });
-  for (const text of ['AAAAAAAA', 'Zoë', 'payments', 'another shelf']) assert.ok(!read(FIRST).includes(text));
+  assert.deepEqual(journal.table('payments', schema).get('Zoë 💸'), value);
+  assert.deepEqual(contentsOf(journal), [['Zoë 💸', 'another table']]);
+  assert.throws(() => journal.table('notes', schema).get('Zoë 💸'), { code: 'FILE', message: /cannot read/ });
+  for (const text of ['AAAAAAAA', 'Zoë', 'payments', 'another table']) assert.ok(!read(FIRST).includes(text));
   assert.equal(fs.statSync(join(folder, FIRST)).mode & 0o777, 0o600);
 });
 
@@ -286,10 +286,10 @@ test('the files of version 1 open', () => {
   ]);
 });
 
-test('a value that does not fit its shelf is refused, and the earlier one stays', () => {
+test('a value that does not fit its table is refused, and the earlier one stays', () => {
   using journal = newFolder().open();
-  const shelf = journal.shelf('notes', z.string().max(5));
-  shelf.put('one', 'short');
-  assert.throws(() => shelf.put('one', 'too long'));
-  assert.equal(shelf.get('one'), 'short');
+  const table = journal.table('notes', z.string().max(5));
+  table.put('one', 'short');
+  assert.throws(() => table.put('one', 'too long'));
+  assert.equal(table.get('one'), 'short');
 });

@@ -4,7 +4,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { z } from 'zod';
 import { Secret } from '#src/core/bytes.js';
 import type { GrowingFolder } from '#src/storage/files/growing-folder.js';
-import { Journal, type JournalOptions, type Shelf } from '#src/storage/journal/journal.js';
+import { Journal, type JournalOptions, type Table } from '#src/storage/journal/journal.js';
 import { TestClock } from '../../support/daemons/clock.js';
 
 export const keyOfStore =
@@ -24,9 +24,9 @@ export const openJournal = (folder: GrowingFolder, more: Partial<JournalOptions>
     ...more,
   });
 
-export const notesOf = (journal: Journal): Shelf<string> => journal.shelf('notes', z.string());
+export const notesOf = (journal: Journal): Table<string> => journal.table('notes', z.string());
 
-/** The keys and values of the shelf of notes, in its order. */
+/** The keys and values of the table of notes, in its order. */
 export function contentsOf(journal: Journal): [string, string | undefined][] {
   const notes = notesOf(journal);
   return notes.keys().map((key) => [key, notes.get(key)]);

@@ -67,11 +67,11 @@ const journalOf = (store: Keystore): Journal =>
 async function everything(folder: string, text: string): Promise<unknown> {
   using store = await openKeystore(folder, access(folder, text));
   using journal = journalOf(store);
-  const shelf = journal.shelf('test', z.string());
+  const table = journal.table('test', z.string());
   return [
     contents(store),
     OWN_FILES.map((file) => store.readOwn(file)!.bytes),
-    shelf.keys().map((key) => [key, shelf.get(key)]),
+    table.keys().map((key) => [key, table.get(key)]),
     filesIn(folder),
   ];
 }
@@ -88,11 +88,11 @@ before(async () => {
     store.addSharing(testKey().share(0), 'keygen', testSetup());
     for (const file of OWN_FILES) store.writeOwn(file, secretOf(file));
     using journal = journalOf(store);
-    const shelf = journal.shelf('test', z.string());
-    for (const key of ['a', 'b', 'a']) shelf.put(key, key);
+    const table = journal.table('test', z.string());
+    for (const key of ['a', 'b', 'a']) table.put(key, key);
     await journal.compact();
-    shelf.delete('b');
-    shelf.put('c', 'c');
+    table.delete('b');
+    table.put('c', 'c');
     journal.sync();
   }
   expected = await everything(original, PASSPHRASE);

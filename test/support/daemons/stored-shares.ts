@@ -151,12 +151,12 @@ export class Payments implements Disposable {
       const { audit, faults } = this.daemons.at(self);
       await until(() => faults.length > 0 || audit.unfinished().size === 0, `no open request at ${self}`);
       assert.deepEqual(faults, []);
-      await until(() => this.shelfAt(self).keys().length === 0, `no stored share at ${self}`);
+      await until(() => this.tableAt(self).keys().length === 0, `no stored share at ${self}`);
     }
   }
 
-  shelfAt(self: PartyName) {
-    return this.daemons.at(self).journal.shelf('shares of signatures', z.any());
+  tableAt(self: PartyName) {
+    return this.daemons.at(self).journal.table('shares of signatures', z.any());
   }
 
   recordsAt(self: PartyName, { id }: Payment): AuditRecord[] {

@@ -31,10 +31,10 @@ import { type DaemonProcesses, resultIn } from '../daemons/daemon-processes.js';
 import { eventsIn } from '../processes/cluster-folder.js';
 import { openKeystore, PASSPHRASE } from '../storage/stored-keys.js';
 import { until } from '../until.js';
+import { JOURNAL_TABLES } from './journal-tables.js';
 import { ether } from './old-cluster.js';
 import { PARTIES } from './release.js';
 import { RELEASE } from './released-formats.js';
-import { SHELVES } from './shelves.js';
 import { saveState } from './state-folders.js';
 
 export const SETTINGS = { approval: 'policy', presignatures: 0, audit: { facts: true } };
@@ -88,14 +88,14 @@ export async function insideOf(state: string, party: string): Promise<object> {
     pause: async () => {},
     warn: assert.ifError,
   });
-  const shelves = Object.entries(SHELVES).map(([name, schema]) => {
-    const shelf = journal.shelf(name, schema);
-    return [name, shelf.keys().filter((key) => shelf.get(key) !== undefined)];
+  const tables = Object.entries(JOURNAL_TABLES).map(([name, schema]) => {
+    const table = journal.table(name, schema);
+    return [name, table.keys().filter((key) => table.get(key) !== undefined)];
   });
   const lot = new UnfinishedLot(store, new Date(), false);
   const { keys, trusted, folder } = lossesOf(store);
   return {
-    journal: Object.fromEntries(shelves),
+    journal: Object.fromEntries(tables),
     renewedInLot: store.list().flatMap((key) => (lot.whyDone(key) ? [key.terms.name] : [])),
     losses: { keys, trusted, folder },
   };

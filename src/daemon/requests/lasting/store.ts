@@ -1,4 +1,4 @@
-/** Lasting requests in the journal: one shelf for those that are open, and one for their ends. */
+/** Lasting requests in the journal: one table for those that are open, and one for their ends. */
 import { z } from 'zod';
 import { toHex } from '../../../core/bytes.js';
 import { boundsOf } from '../../../core/clock.js';
@@ -7,7 +7,7 @@ import { ERROR_CODES, type ErrorCode, MpcError } from '../../../core/errors.js';
 import { hash } from '../../../core/transcript.js';
 import { backupField } from '../../../party/backups/backup-field.js';
 import { type Request, requestSchema } from '../../../party/operations/table.js';
-import type { Shelf } from '../../../storage/journal/journal.js';
+import type { Table } from '../../../storage/journal/journal.js';
 import type { DaemonContext } from '../../context.js';
 import type { RequestState } from '../states.js';
 import { Catalogue, type Entry, entryOf, type Limits, labelOf } from './catalogue.js';
@@ -87,13 +87,13 @@ export class LastingStore {
   readonly catalogue: Catalogue;
   /** The open entries of requests whose ends are stored, too. A crash has come between the two steps of {@link end}. */
   readonly leftOver: readonly Entry[];
-  readonly #open: Shelf<StoredOpen>;
-  readonly #ended: Shelf<z.output<typeof endedSchema>>;
+  readonly #open: Table<StoredOpen>;
+  readonly #ended: Table<z.output<typeof endedSchema>>;
 
   constructor(context: Pick<DaemonContext, 'journal' | 'clock' | 'settings'>, limits?: Limits) {
     const { journal, clock } = context;
-    this.#open = journal.shelf('lasting-open', openSchema);
-    this.#ended = journal.shelf('lasting-ended', endedSchema);
+    this.#open = journal.table('lasting-open', openSchema);
+    this.#ended = journal.table('lasting-ended', endedSchema);
     const [open, ended] = [this.#open.keys().map(entryOf), this.#ended.keys().map(entryOf)];
     this.catalogue = new Catalogue(
       [...open, ...ended],

@@ -1,4 +1,4 @@
-/** All shelves of the journal, with the schemas of their values. */
+/** All tables of the journal, with the schemas of their values. */
 
 import { z } from 'zod';
 import { storedGroupSchema } from '#src/approvals/replacements.js';
@@ -12,7 +12,7 @@ import { labelsSchema } from '#src/service/clients/key-labels.js';
 import { storedSchema } from '#src/service/ethereum/transaction-store.js';
 import { transactionField } from '#src/storage/audit/fields.js';
 
-export const SHELVES: Readonly<Record<string, z.ZodType>> = {
+export const JOURNAL_TABLES: Readonly<Record<string, z.ZodType>> = {
   'attempts given up': givenUpSchema,
   cancellations: z.literal(true),
   'ethereum outcomes': transactionField,
