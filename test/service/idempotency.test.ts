@@ -142,7 +142,7 @@ test('a client without room gets an error in the place of an id, and its request
   const pair = await LastingPair.of(shared);
   const session = pair.sessionOf(pair.addClient('shop'));
   const full = new MpcError('UNREACHABLE', 'no room');
-  context.mock.method(Catalogue.prototype, 'checkRoom', () => {
+  context.mock.method(Catalogue.prototype, 'checkQuota', () => {
     throw full;
   });
   await assert.rejects(session.ask('sign', orderOf('1', { detach: true })), full);

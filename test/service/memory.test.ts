@@ -4,8 +4,8 @@ import { test } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
 import { MpcError } from '#src/core/errors.js';
 import { Lines } from '#src/endpoints/control/lines.js';
+import { Quota } from '#src/service/clients/quota.js';
 import { Announcements, ClientRequests, repeatable } from '#src/service/clients/requests.js';
-import { Room } from '#src/service/clients/room.js';
 import type { OperationResult } from '#src/service/schemas.js';
 import { TestClock } from '../support/daemons/clock.js';
 import { countHeld, heapBytes } from '../support/secrets/collected.js';
@@ -101,10 +101,10 @@ test('all clients together have a limit, and each leaves room for the next', () 
     { count: 16, bytes: 1_000 },
     { count: 1_000, bytes: 16 },
   ]) {
-    const room = new Room(limits);
+    const quota = new Quota(limits);
     const fill = (client: string, count: number) => {
-      const places = Array.from({ length: count }, () => room.take(client, 1));
-      assert.throws(() => room.take(client, 1), FULL);
+      const places = Array.from({ length: count }, () => quota.take(client, 1));
+      assert.throws(() => quota.take(client, 1), FULL);
       return places;
     };
     const first = fill('a', 8);

@@ -22,7 +22,7 @@ const askerOf = ({ request, quorumTracker }: OwnRequest, isToAll = quorumTracker
   `${request.facts.client ?? ''} ${isToAll}`;
 
 /** The requests of this party that may be open at one peer. */
-class Room {
+class Quota {
   readonly #open = new Map<string, { readonly asker: Asker; readonly bytes: number }>();
   readonly #all: Load = { count: 0, bytes: 0 };
   readonly #askers = new Map<Asker, Load>();
@@ -88,7 +88,7 @@ class Room {
 
 export class Announcer {
   readonly #context: InitiatorContext;
-  readonly #rooms = new Map<PartyName, Room>();
+  readonly #quotas = new Map<PartyName, Quota>();
 
   constructor(context: InitiatorContext) {
     this.#context = context;
@@ -96,19 +96,19 @@ export class Announcer {
 
   /** Sends `peer` its proposal of the request, now or when it can be sent. */
   announce(own: OwnRequest, peer: PartyName): void {
-    const room = this.#roomAt(peer);
-    const isNext = this.#context.isUp(peer) && (!room.isFull || own.notified.has(peer));
-    const found = isNext ? room.take(own) : undefined;
-    if (found === 'taken') this.#send(own, peer, room);
-    else room.keep(own);
-    if (found === 'full') room.isFull = true;
+    const quota = this.#quotaAt(peer);
+    const isNext = this.#context.isUp(peer) && (!quota.isFull || own.notified.has(peer));
+    const found = isNext ? quota.take(own) : undefined;
+    if (found === 'taken') this.#send(own, peer, quota);
+    else quota.keep(own);
+    if (found === 'full') quota.isFull = true;
   }
 
   usage(): Record<string, Usage> {
     return Object.fromEntries(
-      [...this.#rooms].flatMap(([peer, room]) => [
-        [`requests_at:${peer}`, room.usage('count', MAX_OPEN)],
-        [`request_bytes_at:${peer}`, room.usage('bytes', MAX_OPEN_BYTES)],
+      [...this.#quotas].flatMap(([peer, quota]) => [
+        [`requests_at:${peer}`, quota.usage('count', MAX_OPEN)],
+        [`request_bytes_at:${peer}`, quota.usage('bytes', MAX_OPEN_BYTES)],
       ]),
     );
   }
@@ -119,62 +119,62 @@ export class Announcer {
 
   /** `peer` has forgotten all requests. Those that are `asked` of it are sent again. */
   lost(peer: PartyName, asked: readonly OwnRequest[]): void {
-    this.#rooms.get(peer)?.nextSlice?.[Symbol.dispose]();
-    this.#rooms.delete(peer);
-    const room = this.#roomAt(peer);
-    for (const own of asked) room.keep(own);
+    this.#quotas.get(peer)?.nextSlice?.[Symbol.dispose]();
+    this.#quotas.delete(peer);
+    const quota = this.#quotaAt(peer);
+    for (const own of asked) quota.keep(own);
   }
 
   /** The request `id` is over at `peer`. Another one can take its place. */
   ended(peer: PartyName, id: string): void {
-    const room = this.#roomAt(peer);
-    room.free(id);
-    if (room.nextSlice === undefined) this.#sendKept(peer);
+    const quota = this.#quotaAt(peer);
+    quota.free(id);
+    if (quota.nextSlice === undefined) this.#sendKept(peer);
   }
 
   /** The request is sent to nobody any more, unless it is announced again. */
   forget(own: OwnRequest): void {
-    for (const [peer, room] of this.#rooms) {
-      room.drop(own);
-      if (room.isFull && room.nextSlice === undefined) this.#sendKept(peer);
+    for (const [peer, quota] of this.#quotas) {
+      quota.drop(own);
+      if (quota.isFull && quota.nextSlice === undefined) this.#sendKept(peer);
     }
   }
 
-  #roomAt(peer: PartyName): Room {
-    const room = this.#rooms.get(peer) ?? new Room();
-    this.#rooms.set(peer, room);
-    return room;
+  #quotaAt(peer: PartyName): Quota {
+    const quota = this.#quotas.get(peer) ?? new Quota();
+    this.#quotas.set(peer, quota);
+    return quota;
   }
 
   /** Sends kept requests, one of each asker in turn. */
   #sendKept(peer: PartyName): void {
     const { isUp, clock, signal } = this.#context;
-    const room = this.#roomAt(peer);
-    room.nextSlice?.[Symbol.dispose]();
-    room.nextSlice = undefined;
-    room.isFull = false;
-    if (room.kept.size === 0 || !isUp(peer) || signal.aborted) return;
-    const turns = [...room.kept.values()];
-    for (let sent = 0; turns.length > 0 && !room.isFull; ) {
+    const quota = this.#quotaAt(peer);
+    quota.nextSlice?.[Symbol.dispose]();
+    quota.nextSlice = undefined;
+    quota.isFull = false;
+    if (quota.kept.size === 0 || !isUp(peer) || signal.aborted) return;
+    const turns = [...quota.kept.values()];
+    for (let sent = 0; turns.length > 0 && !quota.isFull; ) {
       if (sent === SLICE) {
-        room.nextSlice = clock.after(SLICE_MILLIS, () => this.#sendKept(peer));
+        quota.nextSlice = clock.after(SLICE_MILLIS, () => this.#sendKept(peer));
         return;
       }
       const kept = turns.shift()!;
       const [own] = kept;
-      const found = room.take(own!);
-      room.isFull = found === 'full';
+      const found = quota.take(own!);
+      quota.isFull = found === 'full';
       if (found !== 'taken') continue;
-      this.#send(own!, peer, room);
+      this.#send(own!, peer, quota);
       sent += 1;
       if (kept.size > 0) turns.push(kept);
     }
   }
 
-  #send(own: OwnRequest, peer: PartyName, room: Room): void {
+  #send(own: OwnRequest, peer: PartyName, quota: Quota): void {
     const { post } = this.#context;
     const { id, content } = own.quorumTracker.asked.get(peer)!;
-    room.drop(own);
+    quota.drop(own);
     own.sentTo(peer);
     post(peer, 'request', { content, lasts: own.lasts, toAll: own.quorumTracker.isToAll });
     if (own.approvalsWantedBy.length > 0)

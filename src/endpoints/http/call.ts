@@ -14,7 +14,7 @@ import { similarNames } from '../../core/similar.js';
 import { quoted } from '../../core/untrusted.js';
 import type { EndState } from '../../daemon/requests/states.js';
 import { type Order, orderSchema } from '../../service/clients/clients.js';
-import type { Place } from '../../service/clients/room.js';
+import type { Place } from '../../service/clients/quota.js';
 import type { ClientSession } from '../../service/clients/session.js';
 import { parse } from '../../service/parse.js';
 import type { Signed } from './authenticate.js';

@@ -6,7 +6,7 @@ import { anyOf } from '../../core/abort-signal.js';
 import { parseDuration } from '../../core/duration.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
 import { quoted } from '../../core/untrusted.js';
-import { Room, type RoomLimits } from '../../service/clients/room.js';
+import { Quota, type QuotaLimits } from '../../service/clients/quota.js';
 import type { ClientSession, ClientsContext } from '../../service/clients/session.js';
 import { Accounts, type Choice } from '../../service/ethereum/accounts.js';
 import { RequestError } from '../../service/ethereum/signing.js';
@@ -25,7 +25,7 @@ export const FOUNDRY_MILLIS = 40_000;
 const MAX_PAUSE_SECONDS = 300;
 
 /** For the answers of nodes to all clients. */
-const ANSWERS: RoomLimits = { count: Number.POSITIVE_INFINITY, bytes: 128 * 1024 * 1024 };
+const ANSWERS: QuotaLimits = { count: Number.POSITIVE_INFINITY, bytes: 128 * 1024 * 1024 };
 
 export interface EthereumOptions {
   readonly context: ClientsContext;
@@ -52,7 +52,7 @@ export class EthereumEndpoint {
   readonly #nodes: ReadonlyMap<number, HttpNode>;
   readonly #accounts = new Accounts();
   readonly #transactions: Transactions;
-  readonly #answers = new Room(ANSWERS);
+  readonly #answers = new Quota(ANSWERS);
 
   constructor(options: EthereumOptions) {
     const { context, nodes, most, failed, warn } = options;

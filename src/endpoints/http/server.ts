@@ -13,8 +13,8 @@ import { TOO_LARGE_HINT } from '../../core/large-files.js';
 import { asciiJson } from '../../core/untrusted.js';
 import { connectionName, Strangers } from '../../network/strangers.js';
 import { isOperation } from '../../party/operations/table.js';
+import { Quota } from '../../service/clients/quota.js';
 import { isForClients, MAX_WAIT_MILLIS } from '../../service/clients/rights.js';
-import { Room } from '../../service/clients/room.js';
 import { ClientSession, type ClientsContext } from '../../service/clients/session.js';
 import { accepted, answer, cancel, describeHttpError, requestOf } from './answers.js';
 import { checkSignature, clientBySecret, clientOf, IDEMPOTENCY_HEADER, isBearer } from './authenticate.js';
@@ -72,7 +72,7 @@ export interface ApiLimits {
   readonly strangerMillis: number;
   /** Requests of one client that are answered at a time, so that it keeps nobody else waiting. */
   readonly ofClient: number;
-  /** Requests of all clients that are read or answered at a time, and the bytes of their bodies: see clients/room.ts. */
+  /** Requests of all clients that are read or answered at a time, and the bytes of their bodies: see clients/quota.ts. */
   readonly count: number;
   readonly bytes: number;
   /** Open transactions of JSON-RPC that one client may have for one account. */
@@ -142,7 +142,7 @@ function appOf(
   const { clients } = context.service;
   const { clock, store } = context.service.context;
   const replays = new ReplayGuard(context.service.context);
-  const answered = new Room(limits);
+  const answered = new Quota(limits);
   const idle = new Strangers({ most: limits.strangers, millis: IDLE_MILLIS });
   const app = new Hono<Env>();
 

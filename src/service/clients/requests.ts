@@ -10,13 +10,13 @@ import type { RequestState } from '../../daemon/requests/states.js';
 import type { OperationName } from '../../party/operations/table.js';
 import type { Asked, OpenOrder } from '../parts.js';
 import type { OperationResult } from '../schemas.js';
-import { Room, type RoomLimits } from './room.js';
+import { Quota, type QuotaLimits } from './quota.js';
 
 /** How long the end of a request is remembered, and a message that was announced. */
 export const REMEMBERED_MILLIS = 10 * 60_000;
 
 /** For all clients together: of open requests, of remembered answers, and of announced messages. One client gets half. */
-const LIMITS: RoomLimits = { count: 20_000, bytes: 64 * 1024 * 1024 };
+const LIMITS: QuotaLimits = { count: 20_000, bytes: 64 * 1024 * 1024 };
 
 /** Asks the parties. */
 type Act<N extends OperationName> = () => Promise<Asked<N>>;
@@ -135,21 +135,21 @@ interface Answer {
 
 export class ClientRequests {
   readonly #clock: Clock;
-  readonly #limits: RoomLimits;
+  readonly #limits: QuotaLimits;
   /** By client and order: those whose answer also answers a repetition. */
   readonly #byOrder = new Map<string, Answer>();
   /** Likewise, the requests that are to last and are not stored yet. */
   readonly #detaching = new Map<string, Promise<ClientRequest>>();
   readonly #byId = new Map<string, RecentRequest>();
-  readonly #open: Room;
+  readonly #open: Quota;
   readonly #ended = new Map<string, Ended>();
   /** What is remembered of all clients. */
   readonly #remembered = { count: 0, bytes: 0 };
 
-  constructor(clock: Clock, limits: RoomLimits = LIMITS) {
+  constructor(clock: Clock, limits: QuotaLimits = LIMITS) {
     this.#clock = clock;
     this.#limits = limits;
-    this.#open = new Room(limits);
+    this.#open = new Quota(limits);
   }
 
   /** The request of `client` with that id, open or remembered. */
@@ -285,19 +285,19 @@ export interface Announced {
 /** The messages whose digests a client will ask to have signed. */
 export class Announcements {
   readonly #clock: Clock;
-  readonly #room: Room;
+  readonly #quota: Quota;
   /** By client, key and digest. */
   readonly #kept = new Map<string, { readonly announced: Announced; readonly forget: () => void }>();
 
-  constructor(clock: Clock, limits: RoomLimits = LIMITS) {
+  constructor(clock: Clock, limits: QuotaLimits = LIMITS) {
     this.#clock = clock;
-    this.#room = new Room(limits);
+    this.#quota = new Quota(limits);
   }
 
   /** `key` and `digest` are hex. Throws `UNREACHABLE` when the client has announced too much. */
   add(client: string, key: string, digest: string, announced: Announced): void {
     const name = `${client} ${key} ${digest}`;
-    const place = this.#room.take(client, JSON.stringify(announced.item).length);
+    const place = this.#quota.take(client, JSON.stringify(announced.item).length);
     this.#kept.get(name)?.forget();
     const forget = (): void => {
       timer[Symbol.dispose]();

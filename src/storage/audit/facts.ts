@@ -56,7 +56,7 @@ const countOf = (json: unknown): number =>
     : Number(json !== undefined);
 
 /** The bytes of a record that are still free. */
-class Room {
+class Quota {
   constructor(private bytes: number) {}
 
   /** Takes the room for one value, given as the JSON that it adds. */
@@ -80,40 +80,40 @@ export function boundedFacts(all: readonly MessageFacts[], read: readonly Record
   const text = asciiJson(all) + (whole === undefined ? '' : asciiJson(whole));
   if (text.length <= MAX_FACT_BYTES) return { facts: [...all], readings: whole };
   const empty = asciiJson(all.map(() => ({}))).length;
-  const room = new Room(MAX_FACT_BYTES - (whole === undefined ? empty : 2 * empty));
+  const quota = new Quota(MAX_FACT_BYTES - (whole === undefined ? empty : 2 * empty));
   const readings = whole?.map(
-    ({ grave }): RecordedReading => (grave && room.takes({ grave }) ? { grave } : {}),
+    ({ grave }): RecordedReading => (grave && quota.takes({ grave }) ? { grave } : {}),
   );
   // The chain shows the payees of a transaction, but not the paths of its change.
   const first = all.map((message, at) =>
     read[at]?.change
       ? keepFacts(
           pick(message, (name) => ['asset', 'amount', 'fee'].includes(name)),
-          room,
+          quota,
         )
       : {},
   );
   for (const [at, kept] of readings?.entries() ?? []) {
     const { change } = read[at]!;
-    if (change !== undefined) Object.assign(kept, keepFacts({ change }, room));
+    if (change !== undefined) Object.assign(kept, keepFacts({ change }, quota));
   }
   const facts = first.map((kept, at) =>
     Object.assign(
       kept,
       keepFacts(
         pick(all[at]!, (name) => name !== 'arguments' && !Object.hasOwn(kept, name)),
-        room,
+        quota,
       ),
     ),
   );
   const pairs = [
     ...all.map((message, at): Pair => [message, facts[at]!]),
-    ...(readings ?? []).flatMap((kept, at) => keepCalls(read[at]!, kept, room)),
-    ...(readings ?? []).flatMap((kept, at) => keepRest(read[at]!, kept, room)),
+    ...(readings ?? []).flatMap((kept, at) => keepCalls(read[at]!, kept, quota)),
+    ...(readings ?? []).flatMap((kept, at) => keepRest(read[at]!, kept, quota)),
   ];
   const lacking = (): number => countOf([all, whole]) - countOf([facts, readings]);
   const onlyArguments = lacking() === countOf(pairs.map(([each]) => each.arguments)) || undefined;
-  for (const pair of pairs) keepArguments(pair, room);
+  for (const pair of pairs) keepArguments(pair, quota);
   const omitted = lacking();
   // Only empty lists may have gone.
   if (omitted === 0) return { facts, readings };
@@ -121,30 +121,30 @@ export function boundedFacts(all: readonly MessageFacts[], read: readonly Record
 }
 
 /** The single values of a message come before its lists, so that a thousand payees do not hide the amount. */
-function keepFacts(message: MessageFacts, room: Room): MessageFacts {
+function keepFacts(message: MessageFacts, quota: Quota): MessageFacts {
   const kept: MessageFacts = {};
   const entries = Object.entries(message);
   for (const [name, value] of entries)
-    if (!Array.isArray(value) && room.takes({ [name]: value })) kept[name] = value;
+    if (!Array.isArray(value) && quota.takes({ [name]: value })) kept[name] = value;
   for (const [name, value] of entries) {
     if (!Array.isArray(value)) continue;
     const list: string[] = [];
     for (const entry of value)
-      if (room.takes(list.length === 0 ? { [name]: [entry] } : entry)) list.push(entry);
-    if (list.length > 0 || (value.length === 0 && room.takes({ [name]: [] }))) kept[name] = list;
+      if (quota.takes(list.length === 0 ? { [name]: [entry] } : entry)) list.push(entry);
+    if (list.length > 0 || (value.length === 0 && quota.takes({ [name]: [] }))) kept[name] = list;
   }
   return kept;
 }
 
 /** Keeps the first calls, so that each has its own number. Only the last of them may lack facts. */
-function keepCalls({ shared, calls }: RecordedReading, kept: RecordedReading, room: Room): Pair[] {
+function keepCalls({ shared, calls }: RecordedReading, kept: RecordedReading, quota: Quota): Pair[] {
   const common = shared && withoutArguments(shared);
-  if (calls === undefined || !room.takes({ shared: common, calls: [] })) return [];
+  if (calls === undefined || !quota.takes({ shared: common, calls: [] })) return [];
   const pairs: Pair[] = [];
   for (const call of calls) {
     const wanted = withoutArguments(call);
-    const isWhole = room.takes(wanted);
-    const part = isWhole ? wanted : room.takes({}) ? keepFacts(wanted, room) : {};
+    const isWhole = quota.takes(wanted);
+    const part = isWhole ? wanted : quota.takes({}) ? keepFacts(wanted, quota) : {};
     if (isWhole || part.to !== undefined) pairs.push([call, part]);
     if (!isWhole) break;
   }
@@ -153,20 +153,20 @@ function keepCalls({ shared, calls }: RecordedReading, kept: RecordedReading, ro
   return shared && common ? [[shared, common], ...pairs] : pairs;
 }
 
-function keepRest(whole: RecordedReading, kept: RecordedReading, room: Room): Pair[] {
+function keepRest(whole: RecordedReading, kept: RecordedReading, quota: Quota): Pair[] {
   const { signer, paths, basicFacts } = whole;
   const rest = { signer, paths, basicFacts: basicFacts && withoutArguments(basicFacts) };
-  if (countOf(rest) === 0 || !room.takes(rest)) return [];
+  if (countOf(rest) === 0 || !quota.takes(rest)) return [];
   Object.assign(kept, rest);
   return basicFacts && rest.basicFacts ? [[basicFacts, rest.basicFacts]] : [];
 }
 
 /** An argument is kept with all its values, or not at all. */
-function keepArguments([whole, kept]: Pair, room: Room): void {
+function keepArguments([whole, kept]: Pair, quota: Quota): void {
   const entries: [string, string[]][] = [];
   for (const [name, values] of Object.entries(whole.arguments ?? {})) {
     const entry = Object.fromEntries([[name, values]]);
-    if (room.takes(entries.length === 0 ? { arguments: entry } : entry)) entries.push([name, values]);
+    if (quota.takes(entries.length === 0 ? { arguments: entry } : entry)) entries.push([name, values]);
   }
   if (entries.length > 0) kept.arguments = Object.fromEntries(entries);
 }

@@ -295,7 +295,7 @@ test('each owner may store as much as stays free, and room comes back when ends 
     const catalogue = new Catalogue([], () => now, { open, kept: { count: 12, bytes: 1_000 } });
     const fill = (owner: string | undefined, count: number, full: RegExp): Entry[] => {
       const entries = Array.from({ length: count }, () => {
-        catalogue.checkRoom(owner, 10);
+        catalogue.checkQuota(owner, 10);
         const number = catalogue.nextNumber;
         const entry: Entry = {
           id: `${number}`,
@@ -311,7 +311,7 @@ test('each owner may store as much as stays free, and room comes back when ends 
         catalogue.set(entry);
         return entry;
       });
-      assert.throws(() => catalogue.checkRoom(owner, 10), { code: 'UNREACHABLE', message: full });
+      assert.throws(() => catalogue.checkQuota(owner, 10), { code: 'UNREACHABLE', message: full });
       return entries;
     };
     const first = fill('shop', most, /the client has too many lasting requests/);
@@ -351,9 +351,9 @@ test('a shorter keepResults frees room at once, also of results of 0.3, and forg
     },
   );
   const ids = (): string => Array.from(catalogue.after(), ({ id }) => id).join();
-  assert.throws(() => catalogue.checkRoom(undefined, 1), /too many results/);
+  assert.throws(() => catalogue.checkQuota(undefined, 1), /too many results/);
   keepMillis = 2 * DAY;
-  catalogue.checkRoom(undefined, 1);
+  catalogue.checkQuota(undefined, 1);
   assert.equal(ids(), 'old,slow,new,open');
   [keepMillis, certain] = [DAY, now];
   assert.equal(ids(), 'slow,open');

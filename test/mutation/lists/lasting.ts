@@ -48,7 +48,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'an owner stores without a limit',
     file: `${DAEMON}/store`,
-    edits: [['catalogue.checkRoom(asked.owner, bytes);', ';']],
+    edits: [['catalogue.checkQuota(asked.owner, bytes);', ';']],
     test: IDEMPOTENCY,
     named: 'a client without room',
   },

@@ -140,7 +140,7 @@ export class Catalogue {
    * Throws `UNREACHABLE` unless `owner` may have one more request of so many bytes. An owner gets at most as much as stays free: so
    * one owner gets half, and others find room. No result gives way, since its order would then be carried out a second time.
    */
-  checkRoom(owner: string | undefined, bytes: number): void {
+  checkQuota(owner: string | undefined, bytes: number): void {
     this.#sweep();
     const own = this.#owners.get(owner) ?? unused();
     for (const kind of ['open', 'kept'] as const) {

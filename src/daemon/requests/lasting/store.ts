@@ -119,7 +119,7 @@ export class LastingStore {
   add(asked: Pick<Entry, 'id' | 'owner' | 'key' | 'name'>, stored: StoredOpen): Entry {
     const { catalogue } = this;
     const bytes = stored.content.length;
-    catalogue.checkRoom(asked.owner, bytes);
+    catalogue.checkQuota(asked.owner, bytes);
     const entry: Entry = {
       number: catalogue.nextNumber,
       ...asked,

@@ -13,7 +13,7 @@ import { jsonOf } from '../../../core/json.js';
 import { fieldsIn, valueIn } from '../../../core/json-parts.js';
 import { printable } from '../../../core/untrusted.js';
 import type { DaemonContext } from '../../../daemon/context.js';
-import type { Place } from '../../../service/clients/room.js';
+import type { Place } from '../../../service/clients/quota.js';
 import { type ChainNode, NodeRefusal, numberFrom } from '../../../service/ethereum/chain-node.js';
 
 export const NODE_MILLIS = 30_000;

@@ -4,7 +4,7 @@
  */
 import { MpcError } from '../../core/errors.js';
 
-export interface RoomLimits {
+export interface QuotaLimits {
   /** Places and bytes of all clients together. */
   readonly count: number;
   readonly bytes: number;
@@ -14,7 +14,7 @@ export interface RoomLimits {
 
 /** Taken until it is disposed, once. */
 export interface Place extends Disposable {
-  /** Takes so many bytes more. Throws as {@link Room.take} does. */
+  /** Takes so many bytes more. Throws as {@link Quota.take} does. */
   grow(bytes: number): void;
 }
 
@@ -23,13 +23,13 @@ interface Use {
   bytes: number;
 }
 
-export class Room {
-  readonly #limits: Required<RoomLimits>;
+export class Quota {
+  readonly #limits: Required<QuotaLimits>;
   readonly #all: Use = { count: 0, bytes: 0 };
   /** Of the clients that have a place. */
   readonly #clients = new Map<string, Use>();
 
-  constructor({ count, bytes, ofClient = count }: RoomLimits) {
+  constructor({ count, bytes, ofClient = count }: QuotaLimits) {
     this.#limits = { count, bytes, ofClient };
   }
 
