@@ -30,7 +30,7 @@ export const statuses = {
     schema: oneOf(status)
       .optional()
       .describe(
-        'what a [CRL or an OCSP answer](x509.md#rules-for-revocation) may say of certificates: `good`, `revoked`, `unknown`, `removeFromCRL`',
+        'what a [CRL or an OCSP answer](../integrations/x509.md#rules-for-revocation) may say of certificates: `good`, `revoked`, `unknown`, `removeFromCRL`',
       ),
     refusals: (wanted, judged) =>
       ofEach(judged, function* ({ kind = '', facts }) {
