@@ -25,7 +25,7 @@ import { PresignaturePool } from './presignatures/pool.js';
 import type { Recorder } from './recorder.js';
 import { KeyLocks } from './requests/key-lock.js';
 import { RunningOperations } from './requests/running-operations.js';
-import { StoredShares } from './requests/stored-shares.js';
+import { StoredPartials } from './requests/stored-partials.js';
 import { decidedRequests } from './statements/requests.js';
 import { Statements } from './statements/statements.js';
 
@@ -77,11 +77,11 @@ export function assemble(parts: DaemonParts): Assembled {
         : event,
     );
   const synced = (): Promise<void> => recorder.synced();
-  const shares = new StoredShares({ self, journal: parts.journal, audit, synced, clock });
+  const partials = new StoredPartials({ self, journal: parts.journal, audit, synced, clock });
   const record = (event: AuditEvent): void => {
     recorder.record(event);
     if (assembled !== undefined) rememberDecision(event, assembled.context, assembled.daemon);
-    shares.recorded(event);
+    partials.recorded(event);
     parts.recorded?.();
   };
   const sync = (): void => recorder.sync();
@@ -134,7 +134,7 @@ export function assemble(parts: DaemonParts): Assembled {
     isUp: peers.isUp,
     fingerprintOf: peers.fingerprintOf,
     identity: peers.identity,
-    shares,
+    partials,
     synced,
     post(to, subject, body) {
       const encoded = encodeControl(subject, body);

@@ -23,7 +23,7 @@ import type { PresignaturePool } from './presignatures/pool.js';
 import type { Recording } from './recorder.js';
 import type { KeyLocks } from './requests/key-lock.js';
 import type { RunningOperations } from './requests/running-operations.js';
-import type { StoredShares } from './requests/stored-shares.js';
+import type { StoredPartials } from './requests/stored-partials.js';
 import type { Statements } from './statements/statements.js';
 
 export interface DaemonContext extends Recording {
@@ -38,8 +38,8 @@ export interface DaemonContext extends Recording {
   readonly journal: Pick<Journal, 'table'>;
   readonly keys: KeyRing;
   readonly locks: KeyLocks;
-  /** This party's shares of the signatures of lasting requests. */
-  readonly shares: StoredShares;
+  /** This party's partial signatures of lasting requests. */
+  readonly partials: StoredPartials;
   readonly pool: PresignaturePool;
   readonly disks: DiskWatch;
   readonly pipelineDepth: PipelineDepth;

@@ -165,12 +165,12 @@ export const CONTROL_SCHEMAS = {
     parties: partiesField.exactOptional(),
     exclusive: z.boolean(),
     presignatures: z.array(bytesField(32)).max(MAX_ITEMS),
-    /** The session finishes an earlier attempt at one request, with the shares that all signers have stored in it. */
+    /** The session finishes an earlier attempt at one request, with the partial signatures that all signers have stored in it. */
     again: z.literal(true).exactOptional(),
     /** The message comes with its request. The receiver decides first, and takes part only if it approves at once. */
     early: z.literal(true).exactOptional(),
   }),
-  /** The sender has given its one share for this lasting request, in the attempt with this first presignature. It can send it again. */
+  /** The sender has given its one partial signature for this lasting request, in the attempt with this first presignature. It can send it again. */
   given: z.strictObject({ id, presignature: bytesField(32) }),
   /** The sender could not begin, or not finish, an attempt, or calls off an early one; of several requests, the first is named. */
   failed: z.strictObject({ id, attempt: z.int().min(0), code, reason }),

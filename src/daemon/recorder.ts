@@ -20,7 +20,7 @@ export interface Recording {
    * and ends the daemon: what is not recorded must not be done.
    */
   readonly record: Recorder['record'];
-  /** As {@link Recorder.synced}: before a share of a signature or an answer to a user leaves. */
+  /** As {@link Recorder.synced}: before a partial signature or an answer to a user leaves. */
   readonly synced: Recorder['synced'];
   /** As {@link Recorder.sync}: for rare records, before a file is written or erased. */
   readonly sync: Recorder['sync'];

@@ -15,19 +15,19 @@ import { pointField, scalarField } from '../crypto/curve/fields.js';
 import {
   bindingFactors,
   challengeOf,
-  isSignatureShare,
+  frostPartial,
+  isFrostPartial,
   MASK_BYTES,
   nonceOf,
   noncePoint,
-  type ShareStatement,
+  type PartialStatement,
   signatureBytes,
-  signatureShare,
   summandsOf,
 } from '../crypto/schnorr/frost.js';
 import { SchnorrSignature } from '../crypto/schnorr/signature.js';
 import { suiteOf } from '../crypto/schnorr/suites.js';
 import type { Target } from '../crypto/schnorr/target.js';
-import { answerRound, type Delivery, deliverShares } from './deliver-shares.js';
+import { answerRound, type Delivery, deliverPartials } from './deliver-partials.js';
 import type { KeyShare } from './key-share.js';
 import { scalarBytes, takePairs } from './multiplication/multiplication.js';
 import {
@@ -51,17 +51,17 @@ export interface SchnorrItem extends Target {
   readonly digest: Uint8Array;
 }
 
-/** This party's share of one signature. Nothing here tells of a nonce or of the key's share. */
-export interface SchnorrShare {
+/** This party's partial signature. Nothing here tells of a nonce or of the key's share. */
+export interface SchnorrPartial {
   readonly R: Point;
   readonly z: bigint;
-  /** What the share of each other signer must satisfy. */
-  readonly peers: PeerMap<ShareStatement>;
+  /** What the partial signature of each other signer must satisfy. */
+  readonly peers: PeerMap<PartialStatement>;
 }
 
-/** A signature of an earlier session, with the share that this party has stored for it. */
+/** A signature of an earlier session, with the partial signature that this party has stored for it. */
 export interface StoredSchnorrItem extends SchnorrItem {
-  readonly share: SchnorrShare;
+  readonly partial: SchnorrPartial;
   /** The name of its nonces. */
   readonly name: Uint8Array;
 }
@@ -96,7 +96,7 @@ const roundsOf = memoized((curve: Curve, count: number) => ({
 export const schnorrRounds = (curve: Curve, count: number): readonly AnyRound[] =>
   Object.values(roundsOf(curve, count));
 
-/** The rounds of a session that sends stored shares. */
+/** The rounds of a session that sends stored partial signatures. */
 export const schnorrRoundsAgain = (curve: Curve, count: number): readonly AnyRound[] =>
   schnorrRounds(curve, count).slice(1);
 
@@ -109,7 +109,7 @@ export const schnorrDescriptor = (items: readonly SchnorrItem[]): Descriptor =>
     ]),
   );
 
-/** The same for a session that sends stored shares. Equal names show that all signers have seen the same nonce points. */
+/** The same for a session that sends stored partial signatures. Equal names show that all signers have seen the same nonce points. */
 export const storedSchnorrDescriptor = (items: readonly StoredSchnorrItem[]): Descriptor => ({
   ...schnorrDescriptor(items),
   ...Object.fromEntries(items.map(({ name }, b) => [`nonces ${b + 1}`, toHex(name)])),
@@ -117,47 +117,51 @@ export const storedSchnorrDescriptor = (items: readonly StoredSchnorrItem[]): De
 
 /**
  * Signs `items`, which the descriptor of `run` must name. `deliveryOf` is given a name for the nonces of each signature. Returns
- * and throws as {@link deliverShares}. A wrong share names its sender.
+ * and throws as {@link deliverPartials}. A wrong partial signature names its sender.
  */
 export async function signSchnorr(
   run: Run,
   share: KeyShare,
   items: readonly SchnorrItem[],
-  deliveryOf: (names: readonly Uint8Array[]) => Delivery<SchnorrShare>,
+  deliveryOf: (names: readonly Uint8Array[]) => Delivery<SchnorrPartial>,
 ): Promise<readonly Signature[] | undefined> {
   const rounds = roundsOf(share.sharing.curve, items.length);
 
   // Round 1: the nonce points
-  const shares = await makeShares(run, share, items);
+  const partials = await makePartials(run, share, items);
   const echo = run.echo(rounds.nonces);
   const delivery = deliveryOf(items.map((_, b) => hash('schnorr nonces', [echo, BigInt(b)])));
-  const storing = delivery.keeper?.made(shares);
+  const storing = delivery.keeper?.made(partials);
   const areStored = storing !== undefined && (await storing);
 
-  // Round 2: their echo. A signer who was shown other nonces would send a share that looks wrong, and be named though honest.
+  // Round 2: their echo. A signer who was shown other nonces would send a partial signature that looks wrong, and be named though honest.
   const ready = await run.exchange(rounds.ready, toEach(run.peers, { echo }));
   run.checkEcho(rounds.nonces, (peer) => ofPeer(ready, peer).echo);
 
   // Rounds 3 and 4
-  return await deliver(run, items, shares, delivery, areStored);
+  return await deliver(run, items, partials, delivery, areStored);
 }
 
-/** As {@link signSchnorr}, but finishes an earlier session with the shares that were stored in it. No nonce is drawn. */
+/** As {@link signSchnorr}, but finishes an earlier session with the partial signatures that were stored in it. No nonce is drawn. */
 export async function signSchnorrAgain(
   run: Run,
   items: readonly StoredSchnorrItem[],
-  delivery: Delivery<SchnorrShare>,
+  delivery: Delivery<SchnorrPartial>,
 ): Promise<readonly Signature[] | undefined> {
   // No message of a round is returned before the hello echoes of all signers have been compared.
   const [{ K, name }] = items as readonly [StoredSchnorrItem];
   const ready = await run.exchange(roundsOf(K.curve, items.length).ready, toEach(run.peers, { echo: name }));
   run.compare('nonces', name, (peer) => ofPeer(ready, peer).echo);
-  const shares = items.map(({ share }) => share);
-  return await deliver(run, items, shares, delivery, true);
+  const partials = items.map(({ partial }) => partial);
+  return await deliver(run, items, partials, delivery, true);
 }
 
 /** Draws two nonces for each signature, exchanges their points, and uses the nonces up. */
-async function makeShares(run: Run, share: KeyShare, items: readonly SchnorrItem[]): Promise<SchnorrShare[]> {
+async function makePartials(
+  run: Run,
+  share: KeyShare,
+  items: readonly SchnorrItem[],
+): Promise<SchnorrPartial[]> {
   const { curve, policy, parties: holders, publicShares } = share.sharing;
   const lambdas = coefficients(curve, policy, run.parties);
   invariant(lambdas.size === run.parties.length, 'the quorum is not reduced');
@@ -181,14 +185,14 @@ async function makeShares(run: Run, share: KeyShare, items: readonly SchnorrItem
     const R = noncePoint(curve, commitments, rhos);
     if (R.isIdentity) run.fail('a nonce point is the identity');
     const c = challengeOf(R, K, M);
-    const statementOf = (party: PartyName): ShareStatement => ({
+    const statementOf = (party: PartyName): PartialStatement => ({
       ...ofPeer(shown, party)[b]!,
       X: ofPeer(publicShares, party),
       rho: rhos[signers.indexOf(party)]!,
       weight: curve.mod(c * g * ofPeer(lambdas, party)),
     });
     const summands = summandsOf(curve, share.x, run.random(MASK_BYTES));
-    const z = signatureShare(R, statementOf(run.self), pair, summands);
+    const z = frostPartial(R, statementOf(run.self), pair, summands);
     return { R, z, peers: peerMap(run.peers, statementOf) };
   });
 }
@@ -196,36 +200,36 @@ async function makeShares(run: Run, share: KeyShare, items: readonly SchnorrItem
 function deliver(
   run: Run,
   items: readonly SchnorrItem[],
-  shares: readonly SchnorrShare[],
-  delivery: Delivery<SchnorrShare>,
+  partials: readonly SchnorrPartial[],
+  delivery: Delivery<SchnorrPartial>,
   areStored: boolean,
 ): Promise<readonly Signature[] | undefined> {
   const rounds = roundsOf(items[0]!.K.curve, items.length);
-  const message = { z: shares.map(({ z }) => z) };
-  return deliverShares(
+  const message = { z: partials.map(({ z }) => z) };
+  return deliverPartials(
     run,
-    { rounds, message, areStored, assemble: (others) => assemble(run, items, shares, others) },
+    { rounds, message, areStored, assemble: (others) => assemble(run, items, partials, others) },
     delivery,
   );
 }
 
-/** z = c·t + Σ z_j. The shares are checked one by one only to name the senders of wrong ones. */
+/** z = c·t + Σ z_j. The partial signatures are checked one by one only to name the senders of wrong ones. */
 async function assemble(
   run: Run,
   items: readonly SchnorrItem[],
-  shares: readonly SchnorrShare[],
+  partials: readonly SchnorrPartial[],
   others: PeerMap<{ readonly z: readonly bigint[] }>,
 ): Promise<Signature[]> {
   const { verify } = suiteOf(items[0]!.K.curve);
   const signatures = items.map(({ K, t, M }, b) => {
-    const { R, z } = shares[b]!;
+    const { R, z } = partials[b]!;
     const sum = run.peers.reduce((total, peer) => total + ofPeer(others, peer).z[b]!, z);
     return signatureBytes(R, challengeOf(R, K, M) * t + sum);
   });
   if (items.every(({ K, M }, b) => verify(signatures[b]!, M, K)))
     return signatures.map((bytes) => new SchnorrSignature(bytes));
   await run.check('partial signature', (peer) =>
-    shares.every(({ R, peers }, b) => isSignatureShare(ofPeer(others, peer).z[b]!, R, ofPeer(peers, peer))),
+    partials.every(({ R, peers }, b) => isFrostPartial(ofPeer(others, peer).z[b]!, R, ofPeer(peers, peer))),
   );
   throw new MpcError('BUG', 'right shares have given a wrong signature');
 }

@@ -1,7 +1,7 @@
 /**
  * Signs up to 64 digests in one session, each with a presignature of its own (docs/security/protocol.md §8; DKLs23, Protocol 3.6,
  * signing phase). Every presignature is re-randomised by values that are fixed after the digest (Groth–Shoup, ePrint
- * 2021/1330). No share of a signature leaves before all signers are known to have the same view of the session.
+ * 2021/1330). No partial signature leaves before all signers are known to have the same view of the session.
  */
 import { z } from 'zod';
 import { bytesToBigint, equalBytes, type Secret, toHex } from '../core/bytes.js';
@@ -13,7 +13,7 @@ import type { Curve, Point } from '../crypto/curve/curve.js';
 import { Signature } from '../crypto/curve/ecdsa.js';
 import { scalarField } from '../crypto/curve/fields.js';
 import { MAX_ITEMS } from '../crypto/signatures/fields.js';
-import { answerRound, type Delivery, deliverShares } from './deliver-shares.js';
+import { answerRound, type Delivery, deliverPartials } from './deliver-partials.js';
 import { scalarsIn } from './multiplication/multiplication.js';
 import { areMultiplesPublic, multiplyBasePublic } from './point-jobs.js';
 import type { Presignature } from './presign.js';
@@ -107,19 +107,19 @@ const itemTerms = (
   [`presignature ${b + 1}`, presignature],
 ];
 
-/** This party's share of one signature: (w_i, u'_i), which fit only the re-randomised nonce point R' and one digest. */
-export interface EcdsaShare extends Partial {
+/** This party's partial signature: (w_i, u'_i), which fit only the re-randomised nonce point R' and one digest. */
+export interface EcdsaPartial extends Partial {
   readonly R: Point;
 }
 
-export interface SignInput extends Delivery<EcdsaShare> {
+export interface SignInput extends Delivery<EcdsaPartial> {
   readonly reserved: ReservedItems;
 }
 
-/** A signature of an earlier session, with the share that this party has stored for it. */
+/** A signature of an earlier session, with the partial signature that this party has stored for it. */
 export interface StoredItem extends Pick<SigningItem, 'digest' | 'publicKey'> {
-  readonly share: EcdsaShare;
-  /** The name of the presignature that the share was made of. */
+  readonly partial: EcdsaPartial;
+  /** The name of the presignature that the partial signature was made of. */
   readonly presignature: Uint8Array;
 }
 
@@ -156,7 +156,7 @@ interface Nonce {
   readonly r: bigint;
 }
 
-/** What a receiver gets of a share. */
+/** What a receiver gets of a partial signature. */
 interface Partial {
   readonly w: bigint;
   readonly u: bigint;
@@ -167,7 +167,7 @@ interface Partial {
  * `undefined` to the other signers once all receivers have answered that they have them. If a signature is invalid, the
  * session ends with an error that names nobody.
  *
- * Throws `UNDECIDED` when the session fails after this party's shares have left it: another receiver may have the
+ * Throws `UNDECIDED` when the session fails after this party's partial signatures have left it: another receiver may have the
  * signatures.
  */
 export async function sign(run: Run, input: SignInput): Promise<readonly Signature[] | undefined> {
@@ -175,60 +175,60 @@ export async function sign(run: Run, input: SignInput): Promise<readonly Signatu
   const { items } = reserved;
   const { curve, binding } = items[0]!.presignature;
   invariant(binding.quorum.join() === run.parties.join(), 'a presignature was used with another quorum');
-  const shares = (await rerandomise(run, curve, items)).map((nonce, b) => {
+  const partials = (await rerandomise(run, curve, items)).map((nonce, b) => {
     const { w, u } = partialSignature(curve, items[b]!, nonce);
     return { R: nonce.R, w, u };
   });
   reserved[Symbol.dispose]();
-  const storing = keeper?.made(shares);
-  return await exchangeShares(run, items, shares, input, storing !== undefined && (await storing));
+  const storing = keeper?.made(partials);
+  return await exchangePartials(run, items, partials, input, storing !== undefined && (await storing));
 }
 
-/** The part of the descriptor of a session that sends stored shares: that of the first session, and every R'. */
+/** The part of the descriptor of a session that sends stored partial signatures: that of the first session, and every R'. */
 export const storedDescriptor = (items: readonly StoredItem[]): Descriptor =>
   Object.fromEntries(
     items.flatMap((item, b) => [
       ...itemTerms(item, b, toHex(item.presignature)),
-      [`nonce point ${b + 1}`, toHex(item.share.R.toBytes())],
+      [`nonce point ${b + 1}`, toHex(item.partial.R.toBytes())],
     ]),
   );
 
-/** As {@link sign}, but finishes an earlier session with the shares that were stored in it. No new share is made. */
+/** As {@link sign}, but finishes an earlier session with the partial signatures that were stored in it. No new partial signature is made. */
 export function signAgain(
   run: Run,
   items: readonly StoredItem[],
-  delivery: Delivery<EcdsaShare>,
+  delivery: Delivery<EcdsaPartial>,
 ): Promise<readonly Signature[] | undefined> {
   const { curve } = items[0]!.publicKey;
   const signed = items.map(({ digest, publicKey }) => ({ publicKey, h: curve.mod(bytesToBigint(digest)) }));
-  const shares = items.map(({ share }) => share);
-  return exchangeShares(run, signed, shares, delivery, true);
+  const partials = items.map(({ partial }) => partial);
+  return exchangePartials(run, signed, partials, delivery, true);
 }
 
 /** What a signature is verified against. */
 type Signed = Pick<ReservedItem, 'publicKey' | 'h'>;
 
-/** The rounds of a signing session. `areStored`: the shares outlast the session. */
-async function exchangeShares(
+/** The rounds of a signing session. `areStored`: the partial signatures outlast the session. */
+async function exchangePartials(
   run: Run,
   items: readonly Signed[],
-  shares: readonly EcdsaShare[],
-  input: Delivery<EcdsaShare>,
+  partials: readonly EcdsaPartial[],
+  input: Delivery<EcdsaPartial>,
   areStored: boolean,
 ): Promise<readonly Signature[] | undefined> {
   const { curve } = items[0]!.publicKey;
   const rounds = signRoundsOf(curve, items.length);
 
   // Round 1: no message of a round is returned before the hello echoes of all signers have been compared
-  const digest = hash('nonce points', [run.sid, shares.map(({ R }) => R.toBytes())]);
+  const digest = hash('nonce points', [run.sid, partials.map(({ R }) => R.toBytes())]);
   const ready = await run.exchange(rounds.ready, toEach(run.peers, { nonces: digest }));
   await run.check('nonce points', (peer) => equalBytes(ofPeer(ready, peer).nonces, digest));
 
   // Rounds 2 and 3
-  const own = shares.map(({ w, u }) => ({ w, u }));
+  const own = partials.map(({ w, u }) => ({ w, u }));
   const signaturesOf = (others: PeerMap<{ readonly items: readonly Partial[] }>): Promise<Signature[]> =>
-    assemble(run, curve, items, shares, [own, ...Array.from(others.values(), (each) => each.items)]);
-  return await deliverShares(
+    assemble(run, curve, items, partials, [own, ...Array.from(others.values(), (each) => each.items)]);
+  return await deliverPartials(
     run,
     { rounds, message: { items: own }, areStored, assemble: signaturesOf },
     input,
@@ -269,12 +269,12 @@ async function assemble(
   run: Run,
   curve: Curve,
   items: readonly Signed[],
-  shares: readonly EcdsaShare[],
-  partials: readonly (readonly Partial[])[],
+  partials: readonly EcdsaPartial[],
+  ofAllSigners: readonly (readonly Partial[])[],
 ): Promise<Signature[]> {
-  const nonces = shares.map(({ R }) => ({ R, r: curve.mod(R.x) }));
+  const nonces = partials.map(({ R }) => ({ R, r: curve.mod(R.x) }));
   const sumsOf = (part: keyof Partial): readonly bigint[] =>
-    items.map((_, b) => curve.mod(partials.reduce((sum, of) => sum + of[b]![part], 0n)));
+    items.map((_, b) => curve.mod(ofAllSigners.reduce((sum, of) => sum + of[b]![part], 0n)));
   const [w, u] = [sumsOf('w'), sumsOf('u')];
   if ([...w, ...u].includes(0n)) run.fail('the partial signatures add up to 0');
   const quotients = curve.quotients([...w, ...u], [...u, ...w]);

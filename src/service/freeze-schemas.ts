@@ -12,7 +12,7 @@ export const frozenDescription = z.strictObject({
   operators: parties,
   /** The freezes of people that stand at this party. `since`: when this party has heard of one. */
   people: z.array(z.strictObject({ person: z.string(), id: z.string(), since: z.iso.datetime() })),
-  /** The holders that give out no share of a signature, for either reason, and the other holders. */
+  /** The holders that give out no partial signature, for either reason, and the other holders. */
   at: parties,
   others: parties,
   /** Whether the other holders can sign together. */

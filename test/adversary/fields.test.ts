@@ -102,7 +102,7 @@ test('every file that declares rounds has its place in the table', () => {
     'party/operations/terms.ts',
     'protocol/agree-on-sharing.ts',
     'protocol/dealing.ts',
-    'protocol/deliver-shares.ts',
+    'protocol/deliver-partials.ts',
     'protocol/import.ts',
     'protocol/multiplication/ot.ts',
     'protocol/multiplication/paillier.ts',

@@ -1,4 +1,4 @@
-// Every later version goes on where daemons of a release have ended: with their open requests, stored shares, freezes and history.
+// Every later version goes on where daemons of a release have ended: with their open requests, stored partial signatures, freezes and history.
 import assert from 'node:assert/strict';
 import { verify } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -73,7 +73,7 @@ for (const release of releases)
         assert.deepEqual(fieldsOf(answer, await daemons.order('alice', name as CommandName, order)), answer);
     });
 
-    test('signings that were cut off end with the stored shares, in both schemes', async () => {
+    test('signings that were cut off end with the stored partial signatures, in both schemes', async () => {
       await daemons.startAll();
       for (const [self, key, hash] of [
         ['alice', 'ecdsa', 'sha256'],

@@ -1,5 +1,5 @@
 // Presignatures, and signatures made with them, by three parties in memory with stored keys; and what a party is told before
-// it gives out its share of a signature.
+// it gives out its partial signature.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
@@ -11,7 +11,7 @@ import { messageDigest } from '#src/crypto/curve/digest.js';
 
 import type { Presignature } from '#src/protocol/presign.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
-import type { ShareFacts } from '../../src/party/operations/gate.js';
+import type { SigningFacts } from '../../src/party/operations/gate.js';
 import { errorAt, type Intercept, outcomeOf, valuesOf } from '../support/protocol/memory-network.js';
 import { assertSignature } from '../support/protocol/signatures.js';
 import { type Home, Homes, type SigningRequest } from '../support/storage/stores.js';
@@ -147,10 +147,10 @@ describe('before a party gives out its share of a signature', () => {
     const parts = await presigned(1);
     const { sent, intercept } = recorder();
     const request = requestOf(['alice']);
-    const told = new Map<PartyName, { facts: ShareFacts; sent: readonly string[] }>();
+    const told = new Map<PartyName, { facts: SigningFacts; sent: readonly string[] }>();
     const sign = (home: Home) => {
       const { self, keys, work } = home;
-      const gate = async (facts?: ShareFacts) => {
+      const gate = async (facts?: SigningFacts) => {
         told.set(self, { facts: facts!, sent: [...sent] });
       };
       return keys.signPrepared({ ...work, gate }, 'sign', next(parts, home), request);

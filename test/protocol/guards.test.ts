@@ -23,6 +23,7 @@ import { MAX_TRUSTEES, recipientFromBytes, recipientFromText } from '#src/protoc
 import { inlineCompute } from '#src/protocol/compute/inline.js';
 import { type KeyShare, makeKeyShare } from '#src/protocol/key-share.js';
 import { proveFac } from '#src/protocol/multiplication/paillier-jobs.js';
+import { fromStoredPartial, toStoredPartial } from '#src/protocol/partial-signature.js';
 import { presign } from '#src/protocol/presign.js';
 import { reshare, reshareRounds } from '#src/protocol/reshare.js';
 import { decodeFrame, encodeFrame } from '#src/protocol/session/frames.js';
@@ -30,7 +31,6 @@ import type { Run } from '#src/protocol/session/run.js';
 import type { SessionOptions } from '#src/protocol/session/session.js';
 import { isShareOf } from '#src/protocol/share-check.js';
 import { schnorrRoundsAgain, signSchnorrAgain } from '#src/protocol/sign-schnorr.js';
-import { fromStoredShare, toStoredShare } from '#src/protocol/signature-share.js';
 import { decodedField, isSameSharing, recordOf, sharingOfRecord } from '#src/protocol/stored-sharing.js';
 import { checkSuccession, type KnownSharing, nextEpoch } from '#src/protocol/succession.js';
 import { Recording } from '../support/cheats/recording.js';
@@ -85,7 +85,8 @@ test('FROST refuses a quorum with a spare signer', async () => {
 test('stored partial signatures of different nonces are not sent', async () => {
   const share = { R: item.K, z: 1n, peers: new Map() };
   const delivery = { receivers: TWO, gate: async () => assert.fail('about to send') };
-  const again = (run: Run) => signSchnorrAgain(run, [{ ...item, share, name: randomBytes(32) }], delivery);
+  const again = (run: Run) =>
+    signSchnorrAgain(run, [{ ...item, partial: share, name: randomBytes(32) }], delivery);
   assert.match(await failureOf(again, { rounds: schnorrRoundsAgain(sharing.curve, 1) }), /nonces/);
 });
 
@@ -128,7 +129,7 @@ for (const isStored of [false, true])
     });
 
 test('a partial signature of ECDSA is read as it was stored', () => {
-  const { R, ...scalars } = fromStoredShare(curve, toStoredShare({ R: curve.G, w: 2n, u: 3n }));
+  const { R, ...scalars } = fromStoredPartial(curve, toStoredPartial({ R: curve.G, w: 2n, u: 3n }));
   assert.deepEqual([R.equals(curve.G), scalars], [true, { w: 2n, u: 3n }]);
 });
 

@@ -11,16 +11,16 @@ import { curveByName } from '#src/crypto/curve/curve.js';
 import type { Signature } from '#src/crypto/curve/ecdsa.js';
 import { short } from '#src/crypto/schnorr/suites.js';
 import type { KeyShare } from '#src/protocol/key-share.js';
+import { fromStoredPartial, toStoredPartial } from '#src/protocol/partial-signature.js';
 import { decodeFrame, encodeFrame, type RoundFrame } from '#src/protocol/session/frames.js';
 import {
   type SchnorrItem,
-  type SchnorrShare,
+  type SchnorrPartial,
   type StoredSchnorrItem,
   schnorrRoundsAgain,
   signSchnorrAgain,
   storedSchnorrDescriptor,
 } from '#src/protocol/sign-schnorr.js';
-import { fromStoredShare, toStoredShare } from '#src/protocol/signature-share.js';
 import { assertNamed, assertNobodyNamed, CHEAT } from '../support/cheats/cheating.js';
 import { errorAt, type Intercept, runParties, valueAt } from '../support/protocol/memory-network.js';
 import { keygenAt } from '../support/protocol/protocols.js';
@@ -208,12 +208,14 @@ for (const { name, curve, made } of keys) {
       QUORUM,
       (party) => {
         let names: readonly Uint8Array[] = [];
-        const made = async (shares: readonly SchnorrShare[]): Promise<boolean> => {
+        const made = async (shares: readonly SchnorrPartial[]): Promise<boolean> => {
           await new Promise((resolve) => setTimeout(resolve, 20));
-          const read = shares.map((share) => fromStoredShare(curve, toStoredShare(share)) as SchnorrShare);
+          const read = shares.map(
+            (share) => fromStoredPartial(curve, toStoredPartial(share)) as SchnorrPartial,
+          );
           stored.set(
             party.self,
-            items.map((item, b) => ({ ...item, share: read[b]!, name: names[b]! })),
+            items.map((item, b) => ({ ...item, partial: read[b]!, name: names[b]! })),
           );
           return true;
         };
@@ -251,7 +253,7 @@ for (const { name, curve, made } of keys) {
       { intercept },
     );
 
-  test(`${name}: stored shares finish a session, always with the same signatures, and a wrong one is named`, async () => {
+  test(`${name}: stored partial signatures finish a session, always with the same signatures, and a wrong one is named`, async () => {
     const items = two();
     const stored = await cutOff(items);
     const finished = async () => valueAt(await again((party) => stored.get(party)!), 'alice');
@@ -262,7 +264,7 @@ for (const { name, curve, made } of keys) {
     assert.deepEqual([code, culprits], ['PROTOCOL', [CHEAT]]);
   });
 
-  test(`${name}: stored shares of two sessions do not meet`, async () => {
+  test(`${name}: stored partial signatures of two sessions do not meet`, async () => {
     const items = two();
     const [first, second] = [await cutOff(items), await cutOff(items)];
     const outcomes = await again((party) => (party === 'bob' ? second : first).get(party)!);

@@ -1,4 +1,4 @@
-// Signing sessions: many items at once, derived keys, and when the shares of the signatures leave.
+// Signing sessions: many items at once, derived keys, and when the partial signatures leave.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';

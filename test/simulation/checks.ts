@@ -48,7 +48,7 @@ function* bugs({ honest, users: { asked }, plan }: Run): Iterable<string> {
     if (party !== plan.liar && error?.code === 'BUG') yield `${party} reports a bug: ${error.stack}`;
 }
 
-/** No party gives out its share of a signature for a request that its operator, or enough people, have not approved. */
+/** No party gives out its partial signature for a request that its operator, or enough people, have not approved. */
 function* unapproved({ plan, witness, approvers, users }: Run): Iterable<string> {
   for (const { party, id } of witness.shares) {
     const approved = approvers.approved.get(id) ?? new Set();

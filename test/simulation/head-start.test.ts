@@ -166,7 +166,7 @@ test('a hello is no approval: the initiator makes no share before all have answe
   const asked = distant.ask({ lastsAfter: 0 });
   await distant.pass(900);
   assert.equal(earlyBegins(distant), 1);
-  assert.equal(distant.at('alice').context.shares.attemptOf(asked.id!), undefined);
+  assert.equal(distant.at('alice').context.partials.attemptOf(asked.id!), undefined);
   for (const party of ['alice', 'bob']) assert.ok(!distant.recordsOf(party, asked).includes('signing'));
   await distant.pass(200);
   assert.equal(distant.at('alice').daemon.initiator.find(asked.id!)!.headStart!.isPending, false);

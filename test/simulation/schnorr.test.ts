@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { suiteOf } from '#src/crypto/schnorr/suites.js';
-import { StoredShares } from '#src/daemon/requests/stored-shares.js';
+import { StoredPartials } from '#src/daemon/requests/stored-partials.js';
 import { placeOf } from '#src/protocol/session/round-messages.js';
 import { SessionRun } from '#src/protocol/session/session-run.js';
 import { schnorrRounds } from '#src/protocol/sign-schnorr.js';
@@ -81,10 +81,10 @@ describe('the simulation finds', () => {
   });
 
   test('another share for nonces that have served', async ({ mock }) => {
-    const { signingOf } = StoredShares.prototype;
-    mock.method(StoredShares.prototype, 'signingOf', function (this: StoredShares, id: string) {
+    const { signingOf } = StoredPartials.prototype;
+    mock.method(StoredPartials.prototype, 'signingOf', function (this: StoredPartials, id: string) {
       const stored = signingOf.call(this, id);
-      return stored && { ...stored, shares: stored.shares.map((share) => ({ ...share, z: 1n })) };
+      return stored && { ...stored, partials: stored.partials.map((partial) => ({ ...partial, z: 1n })) };
     });
     await assertFound(
       /two shares with the same nonces/,

@@ -9,7 +9,7 @@ import { DormantRequests } from '#src/daemon/requests/dormant-requests.js';
 import { KeyLock } from '#src/daemon/requests/key-lock.js';
 import { LastingRequests } from '#src/daemon/requests/lasting/lasting-requests.js';
 import { PeerAnswers } from '#src/daemon/requests/peer-answers.js';
-import { StoredShares } from '#src/daemon/requests/stored-shares.js';
+import { StoredPartials } from '#src/daemon/requests/stored-partials.js';
 import { MAX_CANCELLATIONS, UnloggedCancellations } from '#src/daemon/requests/unlogged-cancellations.js';
 import { Statements } from '#src/daemon/statements/statements.js';
 import { Presignature } from '#src/protocol/presign.js';
@@ -178,7 +178,7 @@ describe('a story finds', () => {
     'a lasting signing that a kill ends',
     /lasting request \w+ of alice is failed/,
     leaving,
-    StoredShares.prototype,
+    StoredPartials.prototype,
     'signingOf',
   );
   finds(
@@ -188,7 +188,13 @@ describe('a story finds', () => {
     DormantRequests.prototype,
     'fail',
   );
-  finds('a share that stays stored', /still has a stored share/, leaving, StoredShares.prototype, 'recorded');
+  finds(
+    'a share that stays stored',
+    /still has a stored share/,
+    leaving,
+    StoredPartials.prototype,
+    'recorded',
+  );
 });
 
 describe('nothing is wrong when', () => {

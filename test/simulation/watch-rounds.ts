@@ -52,7 +52,7 @@ export class RoundWatch {
       exchange: (round, messages, from) => {
         const [message] = round.step === 'schnorr' ? messages.values() : [];
         const { echo, z = [] } = (message ?? {}) as { echo?: Uint8Array; z?: readonly bigint[] };
-        // With stored shares, `ready` carries the name of the first nonces.
+        // With stored partial signatures, `ready` carries the name of the first nonces.
         if (echo !== undefined)
           names = (b) => (isNew ? hash('schnorr nonces', [echo, BigInt(b)]) : b === 0 ? echo : undefined);
         for (const [b, share] of z.entries()) this.#sent(run.self, names(b), share);

@@ -9,7 +9,7 @@ import { securityLevel } from '#src/crypto/math/params.js';
 import { sampleUnit } from '#src/crypto/math/sample.js';
 import { decrypt, encrypt, scale } from '#src/crypto/paillier/cipher.js';
 import { PublicKey, verifiedPublicKey } from '#src/crypto/paillier/keys.js';
-import { MASK_BYTES, nonceOf, signatureShare, summandsOf } from '#src/crypto/schnorr/frost.js';
+import { frostPartial, MASK_BYTES, nonceOf, summandsOf } from '#src/crypto/schnorr/frost.js';
 import { scalarBytes } from '#src/protocol/multiplication/multiplication.js';
 import * as ot from '#src/protocol/multiplication/ot-jobs.js';
 import * as paillier from '#src/protocol/multiplication/paillier-jobs.js';
@@ -107,7 +107,7 @@ function partial(fixed?: Uint8Array): Operation {
 }
 
 /** z of FROST by the share of the key, as a session computes it: the nonces and the summands are fresh each time. */
-function schnorrShare(name: 'Ed25519' | 'BIP-340'): Operation {
+function schnorrPartial(name: 'Ed25519' | 'BIP-340'): Operation {
   const group = curveByName(name);
   const factors = { rho: group.q / 3n, weight: group.q / 5n };
   const make = () => group.scalarBytes(group.randomScalar(randomBytes));
@@ -118,7 +118,7 @@ function schnorrShare(name: 'Ed25519' | 'BIP-340'): Operation {
       const [first, second, mask] = [randomBytes(32), randomBytes(32), randomBytes(MASK_BYTES)];
       return () => {
         const nonces = [nonceOf(group, first, x), nonceOf(group, second, x)] as const;
-        return signatureShare(group.G, factors, nonces, summandsOf(group, x, Uint8Array.from(mask)));
+        return frostPartial(group.G, factors, nonces, summandsOf(group, x, Uint8Array.from(mask)));
       };
     },
     // A share far below the average shows whether its size matters.
@@ -220,8 +220,8 @@ export const operations = (): Readonly<Record<string, Operation>> => ({
   ...powers(),
   'partial signature': partial(),
   'the same with short secrets': partial(concatBytes(shortScalar(), shortScalar(), shortScalar())),
-  'share of a signature, Ed25519': schnorrShare('Ed25519'),
-  'share of a signature, BIP-340': schnorrShare('BIP-340'),
+  'share of a signature, Ed25519': schnorrPartial('Ed25519'),
+  'share of a signature, BIP-340': schnorrPartial('BIP-340'),
   'multiple of the base point, Ed25519': onNumber((k) => edwards.multiplyBase(k)),
   'G times a short secret, Ed25519': onNumber((k) => edwards.multiplyBase(k), shortScalar()),
   'answer of paillier by the inputs': paillierAnswer(),

@@ -46,7 +46,7 @@ export function noncePoint(curve: Curve, commitments: readonly Commitment[], rho
 export const challengeOf = (R: Point, K: Point, M: Uint8Array): bigint =>
   K.curve.mod(suiteOf(K.curve).challenge(concatBytes(short(R), short(K), M)));
 
-/** The public factors of one signer's share of a signature: z_j = σ(R)·(d_j + ρ_j·e_j) + weight·x_j. */
+/** The public factors of one signer's partial signature: z_j = σ(R)·(d_j + ρ_j·e_j) + weight·x_j. */
 export interface Factors {
   readonly rho: bigint;
   /** c·g·λ_j. */
@@ -79,7 +79,7 @@ export function summandsOf(curve: Curve, x: Secret, mask: Uint8Array): readonly 
  * z_i (§5.2), with the {@link summandsOf} x_i. The nonces hide the first summand before the second joins it: the plain sum of
  * the two products is a multiple of x_i again, and the time to reduce that would tell its size.
  */
-export function signatureShare(
+export function frostPartial(
   R: Point,
   { rho, weight }: Factors,
   [d, e]: readonly [bigint, bigint],
@@ -90,13 +90,13 @@ export function signatureShare(
   return curve.mod(hidden + weight * second);
 }
 
-/** All that the share of a signer is checked against. X is its public share. */
-export interface ShareStatement extends Factors, Pick<Commitment, 'D' | 'E'> {
+/** All that the partial signature of a signer is checked against. X is its public share. */
+export interface PartialStatement extends Factors, Pick<Commitment, 'D' | 'E'> {
   readonly X: Point;
 }
 
 /** Whether z·G = σ(R)·(D + ρ·E) + weight·X (§5.4). */
-export function isSignatureShare(z: bigint, R: Point, { D, E, X, rho, weight }: ShareStatement): boolean {
+export function isFrostPartial(z: bigint, R: Point, { D, E, X, rho, weight }: PartialStatement): boolean {
   const { curve } = R;
   const [bound, weighted] = curve.multiplyAllPublic([E, X], [rho, weight]);
   const nonce = D.add(bound!).multiplyPublic(suiteOf(curve).sign(R));

@@ -88,7 +88,7 @@ export class Chooser {
     if (own.isApproved || !own.peers.includes(peer) || own.ending !== undefined) return;
     const other = this.withoutCutOff(own);
     if (other === undefined) return;
-    // The share stays stored until the next attempt stores one, in case the peer is back by then.
+    // The partial signature stays stored until the next attempt stores one, in case the peer is back by then.
     own.abandonCutOff();
     this.#failed(peer);
     this.#propose(own, other);
@@ -123,7 +123,7 @@ export class Chooser {
     }
   }
 
-  /** The request for parties that are up and can make a share. The signers of an attempt that was cut off may have given theirs. */
+  /** The request for parties that are up and can make a partial signature. The signers of an attempt that was cut off may have given theirs. */
   withoutCutOff({ quorumTracker, cutOff, isReleased, self }: OwnRequest): ValidRequest | undefined {
     const signers = cutOff?.participants.parties.filter((name) => name !== self) ?? [];
     return isReleased
@@ -140,9 +140,9 @@ export class Chooser {
     this.consider(own);
   }
 
-  /** Gives up the attempt that was cut off. This party's share of it has not left, and is erased. */
+  /** Gives up the attempt that was cut off. This party's partial signature of it has not left, and is erased. */
   giveUpCutOff(own: OwnRequest): void {
-    this.#context.shares.giveUp(own.request.id);
+    this.#context.partials.giveUp(own.request.id);
     own.abandonCutOff();
   }
 

@@ -1,7 +1,7 @@
 /**
- * Decides what becomes of an attempt of this party that was cut off after its shares were stored (docs/security/protocol.md §8, Stored
- * shares). The same signers finish the attempt if they can. The initiator gives it up only while its own share has not left: then
- * no signature can come of it, and parties that have not given a share may begin another one.
+ * Decides what becomes of an attempt of this party that was cut off after its partial signatures were stored (docs/security/protocol.md §8, Stored
+ * partial signatures). The same signers finish the attempt if they can. The initiator gives it up only while its own partial signature has not left: then
+ * no signature can come of it, and parties that have not given a partial signature may begin another one.
  */
 import { equalBytes } from '../../core/bytes.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
@@ -9,7 +9,7 @@ import type { Chooser } from './chooser.js';
 import { BusyError } from './key-lock.js';
 import type { InitiatorContext, OwnRequest } from './own-request.js';
 import { mayBeSigned } from './request-errors.js';
-import type { StoredAttempt } from './stored-shares.js';
+import type { StoredAttempt } from './stored-partials.js';
 import { type ValidRequest, withParties } from './validate-request.js';
 
 /** After so many attempts that were given up although no party was lost, the failure counts as that of any other attempt. */
@@ -26,7 +26,7 @@ export class CutOffAttempts {
 
   /** Takes up the attempt that an earlier daemon has stored, if there is one. Throws if the key does not allow its quorum any more. */
   resume(own: OwnRequest): void {
-    const stored = this.#context.shares.attemptOf(own.request.id);
+    const stored = this.#context.partials.attemptOf(own.request.id);
     if (stored === undefined) return;
     own.storePartialSignature(stored.isGiven ? 'given' : 'stored');
     const signers = this.#requestOf(own, stored);
@@ -35,15 +35,15 @@ export class CutOffAttempts {
   }
 
   /**
-   * An attempt has failed. Returns when the next one follows, or `undefined` when the stored shares have no say in that. Throws
+   * An attempt has failed. Returns when the next one follows, or `undefined` when the stored partial signatures have no say in that. Throws
    * when the request must end.
    */
   failed(own: OwnRequest, failure: MpcError): 'now' | 'later' | undefined {
-    const { shares } = this.#context;
+    const { partials } = this.#context;
     if (own.partialSignature === 'none') return undefined;
     const error = causeOf(failure);
     const mayPass = error instanceof BusyError || error.code === 'PEER_LEFT' || error.code === 'TIMEOUT';
-    const stored = shares.attemptOf(own.request.id);
+    const stored = partials.attemptOf(own.request.id);
     if (stored === undefined || (own.isAgain && !mayPass)) {
       if (own.partialSignature === 'given') throw failure;
       this.#chooser.giveUpCutOff(own);
@@ -57,17 +57,17 @@ export class CutOffAttempts {
     return mayPass ? 'later' : 'now';
   }
 
-  /** `from` has given its one share for the request in the attempt `name`. */
+  /** `from` has given its one partial signature for the request in the attempt `name`. */
   given(own: OwnRequest, from: PartyName, name: Uint8Array): void {
-    const { shares } = this.#context;
+    const { partials } = this.#context;
     const { id } = own.request;
-    const stored = shares.attemptOf(id);
+    const stored = partials.attemptOf(id);
     if (stored?.quorum.includes(from) && equalBytes(stored.name, name)) {
       this.#takeUpAgain(own, stored);
       return;
     }
-    // Only an old image of this party's folder does not know an attempt in which a share has left.
-    if (own.caller.isResumed && !shares.isGivenUp(id, name)) own.end(mayBeSigned(own.request, from));
+    // Only an old image of this party's folder does not know an attempt in which a partial signature has left.
+    if (own.caller.isResumed && !partials.isGivenUp(id, name)) own.end(mayBeSigned(own.request, from));
     else this.#chooser.withhold(own, from, { error: usedUp(from), by: 'end' });
     this.#chooser.consider(own);
   }
@@ -90,7 +90,7 @@ export class CutOffAttempts {
   }
 }
 
-/** What has ended a session, also after this party's share has left. */
+/** What has ended a session, also after this party's partial signature has left. */
 export const causeOf = (failure: MpcError): MpcError =>
   failure.code === 'UNDECIDED' && failure.cause instanceof MpcError ? failure.cause : failure;
 

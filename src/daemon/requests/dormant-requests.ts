@@ -12,7 +12,7 @@ import { toldEnding, unneededRecord } from './peer-requests.js';
 import type { FailedState } from './states.js';
 import { failureRecord } from './validate-request.js';
 
-type Context = Pick<ParticipantContext, 'self' | 'audit' | 'record' | 'clock' | 'settings' | 'shares'>;
+type Context = Pick<ParticipantContext, 'self' | 'audit' | 'record' | 'clock' | 'settings' | 'partials'>;
 
 export class DormantRequests implements Disposable {
   readonly #context: Context;
@@ -61,11 +61,11 @@ export class DormantRequests implements Disposable {
   }
 
   fail(id: string, error: MpcError, state: FailedState | 'undecided', told?: ControlBody<'end'>): void {
-    const { record, shares } = this.#context;
+    const { record, partials } = this.#context;
     const logged = this.find(id);
     this.forget(id);
     if (logged !== undefined)
-      record(logged.hasBegun ? shares.endRecord(id, told, error) : failureRecord(id, error, state));
+      record(logged.hasBegun ? partials.endRecord(id, told, error) : failureRecord(id, error, state));
   }
 
   [Symbol.dispose](): void {

@@ -7,13 +7,13 @@ import { toHex } from '../../core/bytes.js';
 import type { ErrorCode, MpcError } from '../../core/errors.js';
 import { checkUnfrozen } from '../../party/freezes/check.js';
 import { refused } from '../../party/operations/fields.js';
-import type { ShareFacts } from '../../party/operations/gate.js';
+import type { SigningFacts } from '../../party/operations/gate.js';
 
 import { printId } from '../../protocol/key-share.js';
 import type { AuditEvent, AuditEventOf } from '../../storage/audit/record.js';
 import type { Admission } from '../approvals/policy-approvals.js';
 import type { DaemonContext } from '../context.js';
-import { AttemptShares } from './attempt-shares.js';
+import { AttemptPartials } from './attempt-partials.js';
 import { BusyError } from './key-lock.js';
 import type { OpenRequest } from './open-request.js';
 import { approvalRequest, isOutdated, partsOf, type ValidRequest } from './validate-request.js';
@@ -25,7 +25,7 @@ type Context = Pick<
   | 'store'
   | 'clock'
   | 'policyApprovals'
-  | 'shares'
+  | 'partials'
   | 'statements'
   | 'record'
   | 'sync'
@@ -43,11 +43,11 @@ interface GateOptions {
 }
 
 /** The codes for a wrong partial signature at its only receiver. ECDSA cannot name its sender. */
-const WRONG_SHARE: readonly ErrorCode[] = ['EQUIVOCATION', 'PROTOCOL'];
+const WRONG_PARTIAL: readonly ErrorCode[] = ['EQUIVOCATION', 'PROTOCOL'];
 
 /** The gate of one session. It holds the reservation of the session's amounts until they are counted, or it is disposed. */
 export class AttemptGate implements Disposable {
-  readonly shares: AttemptShares;
+  readonly partials: AttemptPartials;
   readonly #context: Context;
   readonly #requests: readonly ValidRequest[];
   readonly #options: GateOptions;
@@ -61,8 +61,8 @@ export class AttemptGate implements Disposable {
     this.#context = context;
     this.#requests = requests;
     this.#options = options;
-    this.shares = new AttemptShares(context, requests, options.owners, options.isAgain);
-    this.#isRepeated = options.isAgain && this.shares.isGiven(requests[0]!.id);
+    this.partials = new AttemptPartials(context, requests, options.owners, options.isAgain);
+    this.#isRepeated = options.isAgain && this.partials.isGiven(requests[0]!.id);
     this.#checkDecoding();
     this.checkKeys();
     this.#admit();
@@ -74,7 +74,7 @@ export class AttemptGate implements Disposable {
   }
 
   /** See `Gate` in party/operations/gate.ts. Nothing can come between the checks and the records. */
-  async pass(signing?: ShareFacts): Promise<void> {
+  async pass(signing?: SigningFacts): Promise<void> {
     const { store, record } = this.#context;
     const { owners, signal, deferred } = this.#options;
     signal.throwIfAborted();
@@ -88,7 +88,7 @@ export class AttemptGate implements Disposable {
     }
     if (!this.#isRepeated) {
       this.#counted = this.#admission?.count();
-      if (signing !== undefined) this.shares.give();
+      if (signing !== undefined) this.partials.give();
       for (const event of this.#records(signing)) record(event);
     }
     for (const owner of owners) owner.passGate(signing !== undefined);
@@ -98,8 +98,8 @@ export class AttemptGate implements Disposable {
 
   /** The session has failed. Every failure after a partial signature has left is `UNDECIDED`; after a bug, nobody knows. */
   failed({ code }: MpcError): void {
-    if (WRONG_SHARE.includes(code) && !this.#isRepeated) this.shares.erase();
-    if (code !== 'UNDECIDED' && code !== 'BUG') this.#counted?.takeBack((id) => this.shares.isGiven(id));
+    if (WRONG_PARTIAL.includes(code) && !this.#isRepeated) this.partials.erase();
+    if (code !== 'UNDECIDED' && code !== 'BUG') this.#counted?.takeBack((id) => this.partials.isGiven(id));
   }
 
   [Symbol.dispose](): void {
@@ -128,7 +128,7 @@ export class AttemptGate implements Disposable {
       throw new BusyError('the approval mode has changed');
   }
 
-  #records(signing: ShareFacts | undefined): AuditEvent[] {
+  #records(signing: SigningFacts | undefined): AuditEvent[] {
     const requests = this.#requests;
     if (signing === undefined)
       return requests.map(({ id }, i) => ({ event: 'committed', id, ...this.#grounds(i) }));

@@ -223,7 +223,7 @@ export class Initiator {
     return this.#condition.until(() => this.#own.size === 0, signal);
   }
 
-  /** `from` has given its share for the request `id` in the attempt `name`. */
+  /** `from` has given its partial signature for the request `id` in the attempt `name`. */
   given(from: PartyName, id: string, name: Uint8Array): void {
     const own = this.#own.get(id);
     if (own?.hasEnded !== false || own.request.operation.name !== 'sign') return;
@@ -289,7 +289,7 @@ export class Initiator {
       own.end(alreadyDone());
       return;
     }
-    if (logged.hasBegun && !own.isReleased) throw cutOffAfterShare();
+    if (logged.hasBegun && !own.isReleased) throw cutOffAfterPartial();
     if (logged.isApproved && !logged.hasBegun)
       record({ event: 'proposed', id, quorum: facts.quorum, receivers: facts.receivers });
     const rejection = this.#context.statements.restore(logged);
@@ -381,7 +381,7 @@ export class Initiator {
         const isOfAttempt = own.ending === undefined;
         const culprits =
           isOfAttempt || own.ending?.state === 'expired' ? this.#chooser.blame(own, error, isOfAttempt) : [];
-        // Without this party's share there is no signature. Once it has left, another quorum could make a second one.
+        // Without this party's partial signature there is no signature. Once it has left, another quorum could make a second one.
         if (own.isReleased || !isOfAttempt || culprits.length === 0) throw error;
         for (const peer of culprits) this.#chooser.withhold(own, peer, { error });
         this.#chooser.consider(own);
@@ -447,7 +447,7 @@ export class Initiator {
   }
 }
 
-const cutOffAfterShare = (): MpcError =>
+const cutOffAfterPartial = (): MpcError =>
   new MpcError(
     'UNDECIDED',
     'the daemon ended after it had given its share of the signature, which is not stored',

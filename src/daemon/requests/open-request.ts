@@ -26,7 +26,7 @@ import {
 import type { AnyRequest } from './validate-request.js';
 
 /** This party's partial signature for a durable request. A `given` one is stored, too, and may have left. */
-export type PartialSignature = 'none' | 'stored' | 'given';
+export type PartialSignatureState = 'none' | 'stored' | 'given';
 
 const NOBODY: readonly PartyName[] = [];
 
@@ -37,7 +37,7 @@ export class OpenRequest {
   readonly #over = new AbortController();
   #step: Step;
   #lasts = false;
-  #partialSignature: PartialSignature = 'none';
+  #partialSignature: PartialSignatureState = 'none';
   #hasCommitRecord = false;
   #ending: Ending | undefined;
   #attemptNumber = 0;
@@ -60,7 +60,7 @@ export class OpenRequest {
     return this.#lasts;
   }
 
-  get partialSignature(): PartialSignature {
+  get partialSignature(): PartialSignatureState {
     return this.#partialSignature;
   }
 
@@ -131,7 +131,7 @@ export class OpenRequest {
     this.#hasCommitRecord ||= isCommitted && !hasBegun;
   }
 
-  storePartialSignature(state: Exclude<PartialSignature, 'none'>): void {
+  storePartialSignature(state: Exclude<PartialSignatureState, 'none'>): void {
     invariant(
       this.#partialSignature !== 'given' || state === 'given',
       'a second partial signature was stored',
@@ -259,7 +259,7 @@ export class Batch implements Disposable {
     this.#ending.abort(reason);
   }
 
-  /** One of the requests has ended. The others run again without it, or go on if shares may have left. */
+  /** One of the requests has ended. The others run again without it, or go on if partial signatures may have left. */
   left(reason: MpcError): void {
     if (this.#requests.every(({ signal }) => signal.aborted)) this.abort(reason);
     else if (this.#requests.every(({ step }) => step === this.#step)) this.abort(anotherEnded());

@@ -355,7 +355,7 @@ export class Participant implements Disposable {
       signal.throwIfAborted();
       open.decoded(valid);
       recordFacts(this.#context, valid);
-      // The stored share says with which quorum it can be sent again.
+      // The stored partial signature says with which quorum it can be sent again.
       if (open.isReleased) return this.#approved(open, true);
       if (this.#rejectsAsSuccessor(open)) return;
       if (this.#keepsApproval(open)) return this.#approved(open, false);

@@ -201,7 +201,7 @@ export class PeerAnswers {
 
   /** These lasting requests are open at `from`, which may have missed their ends. */
   pending(from: PartyName, { ids }: ControlBody<'pending'>): void {
-    const { self, audit, post, shares } = this.#context;
+    const { self, audit, post, partials } = this.#context;
     for (const bytes of ids) {
       const id = toHex(bytes);
       // An open request is sent again, perhaps when it has been resumed. Its end goes to every holder.
@@ -209,7 +209,7 @@ export class PeerAnswers {
       const end = audit.begun(self).endOf(id);
       const state = end === undefined ? 'failed' : STATES[end];
       const told = { id: bytes, state, code: '', reason: `it ended while ${from} was away` };
-      const parties = shares.lastQuorumOf(id);
+      const parties = partials.lastQuorumOf(id);
       post(from, 'end', parties === undefined ? told : { ...told, parties });
     }
   }

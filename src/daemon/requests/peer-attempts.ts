@@ -66,10 +66,10 @@ export class PeerAttempts {
     if (wasWanted && !open.isRunning) this.#context.locks.of(facts.key).release(id);
   }
 
-  /** Tells `from` in which attempt this party has given its share for the open request `id`. Returns whether it can send one again. */
+  /** Tells `from` in which attempt this party has given its partial signature for the open request `id`. Returns whether it can send one again. */
   tellGiven(from: PartyName, id: string): boolean {
-    const { shares, post } = this.#context;
-    const stored = shares.attemptOf(id);
+    const { partials, post } = this.#context;
+    const stored = partials.attemptOf(id);
     if (stored?.isGiven) post(from, 'given', { id: fromHex(id)!, presignature: stored.name });
     return stored?.isGiven === true;
   }
@@ -154,7 +154,7 @@ export class PeerAttempts {
       // Whatever the initiator says later, its users must learn that somebody may have the signatures.
       const unstored = batch.filter((open) => open.partialSignature !== 'given');
       if (error.code === 'UNDECIDED') for (const open of unstored) this.#requests.fail(open, error);
-      // The initiator learns whether a session with the stored shares can do better.
+      // The initiator learns whether a session with the stored partial signatures can do better.
       throw unstored.length < batch.length ? causeOf(error) : error;
     } finally {
       running[Symbol.dispose]();

@@ -190,14 +190,14 @@ export class PeerRequests {
     }
   }
 
-  /** Ends a request that was kept open to send its stored share again. */
+  /** Ends a request that was kept open to send its stored partial signature again. */
   #closeGiven(open: PeerRequest, error: MpcError): void {
-    const event = this.#context.shares.endRecord(open.request.id, open.reportedEnd, error);
+    const event = this.#context.partials.endRecord(open.request.id, open.reportedEnd, error);
     if (event.event === 'done') this.close(open, 'done', event);
     else this.close(open, 'undecided', event, unfinished(error));
   }
 
-  /** Whether the initiator's word can be true that others have carried out the request, or have given out their shares. */
+  /** Whether the initiator's word can be true that others have carried out the request, or have given out their partial signatures. */
   #wasNotNeeded({ request, valid }: PeerRequest, { state, parties }: ControlBody<'end'>): boolean {
     const { self } = this.#context;
     const { operation, facts } = request;

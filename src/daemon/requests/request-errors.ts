@@ -59,7 +59,7 @@ export const tooLong = (): MpcError =>
 export const oldCopyHint = (initiator: PartyName, peer: PartyName): string =>
   `see the audit log of ${peer}; the state folder of ${initiator} may be an old copy`;
 
-/** The end of a resumed signing for which `peer` has given a share that the initiator does not know of. */
+/** The end of a resumed signing for which `peer` has given a partial signature that the initiator does not know of. */
 export const mayBeSigned = ({ from }: { readonly from: PartyName }, peer: PartyName): Ending => ({
   error: new MpcError('UNDECIDED', `${peer} says that the request may be signed already`, {
     hint: oldCopyHint(from, peer),
@@ -67,7 +67,7 @@ export const mayBeSigned = ({ from }: { readonly from: PartyName }, peer: PartyN
   state: 'undecided',
 });
 
-/** The error for a signing that `failure` ends after this party has given its share. */
+/** The error for a signing that `failure` ends after this party has given its partial signature. */
 export const unfinished = (failure: MpcError): MpcError =>
   failure.code === 'UNDECIDED'
     ? failure

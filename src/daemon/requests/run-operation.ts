@@ -46,13 +46,13 @@ export interface Attempt {
 
 /**
  * Takes part in what `requests` ask for, all in one session, and records each if it ends well. Returns their outcomes. A peer's
- * request whose share is stored stays open: its initiator may have to ask for the share again.
+ * request whose partial signature is stored stays open: its initiator may have to ask for the partial signature again.
  */
 export async function runOperation(
   context: Pick<
     DaemonContext,
     | ('record' | 'synced' | 'running' | 'self' | 'during' | 'keys' | 'backups' | 'policyApprovals')
-    | ('identity' | 'cluster' | 'store' | 'clock' | 'emit' | 'shares' | 'statements' | 'sync')
+    | ('identity' | 'cluster' | 'store' | 'clock' | 'emit' | 'partials' | 'statements' | 'sync')
   >,
   requests: readonly ValidRequest[],
   {
@@ -112,8 +112,8 @@ export async function runOperation(
         presignatures: presignatures.length > 0 ? presignatures : undefined,
         presigned,
         gate: (signing) => gate.pass(signing),
-        keeperOf: (shares) => gate.shares.keeperOf(shares, signal),
-        stored: gate.shares.stored,
+        keeperOf: (partials) => gate.partials.keeperOf(partials, signal),
+        stored: gate.partials.stored,
         emit,
         clock: context.clock,
         backupTarget,
@@ -132,7 +132,7 @@ export async function runOperation(
     const signatures = outcome.signatures && partsOf(requests, outcome.signatures);
     return requests.map((request, i) => {
       const own = { ...outcome, signatures: signatures?.[i] };
-      if (request.from !== self && gate.shares.isGiven(request.id)) return own;
+      if (request.from !== self && gate.partials.isGiven(request.id)) return own;
       done(i, own);
       record(doneRecord(request.id, own));
       return own;

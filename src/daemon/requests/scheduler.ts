@@ -1,7 +1,7 @@
 /**
  * The scheduler decides when the approved requests of this party run. Signings for the same signers share a session. An operation
- * that needs its key alone has all participants reserve the key first. A failed attempt is repeated while no share has left,
- * or is finished with its stored shares.
+ * that needs its key alone has all participants reserve the key first. A failed attempt is repeated while no partial signature has left,
+ * or is finished with its stored partial signatures.
  */
 import { pause } from '../../core/clock.js';
 import { Condition, Semaphore } from '../../core/condition.js';
@@ -132,7 +132,7 @@ export class Scheduler {
       try {
         return await this.#attempt(own);
       } catch (error) {
-        // A party that has given out its share of a signature makes no other one.
+        // A party that has given out its partial signature makes no other one.
         if (own.isReleased && own.partialSignature !== 'given') throw error;
         if (own.ending !== undefined) throw own.ending.error;
         if (own.attempts >= MAX_ATTEMPTS) {
@@ -211,7 +211,7 @@ export class Scheduler {
   }
 
   #queueOf({ request, mode, lasts }: OwnRequest): Queue {
-    // The other requests need not wait until the shares of lasting ones are on the disk.
+    // The other requests need not wait until the partial signatures of lasting ones are on the disk.
     const name = `${sessionKindOf(request)} ${mode} ${lasts}`;
     const known = this.#queues.get(name);
     if (known !== undefined) return known;

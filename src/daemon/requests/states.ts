@@ -14,7 +14,7 @@ export type RequestState = (typeof REQUEST_STATES)[number];
  * - `received`: a peer's request is not in the audit log yet;
  * - `deciding`: a peer's request is before this party's operator, program or policy;
  * - `reserving`: the participants reserve the key;
- * - `released`: this party's share of the signature may have left. A request waits again only to send a stored share again.
+ * - `released`: this party's partial signature may have left. A request waits again only to send a stored partial signature again.
  */
 export type Step = RequestState | 'received' | 'deciding' | 'reserving' | 'released';
 

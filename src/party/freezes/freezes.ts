@@ -79,7 +79,7 @@ export class Freezes {
     this.#proofs = proofs;
   }
 
-  /** Whether this party gives out no share of a signature with the key. */
+  /** Whether this party gives out no partial signature with the key. */
   isFrozen(key: string): boolean {
     return this.#operator.has(key) || this.#standing.has(key);
   }

@@ -6,8 +6,8 @@
 import type { PartyName } from '../../core/errors.js';
 import { invariant } from '../../core/errors.js';
 
-/** The shares of signatures that this party is about to give out. */
-export interface ShareFacts {
+/** The partial signatures that this party is about to give out. */
+export interface SigningFacts {
   readonly keyId: Uint8Array;
   readonly epoch: number;
   readonly quorum: readonly PartyName[];
@@ -18,7 +18,7 @@ export interface ShareFacts {
 }
 
 /** Resolves when this party may go on, and the record of that is on the disk. A signing names its partial signatures. */
-export type Gate = (signing?: ShareFacts) => Promise<void>;
+export type Gate = (signing?: SigningFacts) => Promise<void>;
 
 /** The gate for keys that never reach a disk. They have neither rules nor an audit log. */
 export const EPHEMERAL_GATE: Gate = () => Promise.resolve();

@@ -14,10 +14,10 @@ import type { Clock } from '../../core/clock.js';
 import type { PartyName } from '../../core/errors.js';
 import type { Signature } from '../../crypto/curve/ecdsa.js';
 import type { PartySignature } from '../../network/party-signature.js';
-import type { ShareKeeper } from '../../protocol/deliver-shares.js';
+import type { PartialKeeper } from '../../protocol/deliver-partials.js';
 import type { KeyShare, Sharing } from '../../protocol/key-share.js';
+import type { PartialSignature } from '../../protocol/partial-signature.js';
 import type { Presignature } from '../../protocol/presign.js';
-import type { SignatureShare } from '../../protocol/signature-share.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
 import type { AutoBackup } from '../backups/auto-backup.js';
 import type { BackupContext, BackupTarget, MadeBackupFile } from '../backups/stored-backup.js';
@@ -25,7 +25,7 @@ import type { PartyEvent } from '../events.js';
 import type { KeyRing, OperationContext } from '../key-ring.js';
 import type { PeerState } from '../quorum.js';
 import type { KeyKind } from '../session.js';
-import type { Gate, GatedRun, ShareFacts } from './gate.js';
+import type { Gate, GatedRun, SigningFacts } from './gate.js';
 
 /** A request is what all participants get from the initiator, and approve. */
 interface NamedRequest {
@@ -195,9 +195,9 @@ export interface SignInputs {
   readonly presignatures?: readonly Presignature[] | undefined;
   /** Called when the presignatures have been made that a signing needs. */
   readonly presigned?: (() => void) | undefined;
-  /** Gives the store for the shares with these facts. Only daemons have this function. */
-  readonly keeperOf?: ((facts: ShareFacts) => ShareKeeper<SignatureShare>) | undefined;
-  /** The shares of an earlier attempt. The run finishes that attempt, and makes no share. */
+  /** Gives the store for the partial signatures with these facts. Only daemons have this function. */
+  readonly keeperOf?: ((facts: SigningFacts) => PartialKeeper<PartialSignature>) | undefined;
+  /** The partial signatures of an earlier attempt. The run finishes that attempt, and makes no partial signature. */
   readonly stored?: StoredSigning | undefined;
 }
 
@@ -243,9 +243,9 @@ export interface RunContext
     KeygenInputs,
     PolicyInputs {}
 
-/** This party's shares of one attempt, one for each digest. */
-export interface StoredSigning extends ShareFacts {
-  readonly shares: readonly SignatureShare[];
+/** This party's partial signatures of one attempt, one for each digest. */
+export interface StoredSigning extends SigningFacts {
+  readonly partials: readonly PartialSignature[];
 }
 
 /** What a run returns, as far as the audit log records it. An operation may return more, for its result. */

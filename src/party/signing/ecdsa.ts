@@ -25,13 +25,18 @@ export const ecdsa: Scheme = {
       ? signAtOnce(context, asked)
       : signPrepared(context, context.presignatures, asked),
 
-  again(sharing, messages, { shares, presignatures }) {
+  again(sharing, messages, { partials, presignatures }) {
     const items = messages
       .flatMap(({ digests }) => digests)
       .map(({ digest, path }, b) => {
-        const share = shares[b]!;
-        invariant('w' in share, 'a stored share is of another scheme');
-        return { digest, publicKey: keyAt(sharing, path).publicKey, share, presignature: presignatures[b]! };
+        const partial = partials[b]!;
+        invariant('w' in partial, 'a stored share is of another scheme');
+        return {
+          digest,
+          publicKey: keyAt(sharing, path).publicKey,
+          partial,
+          presignature: presignatures[b]!,
+        };
       });
     return {
       rounds: signRounds(sharing.curve, items.length),

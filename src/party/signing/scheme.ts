@@ -7,11 +7,11 @@ import type { PartyName } from '../../core/errors.js';
 import { type DerivedKey, deriveKey, type Path } from '../../crypto/curve/derivation.js';
 import { messageDigest } from '../../crypto/curve/digest.js';
 import type { Signature } from '../../crypto/curve/ecdsa.js';
-import type { Delivery } from '../../protocol/deliver-shares.js';
+import type { Delivery } from '../../protocol/deliver-partials.js';
 import type { Sharing } from '../../protocol/key-share.js';
+import type { PartialSignature } from '../../protocol/partial-signature.js';
 import type { AnyRound, Run } from '../../protocol/session/run.js';
 import type { Descriptor } from '../../protocol/session/session.js';
-import type { SignatureShare } from '../../protocol/signature-share.js';
 import type {
   KeyContext,
   KeyOutcome,
@@ -38,17 +38,17 @@ export interface SignOutcome extends KeyOutcome {
 export interface Scheme {
   /** Whether a daemon can do most of the work before there is a message. */
   readonly hasPresignatures: boolean;
-  /** Makes new shares of the signatures. Receivers get the signatures, in the order of the messages. */
+  /** Makes new partial signatures. Receivers get the signatures, in the order of the messages. */
   sign(context: KeyContext & SignInputs, asked: Asked): Promise<SignOutcome>;
-  /** The session that sends the `stored` shares of these messages again. */
+  /** The session that sends the `stored` partial signatures of these messages again. */
   again(sharing: Sharing, messages: readonly ReadMessage[], stored: StoredSigning): SessionAgain;
 }
 
 export interface SessionAgain {
   readonly rounds: readonly AnyRound[];
-  /** What the signers must agree on, so that their shares fit. */
+  /** What the signers must agree on, so that their partial signatures fit. */
   readonly terms: Descriptor;
-  run(run: Run, delivery: Delivery<SignatureShare>): Promise<readonly Signature[] | undefined>;
+  run(run: Run, delivery: Delivery<PartialSignature>): Promise<readonly Signature[] | undefined>;
 }
 
 /** The stored key for the empty path, and else a derived one. */

@@ -54,11 +54,11 @@ export const schnorr: Scheme = {
     });
   },
 
-  again(sharing, messages, { shares, presignatures: names }) {
+  again(sharing, messages, { partials, presignatures: names }) {
     const items = itemsOf(sharing, messages).map((item, b) => {
-      const share = shares[b]!;
-      invariant('z' in share, 'a stored share is of another scheme');
-      return { ...item, share, name: names[b]! };
+      const partial = partials[b]!;
+      invariant('z' in partial, 'a stored share is of another scheme');
+      return { ...item, partial, name: names[b]! };
     });
     return {
       rounds: schnorrRoundsAgain(sharing.curve, items.length),

@@ -1,4 +1,4 @@
-/** The session that finishes a signing with stored shares (docs/security/protocol.md §8, Stored shares). */
+/** The session that finishes a signing with stored partial signatures (docs/security/protocol.md §8, Stored partial signatures). */
 import { toHex } from '../../core/bytes.js';
 import { refused } from '../operations/fields.js';
 import type { KeyContext, SignInputs, StoredSigning } from '../operations/operation.js';
@@ -7,9 +7,9 @@ import { inForce } from '../sharings.js';
 import { type Asked, type Scheme, type SignOutcome, signingTerms } from './scheme.js';
 
 /**
- * Finishes an earlier attempt with the shares that this party has stored in it. Throws `DISAGREEMENT` unless that attempt had
+ * Finishes an earlier attempt with the partial signatures that this party has stored in it. Throws `DISAGREEMENT` unless that attempt had
  * the quorum, the receivers and the digests of the request.
- * The shares need no share of the key, so they outlast a refresh.
+ * The partial signatures need no share of the key, so they outlast a refresh.
  */
 export async function signStored(
   { keys, session, name, gate, keeperOf, messages = [] }: KeyContext & SignInputs,

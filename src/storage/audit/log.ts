@@ -1,7 +1,7 @@
 /**
  * The audit log that a daemon writes, `audit.log` in the state folder: every request, decision and signature, in records
  * that are chained by their hashes (record.ts). One `sync` makes all records durable that were appended before. So the log
- * knows everything that happens: first it says that this party signs, then the share of the signature is sent.
+ * knows everything that happens: first it says that this party signs, then the partial signature is sent.
  *
  * Nothing is ever overwritten. A crash can tear only the last write (last-write.ts), and nothing was done because of it. A
  * file that is full is kept as `audit-DATE-N.log`, N being the number of its last record. The next one follows its last record, and begins with all
@@ -159,7 +159,7 @@ export class AuditLog implements Disposable {
     return this.#head;
   }
 
-  /** Requests of `from` that must never begin again: this party may have sent its share of the signature, or their end is final. */
+  /** Requests of `from` that must never begin again: this party may have sent its partial signature, or their end is final. */
   begun(from: PartyName): Pick<BegunRequests, 'has' | 'endOf' | 'forgotten' | 'rejections'> {
     return this.#requests.begun(from);
   }

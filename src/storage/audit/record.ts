@@ -176,7 +176,7 @@ export const recordSchema = z.discriminatedUnion('event', [
     ignored: parties.optional(),
     reason: reason.optional(),
   }),
-  /** This party is about to send its shares of the signatures. From here on the request counts as used. */
+  /** This party is about to send its partial signatures. From here on the request counts as used. */
   record('signing', {
     id,
     key,

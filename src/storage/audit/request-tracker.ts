@@ -68,7 +68,7 @@ export interface UnfinishedRequest {
   readonly lasts: boolean;
   /** The decisions of people on it. */
   readonly approvals: readonly AuditEventOf<'approval'>[];
-  /** Whether this party may have sent its share of the signature. */
+  /** Whether this party may have sent its partial signature. */
   readonly hasBegun: boolean;
   /** Whether this party has passed the gate, of any operation. */
   readonly isCommitted: boolean;

@@ -10,12 +10,12 @@ import { type Curve, curveByName, type Point } from '#src/crypto/curve/curve.js'
 import {
   bindingFactors,
   challengeOf,
-  isSignatureShare,
+  frostPartial,
+  isFrostPartial,
   MASK_BYTES,
   nonceOf,
   noncePoint,
   signatureBytes,
-  signatureShare,
   summandsOf,
 } from '#src/crypto/schnorr/frost.js';
 import { short, suiteOf } from '#src/crypto/schnorr/suites.js';
@@ -61,9 +61,9 @@ function signed(X: Point, M: Uint8Array, signers: readonly Signer[]) {
       rho: rhos[j]!,
       weight: curve.mod(c * g * lambdas.get(`p${id}`)!),
     };
-    const z = signatureShare(R, statement, [d, e], [7n, x - 7n]);
-    assert.ok(isSignatureShare(z, R, statement));
-    assert.ok(!isSignatureShare(z + 1n, R, statement));
+    const z = frostPartial(R, statement, [d, e], [7n, x - 7n]);
+    assert.ok(isFrostPartial(z, R, statement));
+    assert.ok(!isFrostPartial(z + 1n, R, statement));
     return z;
   });
   const signature = signatureBytes(

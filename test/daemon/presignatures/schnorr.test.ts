@@ -5,7 +5,7 @@ import { after, test } from 'node:test';
 import { randomBytes } from '#src/core/bytes.js';
 import { decodeControl } from '#src/daemon/control-messages.js';
 import { recordsOf } from '../../support/daemons/daemons.js';
-import { nameOf, PaymentsWithKey, sends } from '../../support/daemons/stored-shares.js';
+import { nameOf, PaymentsWithKey, sends } from '../../support/daemons/stored-partials.js';
 import { until } from '../../support/until.js';
 
 const PARTIES = ['alice', 'bob'];

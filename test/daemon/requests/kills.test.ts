@@ -11,7 +11,7 @@ import {
   PaymentsWithKey,
   type Sent,
   SHARE,
-} from '../../support/daemons/stored-shares.js';
+} from '../../support/daemons/stored-partials.js';
 import { count, either } from '../../support/torture.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];

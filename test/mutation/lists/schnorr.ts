@@ -70,7 +70,7 @@ export const mutants: readonly Mutant[] = [
     name: '`ready` leaves before the share is stored',
     ...session,
     edits: [['(await storing)', 'true']],
-    named: 'stored shares finish a session',
+    named: 'stored partial signatures finish a session',
   },
   {
     name: 'the signatures are not verified',
@@ -103,10 +103,10 @@ export const mutants: readonly Mutant[] = [
     named: 'signers with other messages',
   },
   {
-    name: 'stored shares of two sessions meet',
+    name: 'stored partial signatures of two sessions meet',
     ...session,
     edits: [['toHex(name)]', "'']"]],
-    named: 'stored shares of two sessions',
+    named: 'stored partial signatures of two sessions',
   },
   {
     name: 'Ed25519 signs what is as long as a hash',

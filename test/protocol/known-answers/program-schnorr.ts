@@ -6,7 +6,7 @@ import { deriveKey } from '#src/crypto/curve/derivation.js';
 import { targetOf } from '#src/crypto/schnorr/target.js';
 import { makeKeyShare, makeSharing } from '#src/protocol/key-share.js';
 import {
-  type SchnorrShare,
+  type SchnorrPartial,
   schnorrDescriptor,
   schnorrRounds,
   signSchnorr,
@@ -56,7 +56,7 @@ export async function runSchnorr(
   });
 
   let names: readonly Uint8Array[] = [];
-  const kept = new Map<string, readonly SchnorrShare[]>();
+  const kept = new Map<string, readonly SchnorrPartial[]>();
   const { opening, results, sent, drawn } = await session(
     `${seed} sign`,
     quorum,

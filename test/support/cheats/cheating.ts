@@ -71,7 +71,7 @@ export const cheatingAs =
   (party: TestParty): Promise<T> =>
     act(party.self === CHEAT ? cheat(party) : party);
 
-/** What ended the session. A party whose shares of a signature had left it reports that as the cause of its error. */
+/** What ended the session. A party whose partial signatures had left it reports that as the cause of its error. */
 export const failureOf = (error: MpcError): MpcError =>
   error.code === 'UNDECIDED' ? (error.cause as MpcError) : error;
 

@@ -35,7 +35,7 @@ import { folderOnDisk } from '#src/storage/files/folder.js';
 import { growingFolderOnDisk } from '#src/storage/files/growing-folder.js';
 import { Journal } from '#src/storage/journal/journal.js';
 import type { Keystore } from '#src/storage/keystore/keystore.js';
-import type { ShareFacts } from '../../../src/party/operations/gate.js';
+import type { SigningFacts } from '../../../src/party/operations/gate.js';
 import { type Intercept, MemoryCluster, testParty, valuesOf } from '../protocol/memory-network.js';
 import { assertSignature } from '../protocol/signatures.js';
 import { settled } from '../settled.js';
@@ -311,7 +311,7 @@ export const nobody = (signal: AbortSignal = new AbortController().signal): Call
 });
 
 /** What a signing tells before it gives out this party's shares, for tests that put something else in its place. */
-export const shareFacts = ({ keyId }: Sharing, { quorum, receivers }: SignRequest): ShareFacts => ({
+export const shareFacts = ({ keyId }: Sharing, { quorum, receivers }: SignRequest): SigningFacts => ({
   ...{ keyId, epoch: 0, quorum, receivers },
   ...{ digests: [], presignatures: [] },
 });

@@ -4,11 +4,11 @@ import type { PartyName } from '#src/core/errors.js';
 import { messageDigest } from '#src/crypto/curve/digest.js';
 import type { Signature } from '#src/crypto/curve/ecdsa.js';
 import { targetOf } from '#src/crypto/schnorr/target.js';
-import type { Delivery } from '#src/protocol/deliver-shares.js';
+import type { Delivery } from '#src/protocol/deliver-partials.js';
 import type { KeyShare, Sharing } from '#src/protocol/key-share.js';
 import {
   type SchnorrItem,
-  type SchnorrShare,
+  type SchnorrPartial,
   schnorrDescriptor,
   schnorrRounds,
   signSchnorr,
@@ -27,7 +27,7 @@ export const signSchnorrAt = (
   party: TestParty,
   share: KeyShare,
   items: readonly SchnorrItem[],
-  delivery: Delivery<SchnorrShare> & { readonly named?: (names: readonly Uint8Array[]) => void },
+  delivery: Delivery<SchnorrPartial> & { readonly named?: (names: readonly Uint8Array[]) => void },
   parties: readonly PartyName[] = party.parties,
 ): Promise<readonly Signature[] | undefined> =>
   party.session(

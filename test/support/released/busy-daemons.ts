@@ -1,5 +1,5 @@
 /**
- * What daemons of a release leave behind in the middle of their work: journals with open requests and stored shares, freezes, history,
+ * What daemons of a release leave behind in the middle of their work: journals with open requests and stored partial signatures, freezes, history,
  * sums, an unfinished lot, and a recovered folder. test/fixtures/daemons-VERSION has it. release.ts has the keys and backups.
  */
 import assert from 'node:assert/strict';

@@ -5,7 +5,7 @@ import { storedGroupSchema } from '#src/approvals/replacements.js';
 import { earlierRejectionSchema } from '#src/daemon/history/earlier-rejections.js';
 import { keptSchema } from '#src/daemon/history/kept-requests.js';
 import { endedSchema, openSchema } from '#src/daemon/requests/lasting/store.js';
-import { entrySchema, givenUpSchema } from '#src/daemon/requests/stored-shares.js';
+import { entrySchema, givenUpSchema } from '#src/daemon/requests/stored-partials.js';
 import { relayedRejection } from '#src/daemon/statements/decisions.js';
 import { entrySchema as prohibitionEntry } from '#src/daemon/statements/prohibitions.js';
 import { labelsSchema } from '#src/service/clients/key-labels.js';

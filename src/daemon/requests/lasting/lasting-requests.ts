@@ -315,7 +315,7 @@ export class LastingRequests {
         this.#keepEnd(
           id,
           'undecided',
-          failedEnd(logged.hasBegun ? afterShare(error) : mayHaveTakenEffect(error)),
+          failedEnd(logged.hasBegun ? afterPartial(error) : mayHaveTakenEffect(error)),
         );
       else this.#keepEnd(id, state, failedEnd(error));
       this.#wake(id);
@@ -380,7 +380,7 @@ const failedEnd = (
   isByRules,
 });
 
-const afterShare = ({ message }: MpcError): MpcError =>
+const afterPartial = ({ message }: MpcError): MpcError =>
   new MpcError('UNDECIDED', `this party has given out its share of the signature, and then ${message}`, {
     hint: 'count the message as signed until you know that it is not',
   });

@@ -133,7 +133,7 @@ export class Resuming {
       backupTarget: backup && (() => newTarget(backup)),
       maker: owner !== undefined && content.operation === 'keygen' ? makerOf(owner) : undefined,
     };
-    // A share that has left may still give the signature. To give up would only make the request undecided.
+    // A partial signature that has left may still give the signature. To give up would only make the request undecided.
     if (timeout === undefined || context.audit.unfinished().get(id)?.hasBegun)
       return { content, caller, deadline: undefined };
     const error = (): MpcError => notDone(formatDuration(timeout), daemon.initiator.find(id), context);

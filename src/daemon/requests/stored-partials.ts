@@ -1,6 +1,6 @@
 /**
- * This party's shares of the signatures of lasting requests, sealed in the journal (docs/security/protocol.md §8, Stored shares). A request
- * has one stored share at most. The next attempt takes its place only while the audit log has no record `signing`.
+ * This party's partial signatures of lasting requests, sealed in the journal (docs/security/protocol.md §8, Stored partial signatures). A request
+ * has one stored partial signature at most. The next attempt takes its place only while the audit log has no record `signing`.
  */
 import { z } from 'zod';
 import { equalBytes, toHex } from '../../core/bytes.js';
@@ -13,7 +13,7 @@ import type { Signature } from '../../crypto/curve/ecdsa.js';
 import { CURVE_NAMES } from '../../crypto/curve/names.js';
 import type { StoredSigning } from '../../party/operations/operation.js';
 import { printId } from '../../protocol/key-share.js';
-import { fromStoredShare, storedShareField, toStoredShare } from '../../protocol/signature-share.js';
+import { fromStoredPartial, storedPartialField, toStoredPartial } from '../../protocol/partial-signature.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import type { Journal, Table } from '../../storage/journal/journal.js';
 import type { ControlBody } from '../control-messages.js';
@@ -28,28 +28,28 @@ export const entrySchema = z.strictObject({
   epoch: z.int(),
   quorum: parties,
   receivers: parties,
-  items: z.array(storedShareField({ digest: bytesField(32), presignature: bytesField(32) })),
-  /** The record `signing` is about these shares. A journal that is older than the audit log may have others. */
+  items: z.array(storedPartialField({ digest: bytesField(32), presignature: bytesField(32) })),
+  /** The record `signing` is about these partial signatures. A journal that is older than the audit log may have others. */
   isGiven: z.boolean(),
   /** At a receiver that is not the initiator: in their usual form, hex. */
   signatures: z.array(z.string()).optional(),
 });
 type Entry = z.output<typeof entrySchema>;
 
-/** What an initiator notes of a request whose stored share it has given up. */
+/** What an initiator notes of a request whose stored partial signature it has given up. */
 export const givenUpSchema = z.strictObject({
-  /** The names of these attempts. Peers may have given their one share in them. */
+  /** The names of these attempts. Peers may have given their one partial signature in them. */
   names: z.array(bytesField(32)),
-  /** The quorum of the last attempt that has stored a share. */
+  /** The quorum of the last attempt that has stored a partial signature. */
   quorum: parties,
 });
 
-/** An attempt whose shares are stored. */
+/** An attempt whose partial signatures are stored. */
 export interface StoredAttempt {
   /** The name of the first presignature of the request. */
   readonly name: Uint8Array;
   readonly quorum: readonly PartyName[];
-  /** Whether the share may have left this party. */
+  /** Whether the partial signature may have left this party. */
   readonly isGiven: boolean;
 }
 
@@ -59,12 +59,12 @@ interface Context extends Pick<Recording, 'audit' | 'synced'> {
   readonly clock: Clock;
 }
 
-export class StoredShares {
+export class StoredPartials {
   readonly #context: Context;
   readonly #entries: Table<Entry>;
   readonly #givenUp: Table<z.output<typeof givenUpSchema>>;
 
-  /** Erases the shares of requests that the last daemon has ended. */
+  /** Erases the partial signatures of requests that the last daemon has ended. */
   constructor(context: Context) {
     this.#context = context;
     this.#entries = context.journal.table('shares of signatures', entrySchema);
@@ -78,7 +78,7 @@ export class StoredShares {
     return entry && { name: nameOf(entry), quorum: entry.quorum, isGiven: this.#hasBegun(id) };
   }
 
-  /** The shares of that attempt. */
+  /** The partial signatures of that attempt. */
   signingOf(id: string): StoredSigning | undefined {
     const entry = this.#entryOf(id);
     if (entry === undefined) return undefined;
@@ -88,22 +88,22 @@ export class StoredShares {
       ...{ keyId, epoch, quorum, receivers },
       digests: items.map(({ digest }) => digest),
       presignatures: items.map(({ presignature }) => presignature),
-      shares: items.map((item) => fromStoredShare(curve, item)),
+      partials: items.map((item) => fromStoredPartial(curve, item)),
     };
   }
 
-  /** Stores the shares of an attempt. With `isGiven`, the record `signing` comes next. */
+  /** Stores the partial signatures of an attempt. With `isGiven`, the record `signing` comes next. */
   put(id: string, signing: StoredSigning, isGiven: boolean): void {
     invariant(!this.#hasBegun(id), 'a second share of a signature was made for one request');
-    const { keyId, epoch, digests, presignatures, shares } = signing;
+    const { keyId, epoch, digests, presignatures, partials } = signing;
     const quorum = [...signing.quorum];
     if (!isGiven && this.#isOwn(id)) this.#noteGivenUp(id, quorum);
-    const items = shares.map((share, b) => ({
+    const items = partials.map((partial, b) => ({
       digest: digests[b]!,
       presignature: presignatures[b]!,
-      ...toStoredShare(share),
+      ...toStoredPartial(partial),
     }));
-    const curve = shares[0]!.R.curve.name;
+    const curve = partials[0]!.R.curve.name;
     this.#entries.put(id, { curve, keyId, epoch, quorum, receivers: [...signing.receivers], items, isGiven });
   }
 
@@ -114,7 +114,7 @@ export class StoredShares {
       this.#entries.put(id, { ...entry, signatures: signatures.map(({ bytes }) => toHex(bytes)) });
   }
 
-  /** Erases a share that has not left this party: no signature can come of its attempt any more. */
+  /** Erases a partial signature that has not left this party: no signature can come of its attempt any more. */
   giveUp(id: string): void {
     if (this.#isOwn(id)) this.#noteGivenUp(id, []);
     this.#entries.delete(id);
@@ -125,14 +125,14 @@ export class StoredShares {
     return this.#givenUp.getIfIntact(id)?.names.some((each) => equalBytes(each, name)) === true;
   }
 
-  /** The quorum of the last attempt at this party's request `id`, if other parties may have given shares in an earlier one. */
+  /** The quorum of the last attempt at this party's request `id`, if other parties may have given partial signatures in an earlier one. */
   lastQuorumOf(id: string): PartyName[] | undefined {
     const quorum = this.#givenUp.getIfIntact(id)?.quorum;
     return quorum?.length ? quorum : undefined;
   }
 
   /**
-   * The last record of a peer's request whose share has left this party. The request is done if this party has the signatures,
+   * The last record of a peer's request whose partial signature has left this party. The request is done if this party has the signatures,
    * or if the initiator has `told` that this party's quorum has signed.
    */
   endRecord(id: string, told: ControlBody<'end'> | undefined, error: MpcError): AuditEvent {
@@ -150,7 +150,7 @@ export class StoredShares {
     return failureRecord(id, error, 'undecided');
   }
 
-  /** Erases the share of a request once the record of its end is on the disk. */
+  /** Erases the partial signature of a request once the record of its end is on the disk. */
   recorded(event: AuditEvent): void {
     if (!('id' in event) || !this.#entries.has(event.id) || this.#isOpen(event.id)) return;
     // A journal that fails ends the daemon.
@@ -176,7 +176,7 @@ export class StoredShares {
     if (names.length > 0) this.#givenUp.put(id, { names, quorum }, until);
   }
 
-  /** A damaged value counts as missing. Then nothing is sent again, and the audit log still forbids a second share. */
+  /** A damaged value counts as missing. Then nothing is sent again, and the audit log still forbids a second partial signature. */
   #entryOf(id: string): Entry | undefined {
     const entry = this.#isOpen(id) ? this.#entries.getIfIntact(id) : undefined;
     return entry?.isGiven || !this.#hasBegun(id) ? entry : undefined;

@@ -1,12 +1,12 @@
-/** Stored shares of the signatures of lasting requests. */
+/** Stored partial signatures of lasting requests. */
 import type { Mutant } from '../mutant.js';
 
-const test = 'daemon/requests/stored-shares';
+const test = 'daemon/requests/stored-partials';
 
 export const mutants: readonly Mutant[] = [
   {
     name: '`ready` leaves before the share is on the disk',
-    file: 'daemon/requests/attempt-shares',
+    file: 'daemon/requests/attempt-partials',
     edits: [['this.#context.synced().then(', 'Promise.resolve().then(']],
     test,
     named: 'on the disk before',
@@ -41,15 +41,15 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'an older journal gives another share than the log names',
-    file: 'daemon/requests/stored-shares',
+    file: 'daemon/requests/stored-partials',
     edits: [['entry?.isGiven || !this.#hasBegun(id)', 'true']],
     test,
     named: 'a stored share fits only',
   },
   {
-    name: 'signers need not agree on the nonce points of stored shares',
+    name: 'signers need not agree on the nonce points of stored partial signatures',
     file: 'protocol/sign',
-    edits: [['[`nonce point ${b + 1}`, toHex(item.share.R.toBytes())],', '']],
+    edits: [['[`nonce point ${b + 1}`, toHex(item.partial.R.toBytes())],', '']],
     test,
     named: 'of different nonce points',
   },
@@ -77,13 +77,13 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'an old image goes on although a peer has given a share',
     file: 'daemon/requests/cut-off-attempts',
-    edits: [['own.caller.isResumed && !shares.isGivenUp(id, name)', 'false']],
+    edits: [['own.caller.isResumed && !partials.isGivenUp(id, name)', 'false']],
     test,
     named: 'an image of the initiator from before',
   },
   {
     name: 'a signer takes the signature of another quorum for its own',
-    file: 'daemon/requests/stored-shares',
+    file: 'daemon/requests/stored-partials',
     edits: [['&& signers?.join() === entry?.quorum.join()', '']],
     test,
     named: 'another quorum signs when',
@@ -91,7 +91,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a share that can be sent again is not counted',
     file: 'daemon/requests/gate',
-    edits: [['(id) => this.shares.isGiven(id)', '']],
+    edits: [['(id) => this.partials.isGiven(id)', '']],
     test,
     named: 'both kinds of requests',
   },
@@ -103,9 +103,9 @@ export const mutants: readonly Mutant[] = [
     named: 'between its sum and its record',
   },
   {
-    name: 'stored shares are never erased',
+    name: 'stored partial signatures are never erased',
     file: 'daemon/assemble',
-    edits: [['shares.recorded(event);', '']],
+    edits: [['partials.recorded(event);', '']],
     test,
     named: 'a wrong share fails',
   },

@@ -1,25 +1,25 @@
-/** Stores the shares of one session, for those of its requests that last. A session may serve other requests, too. */
+/** Stores the partial signatures of one session, for those of its requests that last. A session may serve other requests, too. */
 import { invariant, MpcError } from '../../core/errors.js';
-import type { ShareFacts } from '../../party/operations/gate.js';
+import type { SigningFacts } from '../../party/operations/gate.js';
 import type { StoredSigning } from '../../party/operations/operation.js';
-import type { ShareKeeper } from '../../protocol/deliver-shares.js';
-import type { SignatureShare } from '../../protocol/signature-share.js';
+import type { PartialKeeper } from '../../protocol/deliver-partials.js';
+import type { PartialSignature } from '../../protocol/partial-signature.js';
 import type { DaemonContext } from '../context.js';
 import type { OpenRequest } from './open-request.js';
 import { partsOf, type ValidRequest } from './validate-request.js';
 
-type Context = Pick<DaemonContext, 'self' | 'shares' | 'synced' | 'sync'>;
+type Context = Pick<DaemonContext, 'self' | 'partials' | 'synced' | 'sync'>;
 
-export class AttemptShares {
-  /** The shares of an earlier attempt, where the session finishes one. */
+export class AttemptPartials {
+  /** The partial signatures of an earlier attempt, where the session finishes one. */
   readonly stored: StoredSigning | undefined;
   readonly #context: Context;
   readonly #requests: readonly ValidRequest[];
   readonly #owners: readonly OpenRequest[];
-  /** The shares of all requests, once there are such. */
+  /** The partial signatures of all requests, once there are such. */
   #signing: StoredSigning | undefined;
 
-  /** `owners` are the open `requests`, in the same order. With `isAgain`, throws `DISAGREEMENT` unless a share is stored. */
+  /** `owners` are the open `requests`, in the same order. With `isAgain`, throws `DISAGREEMENT` unless a partial signature is stored. */
   constructor(
     context: Context,
     requests: readonly ValidRequest[],
@@ -30,68 +30,73 @@ export class AttemptShares {
     this.#requests = requests;
     this.#owners = owners;
     if (!isAgain) return;
-    this.stored = requests.length === 1 ? context.shares.signingOf(requests[0]!.id) : undefined;
+    this.stored = requests.length === 1 ? context.partials.signingOf(requests[0]!.id) : undefined;
     if (this.stored === undefined)
       throw new MpcError('DISAGREEMENT', `${context.self} has no stored share of the signature`);
     this.#signing = this.stored;
   }
 
   /** `signal` ends the session. */
-  keeperOf(facts: ShareFacts, signal: AbortSignal): ShareKeeper<SignatureShare> {
+  keeperOf(facts: SigningFacts, signal: AbortSignal): PartialKeeper<PartialSignature> {
     return {
-      made: (shares) => {
+      made: (partials) => {
         // A session that has ended must not take the place of an earlier one.
         signal.throwIfAborted();
-        this.#signing = { ...facts, shares };
+        this.#signing = { ...facts, partials };
         const count = this.#put('stored');
         return count === 0 ? undefined : this.#context.synced().then(() => count === this.#owners.length);
       },
       signed: (signatures) => {
-        const { self, shares, synced } = this.#context;
+        const { self, partials, synced } = this.#context;
         // The initiator stores its result itself, and asks again if it is killed before that.
         if (this.#requests[0]!.from === self || !this.#owners.some(isGiven)) return undefined;
         for (const [i, part] of partsOf(this.#requests, signatures).entries())
-          if (isGiven(this.#owners[i]!)) shares.putSignatures(this.#requests[i]!.id, part);
+          if (isGiven(this.#owners[i]!)) partials.putSignatures(this.#requests[i]!.id, part);
         return synced();
       },
     };
   }
 
-  /** Marks the shares as given. Call it just before the records `signing`. */
+  /** Marks the partial signatures as given. Call it just before the records `signing`. */
   give(): void {
     this.#put('given');
   }
 
-  /** Whether the request `id` can send its share again. Its amount must stay counted then. */
+  /** Whether the request `id` can send its partial signature again. Its amount must stay counted then. */
   isGiven(id: string): boolean {
     return this.#owners.some((owner, i) => isGiven(owner) && this.#requests[i]!.id === id);
   }
 
-  /** Erases the given shares, durably. They have not left this party, and a share of another signer is wrong. */
+  /** Erases the given partial signatures, durably. They have not left this party, and a partial signature of another signer is wrong. */
   erase(): void {
-    const { shares, sync } = this.#context;
+    const { partials, sync } = this.#context;
     if (!this.#owners.some(isGiven)) return;
     for (const [i, owner] of this.#owners.entries()) {
-      if (isGiven(owner)) shares.giveUp(this.#requests[i]!.id);
+      if (isGiven(owner)) partials.giveUp(this.#requests[i]!.id);
       owner.dropPartialSignature();
     }
     sync();
   }
 
-  /** Stores the shares of the requests that last by now. Returns how many these are. */
-  #put(share: 'stored' | 'given'): number {
+  /** Stores the partial signatures of the requests that last by now. Returns how many these are. */
+  #put(partial: 'stored' | 'given'): number {
     const count = this.#owners.filter(({ lasts }) => lasts).length;
     if (count === 0) return 0;
     const signing = this.#signing;
     invariant(signing !== undefined, 'shares were given before they were made');
     const digests = partsOf(this.#requests, signing.digests);
     const presignatures = partsOf(this.#requests, signing.presignatures);
-    const shares = partsOf(this.#requests, signing.shares);
+    const partials = partsOf(this.#requests, signing.partials);
     for (const [i, owner] of this.#owners.entries()) {
       if (!owner.lasts) continue;
-      const own = { ...signing, digests: digests[i]!, presignatures: presignatures[i]!, shares: shares[i]! };
-      this.#context.shares.put(this.#requests[i]!.id, own, share === 'given');
-      owner.storePartialSignature(share);
+      const own = {
+        ...signing,
+        digests: digests[i]!,
+        presignatures: presignatures[i]!,
+        partials: partials[i]!,
+      };
+      this.#context.partials.put(this.#requests[i]!.id, own, partial === 'given');
+      owner.storePartialSignature(partial);
     }
     return count;
   }

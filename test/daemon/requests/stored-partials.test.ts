@@ -1,4 +1,4 @@
-/** What becomes of the stored shares of a lasting signing when its attempt cannot simply be finished. */
+/** What becomes of the stored partial signatures of a lasting signing when its attempt cannot simply be finished. */
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { copyFileSync, readdirSync, rmSync } from 'node:fs';
@@ -23,7 +23,7 @@ import {
   REQUEST_MILLIS,
   SHARE,
   sends,
-} from '../../support/daemons/stored-shares.js';
+} from '../../support/daemons/stored-partials.js';
 import { garbled } from '../../support/protocol/memory-network.js';
 import { copyFolder } from '../../support/storage/copy-folder.js';
 import { either } from '../../support/torture.js';
@@ -238,7 +238,7 @@ onKeys(
 );
 
 onKeys(
-  'signers whose stored shares are of different nonce points give none',
+  'signers whose stored partial signatures are of different nonce points give none',
   async (payments) => {
     const payment = await cutOff(payments, 'alice', 'alice', 'bob');
     const table = payments.tableAt('bob');
@@ -276,7 +276,7 @@ for (const stop of ['rejection', 'freeze'])
   });
 
 onKeys(
-  'stored shares outlast a refresh',
+  'stored partial signatures outlast a refresh',
   async (payments) => {
     const payment = await cutOff(payments, 'alice', 'bob');
     await payments.start('alice');

@@ -1,39 +1,39 @@
-/** The last two rounds of a signing session, which all schemes have in common (docs/security/protocol.md §8): the shares, and the answer. */
+/** The last two rounds of a signing session, which all schemes have in common (docs/security/protocol.md §8): the partial signatures, and the answer. */
 import { z } from 'zod';
 import { MpcError, type PartyName, throwIfAborted } from '../core/errors.js';
 import type { Signature } from '../crypto/curve/ecdsa.js';
 import { directRound, type PeerMap, type Round, type Run, toEach } from './session/run.js';
 
-/** The store of a party whose shares must outlast the session. Nothing leaves the party until a promise resolves. */
-export interface ShareKeeper<Share> {
+/** The store of a party whose partial signatures must outlast the session. Nothing leaves the party until a promise resolves. */
+export interface PartialKeeper<T> {
   /**
-   * Called with the new shares before `ready` leaves: so no signer's share leaves before all signers have stored theirs.
-   * Resolves to whether all of the shares are stored.
+   * Called with the new partial signatures before `ready` leaves: so no signer's partial signature leaves before all signers have stored theirs.
+   * Resolves to whether all of the partial signatures are stored.
    */
-  readonly made: (shares: readonly Share[]) => Promise<boolean> | undefined;
+  readonly made: (partials: readonly T[]) => Promise<boolean> | undefined;
   /** Called at a receiver, before the other signers hear that it has the signatures. */
   readonly signed: (signatures: readonly Signature[]) => Promise<void> | undefined;
 }
 
-export interface Delivery<Share> {
+export interface Delivery<T> {
   /** The parties that get the signatures: members of the quorum. */
   readonly receivers: readonly PartyName[];
   /**
-   * Called once for all items before this party's shares of the signatures leave it, or are used here if nobody else gets
+   * Called once for all items before this party's partial signatures leave it, or are used here if nobody else gets
    * them. They wait until it resolves. If it rejects, the session ends, and nobody has received anything.
    */
   readonly gate: () => Promise<void>;
-  readonly keeper?: ShareKeeper<Share> | undefined;
+  readonly keeper?: PartialKeeper<T> | undefined;
 }
 
 export const answerRound = (step: string): Round<never, { ok: true }> =>
   directRound({ step, name: 'answer', direct: z.strictObject({ ok: z.literal(true) }), maxBytes: 16 });
 
 /** What a scheme sends and does in these rounds. */
-export interface OwnShares<Message> {
+export interface OwnPartials<Message> {
   readonly rounds: { readonly partial: Round<never, Message>; readonly answer: Round<never, { ok: true }> };
   readonly message: Message;
-  /** Whether the shares outlast the session. */
+  /** Whether the partial signatures outlast the session. */
   readonly areStored: boolean;
   /** Makes the signatures at a receiver, of the messages of its peers. Throws unless all signatures are valid. */
   readonly assemble: (messages: PeerMap<Message>) => readonly Signature[] | Promise<readonly Signature[]>;
@@ -41,18 +41,18 @@ export interface OwnShares<Message> {
 
 /**
  * Returns the signatures to receivers, and `undefined` to the other signers once all receivers have answered that they have them.
- * Throws `UNDECIDED` when the session fails after this party's shares have left it: another receiver may have the signatures.
+ * Throws `UNDECIDED` when the session fails after this party's partial signatures have left it: another receiver may have the signatures.
  */
-export async function deliverShares<Message>(
+export async function deliverPartials<Message>(
   run: Run,
-  { rounds, message, areStored, assemble }: OwnShares<Message>,
+  { rounds, message, areStored, assemble }: OwnPartials<Message>,
   input: Delivery<never>,
 ): Promise<readonly Signature[] | undefined> {
   const { receivers } = input;
   const otherReceivers = receivers.filter((name) => name !== run.self);
   const isReceiver = receivers.includes(run.self);
 
-  // Stored shares that stay here count as used only when the others have come: until then this party can still sign with
+  // Stored partial signatures that stay here count as used only when the others have come: until then this party can still sign with
   // another quorum.
   const isUsedLate = areStored && otherReceivers.length === 0;
   if (!isUsedLate) await input.gate();
