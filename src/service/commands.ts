@@ -205,7 +205,7 @@ export async function runCommand<N extends CommandName>(
 ): Promise<CommandResult<N>> {
   const { order: schema }: { readonly order: z.ZodType } = COMMANDS[name];
   const parsed = parse(schema as z.ZodType<CommandOrder<N>>, order);
-  const readings = AFTER_READING.has(name) ? parts.daemon.participant.readings : undefined;
-  if (readings?.isEmpty === false) await readings.ended();
+  const pendingDecodes = AFTER_READING.has(name) ? parts.daemon.participant.pendingDecodes : undefined;
+  if (pendingDecodes?.isEmpty === false) await pendingDecodes.ended();
   return await HANDLERS[name](parts, parsed, user);
 }

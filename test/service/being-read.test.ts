@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import type { Clock } from '#src/core/clock.js';
-import { MAX_WAIT_MILLIS, Readings } from '#src/daemon/requests/readings.js';
+import { MAX_WAIT_MILLIS, PendingDecodes } from '#src/daemon/requests/pending-decodes.js';
 import { DaemonsWithKey, nobody, signContent, type TestDaemon } from '../support/daemons/daemons.js';
 import { handleLine } from '../support/daemons/orders.js';
 import { itemOf } from '../support/storage/stores.js';
@@ -22,7 +22,7 @@ test('a request that is being read is listed with its content, and can be approv
   // Others are served between two messages.
   const items = Array.from({ length: 12 }, (_, at) => itemOf(Buffer.from(`message ${at}`)));
   const signed = daemons.at('alice').daemon.ask(signContent(sharing, { items }), nobody());
-  while (bob.daemon.participant.readings.isEmpty) await setImmediate();
+  while (bob.daemon.participant.pendingDecodes.isEmpty) await setImmediate();
   const { id } = bob.daemon.participant.list()[0]!.request;
   const [listed] = await Promise.all([
     handleLine(parts, { do: 'requests' }, nobody()),
@@ -38,9 +38,9 @@ test('nobody waits long for a reading', async () => {
     timers.push([millis, act]);
     return { [Symbol.dispose]: () => {} };
   };
-  const readings = new Readings({ now: () => new Date(), millis: () => 0, after });
-  using _endless = readings.begin();
-  const ended = readings.ended();
+  const pendingDecodes = new PendingDecodes({ now: () => new Date(), millis: () => 0, after });
+  using _endless = pendingDecodes.begin();
+  const ended = pendingDecodes.ended();
   assert.equal(timers[0]![0], MAX_WAIT_MILLIS);
   timers[0]![1]();
   await ended;

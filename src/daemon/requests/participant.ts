@@ -28,7 +28,7 @@ import { expiryOf, isPastInDoubt, tooLateTo } from './open-request.js';
 import { PeerAttempts } from './peer-attempts.js';
 import type { ParticipantContext, PeerRequest } from './peer-request.js';
 import { PeerRequests, toldEnding } from './peer-requests.js';
-import { Readings } from './readings.js';
+import { PendingDecodes } from './pending-decodes.js';
 import { recordFacts } from './request-records.js';
 import { failedCheck, type Reviewed } from './reviews.js';
 import { alreadyDone } from './states.js';
@@ -57,7 +57,7 @@ export interface ParticipantOptions {
 export class Participant implements Disposable {
   readonly attempts: PeerAttempts;
   readonly dormant: DormantRequests;
-  readonly readings: Readings;
+  readonly pendingDecodes: PendingDecodes;
   readonly #context: ParticipantContext;
   readonly #options: ParticipantOptions;
   readonly #requests: PeerRequests;
@@ -76,7 +76,7 @@ export class Participant implements Disposable {
     });
     this.#cancellations = new UnloggedCancellations(context);
     this.dormant = new DormantRequests(context);
-    this.readings = new Readings(context.clock);
+    this.pendingDecodes = new PendingDecodes(context.clock);
   }
 
   list(): readonly PeerRequest[] {
@@ -421,7 +421,7 @@ export class Participant implements Disposable {
     using _place = await this.#requests.pacing.turnOf(request, signal);
     // The request may have ended since it got its place.
     signal.throwIfAborted();
-    using _reading = this.readings.begin();
+    using _decoding = this.pendingDecodes.begin();
     const isOpen = this.#context.audit.unfinished().has(request.id);
     this.#requests.record(open);
     if (open.attempts > MAX_ATTEMPTS) throw new MpcError('DISAGREEMENT', 'too many quorums were proposed');

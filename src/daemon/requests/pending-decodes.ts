@@ -1,10 +1,10 @@
-/** The requests of peers that this party is reading. The first message of a kind takes a moment, since its reader is loaded. */
+/** The requests of peers that this party is decoding. The first message of a type takes a moment, since its decoder is loaded. */
 import type { Clock } from '../../core/clock.js';
 
 /** A peer can send what takes long to read, and must not keep the operator from seeing and rejecting it. */
 export const MAX_WAIT_MILLIS = 2000;
 
-export class Readings {
+export class PendingDecodes {
   readonly #clock: Clock;
   readonly #running = new Set<Promise<void>>();
 
@@ -16,7 +16,7 @@ export class Readings {
     return this.#running.size === 0;
   }
 
-  /** A reading begins. It lasts until the result is disposed. */
+  /** A decode begins. It lasts until the result is disposed. */
   begin(): Disposable {
     let end = (): void => {};
     const running = new Promise<void>((resolve) => {
@@ -31,7 +31,7 @@ export class Readings {
     };
   }
 
-  /** Resolves when the present readings have ended, or have taken too long. */
+  /** Resolves when the pending decodes have ended, or have taken too long. */
   ended(): Promise<void> {
     return new Promise((resolve) => {
       const timer = this.#clock.after(MAX_WAIT_MILLIS, resolve);
