@@ -16,6 +16,7 @@ import { hash } from '../core/transcript.js';
 import { coefficients } from '../crypto/access/sharing.js';
 import type { Curve, Point } from '../crypto/curve/curve.js';
 import { pointField, scalarField } from '../crypto/curve/fields.js';
+import { MASK_BYTES, summandsOf } from '../crypto/curve/summands.js';
 import type { KeyShare } from './key-share.js';
 import {
   type Multiplication,
@@ -128,6 +129,17 @@ type Opening = MessageOf<ReturnType<typeof presignRounds>['open']>;
 const commitment = (sid: Uint8Array, party: PartyName, R: readonly Point[], blind: Uint8Array): Uint8Array =>
   hash('presign commit', [sid, party, R.map((point) => point.toBytes()), blind]);
 
+/**
+ * sk_i = λ_i·x_i + ζ_i, from the two summands of x_i. ζ_i joins the first product before the second does, so that no intermediate
+ * value is a multiple of x_i. Exported for `make timing`.
+ */
+export const additiveShare = (
+  curve: Curve,
+  lambda: bigint,
+  [first, second]: readonly [bigint, bigint],
+  zeta: bigint,
+): bigint => curve.mod(curve.mod(lambda * first + zeta) + lambda * second);
+
 /** Leaves out the peers without a value. */
 const present = <T>(values: PeerMap<T | undefined>): PeerMap<T> =>
   new Map([...values].filter((entry): entry is [PartyName, T] => entry[1] !== undefined));
@@ -164,8 +176,10 @@ export async function presign(run: Run, input: PresignInput, count = 1): Promise
 
   // Below, each value is an array with one element for each presignature b.
   const lambda_i = coefficients(curve, policy, run.parties).get(run.self)!;
-  const lambda_x = lambda_i * share.x.toBigint();
-  const sk_i = sids.map((sid) => curve.mod(lambda_x + zeroShare(run, setup.seeds, sid, curve.q)));
+  const summands = summandsOf(curve, share.x, run.random(MASK_BYTES));
+  const sk_i = sids.map((sid) =>
+    additiveShare(curve, lambda_i, summands, zeroShare(run, setup.seeds, sid, curve.q)),
+  );
 
   // Round 1
   const r_i = sids.map(() => curve.randomScalar(run.random));

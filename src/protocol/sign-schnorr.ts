@@ -12,17 +12,16 @@ import { coefficients } from '../crypto/access/sharing.js';
 import type { Curve, Point } from '../crypto/curve/curve.js';
 import type { Signature } from '../crypto/curve/ecdsa.js';
 import { pointField, scalarField } from '../crypto/curve/fields.js';
+import { MASK_BYTES, summandsOf } from '../crypto/curve/summands.js';
 import {
   bindingFactors,
   challengeOf,
   frostPartial,
   isFrostPartial,
-  MASK_BYTES,
   nonceOf,
   noncePoint,
   type PartialStatement,
   signatureBytes,
-  summandsOf,
 } from '../crypto/schnorr/frost.js';
 import { SchnorrSignature } from '../crypto/schnorr/signature.js';
 import { suiteOf } from '../crypto/schnorr/suites.js';

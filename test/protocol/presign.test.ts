@@ -70,6 +70,15 @@ test('every presignature of a batch has its own name, and all sign in one sessio
     assert.ok(verify(curve, publicKey, digests[b]!, der));
 });
 
+test('presigning never converts the key share to a BigInt', async (context) => {
+  const conversions = context.mock.method(Secret.prototype, 'toBigint').mock;
+  const outcomes = await runParties(parties, presign);
+  for (const party of parties) {
+    assert.equal(valueAt(outcomes, party).length, COUNT);
+    assert.ok(conversions.calls.every((call) => call.this !== states.get(party)!.share.x));
+  }
+});
+
 interface Opening {
   readonly echo: Uint8Array;
   readonly items: readonly Readonly<Record<'R' | 'pk', Point>>[];

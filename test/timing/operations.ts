@@ -4,15 +4,17 @@ import { randomInt } from 'node:crypto';
 import { modPow as bigintModPow } from 'bigint-crypto-utils';
 import { bytesToBigint, concatBytes, randomBytes, Secret } from '#src/core/bytes.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
+import { MASK_BYTES, summandsOf } from '#src/crypto/curve/summands.js';
 import { FixedBase } from '#src/crypto/math/modpow.js';
 import { securityLevel } from '#src/crypto/math/params.js';
 import { sampleUnit } from '#src/crypto/math/sample.js';
 import { decrypt, encrypt, scale } from '#src/crypto/paillier/cipher.js';
 import { PublicKey, verifiedPublicKey } from '#src/crypto/paillier/keys.js';
-import { frostPartial, MASK_BYTES, nonceOf, summandsOf } from '#src/crypto/schnorr/frost.js';
+import { frostPartial, nonceOf } from '#src/crypto/schnorr/frost.js';
 import { scalarBytes } from '#src/protocol/multiplication/multiplication.js';
 import * as ot from '#src/protocol/multiplication/ot-jobs.js';
 import * as paillier from '#src/protocol/multiplication/paillier-jobs.js';
+import { additiveShare } from '#src/protocol/presign.js';
 import type { Job } from '#src/protocol/session/run.js';
 import { partialSignature } from '#src/protocol/sign.js';
 import { pairKeys, receiverKept, senderKept } from '../support/protocol/ot.js';
@@ -126,6 +128,20 @@ function schnorrPartial(name: 'Ed25519' | 'BIP-340'): Operation {
   );
 }
 
+/** sk_i of a presignature by the key share: the summands and the share of zero are fresh each time. */
+function presigningShare(fixed: Uint8Array): Operation {
+  const lambda = curve.q / 3n;
+  return on(
+    scalar,
+    (bytes) => {
+      const x = Secret.own(bytes.slice());
+      const [mask, zeta] = [randomBytes(MASK_BYTES), curve.randomScalar(randomBytes)];
+      return () => additiveShare(curve, lambda, summandsOf(curve, x, Uint8Array.from(mask)), zeta);
+    },
+    fixed,
+  );
+}
+
 function paillierAnswer(): Operation {
   const party = (index: number) => {
     const own = testRingPedersen(index);
@@ -218,10 +234,12 @@ export const operations = (): Readonly<Record<string, Operation>> => ({
   ...multiples('P-256'),
   ...multiples('secp256k1'),
   ...powers(),
+  'key share in presigning': presigningShare(scalarBytes([curve.q / 11n])),
+  'short key share in presigning': presigningShare(shortScalar()),
   'partial signature': partial(),
   'the same with short secrets': partial(concatBytes(shortScalar(), shortScalar(), shortScalar())),
-  'share of a signature, Ed25519': schnorrPartial('Ed25519'),
-  'share of a signature, BIP-340': schnorrPartial('BIP-340'),
+  'partial signature, Ed25519': schnorrPartial('Ed25519'),
+  'partial signature, BIP-340': schnorrPartial('BIP-340'),
   'multiple of the base point, Ed25519': onNumber((k) => edwards.multiplyBase(k)),
   'G times a short secret, Ed25519': onNumber((k) => edwards.multiplyBase(k), shortScalar()),
   'answer of paillier by the inputs': paillierAnswer(),

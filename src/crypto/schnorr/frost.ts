@@ -1,5 +1,5 @@
 /** The arithmetic of FROST (RFC 9591 §4, §5), with the symbols of docs/security/protocol.md §8, Schnorr signatures. */
-import { bytesToBigint, concatBytes, type Secret } from '../../core/bytes.js';
+import { concatBytes, type Secret } from '../../core/bytes.js';
 import type { Curve, Point } from '../curve/curve.js';
 import { short, suiteOf } from './suites.js';
 
@@ -53,30 +53,8 @@ export interface Factors {
   readonly weight: bigint;
 }
 
-/** A mask is 128 bits longer than a share, so their sum tells nothing of the share. */
-export const MASK_BYTES = 48;
-
 /**
- * The share x as two summands, for a fresh random `mask`, which is wiped. The time of BigInt depends on its numbers, also when it
- * reads them. So the mask is added byte by byte, and BigInt never sees x.
- */
-export function summandsOf(curve: Curve, x: Secret, mask: Uint8Array): readonly [bigint, bigint] {
-  const sum = new Uint8Array(MASK_BYTES + 1);
-  sum.set(x.bytes, sum.length - x.bytes.length);
-  for (let k = MASK_BYTES, carry = 0; k >= 0; k -= 1) {
-    carry += sum[k]! + (k > 0 ? mask[k - 1]! : 0);
-    sum[k] = carry & 0xff;
-    carry >>>= 8;
-  }
-  try {
-    return [curve.mod(bytesToBigint(sum)), curve.mod(-bytesToBigint(mask))];
-  } finally {
-    for (const bytes of [sum, mask]) bytes.fill(0);
-  }
-}
-
-/**
- * z_i (§5.2), with the {@link summandsOf} x_i. The nonces hide the first summand before the second joins it: the plain sum of
+ * z_i (§5.2), with the two summands of x_i. The nonces hide the first summand before the second joins it: the plain sum of
  * the two products is a multiple of x_i again, and the time to reduce that would tell its size.
  */
 export function frostPartial(

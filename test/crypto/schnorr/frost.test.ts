@@ -7,16 +7,15 @@ import { bytesToBigint, fromHex, randomBytes, Secret, toHex } from '#src/core/by
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { coefficients } from '#src/crypto/access/sharing.js';
 import { type Curve, curveByName, type Point } from '#src/crypto/curve/curve.js';
+import { MASK_BYTES, summandsOf } from '#src/crypto/curve/summands.js';
 import {
   bindingFactors,
   challengeOf,
   frostPartial,
   isFrostPartial,
-  MASK_BYTES,
   nonceOf,
   noncePoint,
   signatureBytes,
-  summandsOf,
 } from '#src/crypto/schnorr/frost.js';
 import { short, suiteOf } from '#src/crypto/schnorr/suites.js';
 import { plainTarget, targetOf } from '#src/crypto/schnorr/target.js';

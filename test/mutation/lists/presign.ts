@@ -3,6 +3,13 @@ import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [
   {
+    name: 'the key share is converted to a BigInt',
+    file: 'protocol/presign',
+    edits: [['summandsOf(curve, share.x, run.random(MASK_BYTES))', '[share.x.toBigint(), 0n]']],
+    test: 'protocol/presign',
+    named: 'never converts the key share',
+  },
+  {
     name: 'one nonce r_i for the whole batch',
     file: 'protocol/presign',
     edits: [
@@ -36,7 +43,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'no zero share',
     file: 'protocol/presign',
-    edits: [['+ zeroShare(run, setup.seeds, sid, curve.q)', '']],
+    edits: [['zeroShare(run, setup.seeds, sid, curve.q)', '0n']],
     test: 'protocol/presign',
     named: 'no two presignatures share',
   },
