@@ -172,6 +172,7 @@ const IMPURE: readonly (readonly [what: string, word: RegExp, ...owners: string[
     'protocol/compute',
     // To blind a scalar: nothing that comes out depends on it.
     'crypto/curve/secp256k1.ts',
+    'crypto/curve/summands.ts',
   ],
 ];
 

@@ -16,7 +16,7 @@ import { hash } from '../core/transcript.js';
 import { coefficients } from '../crypto/access/sharing.js';
 import type { Curve, Point } from '../crypto/curve/curve.js';
 import { pointField, scalarField } from '../crypto/curve/fields.js';
-import { MASK_BYTES, summandsOf } from '../crypto/curve/summands.js';
+import { summandsOf } from '../crypto/curve/summands.js';
 import type { KeyShare } from './key-share.js';
 import {
   type Multiplication,
@@ -176,7 +176,7 @@ export async function presign(run: Run, input: PresignInput, count = 1): Promise
 
   // Below, each value is an array with one element for each presignature b.
   const lambda_i = coefficients(curve, policy, run.parties).get(run.self)!;
-  const summands = summandsOf(curve, share.x, run.random(MASK_BYTES));
+  const summands = summandsOf(curve, share.x);
   const sk_i = sids.map((sid) =>
     additiveShare(curve, lambda_i, summands, zeroShare(run, setup.seeds, sid, curve.q)),
   );

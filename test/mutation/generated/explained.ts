@@ -2,7 +2,7 @@
 
 const BY_REASON: Readonly<Record<string, readonly string[]>> = {
   'The case needs a hash with a chosen value, which has a probability near 2^-256.': [
-    'protocol/sign-schnorr makeShares: always false R.isIdentity',
+    'protocol/sign-schnorr makePartials: always false R.isIdentity',
     'protocol/sign rerandomise: always false R.isIdentity',
     'protocol/sign rerandomise: always false r === 0n',
     'protocol/backup/hpke derivePrivateKey: always true sk.some((byte) => byte !== 0)',

@@ -68,7 +68,7 @@ test('a sample depends on its seed, and not on the mutants outside it', () => {
 test('every explained mutant exists, as do those of the binding factor and the tests', () => {
   const names = new Set(all.map(({ name }) => name));
   const binding = ['K', 'M', 'commitments'].map(
-    (input) => `protocol/sign-schnorr makeShares: hash with constant ${input}`,
+    (input) => `protocol/sign-schnorr makePartials: hash with constant ${input}`,
   );
   assert.deepEqual(
     [...EXPLAINED.keys(), ...binding].filter((name) => !names.has(name)),

@@ -5,7 +5,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'the key share is converted to a BigInt',
     file: 'protocol/presign',
-    edits: [['summandsOf(curve, share.x, run.random(MASK_BYTES))', '[share.x.toBigint(), 0n]']],
+    edits: [['summandsOf(curve, share.x)', '[share.x.toBigint(), 0n]']],
     test: 'protocol/presign',
     named: 'never converts the key share',
   },
