@@ -6,6 +6,7 @@ import { test } from 'node:test';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { warningsOf } from '#src/approvals/warnings.js';
+import { allMutants } from './mutation/mutant.js';
 import { policyFile } from './support/approvals/approvals.js';
 
 const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..');
@@ -218,9 +219,10 @@ test('messages that docs/operate/troubleshooting.md explains are those of the pr
   }
 });
 
-test('README leads to every page of docs', () => {
-  const readme = read('README.md');
-  for (const document of DOCUMENTS.slice(1)) assert.ok(readme.includes(`](${document})`), document);
+test('the index of the manual leads to every page', () => {
+  const index = read('docs/README.md');
+  const pages = DOCUMENTS.filter((name) => name.startsWith('docs/')).map((name) => name.slice('docs/'.length));
+  assert.deepEqual(pages.filter((page) => !index.includes(`](${page})`)), ['README.md']);
 });
 
 test('files and folders of the repository that the documents name exist', () => {
@@ -298,5 +300,17 @@ test('the tests that docs/security/pitfalls.md names exist', () => {
     assert.ok(path, item);
     for (const name of matches(names, /“([^”]+)”/g))
       assert.ok(declaresTest(read(path), name), `${path} has no test “${name}”`);
+  }
+});
+
+test('docs/security/auditors.md names a function, a test and a mutant for every guarantee', async () => {
+  const mutants = await allMutants();
+  const table = section('docs/security/auditors.md', '## Guarantees in the code').replaceAll('`', '');
+  const guarantee = /^\| (G\d) /gm;
+  assert.deepEqual(matches(table, guarantee), matches(read('docs/security/guarantees.md'), guarantee));
+  for (const [, declared, file = '', tests, name] of rows(table).slice(1)) {
+    const mutant = mutants.find((each) => each.name === name);
+    assert.deepEqual([file, tests], [`src/${mutant?.file}.ts`, `test/${mutant?.test}.test.ts`], name);
+    assert.match(read(file), new RegExp(`(function|const|async|get|^ ) ${declared}\\b`, 'm'), name);
   }
 });
