@@ -68,24 +68,16 @@ test('docs/approvals/hooks.md lists what a program that decides is given', () =>
     assert.ok(given.includes(`\`${field}\``), field);
 });
 
-test('the rules and tests in docs/approvals/rules.md are sound', () => {
-  const examples = (title: string): unknown[] =>
-    [...section('docs/approvals/rules.md', title).matchAll(/^```json\n(.*?)^```/gms)].flatMap(
-      ([, json = '']) =>
-        JSON.parse(`[${json.replaceAll('}\n{', '},{').replace(/^"(tests|arguments)": /, '')}]`).flat(),
-    );
-  const file = {
-    ...policyFile(),
-    groups: { treasury: ['ann', 'bea'], operators: ['bea', 'cleo'] },
-    rules: [...examples('## A rule'), ...examples('## Calls').slice(0, 2)],
-    tests: examples('## Tests'),
-  };
-  const policy = readApprovalPolicy(JSON.stringify(file), 'approvals.json');
-  assert.ok(policy.rules.length > 3 && policy.tests.length > 0);
-  assert.deepEqual(
-    [...warningsOf(policy)].filter((warning) => !warning.startsWith('no rule allows changes')),
-    [],
+test('the recipes in docs/approvals/rules.md form a policy that passes its tests and has no warning', () => {
+  const blocks = ['## Recipes', '## Tests'].flatMap((title) =>
+    matches(section('docs/approvals/rules.md', title), /^```json\n(.*?)^```/gms),
   );
+  const rules = blocks.filter((json) => json.startsWith('{')).map((json) => json.replaceAll('}\n{', '},{'));
+  const fields = blocks.filter((json) => json.startsWith('"'));
+  const file = { ...policyFile(), ...JSON.parse(`{ "rules": [${rules}], ${fields} }`) };
+  const policy = readApprovalPolicy(JSON.stringify(file), 'approvals.json');
+  assert.ok(policy.rules.length > 10 && policy.tests.length > 0);
+  assert.deepEqual([...warningsOf(policy)], []);
 });
 
 test('no example of a rule in the guides has a warning', () => {

@@ -170,7 +170,7 @@ const samplesOf = (kind: KindName): Uint8Array[] =>
 
 test('the table in docs/reference/message-types.md has a row for every kind, with its hash', () => {
   const page = readFileSync(join(REPOSITORY, 'docs/reference/message-types.md'), 'utf8');
-  const section = /^## Which kinds one key can sign$.*?^## /ms.exec(page)![0];
+  const section = /^## Which types can share a key$.*/ms.exec(page)![0];
   const rows = Array.from(section.matchAll(/^\| ([^|]+) \| `([a-z-]+)` \| (.+) \|$/gm), (row) => [
     row[2],
     row[1],
