@@ -213,8 +213,13 @@ test('messages that docs/operate/troubleshooting.md explains are those of the pr
 
 test('the index of the manual leads to every page', () => {
   const index = read('docs/README.md');
-  const pages = DOCUMENTS.filter((name) => name.startsWith('docs/')).map((name) => name.slice('docs/'.length));
-  assert.deepEqual(pages.filter((page) => !index.includes(`](${page})`)), ['README.md']);
+  const pages = DOCUMENTS.filter((name) => name.startsWith('docs/')).map((name) =>
+    name.slice('docs/'.length),
+  );
+  assert.deepEqual(
+    pages.filter((page) => !index.includes(`](${page})`)),
+    ['README.md'],
+  );
 });
 
 test('files and folders of the repository that the documents name exist', () => {

@@ -18,7 +18,7 @@ export const allow = condition({
   schema: graveList
     .optional()
     .describe(
-      'what may be [grave](#grave-readings) about a message. Even if empty, the rule sees all facts and inner calls',
+      'what may be [grave](#risk-flags) about a message. Even if empty, the rule sees all facts and inner calls',
     ),
   refusals: (allowed, judged) =>
     ofEach(judged, function* ({ grave }) {

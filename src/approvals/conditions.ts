@@ -209,7 +209,7 @@ export const CONTENT_CONDITIONS = {
       schema: oneOf(purpose)
         .optional()
         .describe(
-          '[purposes](#certificates) of a certificate that is no CA; all must be among them. By default `serverAuth` and `clientAuth`',
+          '[purposes](../integrations/x509.md#rules-for-certificates) of a certificate that is no CA; all must be among them. By default `serverAuth` and `clientAuth`',
         ),
       // A CA is exempt: it can issue certificates for every purpose.
       refusals: (wanted, judged) =>
@@ -243,7 +243,9 @@ export const CONTENT_CONDITIONS = {
       schema: z
         .literal(true)
         .optional()
-        .describe('`true`: allow certificates for [weak keys](#certificates) without a person'),
+        .describe(
+          '`true`: allow certificates for [weak keys](../integrations/x509.md#rules-for-certificates) without a person',
+        ),
       refusals: (allowed, judged) =>
         ofEach(judged, ({ facts }) =>
           facts.weakKey && !allowed && !judged.rule.approvals ? ['the certificate is for a weak key'] : [],

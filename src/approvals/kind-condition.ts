@@ -10,7 +10,7 @@ export const messageKind = condition({
   schema: oneOf(kindName)
     .optional()
     .describe(
-      '[kind](../reference/message-types.md#kinds) of the messages; `digest` must be named, and `dsse` beside `names` or `type`',
+      '[kind](../reference/message-types.md#message-types) of the messages; `digest` must be named, and `dsse` beside `names` or `type`',
     ),
   refusals: (wanted, judged) =>
     ofEach(judged, function* ({ kind }) {
