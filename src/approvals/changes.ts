@@ -1,8 +1,10 @@
 /** What differs between two approval policies, in words for people who decide on the change. Nothing is left out. */
+
 import { plainAddress } from '../content/addresses.js';
 import type { Contract, ListedFunction } from '../content/catalog.js';
 import { chainText } from '../content/ethereum/assets.js';
 import type { Reading } from '../content/kind.js';
+import { shownName } from '../content/names.js';
 import { consolesOf, listedOf } from './checks.js';
 import { type Difference, type Item, itemDifferences, type Sets, setDifferences } from './differences.js';
 import type { ListItem } from './lists.js';
@@ -11,7 +13,7 @@ import type { ApprovalPolicy, approvalPolicySchema, Rule } from './policy.js';
 import { phrasesOfRule, textOfRule } from './sentences.js';
 import { rulesOf } from './summary.js';
 import { warningsOf } from './warnings.js';
-import { capital, counted, inQuotes, joined, some, word } from './wording.js';
+import { capital, counted, inQuotes, joined, some, titled, word } from './wording.js';
 
 type Section = Exclude<keyof typeof approvalPolicySchema.shape, 'version' | 'previous'>;
 type Comparison = (before: ApprovalPolicy, after: ApprovalPolicy) => Iterable<Difference>;
@@ -30,7 +32,7 @@ function usedBy(
   for (const rule of rules)
     for (const text of new Set(textsOf(rule))) users.set(text, [...(users.get(text) ?? []), rule.name]);
   return (name) => {
-    const titles = users.get(`@${name}`)?.map(inQuotes);
+    const titles = users.get(`@${name}`)?.map(titled);
     return titles ? [`this counts for the rule${titles.length === 1 ? '' : 's'} ${some(titles)}`] : [];
   };
 }
@@ -42,7 +44,9 @@ export function namedLists({ text }: ApprovalPolicy): ReadonlyMap<string, readon
 }
 
 const itemWords = (item: ListItem): string =>
-  typeof item === 'string' ? word(item) : item.address + (item.name === undefined ? '' : ` (${item.name})`);
+  typeof item === 'string'
+    ? word(item)
+    : item.address + (item.name === undefined ? '' : ` (${shownName(item.name)})`);
 
 const listsIn = (policy: ApprovalPolicy): Sets =>
   new Map(Array.from(namedLists(policy), ([name, items]) => [name, items.map(itemWords)]));
@@ -69,7 +73,7 @@ const SECTIONS = {
         ...person.passkeys.map((passkey) => `passkey with the fingerprint ${enrolmentId(name, passkey)}`),
         ...person.asks.map((party) => `operates ${party}, and cannot approve its requests`),
       ],
-      effects: () => [`can approve ${some(rulesOf(name, policy).map(inQuotes)) || 'nothing'}`],
+      effects: () => [`can approve ${some(rulesOf(name, policy).map(titled)) || 'nothing'}`],
     })),
   ),
   rpId: ({ rpId: old }, { rpId }) =>
@@ -87,7 +91,7 @@ const SECTIONS = {
   rules: ofItems('rules', (policy) =>
     policy.rules.map((rule) => ({
       key: rule.name,
-      title: `the rule ${inQuotes(rule.name)}`,
+      title: `the rule ${titled(rule.name)}`,
       value: rule,
       phrases: () => phrasesOfRule(rule, policy),
       whole: () => textOfRule(rule, policy),
@@ -118,10 +122,10 @@ const SECTIONS = {
   contracts: ofItems('contracts', (policy) =>
     policy.contracts.map((contract) => ({
       key: contractKey(contract),
-      title: `the contract ${inQuotes(contract.name)} on ${chainText(contract.chain, policy)}`,
+      title: `the contract ${titled(contract.name)} on ${chainText(contract.chain, policy)}`,
       value: contract,
       phrases: () => [
-        `called ${inQuotes(contract.name)}, at ${contract.address}`,
+        `called ${titled(contract.name)}, at ${contract.address}`,
         ...(contract.delegate ? ['an account may run its code as its own'] : []),
         ...contract.functions.map(functionWords),
       ],
@@ -132,13 +136,13 @@ const SECTIONS = {
       key: String(chain.chain),
       title: `the chain ${chain.chain}`,
       value: chain,
-      phrases: () => [`called ${inQuotes(chain.name)}`, `with the coin ${word(chain.coin)}`],
+      phrases: () => [`called ${titled(chain.name)}`, `with the coin ${word(chain.coin)}`],
     })),
   ),
   wallets: ofItems('wallets', ({ wallets }) =>
     wallets.map((wallet) => ({
       key: wallet.name ?? '',
-      title: wallet.name === undefined ? 'a Bitcoin wallet' : `the Bitcoin wallet ${inQuotes(wallet.name)}`,
+      title: wallet.name === undefined ? 'a Bitcoin wallet' : `the Bitcoin wallet ${titled(wallet.name)}`,
       value: wallet,
       phrases: () => [`with the descriptor ${inQuotes(wallet.descriptor)}`],
     })),
@@ -148,7 +152,7 @@ const SECTIONS = {
       const { name, request, approvals, at, spent, feesSpent, expect } = test;
       return {
         key: name,
-        title: `the test ${inQuotes(name)}`,
+        title: `the test ${titled(name)}`,
         value: test,
         phrases: () => [
           `expects that the request is ${expect}`,
@@ -204,7 +208,7 @@ function* dangersOf(before: ApprovalPolicy, after: ApprovalPolicy): Generator<st
     const olds = same ? [same] : removed.filter(({ operation }) => operation === rule.operation);
     const old = olds.find((each) => fewerIn(rule, each) !== undefined);
     if (old !== undefined)
-      yield `"${rule.name}" needs fewer ${fewerIn(rule, old)} than ${same ? 'before' : `"${old.name}", which is removed`}`;
+      yield `${titled(rule.name)} needs fewer ${fewerIn(rule, old)} than ${same ? 'before' : `${titled(old.name)}, which is removed`}`;
   }
   const tokens = new Map(before.tokens.map((token) => [`${token.chain} ${token.symbol}`, token]));
   for (const token of after.tokens) {

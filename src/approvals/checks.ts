@@ -1,6 +1,6 @@
 /** What the schema of the approval policy cannot say: names that must lead somewhere, and conditions that need others. */
 import { createPublicKey, type KeyObject } from 'node:crypto';
-import { catalogFaults } from '../config/catalog.js';
+import { catalogFaults, spellingFaults } from '../config/catalog.js';
 import { type Fault, show } from '../config/json-file.js';
 import { OPERATION_NAMES, OPERATION_ROWS } from '../config/operations.js';
 import { checksumFault, tokenFaults } from '../config/token-list.js';
@@ -37,6 +37,7 @@ export function* faultsOf(policy: ApprovalPolicy): Generator<Fault> {
   yield* passkeyFaults(policy);
   yield* nameFaults(policy);
   yield* catalogFaults(policy);
+  yield* spellingFaults('rules', policy.rules);
   const names = new Set<string>();
   for (const [index, rule] of policy.rules.entries()) {
     const field = `rules[${index}]`;

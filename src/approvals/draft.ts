@@ -2,8 +2,7 @@
 import { OPERATION_NAMES, OPERATION_ROWS, type OperationName } from '../config/operations.js';
 import type { Catalog } from '../content/catalog.js';
 import type { PartyName } from '../core/errors.js';
-import { asciiOnly } from '../core/untrusted.js';
-import { appendAt, setAt } from './json-edits.js';
+import { appendAt, setAt, textOf } from './json-edits.js';
 import type { ApprovalPolicy, Passkey } from './policy.js';
 
 /** A passkey that a person has used at two consoles. */
@@ -50,7 +49,7 @@ export function firstDraft(
   { tokens = [], chains = [], contracts = [], wallets = [] }: Partial<Catalog>,
 ): string {
   const [party = 'alice'] = consoles.keys();
-  return textOf({
+  return fileOf({
     ...headOf(consoles),
     groups: {},
     lists: { payees: [] },
@@ -86,9 +85,7 @@ export function withPasskeys(draft: string, passkeys: readonly NewPasskey[]): st
     .reduce((text, { person, passkey }) => appendAt(text, ['people', person, 'passkeys'], passkey), draft);
 }
 
-/** JSON on several lines, in ASCII. */
-const textOf = (file: object): string =>
-  `${JSON.stringify(file, null, 2).split('\n').map(asciiOnly).join('\n')}\n`;
+const fileOf = (file: object): string => `${textOf(file, '  ')}\n`;
 
 /** The longest domain that all `hosts` are in. */
 function commonDomain(hosts: readonly string[]): string {

@@ -5,10 +5,12 @@
  * Each function throws `USAGE` for a change that makes no sense or that leaves a rule impossible, and `CONFIG` when the next file
  * has a fault or a test that fails.
  */
+
 import { show } from '../config/json-file.js';
 import { plainAddress } from '../content/addresses.js';
 import type { ChainId, Token } from '../content/catalog.js';
 import { hasWrongChecksum } from '../content/checksums.js';
+import { normalName } from '../core/display-name.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { approversOf, consolesOf, listedOf } from './checks.js';
 import { itemsOf } from './comparisons.js';
@@ -16,6 +18,7 @@ import { readApprovalPolicy } from './flaws.js';
 import { appendAt, type Path, removeAt, setAt } from './json-edits.js';
 import { parseAcceptedPolicy } from './parse.js';
 import type { ApprovalPolicy, Passkey, Rule } from './policy.js';
+import { titled } from './wording.js';
 
 /** What the text is. A draft is not in force, so it keeps its `previous`: pass `'draft'` for all changes after the first. */
 export type Base = 'in force' | 'draft';
@@ -63,7 +66,7 @@ function checkPossible(before: ApprovalPolicy, after: ApprovalPolicy): void {
     rule.operation === 'approvals' &&
     after.rules.every((each) => each.operation !== 'approvals' || shortageOf(each, after));
   throw refusal(
-    `${isLocked ? 'nobody could change the approval policy again' : 'a rule could never be met'}: "${rule.name}" ${shortageOf(rule, after)}`,
+    `${isLocked ? 'nobody could change the approval policy again' : 'a rule could never be met'}: ${titled(rule.name)} ${shortageOf(rule, after)}`,
     'add a replacement first, or change the rule. `ecdsa-mpc approvals suspend` stops a person at once',
   );
 }
@@ -187,7 +190,9 @@ export const addPayee: Edit<NewPayee> = edit((policy, { address, name, list: nam
   if (policy.lists.get(list)?.some((item) => isSameAddress(item, address)))
     throw refusal(`${address} is in the list ${list} already`, 'for another name, remove the payee first');
   // Approvers read the name, and a removal may go by it.
-  const namesake = [...policy.names].find(([other, its]) => its === name && !isSameAddress(other, address));
+  const namesake = [...policy.names].find(
+    ([other, its]) => isSameName(its, name) && !isSameAddress(other, address),
+  );
   if (namesake !== undefined)
     throw refusal(
       `${show(name)} is the name of ${namesake[0]} already`,
@@ -196,11 +201,14 @@ export const addPayee: Edit<NewPayee> = edit((policy, { address, name, list: nam
   return appendAt(policy.text, ['lists', list], name === undefined ? address : { address, name });
 });
 
+const isSameName = (one?: string, other?: string): boolean =>
+  one !== undefined && other !== undefined && normalName(one) === normalName(other);
+
 /** Removes a payee, by address or name, from `list` or from all {@link payeeLists}. */
 export const removePayee: Edit<{ readonly payee: string; readonly list?: string | undefined }> = edit(
   (policy, { payee, list: named }) => {
     const isGone = (item: string): boolean =>
-      isSameAddress(item, payee) || policy.names.get(plainAddress(item) ?? '') === payee;
+      isSameAddress(item, payee) || isSameName(policy.names.get(plainAddress(item) ?? ''), payee);
     const lists = named === undefined ? payeeLists(policy) : [listNamed(policy, named)];
     let { text } = policy;
     for (const list of lists) text = without(text, ['lists', list], policy.lists.get(list) ?? [], isGone);
@@ -262,7 +270,7 @@ function indexIn(entries: readonly Entry[], what: string, { name, chain }: Entry
 function checkUnused(rules: readonly Rule[], { name }: Entry, uses: (rule: Rule) => boolean): void {
   const rule = rules.find(uses);
   if (rule !== undefined)
-    throw refusal(`a rule could never be met: "${rule.name}" names ${name}`, 'change the rule first');
+    throw refusal(`a rule could never be met: ${titled(rule.name)} names ${name}`, 'change the rule first');
 }
 
 export const addToken: Edit<Token> = edit((policy, { chain, address, symbol, decimals }) => {

@@ -1,9 +1,11 @@
 /** The schemas of single values in `approvals.json`. */
+
 import { z } from 'zod';
 import { rule } from '../config/json-file.js';
 import { DIGITS } from '../content/amount.js';
 import { isKindName } from '../content/kind-names.js';
 import { isPurpose, PURPOSE_NAMES } from '../content/x509/purposes.js';
+import { isDisplayText } from '../core/display-name.js';
 import { isPartyName } from '../crypto/access/policy.js';
 import { isKeyName } from '../storage/keystore/terms.js';
 
@@ -17,9 +19,9 @@ export const personName = textField(
   'use up to 40 lower-case letters, digits and hyphens, a letter first',
 );
 export const title = textField(
-  (text) => /^[!-~]([ -~]{0,78}[!-~])?$/.test(text),
+  (text) => isDisplayText(text, 80) && text === text.trim(),
   'is not a title',
-  'use up to 80 characters, without spaces around them',
+  'use up to 80 visible characters, without spaces around them',
 );
 export const partyName = textField(isPartyName, 'is not the name of a party', 'use a name from cluster.json');
 export const kindName = textField(

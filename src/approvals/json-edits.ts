@@ -60,11 +60,23 @@ const indentAt = (text: string, at: number): string =>
 /** One step of indentation. Empty for a text on one line. */
 const stepOf = (text: string): string => /\n([ \t]+)\S/.exec(text)?.[1] ?? '';
 
-/** JSON in ASCII, on one line unless there is a `step`. */
-const textOf = (value: unknown, step = '', indent = ''): string =>
-  JSON.stringify(value, null, step)
-    .replace(/[^\t\n]+/g, asciiOnly)
-    .replaceAll('\n', `\n${indent}`);
+const STRING = String.raw`"(?:[^"\\]|\\.)*"`;
+/** A display name or title. An argument of a call may be called `name`, too, and is skipped. */
+const NAME = new RegExp(
+  String.raw`"arguments"\s*:\s*\{(?:${STRING}|[^{}"]|\{[^{}]*\})*\}|("name"[ \t\n]*:[ \t\n]*)(${STRING})`,
+  'g',
+);
+
+/** The text with its names blanked out. What is left of an approval policy must be ASCII. */
+export const withoutNames = (text: string): string =>
+  text.replace(NAME, (all, label?: string, name = '') => (label ? label + ' '.repeat(name.length) : all));
+
+/** JSON for an approval policy, on one line unless there is a `step`. */
+export function textOf(value: unknown, step = '', indent = ''): string {
+  const json = JSON.stringify(value, null, step).replaceAll('\n', `\n${indent}`);
+  const rest = withoutNames(json);
+  return json.replace(/[^\t\n -~]/g, (unit, at: number) => (rest[at] === unit ? asciiOnly(unit) : unit));
+}
 
 /** Adds a last member or item, in the layout of the one before. */
 function withLast(text: string, { start, end }: Place, label: string, value: unknown): string {

@@ -2,31 +2,32 @@
  * The lists of an approval policy, and what approvers read beside their addresses. An item is a text, or an address with a name.
  * A name stands in brackets among the words of this program, so it must not be able to pass for them.
  */
+
 import { z } from 'zod';
+import { spellingFaults } from '../config/catalog.js';
 import { type Fault, rule, show } from '../config/json-file.js';
 import { plainAddress } from '../content/addresses.js';
+import { isDisplayName, keepsBrackets, skeleton } from '../core/display-name.js';
 import { text, textField } from './fields.js';
 
 const MAX_NAME = 60;
-/** The beginning of an address, also of a shortened one, or a word as long as an address. */
-const LIKE_ADDRESS = /0x[0-9a-f]{2}|\b(bc|tb|bcrt)1[0-9a-z]{2}|[0-9a-z]{26}/i;
+/** The beginning of an address, also of a shortened one. */
+const ADDRESS_START = /0x[0-9a-f]{2}|\b(bc|tb|bcrt)1[0-9a-z]{2}/;
+const LONG_WORD = /[0-9a-z]{26}/i;
 /** What readers write beside an address. */
 const OWN_WORDS = /\b(in (any|the|a|no) list|(this|derived) key|not listed)\b|^change$|^warning\b/i;
 
-/** Whether each bracket is closed, and none is closed that the name has not opened. */
-const keepsBrackets = (name: string): boolean => !/[()]/.test(name.replace(/\([^()]*\)/g, ''));
-
 const itemName = textField(
-  (name) => name.length <= MAX_NAME && /^[!-~]+( [!-~]+)*$/.test(name),
+  (name) => isDisplayName(name, MAX_NAME),
   'is not a name for approvers',
-  `use up to ${MAX_NAME} characters of ASCII, with single spaces between words`,
+  `use up to ${MAX_NAME} visible characters, with single spaces between words`,
 )
   .refine(
-    (name) => !LIKE_ADDRESS.test(name),
+    (name) => !LONG_WORD.test(name) && !ADDRESS_START.test(skeleton(name)),
     rule('looks like an address', 'write who owns the address, in words'),
   )
   .refine(
-    (name) => !OWN_WORDS.test(name),
+    (name) => !OWN_WORDS.test(skeleton(name)),
     rule('has words that this program writes beside addresses', 'choose other words'),
   )
   .refine(keepsBrackets, rule('has a bracket without its partner', 'use brackets in pairs, or none'));
@@ -76,8 +77,9 @@ export function namesIn(lists: Lists): ReadonlyMap<string, string> {
   return names;
 }
 
-/** Addresses with two names. */
+/** Addresses with two names, and names with two spellings. */
 export function* listFaults(lists: Lists): Generator<Fault> {
+  yield* spellingFaults('lists', addressesIn(lists));
   const named = new Map<string, { readonly name: string; readonly field: string }>();
   for (const { address, name, field } of addressesIn(lists)) {
     if (name === undefined) continue;

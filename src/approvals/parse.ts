@@ -11,6 +11,7 @@ import { printable } from '../core/untrusted.js';
 import { rangeSchema } from './call-conditions.js';
 import { checksumFaults, faultsOf } from './checks.js';
 import { hoursSchema } from './fields.js';
+import { withoutNames } from './json-edits.js';
 import { listFaults, namedItemSchema, namesIn, textsIn } from './lists.js';
 import {
   type ApprovalPolicy,
@@ -80,16 +81,16 @@ export function parseAcceptedPolicy(content: string, shown: string): ApprovalPol
   return policy;
 }
 
-/** JSON that has one meaning only, in ASCII, so that nothing in it looks like something else. */
+/** JSON that has one meaning only, in ASCII except for names and titles, so that nothing in it looks like something else. */
 function readJson(content: string, shown: string): unknown {
   const refuse = (what: string, hint: string) => faultyFile(shown, { what, hint });
-  if (content.length > MAX_POLICY_BYTES)
+  if (Buffer.byteLength(content) > MAX_POLICY_BYTES)
     throw refuse(`the file is longer than ${MAX_POLICY_BYTES} bytes`, 'shorten its lists');
-  const { 0: strange, index } = /[^\t\n -~]/u.exec(content) ?? { index: 0 };
+  const { 0: strange, index } = /[^\t\n -~]/u.exec(withoutNames(content)) ?? { index: 0 };
   if (strange !== undefined)
     throw refuse(
       `line ${content.slice(0, index).split('\n').length} has the character ${printable(strange)}`,
-      'use ASCII, with line ends of Unix; in JSON other characters can be written as \\u and four hex digits',
+      'use ASCII outside names and titles, with line ends of Unix; in JSON other characters can be written as \\u and four hex digits',
     );
   const json = parseJson(content, shown);
   try {

@@ -166,7 +166,7 @@ export type PolicyTest = Readonly<z.output<typeof testSchema>>;
 
 /** A read and checked file. */
 export interface ApprovalPolicy extends Catalog {
-  /** The file, byte for byte: ASCII. */
+  /** The file, byte for byte. */
   readonly text: string;
   /** H("approval policy"; text), 64 hex digits. */
   readonly hash: string;

@@ -16,6 +16,7 @@ import type { ApprovalPolicy, Rule } from './policy.js';
 import { type ToldRequest, unmetConditions } from './recorded-conditions.js';
 import { faultOfFreeze } from './recorded-freezes.js';
 import { judgeApprovals, type RuleJudgement, withNames } from './rules.js';
+import { titled } from './wording.js';
 
 /** One approval that was checked again. */
 interface Given extends Pick<PersonalApproval, 'person' | 'until' | 'policy'> {
@@ -257,7 +258,7 @@ export class RecordedApprovals {
     const unmet =
       open && hasId(open) ? unmetConditions(rules, policy, toldOf(open, this.#format), Date.parse(time)) : [];
     if (unmet.length > 0) {
-      const named = rules.map((rule) => `"${rule.name}"`).join(' and ');
+      const named = rules.map((rule) => titled(rule.name)).join(' and ');
       return `approves ${id} by ${named}, which ${together ? 'do' : 'does'} not allow it: ${unmet.join(', ')}`;
     }
     const given = this.#open.get(open?.request.lot ?? id)?.given ?? [];
@@ -271,7 +272,7 @@ export class RecordedApprovals {
       const guarded = guardedNames(policy, rule, names);
       const { state, reasons } = guarded.length === 0 ? own : withNames(own, guarded, policy, judgeBy);
       if (state !== 'allows')
-        return `approves ${id} without the approvals that its rule needs; "${rule.name}": ${reasons.join(', ')}`;
+        return `approves ${id} without the approvals that its rule needs; ${titled(rule.name)}: ${reasons.join(', ')}`;
     }
     return undefined;
   }

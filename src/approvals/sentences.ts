@@ -1,8 +1,10 @@
 /** A rule as a sentence for people who know no JSON. The compiler sees to it that every condition has words. */
+
 import type { RuleOperation } from '../config/operations.js';
 import { plainAddress } from '../content/addresses.js';
 import { chainText, coinName } from '../content/ethereum/assets.js';
 import type { GraveReading } from '../content/grave.js';
+import { shownName } from '../content/names.js';
 import { ANY } from './call-conditions.js';
 import { approversOf, consolesOf } from './checks.js';
 import { meansOwn } from './comparisons.js';
@@ -78,7 +80,7 @@ const listed = (texts: readonly string[], { policy }: Place, item = 'one', own =
       if (text.startsWith('@') && policy.lists.has(text.slice(1)))
         return `${item} in the list ${text.slice(1)}`;
       const name = policy.names.get(plainAddress(text) ?? '');
-      return name === undefined ? word(text) : `${text} (${name})`;
+      return name === undefined ? word(text) : `${text} (${shownName(name)})`;
     }),
     'or',
   );

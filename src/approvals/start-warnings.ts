@@ -8,10 +8,12 @@ import { type Entry, entriesOf, openAddresses } from './call-warnings.js';
 import { itemsOf } from './comparisons.js';
 import { isForCoin } from './parts.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
-import { some } from './wording.js';
+import { some, titled } from './wording.js';
 
 export const startWarningsOf = (policy: ApprovalPolicy): string[] =>
-  policy.rules.flatMap((rule) => Array.from(ofRule(rule, policy), (warning) => `"${rule.name}" ${warning}`));
+  policy.rules.flatMap((rule) =>
+    Array.from(ofRule(rule, policy), (warning) => `${titled(rule.name)} ${warning}`),
+  );
 
 function* ofRule(rule: Rule, policy: ApprovalPolicy): Generator<string> {
   const { asset, contract, kind, statuses } = rule;

@@ -1,4 +1,5 @@
 /** What an approval policy allows and its authors may not have meant. */
+
 import { OPERATION_ROWS } from '../config/operations.js';
 import { isKeyName } from '../storage/keystore/terms.js';
 import { warningsOfAuthority } from './authority-warnings.js';
@@ -10,6 +11,7 @@ import { freesOwnNames } from './key-names.js';
 import { isForCoin } from './parts.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 import { startWarningsOf } from './start-warnings.js';
+import { titled } from './wording.js';
 
 export const NO_PEOPLE = 'people is empty: nobody can approve anything';
 
@@ -32,12 +34,12 @@ export function* warningsOf(policy: ApprovalPolicy): Generator<string> {
       ...warningsWithoutPeople(rule),
       ...(hasPeople ? [...warningsOfBypass(rule, policy), ...warningsOfOneConsole(rule)] : []),
     ];
-    for (const warning of warnings) yield `"${rule.name}" ${warning}`;
+    for (const warning of warnings) yield `${titled(rule.name)} ${warning}`;
     const wider = policy.rules.find(
       (other) => other !== rule && (hasPeople || other.approvals === 0) && isWithin(rule, other, people),
     );
     if (wider !== undefined)
-      yield `"${rule.name}" is of no use: "${wider.name}" allows the same requests with no more approvals`;
+      yield `${titled(rule.name)} is of no use: ${titled(wider.name)} allows the same requests with no more approvals`;
   }
   if (hasPeople) yield* warningsOfChanges(policy);
 }

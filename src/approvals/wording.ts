@@ -1,10 +1,14 @@
-/** Words that the sentences about an approval policy share. All results are printable ASCII. */
-import { asciiJson, visible } from '../core/untrusted.js';
+/** Words that the sentences about an approval policy share. */
+import { asciiJson, isPrintable, quotedText, visible } from '../core/untrusted.js';
 
 /** A text of the file. Anything but a plain word stands in quotes, so that it cannot pass for words of this program. */
 export const word = (text: string): string => (/^[\w.:/*+=$-]+$/.test(text) ? text : inQuotes(text));
 
 export const inQuotes = (value: unknown): string => visible(asciiJson(value));
+
+/** A display name or a title in quotes. */
+export const titled = (name: string): string =>
+  isPrintable(name) ? inQuotes(name) : quotedText(name, Number.POSITIVE_INFINITY);
 
 /** `ann, bea and cleo` */
 export const joined = (texts: readonly string[], last: 'and' | 'or' = 'and'): string =>

@@ -1,5 +1,5 @@
 /** The warning for a request with a message that a person has rejected before. */
-import { folded, quoted } from '../core/untrusted.js';
+import { folded, quotedText } from '../core/untrusted.js';
 import type { RequestDescription } from '../service/schemas.js';
 
 export const earlierRejectionLines = (
@@ -8,5 +8,5 @@ export const earlierRejectionLines = (
 ): string[] =>
   earlierRejections.flatMap(({ id, person, time, reason }) => [
     `${indent}warning: ${person} rejected the same message at ${time}, in the request ${id.slice(0, 16)}`,
-    ...(reason === undefined ? [] : folded(quoted(reason, 2000), `${indent}  reason: `, `${indent}  > `)),
+    ...(reason === undefined ? [] : folded(quotedText(reason, 2000), `${indent}  reason: `, `${indent}  > `)),
   ]);

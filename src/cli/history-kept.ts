@@ -3,7 +3,7 @@
 import { loadSetting, type SettingsSource } from '../config/settings.js';
 import { describe } from '../content/content.js';
 import { graveLines } from '../content/grave-words.js';
-import { folded, printable, quoted } from '../core/untrusted.js';
+import { folded, legible, quotedText } from '../core/untrusted.js';
 import { runCommand } from '../endpoints/control/client.js';
 import type { CommandResult } from '../service/schemas.js';
 import { findDaemonOf } from './daemon.js';
@@ -21,8 +21,8 @@ const WHOLE = Number.POSITIVE_INFINITY;
 
 export const keptLines = ({ summary, note, messages }: Kept): string[] => [
   'What people saw:',
-  ...folded(printable(summary, WHOLE), '  ', '    > '),
-  ...(note === undefined ? [] : folded(`note of the asker: ${quoted(note, WHOLE)}`, '  ', '    > ')),
+  ...folded(legible(summary, WHOLE), '  ', '    > '),
+  ...(note === undefined ? [] : folded(`note of the asker: ${quotedText(note, WHOLE)}`, '  ', '    > ')),
   ...messages.flatMap((message) => [
     `  ${message.kind}${message.path === undefined ? '' : `, signed by the derived key ${message.path}`}`,
     ...graveLines(message.grave, '    '),

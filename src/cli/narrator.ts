@@ -1,7 +1,7 @@
 /** The lines of the ceremony, and those of other commands with `--verbose`. brief-narrator.ts shortens them. */
 import { formatDuration } from '../core/duration.js';
 import type { PartyName } from '../core/errors.js';
-import { folded, quoted, terminalSafe, WIDTH } from '../core/untrusted.js';
+import { folded, quotedText, terminalSafe, WIDTH } from '../core/untrusted.js';
 import type { CeremonyDone, DaemonEvent, PartyEvent, StepName } from '../party/events.js';
 import { shortId } from './brief.js';
 
@@ -225,7 +225,7 @@ export const askerOf = ({
 
 /** The line for the note of a request, which is to be folded. Nobody has checked that the note is true. */
 export const noteLines = ({ note }: { readonly note?: string | undefined }): string[] =>
-  note === undefined ? [] : [`  the asker's own note: ${quoted(note, Number.POSITIVE_INFINITY)}`];
+  note === undefined ? [] : [`  the asker's own note: ${quotedText(note, Number.POSITIVE_INFINITY)}`];
 
 /** The lines of a daemon. Ids are shortened, because nobody decides by these lines. */
 function daemonLines(event: DaemonEvent): string[] {

@@ -2,7 +2,7 @@
 
 import { inspect } from 'node:util';
 import type { MpcError, PartyName } from '../core/errors.js';
-import { asciiJson, folded, legible, terminalSafe, WIDTH } from '../core/untrusted.js';
+import { asciiJson, folded, terminalSafe, WIDTH } from '../core/untrusted.js';
 import type { PartyEvent } from '../party/events.js';
 import { withPolicyWords } from './brief.js';
 import { type DoneEvent, Narrator } from './narrator.js';
@@ -16,7 +16,7 @@ export const printLine = (line: string): void => {
   process.stdout.write(`${terminalSafe(line)}\n`);
 };
 
-/** Prints a line that may hold words of others, folded, legible, so that they cannot choose where a terminal breaks it. */
+/** Prints a line that may hold words of others, folded, so that they cannot choose where a terminal breaks it. */
 export const printFolded = (line: string, begin = ''): void => {
   const indent = /^ */.exec(line)![0];
   folded(line.trimStart(), `${indent}${begin}`, `${indent}  > `).forEach(printLine);
@@ -34,13 +34,11 @@ export function printError(error: MpcError, debug: boolean, self?: PartyName, is
     (error.code === 'BUG'
       ? 'run the command again with --log-level debug, and report its output'
       : undefined);
-  // Errors with these statuses involve peers, and may quote their words. The message is folded, legible, also in a file that somebody
+  // Errors with these statuses involve peers, and may quote their words. The message is folded, also in a file that somebody
   // reads later: a terminal would break the line where a peer wants, and so draw false lines.
   const width = error.exitStatus === 3 || error.exitStatus === 4 ? WIDTH : Number.POSITIVE_INFINITY;
   const lines = folded(
-    (error.code === 'REJECTED' ? legible : terminalSafe)(
-      isBrief ? withPolicyWords(error.message) : error.message,
-    ),
+    terminalSafe(isBrief ? withPolicyWords(error.message) : error.message),
     'ecdsa-mpc: ',
     '  > ',
     width,

@@ -1,6 +1,9 @@
 /** The fields by which cluster.json and the approval policy list what readers know. */
+
 import type { z } from 'zod';
 import type { Catalog } from '../content/catalog.js';
+import { normalName } from '../core/display-name.js';
+import { asciiJson } from '../core/untrusted.js';
 import { chainFaults, chainList, chainSchema } from './chain-list.js';
 import { contractFaults, contractList, contractSchema, functionSchema } from './contract-list.js';
 import type { Fault } from './json-file.js';
@@ -34,7 +37,26 @@ export function catalogFieldsAt([field, , part]: readonly PropertyKey[]): string
 
 /** What the schemas cannot say. Checksums of tokens are apart: an approval policy in force may have wrong ones. */
 export function* catalogFaults(catalog: Catalog): Generator<Fault> {
+  for (const field of ['chains', 'contracts', 'wallets'] as const)
+    yield* spellingFaults(field, catalog[field]);
   yield* chainFaults(catalog);
   yield* contractFaults(catalog);
   yield* walletFaults(catalog.wallets);
+}
+
+/** Names that look the same, and are not. */
+export function* spellingFaults(
+  field: string,
+  items: Iterable<{ readonly name?: string | undefined }>,
+): Generator<Fault> {
+  const spellings = new Map<string, string>();
+  for (const { name = '' } of items) {
+    const other = spellings.get(normalName(name)) ?? name;
+    spellings.set(normalName(name), name);
+    if (other !== name)
+      yield {
+        what: `${field} has one name in two Unicode spellings, ${asciiJson(other)} and ${asciiJson(name)}`,
+        hint: 'choose names that approvers can tell apart',
+      };
+  }
 }

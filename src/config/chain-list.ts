@@ -1,21 +1,27 @@
 /** The list of chains that an organisation keeps, beside those that are built in. */
+
 import { z } from 'zod';
 import type { Catalog, ChainId } from '../content/catalog.js';
 import { coinOf } from '../content/ethereum/assets.js';
+import { isDisplayName, keepsBrackets } from '../core/display-name.js';
+import { isPrintable } from '../core/untrusted.js';
 import { type Fault, rule, show } from './json-file.js';
 import { symbolSchema } from './token-list.js';
 
-/** The name of a chain or contract stands in summaries as it is. */
-export const shownName = z
+/** The name of a chain or contract is shown without quotes. An ASCII name in a policy in force may have any brackets. */
+export const nameSchema = z
   .string()
   .refine(
-    (text) => text.length <= 64 && /^[!-~]+( [!-~]+)*$/.test(text),
-    rule('is not a name', 'use 1 to 64 characters of printable ASCII, with single spaces between words'),
+    (text) => isDisplayName(text, 64) && (isPrintable(text) || keepsBrackets(text)),
+    rule(
+      'is not a name',
+      'use 1 to 64 visible characters, with single spaces between words and brackets in pairs',
+    ),
   );
 
 export const chainSchema = z.strictObject({
   chain: z.int().min(1).describe('id of the chain'),
-  name: shownName.describe('the name of the chain for approvers'),
+  name: nameSchema.describe('the name of the chain for approvers'),
   coin: symbolSchema.describe('the symbol of its own coin, which has 18 decimals'),
 });
 

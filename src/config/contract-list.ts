@@ -1,10 +1,12 @@
 /** The list of contracts that an organisation keeps, each with the functions that may be called. */
+
 import { z } from 'zod';
 import type { Catalog, Contract } from '../content/catalog.js';
 import { hasWrongChecksum } from '../content/checksums.js';
 import { rolesOf, signatureOf } from '../content/ethereum/entry.js';
+import { skeleton } from '../core/display-name.js';
 import { MpcError } from '../core/errors.js';
-import { shownName } from './chain-list.js';
+import { nameSchema } from './chain-list.js';
 import { type Fault, show } from './json-file.js';
 import { addressSchema, checksumFault } from './token-list.js';
 
@@ -28,7 +30,7 @@ export const functionSchema = z.strictObject({
 export const contractSchema = z.strictObject({
   chain: z.int().min(1).describe('id of the chain; 1 is Ethereum'),
   address: addressSchema.describe('address of the contract'),
-  name: shownName.describe('the name of the contract for approvers'),
+  name: nameSchema.describe('the name of the contract for approvers'),
   delegate: z.boolean().optional().describe('whether an account may run its code as its own'),
   functions: z
     .array(z.preprocess((entry) => (typeof entry === 'string' ? { abi: entry } : entry), functionSchema))
@@ -60,7 +62,7 @@ export function* contractFaults(catalog: Omit<Catalog, 'wallets'>, prefix?: stri
         hint: 'list each contract once, with all its functions',
       };
     owners.set(key, field);
-    if ((symbols.get(`${chain} ${name.toLowerCase()}`) ?? address.toLowerCase()) !== address.toLowerCase())
+    if ((symbols.get(`${chain} ${skeleton(name)}`) ?? address.toLowerCase()) !== address.toLowerCase())
       yield {
         what: `${place}name ${show(name)} is the symbol of a token at another address`,
         hint: 'correct the address, or give the contract a name of its own',

@@ -1,7 +1,9 @@
 /** The list of Bitcoin wallets in which a key is one of several signers. */
+
 import { z } from 'zod';
 import { parseDescriptor } from '../content/bitcoin/descriptor.js';
 import type { Wallet } from '../content/catalog.js';
+import { isDisplayText } from '../core/display-name.js';
 import { MpcError } from '../core/errors.js';
 import { type Fault, rule } from './json-file.js';
 
@@ -11,8 +13,8 @@ export const walletSchema = z.strictObject({
   name: z
     .string()
     .refine(
-      (name) => /^[ -~]{1,60}$/.test(name),
-      rule('is not a name for approvers', 'use 1 to 60 characters of ASCII'),
+      (name) => isDisplayText(name, 60),
+      rule('is not a name for approvers', 'use 1 to 60 visible characters'),
     )
     .optional()
     .describe('the name of the wallet for approvers'),

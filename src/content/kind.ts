@@ -37,7 +37,7 @@ export interface Context extends Partial<Catalog> {
   readonly hosts?: ReadonlyMap<string, string> | undefined;
 }
 
-/** One thing that an approver reads. Both texts are printable ASCII; a value may have several lines. */
+/** One thing that an approver reads. Both texts are printable ASCII, except for display names; a value may have several lines. */
 export interface Field {
   readonly name: string;
   readonly value: string;
@@ -139,7 +139,7 @@ export interface Digest {
 
 /** A message that was read completely. */
 export interface Reading {
-  /** What is wanted, for lists: printable ASCII on one line, about 100 characters. It continues "alice asks to sign". */
+  /** What is wanted, for lists: escaped text on one line, about 100 characters. It continues "alice asks to sign". */
   readonly summary: string;
   /** The warnings and largest outflows of a long summary. A list that cuts the summary puts this text before it. */
   readonly gist?: string | undefined;

@@ -3,7 +3,7 @@
  * builds its sentences, and `readContent` turns the brackets into positions. No requester can forge one: foreign text is escaped.
  */
 
-import { printable } from '../core/untrusted.js';
+import { legible } from '../core/untrusted.js';
 
 /** `listed` and `unlisted` are what stands beside an address. `adds` and `removes` are changes of the approval policy. */
 export const TYPES = ['amount', 'listed', 'unlisted', 'adds', 'removes'] as const;
@@ -42,6 +42,6 @@ export function withMarks<T extends Texts>(texts: T): T & { readonly marks?: Mar
 
 /** The marks for a summary that a list has escaped once more. None, if that moves any character. */
 export const summaryMarks = (summary = '', marks: readonly Mark[] = []): Mark[] =>
-  printable(summary, Number.POSITIVE_INFINITY) === summary
+  legible(summary, Number.POSITIVE_INFINITY) === summary
     ? marks.filter(({ field }) => field === undefined)
     : [];

@@ -1,12 +1,17 @@
 /** What approvers read beside an address: the name that a list of the approval policy gives it. */
 
+import { legible } from '../core/untrusted.js';
 import { plainAddress } from './addresses.js';
 import type { Context } from './kind.js';
 import { marked } from './marks.js';
 
+/** A display name of the configuration, as summaries and fields show it. */
+export const shownName = <T extends string | undefined>(name: T): string | T =>
+  name && legible(name, Number.POSITIVE_INFINITY);
+
 /** What the lists call `address`, if they have it. */
 export const listedName = (address: string, { names }: Context): string | undefined =>
-  names?.get(plainAddress(address) ?? address);
+  shownName(names?.get(plainAddress(address) ?? address));
 
 export const labelled = (
   address: string,

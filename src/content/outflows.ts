@@ -1,5 +1,5 @@
 /** The rule for summaries on all chains: warnings first, then the largest outflow of each asset and its recipient. */
-import { printable } from '../core/untrusted.js';
+import { legible } from '../core/untrusted.js';
 import { decimal, sumOf, unitsOf } from './amount.js';
 import type { Reading } from './kind.js';
 import { marked, unmarked } from './marks.js';
@@ -99,7 +99,7 @@ export function withGist(
   warnings: readonly (string | undefined)[],
   outflows: readonly Outflow[],
 ): Summary {
-  if (printable(unmarked(summary), 2 * SHORT_SUMMARY).length <= SHORT_SUMMARY) return { summary };
+  if (legible(unmarked(summary), 2 * SHORT_SUMMARY).length <= SHORT_SUMMARY) return { summary };
   const paid = largestOutflows(outflows)
     .map((each) => `${unmarked(outflowText({ ...each, to: briefly(each.to) }))}; `)
     .join('');
@@ -107,6 +107,6 @@ export function withGist(
   const room = Math.floor(
     Math.max(ROOM_FOR_WARNINGS, SHORT_SUMMARY - paid.length - 'WARNING: ...'.length) / all.length,
   );
-  const warned = all.map((warning) => `${printable(unmarked(warning), room - '; '.length)}; `).join('');
+  const warned = all.map((warning) => `${legible(unmarked(warning), room - '; '.length)}; `).join('');
   return { summary, gist: (warned && `WARNING: ${warned}`) + paid || undefined };
 }

@@ -1,9 +1,9 @@
 /**
  * Makes text from others safe to show: on a terminal, in a log, in a mail, in an answer of an API.
  *
- * The result is printable ASCII. Every other character becomes `\u{…}` with its code point in hex, or `\u{…*N}` for N of
- * them. So do spaces that a reader could miss: several in a row, and spaces at the beginning or end of a line. Thus no text
- * can move the cursor, hide or reverse anything, or imitate other letters.
+ * Identifiers and signed content become printable ASCII: {@link printable}, {@link visible}. Notes, reasons, names and titles keep
+ * their letters: {@link legible}. Every other character becomes `\u{…}` with its code point in hex, or `\u{…*N}` for N of them. So
+ * do spaces that a reader could miss: several in a row, and spaces at the beginning or end of a line.
  */
 
 const QUOTE_MAX = 300;
@@ -12,7 +12,7 @@ const QUOTE_MAX = 300;
 const HIDDEN = / {2,}|^ | $|[^ -~]+/gu;
 
 /** `characters` as code points. Stops when the result is longer than `max`. */
-function spelled(characters: string, max: number): string {
+function spelled(characters: string, max = Number.POSITIVE_INFINITY): string {
   let text = '';
   for (let at = 0; at < characters.length && text.length <= max; ) {
     const code = characters.codePointAt(at)!;
@@ -39,37 +39,92 @@ export function printable(text: string, max = QUOTE_MAX): string {
     safe += text.slice(end, index) + spelled(hidden, max);
     end = index + hidden.length;
   }
-  safe += text.slice(end);
+  return shortened(safe + text.slice(end), max);
+}
+
+function shortened(safe: string, max: number): string {
   if (safe.length <= max) return safe;
   const space = max < SENTENCE ? -1 : safe.lastIndexOf(' ', max - 3);
   const cut = space >= 0 && max - space <= LONGEST_WORD ? space : max - 3;
-  return `${safe.slice(0, cut).replace(/\\u\{[^}]*$/, '')}...`;
+  return `${safe.slice(0, cut).replace(/\\u\{[^}]*$|\ufe0f?\u200d?\p{Cs}?$/u, '')}...`;
 }
 
 /** A text with room for so many characters is cut between words, unless the last word is very long. */
 const SENTENCE = 200;
 const LONGEST_WORD = 70;
 
+/** The scripts that may share a word (UTS 39, section 5.2). Those that put no spaces around Latin words include Latin. */
+const SCRIPTS: readonly string[] = (
+  'Latn+Hani+Hira+Kana Latn+Hani+Hang Latn+Hani+Bopo Latn+Thai Latn+Laoo Latn+Khmr Cyrl Grek Armn Geor Hebr Arab Thaa ' +
+  'Deva Beng Guru Gujr Orya Taml Telu Knda Mlym Sinh Tibt Mymr Ethi Syrc Nkoo Adlm Tfng Cans Cher Mong Olck Mtei Yiii'
+)
+  .replace(/(\w+)\+?/g, '\\p{sc=$1}')
+  .split(' ');
+const ONE_SCRIPT = new RegExp(SCRIPTS.map((each) => `^[${each}\\p{sc=Zyyy}\\p{sc=Zinh}]+$`).join('|'), 'u');
+const WORD = /[\p{L}\p{M}\p{Nd}\p{Nl}\p{Join_Control}]+/gu;
+
+/** Excludes characters that are drawn as nothing, and the mathematical copies of the alphabet. */
+const SEEN = String.raw`(?![\p{DI}\u2800\u303f\ufffc\u{1d159}\u{1d400}-\u{1d7ff}])`;
+const EMOJI = String.raw`(?=\P{Cn})\p{ExtPict}[\ufe0e\ufe0f\p{EMod}]?`;
+/** What is shown as it is, or else a run of one character. A letter has few marks, and a joiner only in Arabic and Indic scripts. */
+const SHOWN_OR_NOT = new RegExp(
+  String.raw`[\d#*]\ufe0f?\u20e3|${EMOJI}(?:\u200d${EMOJI}){0,3}|${SEEN}[\p{N}\p{P}\p{S} \xa0\u202f\u3000]|` +
+    String.raw`${SEEN}\p{L}\p{Mc}?(?:${SEEN}\p{M}){0,4}(?:(?<=[\u0620-\u0dff])\p{Join_Control})?|(.)\1{0,9999}`,
+  'gsu',
+);
+/** Spaces that a reader could miss, and the marks with which this program reports results. */
+const MISLEADING = /[✓✗]+|[ \xa0\u202f\u3000]{2,}|^[ \xa0\u202f\u3000]|[ \xa0\u202f\u3000]$/g;
+
+export const isPrintable = (text: string): boolean => !/[^ -~]/.test(text);
+
+/** Escapes hidden characters, piles of marks and words that mix scripts. Leaves spaces as they are. */
+export const withLetters = (text: string): string =>
+  text
+    .replace(WORD, (word) => (ONE_SCRIPT.test(word) ? word : printable(word, Number.POSITIVE_INFINITY)))
+    .replace(SHOWN_OR_NOT, (all, hidden?: string) => (hidden === undefined ? all : spelled(all)));
+
 /**
- * A line of this program, ready for a terminal. Texts of others in it are {@link printable} or {@link visible} already; this
- * is the last check, for what was forgotten. Only the marks that the program itself uses may stand beside ASCII.
+ * {@link printable} for human text in any language, and for lines that contain such text. A word that mixes scripts is marked by
+ * its escapes: `p\u{430}ypal`. The result depends on the Unicode version of Node.js, so never hash or compare it.
+ */
+export function legible(text: string, max = QUOTE_MAX): string {
+  if (isPrintable(text)) return printable(text, max);
+  const start = text.length > 16 * max ? `${text.slice(0, 16 * max)}...` : text;
+  return shortened(withLetters(start.replace(MISLEADING, (found) => spelled(found))), max);
+}
+
+/** {@link visible} for human text. */
+export const legibleLines = (text: string): string =>
+  text
+    .replaceAll('\\u{', '\\u{5c}u{')
+    .replace(/(?<=\n)\n+(?=\n)|[^\n]+/g, (line) => legible(line, Number.POSITIVE_INFINITY));
+
+/** A quotation within a text, or else a quotation mark without a partner. */
+const INNER_QUOTES = /[“„”][\p{L}\p{N}][^“”]*(?<!\s)[“”]|([“”])/gu;
+const LIKE_QUOTE = /[ʺ˝ˮ˶᳓‟″‶❝❞〃〝〞＂🙶🙷]|\u05f4(?!\p{sc=Hebr})/gu;
+
+/** {@link quoted} for human text. Look-alikes of the double quote cannot end the quotation either. */
+export function quotedText(text: string, max = QUOTE_MAX): string {
+  const inner = text
+    .replaceAll('"', "'")
+    .replace(LIKE_QUOTE, (mark) => spelled(mark))
+    .replace(INNER_QUOTES, (all, lone?: string) => (lone === undefined ? all : spelled(all)));
+  return `"${legible(inner, max)}"`;
+}
+
+const RTL = String.raw`[\u0590-\u08ff\ufb1d-\ufdff\ufe70-\ufefc\u{10800}-\u{10fff}\u{1e800}-\u{1efff}][\p{M}\p{Join_Control}]*`;
+/** A right-to-left phrase. It includes no amount with its unit and no address, because those have Latin letters. */
+const RTL_PHRASE = new RegExp(`${RTL}(?:[^A-Za-z"()\n]*${RTL})?(?:[^A-Za-z"(),;:\n]+(?=[")]|$))?`, 'gu');
+
+/** Puts left-to-right marks around right-to-left phrases, so that they reorder nothing beside them. The last step before display. */
+export const isolated = (line: string): string => line.replace(RTL_PHRASE, '\u200e$&\u200e');
+
+/**
+ * A line of this program, ready for a terminal. Texts of others in it are escaped already; this is the last check, for what was
+ * forgotten. A line may pass twice.
  */
 export const terminalSafe = (line: string): string =>
-  line.replace(/[^ -~✓✗…]+/gu, (hidden) => spelled(hidden, Number.POSITIVE_INFINITY));
-
-/** Latin, Greek and Cyrillic letters, dashes, quotation marks and currency signs: visible, one column wide, left to right. */
-const LEGIBLE = /^[¡-¬®-ɏΆ-ώЀ-џ‐-‧₠-₿]$/u;
-
-/** {@link printable} text with its legible characters restored. Only for an approver's own words, by which nobody decides. */
-export const unescaped = (text: string): string =>
-  text.replace(/\\u\{([0-9a-f]{2,4})(?:\*([2-9]))?\}/g, (all, code: string, count = '1') => {
-    const character = String.fromCodePoint(Number.parseInt(code, 16));
-    return LEGIBLE.test(character) ? character.repeat(Number(count)) : all;
-  });
-
-/** {@link terminalSafe} for a line that may have {@link unescaped} text. */
-export const legible = (line: string): string =>
-  line.replace(/[^ -~]/gu, (character) => (LEGIBLE.test(character) ? character : terminalSafe(character)));
+  isPrintable(line) ? line : isolated(withLetters(line.replaceAll('\u200e', '')));
 
 /** `value` as JSON in printable ASCII: a terminal shows it as it is, and all programs read the same. */
 export const asciiJson = (value: unknown): string => asciiOnly(JSON.stringify(value));
@@ -105,9 +160,7 @@ const HIDDEN_IN_LINES = /(?<=\n)\n+(?=\n)| {2,}|^ | $|[^ -~\n]+/gmu;
  * so that they cannot push the rest off the screen.
  */
 export const visible = (text: string): string =>
-  text
-    .replaceAll('\\u{', '\\u{5c}u{')
-    .replace(HIDDEN_IN_LINES, (hidden) => spelled(hidden, Number.POSITIVE_INFINITY));
+  text.replaceAll('\\u{', '\\u{5c}u{').replace(HIDDEN_IN_LINES, (hidden) => spelled(hidden));
 
 /** The width of a usual terminal. */
 export const WIDTH = 80;
@@ -120,7 +173,7 @@ export const block = (text: string, indent: string, width = WIDTH): string[] =>
   text.split('\n').flatMap((line) => folded(line, `${indent}| `, `${indent}> `, width));
 
 /**
- * Breaks a line into parts of at most `width` characters, so that the terminal does not break it at a place that its author
+ * Breaks a line into parts of at most `width` columns, so that the terminal does not break it at a place that its author
  * chose. The first part begins with `first`, the others with `next`. If the line is broken at a space, the space starts the
  * next part.
  */
@@ -129,7 +182,7 @@ export function folded(line: string, first: string, next: string, width = WIDTH)
   let mark = first;
   let rest = line;
   for (;;) {
-    const room = Math.max(20, width - mark.length);
+    const room = fitting(rest, Math.max(20, width - mark.length));
     if (rest.length <= room) return [...parts, mark + rest];
     const space = rest.lastIndexOf(' ', room);
     const end = space > 0 ? space : room;
@@ -137,4 +190,17 @@ export function folded(line: string, first: string, next: string, width = WIDTH)
     rest = rest.slice(end);
     mark = next;
   }
+}
+
+/** The length of the start of `text` that fits into `columns`. Characters that may be wide count twice, and marks stay with their letter. */
+function fitting(text: string, columns: number): number {
+  if (isPrintable(text.slice(0, columns + 1))) return columns;
+  let used = 0;
+  for (const { 0: cluster, index } of text.matchAll(/.(?:\u200d\p{ExtPict}|[\p{M}\p{EMod}\p{Cf}]){0,9}/gsu)) {
+    used += cluster
+      .replace(/(?!\ufe0f)[\p{Mn}\p{Cf}]/gu, '')
+      .replace(/[^ -\u10ff\u1e00-\u22ff]/gu, '..').length;
+    if (used > columns && index > 0) return index;
+  }
+  return text.length;
 }

@@ -11,7 +11,7 @@ import { bytesField, compiled, decodeAs, encodeAs, encodePlain, UndecodableError
 import { asMpcError, MpcError, type PartyName } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
 import { timeField } from '../core/time-fields.js';
-import { printable } from '../core/untrusted.js';
+import { legible } from '../core/untrusted.js';
 import { isPartyName } from '../crypto/access/policy.js';
 import { anyPartiesField, keyIdField, keyNameField, partiesField } from '../party/operations/fields.js';
 import { sign } from '../party/operations/sign.js';
@@ -293,7 +293,7 @@ export function failureAt(
   peer: PartyName,
   { code, reason }: Pick<ControlBody<'failed'>, 'code' | 'reason'>,
 ): MpcError {
-  const what = `${peer} could not take part: ${printable(reason, MAX_REASON)}`;
+  const what = `${peer} could not take part: ${legible(reason, MAX_REASON)}`;
   if (code === 'BUSY') return new BusyError(what, [peer]);
   const isKnown = code === 'NOT_ALONE' || code === 'PEER_LEFT';
   return new MpcError(isKnown ? code : 'PEER_ABORTED', what, { culprits: [peer] });

@@ -8,7 +8,7 @@ import { signingKeyOf } from '../content/signing-key.js';
 import { solanaAddressOf } from '../content/solana/address.js';
 import { equalBytes, toHex } from '../core/bytes.js';
 import type { PartyName } from '../core/errors.js';
-import { printable } from '../core/untrusted.js';
+import { legible } from '../core/untrusted.js';
 import { withHint } from '../core/with-hint.js';
 import { deriveKey, parsePath } from '../crypto/curve/derivation.js';
 import { publicKeyPem } from '../crypto/curve/pem.js';
@@ -184,11 +184,11 @@ export const ROOM_FOR_SUMMARIES = 256 * 1024;
 /** The summaries in at most `max` characters each. A cut one ends with `...`. */
 function contentsOf({ valid }: ListedRequest, max: number): Pick<RequestDescription, 'contents' | 'cut'> {
   const messages = valid?.messages.slice(0, LISTED) ?? [];
-  const isCut = ({ summary }: Summary): boolean => printable(summary, 2 * max).length > max;
+  const isCut = ({ summary }: Summary): boolean => legible(summary, 2 * max).length > max;
   const textOf = (read: Summary): string =>
     read.gist && isCut(read) ? `${read.gist}in ${read.summary}` : read.summary;
   return {
-    contents: messages.map((read) => printable(textOf(read), max)),
+    contents: messages.map((read) => legible(textOf(read), max)),
     cut: messages.some(isCut) || undefined,
   };
 }

@@ -5,7 +5,6 @@ import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { type Given, type JudgedRequest, type Judgement, judge } from '#src/approvals/rules.js';
 import { BriefNarrator } from '#src/cli/brief-narrator.js';
 import { MpcError } from '#src/core/errors.js';
-import { legible, visible } from '#src/core/untrusted.js';
 import {
   personRefusal,
   policyRefusal,
@@ -83,12 +82,12 @@ test('the type of a refusal chooses the hint, and never its words', () => {
 });
 
 test('an approver’s reason stays legible, and is printed once', () => {
-  const refusal = personRefusal({ person: 'bea', reason: visible('Wrong amount – it’s 0.09 €\u202e\x9b') });
+  const refusal = personRefusal({ person: 'bea', reason: 'Wrong amount – it’s 0.09 €\u202e\x9b' });
   assert.equal(
-    legible(errorOf(refusal, 'alice').message),
+    errorOf(refusal, 'alice').message,
     'bea has rejected the request: Wrong amount – it’s 0.09 €\\u{202e}\\u{9b}',
   );
-  assert.match(errorOf(refusal).message, /^bob does not take part: [ -~]+$/);
+  assert.match(errorOf(refusal).message, /^bob does not take part: bea .* it’s/);
   const narrator = new BriefNarrator('alice');
   const event = { event: 'decision', party: 'alice', id: '', decision: 'rejected', reason: 'no' } as const;
   assert.equal(narrator.lines(event).length, 1);

@@ -375,7 +375,7 @@ test('the events of a daemon are told in the same way', () => {
 test('text from others cannot move the cursor or hide anything', () => {
   assert.equal(
     terminalSafe('a\u001b[2Jb\r\nc\u009bd\u202ee\u200bf ✓ é'),
-    'a\\u{1b}[2Jb\\u{d}\\u{a}c\\u{9b}d\\u{202e}e\\u{200b}f ✓ \\u{e9}',
+    'a\\u{1b}[2Jb\\u{d}\\u{a}c\\u{9b}d\\u{202e}e\\u{200b}f ✓ é',
   );
   const [line] = new Narrator('alice').lines({
     event: 'waiting',

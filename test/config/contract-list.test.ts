@@ -44,7 +44,7 @@ test('each contract is listed once, with a right checksum and a printable name',
     [{ contracts: [{ ...vault, address: VAULT.replace('F', 'f') }] }, /wrong checksum/],
     [{ contracts: [{ ...vault, address: VAULT.slice(0, -1) }] }, /is not an address/],
     [{ contracts: [{ ...vault, name: 'usdc' }] }, /the symbol of a token at another address/],
-    ...['', ' Vault', 'a  b', 'V\u0430ult', 'a\nb', 'a'.repeat(65)].map(
+    ...['', ' Vault', 'a  b', 'V\u200bault', 'a\nb', 'a'.repeat(65)].map(
       (name) => [{ contracts: [{ ...vault, name }] }, /contracts\[0\]\.name .* is not a name/] as const,
     ),
   ]);

@@ -2,7 +2,7 @@
 
 import { MpcError } from '../../core/errors.js';
 import { transactionLines } from '../../core/sent-transaction.js';
-import { folded, printable, quoted } from '../../core/untrusted.js';
+import { folded, legible, quoted } from '../../core/untrusted.js';
 import type { RequestState } from '../../daemon/requests/states.js';
 import type { LastingDescription } from '../../service/lasting-schemas.js';
 import type { CommandResult } from '../../service/schemas.js';
@@ -72,7 +72,7 @@ export async function printLasting(
   for (const request of await shortened([found], options, context))
     lastingLines(party, request).forEach(printLine);
   if (error !== undefined)
-    folded(printable(error.message, 1000), `  ${error.code}: `, '    > ').forEach(printLine);
+    folded(legible(error.message, 1000), `  ${error.code}: `, '    > ').forEach(printLine);
   if (result !== undefined) printLine(`  for the result: ecdsa-mpc requests ${id} --wait --self ${party}`);
 }
 

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { KindName } from '../../content/content.js';
 import { formatDuration } from '../../core/duration.js';
 import { ERROR_CODES, type ErrorCode, MpcError, throwIfAborted } from '../../core/errors.js';
-import { printable } from '../../core/untrusted.js';
+import { legible } from '../../core/untrusted.js';
 import { runCommand } from '../../endpoints/control/client.js';
 import { type RequestFacts, resultOfEnded } from '../../endpoints/control/lasting.js';
 import { signatureEvent } from '../../party/one-message.js';
@@ -119,7 +119,7 @@ async function watch(id: string, options: WaitOptions, { self, context }: PartyA
   const { state, code = '', reason } = entry;
   throw new MpcError(
     Object.hasOwn(ERROR_CODES, code) ? (code as ErrorCode) : 'PEER_ABORTED',
-    `the request has ended as ${state}${reason === undefined ? '' : `: ${printable(reason)}`}`,
+    `the request has ended as ${state}${reason === undefined ? '' : `: ${legible(reason)}`}`,
   );
 }
 

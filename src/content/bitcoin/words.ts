@@ -1,7 +1,7 @@
 /** What approvers read of a Bitcoin transaction. */
 
 import { toHex } from '../../core/bytes.js';
-import { quoted, visible } from '../../core/untrusted.js';
+import { quotedText, visible } from '../../core/untrusted.js';
 import type { Path } from '../../crypto/curve/derivation.js';
 import { decimal } from '../amount.js';
 import { type Context, countOf, type Field, timeText, utf8 } from '../kind.js';
@@ -28,7 +28,7 @@ const coins = (amount: bigint, { key }: Context): string =>
   `${marked('amount', decimal(amount, 8))} ${networkOf(key).asset}`;
 const keyText = (path: Path): string => (path.length === 0 ? 'this key' : `derived key ${path.join('/')}`);
 const walletText = ({ name, descriptor }: Multisig): string =>
-  name === undefined ? `#${descriptor.checksum}` : quoted(name);
+  name === undefined ? `#${descriptor.checksum}` : quotedText(name);
 
 const homeText = ({ wallet, index }: Home): string => `the wallet ${walletText(wallet)}, index ${index}`;
 

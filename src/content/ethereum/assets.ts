@@ -4,6 +4,7 @@ import { memoized } from '../../core/memoized.js';
 import { decimal } from '../amount.js';
 import type { Catalog, ChainId, Contract, Token } from '../catalog.js';
 import { marked } from '../marks.js';
+import { shownName } from '../names.js';
 
 /** Chains whose names people know, by chain id (EIP-155), with their coins. All have 18 decimals. */
 const CHAINS: Readonly<Record<number, readonly [name: string, coin: string]>> = {
@@ -27,7 +28,7 @@ type Listing = Partial<Pick<Catalog, 'chains'>>;
 function known(chain: ChainId, { chains }: Listing = {}): readonly [name: string, coin: string] | undefined {
   if (chain === 'solana') return ['Solana', 'SOL'];
   const listed = chains?.find((entry) => entry.chain === chain);
-  return listed === undefined ? CHAINS[chain] : [listed.name, CHAINS[chain]?.[1] ?? listed.coin];
+  return listed === undefined ? CHAINS[chain] : [shownName(listed.name), CHAINS[chain]?.[1] ?? listed.coin];
 }
 
 export const chainName = (chain: ChainId, listing?: Listing): string =>
@@ -102,4 +103,4 @@ export const contractName = (
   chain: number,
   address: string,
 ): string | undefined =>
-  contractAt(contracts, chain, address)?.name ?? (address === PERMIT2 ? 'Permit2' : undefined);
+  shownName(contractAt(contracts, chain, address)?.name) ?? (address === PERMIT2 ? 'Permit2' : undefined);

@@ -1,6 +1,6 @@
 /** One delegation (EIP-7702), which is signed by itself or stands in a transaction of type 4. */
 import { refusal } from '../kind.js';
-import { catalogFile } from '../names.js';
+import { catalogFile, shownName } from '../names.js';
 import { type Action, NO_ADDRESS, type Scene } from './action.js';
 import { chainText, contractAt } from './assets.js';
 import { addressText } from './shown.js';
@@ -24,7 +24,7 @@ export function readDelegation({ authority, delegate, nonce }: Delegation, scene
       `if you trust that code with all that the account has, list the contract in "contracts" with "delegate": true, in ${catalogFile(context)}`,
     );
   const account = authority === signer ? "the key's account" : `the account ${authority}`;
-  const code = `${delegate} (${listed?.name})`;
+  const code = `${delegate} (${shownName(listed?.name)})`;
   return {
     what: isEnd ? `the end of the delegation of ${account}` : `a delegation of ${account} to ${code}`,
     fields: [

@@ -2,6 +2,7 @@
  * `ethereum-typed-data`: the JSON that wallets get for `eth_signTypedData_v4` (EIP-712). Every value is shown. Of the types in
  * {@link KNOWN_TYPES}, approvers and rules also learn what they do.
  */
+
 import { quoted, visible } from '../../core/untrusted.js';
 import { matches, TEXT } from '../forms.js';
 import { stringIn } from '../json.js';
@@ -15,6 +16,7 @@ import {
   publicKeyOf,
   type TextForm,
 } from '../kind.js';
+import { shownName } from '../names.js';
 import { ACCOUNT_TYPES } from './account-types.js';
 import type { Library } from './action.js';
 import { chainName, contractAt } from './assets.js';
@@ -108,7 +110,7 @@ function sceneOf(type: string, { domain, leaves }: Hashed, context: Context, lib
         : chainName(chain, context);
   // The name in the domain is the word of whoever asks. That of the list counts more.
   const title =
-    contractAt(context.contracts, chain ?? 0, contract ?? '')?.name ??
+    shownName(contractAt(context.contracts, chain ?? 0, contract ?? '')?.name) ??
     (name === undefined ? undefined : excerpt(name));
   const whose = title === undefined ? '' : ` for ${title}`;
   const at = contract === undefined ? '' : ` ${title === undefined ? 'for' : 'at'} ${contract}`;

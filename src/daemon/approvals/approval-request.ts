@@ -1,7 +1,7 @@
 import type { OperationName } from '../../config/operations.js';
 import { type GraveReading, graveOf } from '../../content/grave.js';
 import type { PartyName } from '../../core/errors.js';
-import { printable } from '../../core/untrusted.js';
+import { legible } from '../../core/untrusted.js';
 import type { ReadMessage } from '../../party/operations/operation.js';
 import { type Refusal, reasonOf } from './why-not.js';
 
@@ -44,7 +44,7 @@ export interface Decision {
   readonly rules?: string[] | undefined;
   /** The names that the key takes or gives up, where that policy allows it. */
   readonly names?: string[] | undefined;
-  /** Printable ASCII of bounded length. */
+  /** Escaped text of bounded length. */
   readonly reason?: string | undefined;
   /** Where `by` and `reason` do not say all; see {@link refusalOf}. Records and events do not have this field. */
   readonly refusal?: Refusal | undefined;
@@ -61,7 +61,7 @@ const REFUSERS = { user: 'operator', command: 'hook', rule: 'check', policy: 'ch
 
 /** Why a decision rejects. */
 export const refusalOf = ({ refusal, by, reason = '' }: Decision): Refusal =>
-  refusal ?? { type: REFUSERS[by], reason: printable(reason) };
+  refusal ?? { type: REFUSERS[by], reason: legible(reason) };
 
 /** A decision as the audit log and events have it. */
 export const recorded = ({ refusal: _, ...fields }: Decision): Omit<Decision, 'refusal'> => fields;

@@ -6,7 +6,7 @@
 
 import { whenAborted } from '../../core/abort-signal.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
-import { printable, quoted } from '../../core/untrusted.js';
+import { legible, quoted } from '../../core/untrusted.js';
 import type { ApprovalRequest, Decision } from './approval-request.js';
 
 const MAX_REASON = 200;
@@ -91,7 +91,7 @@ export class ManualApprovals {
       decision: 'rejected',
       by: 'user',
       ...named(client),
-      reason: reason === undefined ? undefined : printable(reason, MAX_REASON),
+      reason: reason === undefined ? undefined : legible(reason, MAX_REASON),
     });
   }
 

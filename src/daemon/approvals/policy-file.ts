@@ -13,7 +13,7 @@ import { startWarningsOf } from '../../approvals/start-warnings.js';
 import { encodeAs } from '../../core/codec.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { savedText } from '../../core/saved-text.js';
-import { printable } from '../../core/untrusted.js';
+import { legible } from '../../core/untrusted.js';
 import type { EventSink } from '../../party/events.js';
 import { refused } from '../../party/operations/fields.js';
 import type { AuditEventOf } from '../../storage/audit/record.js';
@@ -230,7 +230,7 @@ export class PolicyFile {
       .slice(0, MAX_WARNINGS)
       .map(({ what, hint }) => `${what}: ${hint}`)
       .concat(startWarningsOf(policy))
-      .map((warning) => printable(warning, MAX_WARNING));
+      .map((warning) => legible(warning, MAX_WARNING));
     const { self, emit } = this.#context;
     emit({ event: 'approval-policy', party: self, hash: policy.hash, request });
     this.#warn(policy);

@@ -2,11 +2,12 @@
 
 import { z } from 'zod';
 import type { PersonalApproval } from '../../approvals/assertion.js';
+import { title } from '../../approvals/fields.js';
 import { personField } from '../../approvals/people.js';
 import type { Failure } from '../../approvals/refusals.js';
 import type { Judgement } from '../../approvals/rules.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
-import { printable, quoted, unescaped } from '../../core/untrusted.js';
+import { legible, quotedText } from '../../core/untrusted.js';
 import type { ReadMessage } from '../../party/operations/operation.js';
 
 const MAX_TEXT = 300;
@@ -56,7 +57,7 @@ export const refusalSchema = z.discriminatedUnion('type', [
     rules: z
       .array(
         z.strictObject({
-          rule: z.string().regex(/^[ -~]{1,80}$/),
+          rule: title.max(MAX_TEXT),
           failures: z.array(failure).max(MAX_FAILURES),
         }),
       )
@@ -84,8 +85,7 @@ export const policyRefusal = ({ nearest, key }: Judgement): Denial => ({
     failures: failures.slice(0, MAX_FAILURES).map((failed) => ({
       field: failed.field,
       // The other clients of a rule may be those of other keys.
-      reason:
-        failed.field === 'client' ? 'the rule is for other clients' : printable(failed.reason, MAX_TEXT),
+      reason: failed.field === 'client' ? 'the rule is for other clients' : legible(failed.reason, MAX_TEXT),
       ...(failed.payee && payee.safeParse(failed.payee).success && { payee: failed.payee }),
     })),
   })),
@@ -100,12 +100,12 @@ export const personRefusal = (rejection: {
   reason: rejection.reason ?? '',
 });
 
-/** One line of printable ASCII, for records and events. */
-export const reasonOf = (refusal: Refusal): string => printable(textOf(refusal), MAX_TEXT);
+/** One line, for records and events. */
+export const reasonOf = (refusal: Refusal): string => legible(textOf(refusal), MAX_TEXT);
 
 /** The end of a sentence which says that the approval policy does not allow something. */
 export const whyNot = (judgement: Judgement): string =>
-  printable(rulesText(policyRefusal(judgement)), MAX_TEXT);
+  legible(rulesText(policyRefusal(judgement)), MAX_TEXT);
 
 function textOf(refusal: Refusal): string {
   if (refusal.type === 'person')
@@ -116,7 +116,7 @@ function textOf(refusal: Refusal): string {
 function rulesText({ key, rules }: Denial): string {
   if (rules.length === 0) return `no rule covers this operation and ${key ? `the key ${key}` : 'key'}`;
   const texts = rules.map(
-    ({ rule, failures }) => `${quoted(rule)}: ${failures.map((failed) => failed.reason).join('; ')}`,
+    ({ rule, failures }) => `${quotedText(rule)}: ${failures.map((failed) => failed.reason).join('; ')}`,
   );
   return `closest rule ${key ? `for the key ${key}, ` : ''}${texts.join('. Next rule ')}`;
 }
@@ -130,9 +130,9 @@ interface Refused {
 
 /** The error for a request of this party that `party` refuses. A peer's word for an approver is no proof, so it stays the peer's. */
 export function refusalError(party: PartyName, refusal: Refusal, request: Refused): MpcError {
-  const text = printable(textOf(refusal), 2 * MAX_TEXT) || 'no reason is given';
+  const text = legible(textOf(refusal), 2 * MAX_TEXT) || 'no reason is given';
   const isProven = refusal.type === 'person' && party === request.from;
-  return new MpcError('REJECTED', isProven ? unescaped(text) : `${party} does not take part: ${text}`, {
+  return new MpcError('REJECTED', isProven ? text : `${party} does not take part: ${text}`, {
     culprits: [party],
     hint: hintOf(party, refusal, request),
   });

@@ -6,7 +6,7 @@
  * The time of day only says what is due. Pauses run on the clock that nobody sets, and no timer is longer than a minute.
  */
 import { asMpcError, type MpcError, type PartyName } from '../../core/errors.js';
-import { printable } from '../../core/untrusted.js';
+import { legible } from '../../core/untrusted.js';
 import { lossesOf } from '../../party/backups/losses.js';
 import { sharesSince } from '../../party/share-age.js';
 import { inForce, isPending } from '../../party/sharings.js';
@@ -238,12 +238,12 @@ export class RefreshSchedule implements Disposable {
       } catch (cause) {
         if (this.#isOver) return;
         const error = asMpcError(cause);
-        warn(printable(error.message, 300));
+        warn(legible(error.message, 300));
         const isByHook =
           error.code === 'REJECTED' && error.culprits.some((name) => batchHooks.includes(name));
         const isSplit = isByHook && batch.length > 1 && reasons.size === batch.length;
         for (const key of batch) {
-          const problem = `the last refresh has failed: ${printable(reasons.get(printId(key.keyId)) ?? error.message, 300)}`;
+          const problem = `the last refresh has failed: ${legible(reasons.get(printId(key.keyId)) ?? error.message, 300)}`;
           this.#putOff(key, period / (isRefusal(error) ? 30 : 720), period, !isSplit, problem);
         }
         if (!isByHook) break;

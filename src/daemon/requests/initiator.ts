@@ -7,7 +7,7 @@ import type { PersonalApproval } from '../../approvals/assertion.js';
 import { whenAborted } from '../../core/abort-signal.js';
 import { Condition } from '../../core/condition.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
-import { printable } from '../../core/untrusted.js';
+import { legible } from '../../core/untrusted.js';
 import type { Usage } from '../../core/usage.js';
 import type { PartyEvent } from '../../party/events.js';
 import type { Outcome } from '../../party/operations/operation.js';
@@ -437,7 +437,7 @@ export class Initiator {
       done: error === undefined,
       state: own.state,
       code: error?.code,
-      reason: error && printable(error.message, MAX_REASON),
+      reason: error && legible(error.message, MAX_REASON),
     });
   }
 

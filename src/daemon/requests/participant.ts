@@ -5,7 +5,7 @@
 import type { PersonalApproval } from '../../approvals/assertion.js';
 import { fromHex } from '../../core/bytes.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
-import { printable } from '../../core/untrusted.js';
+import { legible } from '../../core/untrusted.js';
 import type { FinalEnd } from '../../storage/audit/begun-requests.js';
 import {
   type Approval,
@@ -173,7 +173,7 @@ export class Participant implements Disposable {
     const isReleased = open?.isReleased || logged?.hasBegun === true;
     if (open?.isCommitted || logged?.isCommitted || open?.state === 'done')
       throw tooLateTo('rejection', id, isReleased);
-    const why = printable(reason, MAX_REASON);
+    const why = legible(reason, MAX_REASON);
     const what = `the approval of the request was taken back here${why && `: ${why}`}`;
     const error = new MpcError('INTERRUPTED', what);
     if (open === undefined) this.dormant.fail(id, error, 'rejected');
@@ -467,7 +467,7 @@ export class Participant implements Disposable {
     if (audit.unfinished().get(id)?.isApproved) record({ event: 'proposed', id });
     record({ event: 'decided', id, ...recorded(decided) });
     emit({ event: 'decision', party: self, id, ...recorded(decided) });
-    const reason = printable(decided.reason ?? '', MAX_REASON);
+    const reason = legible(decided.reason ?? '', MAX_REASON);
     if (isApproved) {
       this.#approved(open, decided.by === 'policy', reason);
       return;

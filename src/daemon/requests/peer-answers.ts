@@ -3,7 +3,7 @@
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex, toHex } from '../../core/bytes.js';
 import { invariant, MpcError, type PartyName } from '../../core/errors.js';
-import { printable } from '../../core/untrusted.js';
+import { legible } from '../../core/untrusted.js';
 import { toldOf } from '../../protocol/session/blame.js';
 import type { FinalEnd } from '../../storage/audit/begun-requests.js';
 import { isByRules, reasonOf, refusalError } from '../approvals/why-not.js';
@@ -108,7 +108,7 @@ export class PeerAnswers {
     this.#noteSpeed(own, from, approved);
     // An approver's own words come with the signed rejection.
     const told = refusal.type === 'person' ? { ...refusal, reason: '' } : refusal;
-    const said = (approved ? printable(reason, MAX_REASON) : reasonOf(told)) || undefined;
+    const said = (approved ? legible(reason, MAX_REASON) : reasonOf(told)) || undefined;
     if (approved) own.quorumTracker.approve(from, approval);
     else
       this.#chooser.withhold(own, from, {

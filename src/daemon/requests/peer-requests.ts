@@ -3,7 +3,7 @@ import { isLot } from '../../config/operations.js';
 import { Condition } from '../../core/condition.js';
 import { formatDuration } from '../../core/duration.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
-import { printable } from '../../core/untrusted.js';
+import { legible } from '../../core/untrusted.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import { hasTakenEffect } from '../approvals/majority-inputs.js';
 import { type ControlBody, hasRoom, type Load, MAX_REASON } from '../control-messages.js';
@@ -159,7 +159,7 @@ export class PeerRequests {
     if (done && open.isApproved && !isLot(operation.name)) this.pacing.succeeded(open.request);
     else if (!done) this.pacing.failed(open.request);
     this.remove(open);
-    const failure = error && { code: error.code, reason: printable(error.message, MAX_REASON) };
+    const failure = error && { code: error.code, reason: legible(error.message, MAX_REASON) };
     emit({ event: 'request-ended', party, id, from, operation: operation.name, done, state, ...failure });
   }
 
@@ -239,7 +239,7 @@ export const unneededRecord = (
 ): AuditEvent =>
   state === 'done'
     ? { event: 'done', id, unneeded: true }
-    : { event: 'undecided', id, reason: printable(reason, MAX_REASON), unneeded: true };
+    : { event: 'undecided', id, reason: legible(reason, MAX_REASON), unneeded: true };
 
 /** The end of a request as its initiator tells it. */
 export const toldEnding = (from: PartyName, { state, reason }: ControlBody<'end'>): Ending => ({
@@ -248,7 +248,7 @@ export const toldEnding = (from: PartyName, { state, reason }: ControlBody<'end'
     'PEER_ABORTED',
     state === 'done'
       ? `${from} has ended the request as done`
-      : `${from} gave the request up: ${printable(reason, MAX_REASON)}`,
+      : `${from} gave the request up: ${legible(reason, MAX_REASON)}`,
     { culprits: [from] },
   ),
 });

@@ -2,7 +2,7 @@
 
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { TOO_LARGE_HINT } from '../../core/large-files.js';
-import { printable } from '../../core/untrusted.js';
+import { legible } from '../../core/untrusted.js';
 import type { Ending } from './states.js';
 
 /**
@@ -78,7 +78,7 @@ export const unfinished = (failure: MpcError): MpcError =>
       });
 
 export const cancelled = (reason?: string): MpcError =>
-  new MpcError('INTERRUPTED', `the request was cancelled${reason ? `: ${printable(reason, 300)}` : ''}`);
+  new MpcError('INTERRUPTED', `the request was cancelled${reason ? `: ${legible(reason, 300)}` : ''}`);
 
 /** The error for a request whose caller's `timeout`, which is `time`, is over. */
 export function notDone(

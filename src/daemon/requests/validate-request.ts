@@ -1,7 +1,7 @@
 /** A request as each participant understands it, and whether this party can take part in it. */
 import { toHex } from '../../core/bytes.js';
 import type { MpcError, PartyName } from '../../core/errors.js';
-import { printable } from '../../core/untrusted.js';
+import { legible } from '../../core/untrusted.js';
 import { formatPolicy } from '../../crypto/access/policy.js';
 import { checkReleased, lossesOf } from '../../party/backups/losses.js';
 import type { PartyEvent } from '../../party/events.js';
@@ -248,7 +248,7 @@ export function failureRecord(
   { code, message }: MpcError,
   state?: Exclude<EndState, 'done'>,
 ): AuditEvent {
-  const reason = printable(message, MAX_REASON);
+  const reason = legible(message, MAX_REASON);
   return state === 'undecided'
     ? { event: 'undecided', id, reason }
     : { event: 'failed', id, code, reason, state };

@@ -6,8 +6,8 @@ import { freezeChallenge, freezeNameSchema, type PersonalFreeze } from '../../ap
 import { enrolmentId, passkeyField, personField } from '../../approvals/people.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { toHex } from '../../core/bytes.js';
+import { withoutHidden } from '../../core/display-name.js';
 import { MpcError } from '../../core/errors.js';
-import { visible } from '../../core/untrusted.js';
 import type { DaemonContext } from '../../daemon/context.js';
 import { parse } from '../../service/parse.js';
 import { nameOf } from '../../storage/keystore/terms.js';
@@ -78,15 +78,11 @@ function policyOf({ file: { policy } }: DaemonContext['policyApprovals']): Appro
   });
 }
 
-/** Other parties show and record the reason of a rejection, so the person signs it in printable ASCII. */
+/** Other parties show and record the reason of a rejection, so the approver signs it with hidden characters escaped. */
 function reasonOf(typed = ''): string | undefined {
-  const reason = visible(typed.trim().replaceAll(/\s+/g, ' '));
+  const reason = withoutHidden(typed.trim().replaceAll(/\s+/g, ' ').replaceAll('\\u{', '\\u{5c}u{'));
   if (reason.length <= MAX_REASON) return reason || undefined;
-  throw new MpcError(
-    'USAGE',
-    `the reason has ${reason.length} characters in ASCII, and ${MAX_REASON} are allowed`,
-    {
-      hint: 'shorten the reason',
-    },
-  );
+  throw new MpcError('USAGE', `the reason has ${reason.length} characters, and ${MAX_REASON} are allowed`, {
+    hint: 'shorten the reason',
+  });
 }

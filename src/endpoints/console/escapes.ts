@@ -1,18 +1,47 @@
-/**
- * Finds the messages whose escapes the page must not turn into letters. Summaries quote a text without marking a `\u{` that
- * stands in the text itself, so `M\u{fc}ller` there may be six characters of the asker's, or one.
- */
+/** Escapes in the texts that the console shows and searches. */
+
 import type { Field } from '../../content/kind.js';
 import { memoized } from '../../core/memoized.js';
+import { asciiOnly, isPrintable, withLetters } from '../../core/untrusted.js';
 
 interface Read {
   readonly message: Uint8Array;
   readonly fields: readonly Field[];
 }
 
-/** Whether a message has the characters `\u{` of its own. Its fields tell that also of encoded parts. */
+/**
+ * Whether a message or one of its encoded parts has the characters `\u{` of its own. Then the page must not turn escapes into
+ * letters: in a summary, `M\u{fc}ller` may be what the requester has typed.
+ */
 export const hasOwnEscapes = memoized(
   ({ message, fields }: Read): boolean =>
     Buffer.from(message.buffer, message.byteOffset, message.length).includes('\\u{') ||
     fields.some(({ name, value }) => `${name} ${value}`.includes('\\u{5c}')),
 );
+
+const HUMAN_TEXT: ReadonlySet<string> = new Set(['name', 'rule', 'rules', 'reason', 'note', 'message']);
+
+const shown = (value: unknown): unknown =>
+  typeof value === 'string'
+    ? value.replace(/[^\n]+/g, withLetters)
+    : Array.isArray(value)
+      ? value.map(shown)
+      : value;
+
+/** JSON for the page, with names, titles and reasons made safe to show. The reason in a challenge stays as it is signed. */
+export function shownJson(value: object): string {
+  const json = JSON.stringify(value);
+  if (isPrintable(json) || 'challenge' in value) return asciiOnly(json);
+  return asciiOnly(JSON.stringify(value, (key, each: unknown) => (HUMAN_TEXT.has(key) ? shown(each) : each)));
+}
+
+/** The form in which searches compare texts: regardless of escapes, normalisation and case, also that of Turkish, Greek and ß. */
+export const searchForm = (text: string): string =>
+  text
+    .replace(/\\u\{([0-9a-f]{1,5})(?:\*(\d))?\}/g, (_, code: string, count = '1') =>
+      String.fromCodePoint(Number.parseInt(code, 16)).repeat(Number(count)),
+    )
+    .normalize('NFKC')
+    .toUpperCase()
+    .replaceAll('İ', 'I')
+    .replaceAll('’', "'");

@@ -16,7 +16,6 @@ import { z } from 'zod';
 import type { ConsoleAddress } from '../../config/settings.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
 import { jsonOf } from '../../core/json.js';
-import { asciiJson } from '../../core/untrusted.js';
 import { connectionName, Strangers } from '../../network/strangers.js';
 import { parse } from '../../service/parse.js';
 import type { User } from '../../service/parts.js';
@@ -25,6 +24,7 @@ import { listFolder, readText } from '../../storage/files/files.js';
 import { HttpServer, type TlsIdentity } from '../http/http-server.js';
 import { challengeFor, freezableKeys, freezeChallengeFor } from './challenge.js';
 import { DOCUMENT, ICON } from './document.js';
+import { shownJson } from './escapes.js';
 import { News } from './news.js';
 import { SECTIONS } from './sections/all.js';
 import { Download } from './sections/section.js';
@@ -231,7 +231,7 @@ const userOf = (call: Call): User => ({ emit: () => {}, signal: call.req.raw.sig
 const JSON_TYPE = { 'Content-Type': 'application/json' };
 
 const answer = (call: Call, value: object, status: 200 | 400 | 403 | 500 = 200): Response =>
-  call.body(asciiJson(value), status, JSON_TYPE);
+  call.body(shownJson(value), status, JSON_TYPE);
 
 const refuse = (message: string): never => {
   throw new MpcError('USAGE', message);

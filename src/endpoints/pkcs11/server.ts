@@ -7,7 +7,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Pkcs11Place } from '../../config/settings.js';
 import { UndecodableError } from '../../core/codec.js';
 import { MpcError } from '../../core/errors.js';
-import { printable } from '../../core/untrusted.js';
+import { legible } from '../../core/untrusted.js';
 import type { Service } from '../../service/service.js';
 import { signUnnamed } from '../../service/sign-unnamed.js';
 import type { Notice } from '../control/server.js';
@@ -39,7 +39,7 @@ export class Pkcs11Server {
 
   private constructor(place: Pkcs11Place, service: Service, notice: Notice) {
     this.#service = service;
-    this.#log = (reason, cause) => notice(`pkcs11: ${printable(reason, MAX_REASON)}`, cause);
+    this.#log = (reason, cause) => notice(`pkcs11: ${legible(reason, MAX_REASON)}`, cause);
     this.#token = new Token(service.context.store, place, this.#log);
     this.#connections = new Connections(service.context.clock);
     this.#server = createServer((socket) => {

@@ -1,6 +1,6 @@
 /** The errors that peers cause, and the parties that each error names (docs/security/protocol.md §11). */
 import { ERROR_CODES, type ErrorCode, MpcError, type PartyName } from '../../core/errors.js';
-import { printable, quoted } from '../../core/untrusted.js';
+import { legible, printable, quotedText } from '../../core/untrusted.js';
 import { type AbortFrame, MAX_PARTIES, MAX_REASON, type WaitingFrame } from './frames.js';
 import type { PeerMap } from './run.js';
 
@@ -74,7 +74,7 @@ export function abortReceived(
   const named = frame.culprits.filter((name) => parties.includes(name));
   const blaming = named.length === 0 ? '' : ` of ${named.join(', ')}`;
   const code = Object.hasOwn(ERROR_CODES, frame.code) ? frame.code : 'something unknown';
-  const hearsay = `it reports ${code}${blaming}: ${quoted(frame.reason)}`;
+  const hearsay = `it reports ${code}${blaming}: ${quotedText(frame.reason)}`;
   if (!isLeaving(frame)) return new MpcError('PEER_ABORTED', `${sender} aborted; ${hearsay}`);
   // A peer that both parties wait for is the one that fell silent, not the one that gave up first.
   const missed = waitedFor.filter((peer) => peer !== sender && named.includes(peer));
@@ -97,7 +97,7 @@ const SHARED = new Set<ErrorCode>([
 
 /** The part of `error` that peers may see: at most `max` printable characters. */
 export const toldOf = (error: MpcError, max: number): string =>
-  printable(SHARED.has(error.code) ? error.message : ERROR_CODES[error.code].meaning, max);
+  legible(SHARED.has(error.code) ? error.message : ERROR_CODES[error.code].meaning, max);
 
 /** The abort frame for `error`. */
 export const abortFrame = (operation: string, error: MpcError): AbortFrame => ({

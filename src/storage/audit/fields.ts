@@ -1,6 +1,7 @@
 /** The fields that the records of an audit log are made of (record.ts). */
 
 import { z } from 'zod';
+import { isDisplayText } from '../../core/display-name.js';
 import { TRANSACTION_STATES } from '../../core/sent-transaction.js';
 import { MAX_TIME } from '../../core/time-fields.js';
 import { isPartyName, MAX_PARTIES } from '../../crypto/access/policy.js';
@@ -16,7 +17,7 @@ const MAX_REASON = 500;
  */
 const UNPRINTABLE =
   // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what this is about
-  /[\u0000-\u001f\u007f-\u009f\u200b-\u200f\u2028-\u202e\u2060-\u2069\ufeff\ud800-\udfff]/gu;
+  /[\u0000-\u001f\u007f-\u009f\u200b\u200e\u200f\u2028-\u202e\u2060-\u2069\ufeff\ud800-\udfff]/gu;
 
 export const recordable = (text: string): string => text.slice(0, MAX_REASON).replace(UNPRINTABLE, '?');
 
@@ -29,7 +30,7 @@ export const parties = z
   .max(MAX_PARTIES)
   .refine((names) => new Set(names).size === names.length, 'a party is named twice');
 export const keyName = z.string().regex(/^[a-z][a-z0-9-]{0,39}$/, 'not the name of a key');
-export const rule = z.string().regex(/^[ -~]{1,80}$/, 'not the name of a rule');
+export const rule = z.string().refine((text) => isDisplayText(text, 80), 'not the name of a rule');
 /** Several rules that allow a request together. */
 export const rules = z.array(rule).min(2).max(100);
 /** Kinds of content, grave readings, or rights of a client. */

@@ -147,7 +147,7 @@ export const recordSchema = z.discriminatedUnion('event', [
     text: z
       .string()
       .max(128 * 1024)
-      .regex(/^[\t\n\r -~]*$/, 'not ASCII'),
+      .regex(/^[\t\n\r -~\xa0-\uffff]*$/, 'not printable'),
     request: digest.optional(),
     /** Who has asked for it. */
     from: party.optional(),

@@ -25,7 +25,7 @@ test('requests wait until the user decides on each', async () => {
   assert.deepEqual(await second, {
     decision: 'rejected',
     by: 'user',
-    reason: 'not on a\\u{a}Sunday \\u{fc}',
+    reason: 'not on a\\u{a}Sunday ü',
   });
   manualApprovals.approve(A.id);
   assert.deepEqual(await first, { decision: 'approved', by: 'user' });

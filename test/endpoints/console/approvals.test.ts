@@ -124,7 +124,7 @@ test('what one person rejects is not signed', { skip: NO_BROWSER }, async () => 
   await cleo.decide('Reject', /^The text "nonsense"/, ' not for M\u00fcller ');
   await refused;
   const log = readFileSync(join(daemons.stateOf('bob'), 'audit.log'), 'utf8');
-  assert.ok(log.includes(JSON.stringify('not for M\\u{fc}ller')));
+  assert.ok(log.includes(JSON.stringify('not for Müller')));
 
   const again = assert.rejects(signed('text', Buffer.from('nonsense')), /cleo has rejected the request/);
   await cleo.page.getByText(/^cleo rejected the same message in .*not for Müller/).waitFor();

@@ -53,8 +53,8 @@ export class Team {
     return team;
   }
 
-  /** Gives both parties a policy with the present {@link people}. */
-  async install(): Promise<void> {
+  /** Gives both parties a policy with the present {@link people}, and `more` in the place of its fields. */
+  async install(more: object = {}): Promise<void> {
     const text = JSON.stringify({
       version: 1,
       previous: this.#hash,
@@ -70,6 +70,7 @@ export class Team {
         { name: 'payments', operation: 'sign', kind: 'ethereum', approvals: 2, of: ['ann', 'ben'] },
         { name: 'texts', operation: 'sign', kind: 'text', approvals: 1 },
       ],
+      ...more,
     });
     const { hash } = parseApprovalPolicy(text, 'test');
     this.#hash = hash;

@@ -37,6 +37,6 @@ export const changeList = (
     }),
   );
 
-/** The text of an approval policy, which is ASCII, folded away. */
+/** The text of an approval policy, folded away. */
 export const wholeFile = (title: string, text: string): HTMLElement =>
   element('details', {}, element('summary', {}, title), element('pre', { class: 'raw' }, text));

@@ -11,8 +11,27 @@ export function element<K extends keyof HTMLElementTagNameMap>(
   const made = document.createElement(name);
   for (const [key, value] of Object.entries(attributes))
     if (value !== undefined) made.setAttribute(key, value);
-  made.append(...flat(parts));
+  made.append(
+    ...flat(parts).map((part) => (typeof part === 'string' && !PLAIN.includes(name) ? isolated(part) : part)),
+  );
   return made;
+}
+
+const PLAIN: readonly string[] = ['bdi', 'option', 'textarea'];
+const RTL = String.raw`[\u0590-\u08ff\ufb1d-\ufdff\ufe70-\ufefc\u{10800}-\u{10fff}\u{1e800}-\u{1efff}][\p{M}\p{Join_Control}]*`;
+/** As in core/untrusted.ts, which browsers do not get. */
+const RTL_PHRASE = new RegExp(`(${RTL}(?:[^A-Za-z"()\n]*${RTL})?(?:[^A-Za-z"(),;:\n]+(?=[")]|$))?)`, 'u');
+
+/** Isolates right-to-left phrases, so that they reorder no amount or address beside them. */
+function isolated(text: string): Node | string {
+  const pieces = text.split(RTL_PHRASE);
+  return pieces.length === 1
+    ? text
+    : element(
+        'span',
+        {},
+        pieces.map((piece, at) => (at % 2 === 0 ? piece : element('bdi', {}, piece))),
+      );
 }
 
 const flat = (parts: readonly Part[]): (Node | string)[] =>

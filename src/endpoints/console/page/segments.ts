@@ -1,5 +1,5 @@
 /**
- * Cuts a line of printable ASCII, as readers write it, into the pieces that the page draws in different ways. Needs no browser.
+ * Cuts a line of escaped text, as readers write it, into the pieces that the page draws in different ways. Needs no browser.
  * Pieces keep their order, and only separators and letters differ from the line.
  */
 import type { Field } from '../../../content/kind.js';

@@ -1,10 +1,12 @@
 /** The whole story of a request that has ended: what it said, who has decided what and when, and what came of it. */
+
 import type { EndState } from '../../../storage/history/entry.js';
 import type { Row, Story } from '../sections/history-story.js';
 import { badge, card, head, notice, section, type Tone } from './components.js';
 import { element, type Part } from './elements.js';
 import { askerOf, graveNotices, headingOf, inWords, keyOf, messagesOf, noteFact } from './messages.js';
 import { addressOf } from './page.js';
+import { textSegments } from './segments.js';
 import { drawn, readable } from './text.js';
 import { capital, fact, list } from './words.js';
 
@@ -138,7 +140,7 @@ function steps(told: Story): Part {
 const reasonOf = ({ state, reason, people }: Story): Part =>
   state === 'rejected' && people.some(({ decision }) => decision === 'rejected')
     ? undefined
-    : reason && readable(reason, true);
+    : reason && drawn(textSegments(reason, true));
 
 function endOf({ state, operation, quorum, receivers, unneeded }: Story): Part {
   if (state === 'undecided')

@@ -15,5 +15,6 @@ export const drawn = (segments: readonly Segment[]): Part =>
         is === 'text' ? text : is === 'address' ? address(text) : element('span', { class: is }, text),
       );
 
-/** A text that has been through `visible`. Ordinary letters read as themselves, and other escapes are marked. */
-export const readable = (text: string, isSpelt = false): Part => drawn(textSegments(text, isSpelt));
+/** An escaped text that is shown on its own, in the direction of its language. Its escapes are marked. */
+export const readable = (text: string, isSpelt = false): Part =>
+  element('bdi', {}, drawn(textSegments(text, isSpelt)));

@@ -1,12 +1,13 @@
 /** The search of the page History: the filters of `ecdsa-mpc history`, payees by their names, and free text. */
+
 import { setImmediate } from 'node:timers/promises';
 import { z } from 'zod';
-import { printable } from '../../../core/untrusted.js';
 import type { DaemonContext } from '../../../daemon/context.js';
 import type { Entry } from '../../../storage/history/entry.js';
 import { filterOf, filterSchema } from '../../../storage/history/filter.js';
 import { search } from '../../../storage/history/search.js';
 import { payeesOf } from '../../../storage/history/words.js';
+import { searchForm } from '../escapes.js';
 import { keptOf, keyNameOf, nameOf, partsOf } from './history-story.js';
 
 /** The daemon does its other work after so much searching. */
@@ -43,16 +44,13 @@ export function entriesOf(
   })();
 }
 
-/** A word as it was typed, as readers spell it with small and with capital letters, and an amount without its separators. */
+/** A word as it was typed, and an amount without its separators. */
 const formsOf = (word: string): string[] =>
-  [word, word.toLowerCase(), word.toUpperCase()]
-    .map((each) => printable(each, Number.POSITIVE_INFINITY))
-    .concat(word, /^[\d,.]+$/.test(word) ? word.replace(/(?<=\d),(?=\d{3})/g, '') : word)
-    .map((each) => each.toLowerCase());
+  [word, /^[\d,.]+$/.test(word) ? word.replace(/(?<=\d),(?=\d{3})/g, '') : word].map(searchForm);
 
 function has(text: string, words: readonly (readonly string[])[]): boolean {
-  const lower = text.toLowerCase();
-  return words.every((forms) => forms.some((form) => lower.includes(form)));
+  const searched = searchForm(text);
+  return words.every((forms) => forms.some((form) => searched.includes(form)));
 }
 
 const payeeNames = (context: DaemonContext, entry: Entry): string[] =>

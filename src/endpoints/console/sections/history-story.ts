@@ -1,15 +1,15 @@
-/** Ended requests as the page History shows them. All texts in them are printable ASCII. */
+/** Ended requests as the page History shows them. All texts in them are escaped. */
 
 import { OPERATION_NAMES } from '../../../config/operations.js';
 import { plainAddress } from '../../../content/addresses.js';
 import { graveWords } from '../../../content/grave-words.js';
 import { countOf, type Field } from '../../../content/kind.js';
 import { type Mark, marked, summaryMarks, withMarks } from '../../../content/marks.js';
-import { labelled } from '../../../content/names.js';
+import { labelled, shownName } from '../../../content/names.js';
 import { fromHex } from '../../../core/bytes.js';
 import { asMpcError } from '../../../core/errors.js';
 import { transactionLines } from '../../../core/sent-transaction.js';
-import { printable, visible } from '../../../core/untrusted.js';
+import { legible, legibleLines, printable, visible } from '../../../core/untrusted.js';
 import type { DaemonContext } from '../../../daemon/context.js';
 import type { KeptRequest } from '../../../daemon/history/kept-requests.js';
 import { operationOf } from '../../../party/operations/table.js';
@@ -55,7 +55,7 @@ export interface Story extends Row, Omit<Entry, keyof Row | 'messages'> {
   readonly warnings: readonly string[];
 }
 
-const whole = (text: string): string => printable(text, Number.POSITIVE_INFINITY);
+const whole = (text: string): string => legible(text, Number.POSITIVE_INFINITY);
 
 /** What the lists call an address today. */
 export const nameOf = ({ policyApprovals }: DaemonContext, address: string): string | undefined =>
@@ -84,7 +84,7 @@ export function keptOf({ kept }: DaemonContext, { id, people }: Entry): KeptRequ
 }
 
 const withName = (context: DaemonContext, address: string): string =>
-  labelled(whole(address), nameOf(context, address));
+  labelled(printable(address), shownName(nameOf(context, address)));
 
 const amountText = (amount: string): string => marked('amount', whole(amount));
 
@@ -124,7 +124,7 @@ export function rowOf(
     key,
     keyName: keyNameOf(context, entry),
     transaction: entry.transaction,
-    note: note && visible(note),
+    note: note && legibleLines(note),
     title: whole(summary),
     marks: summaryMarks(summary, marks),
     kind: first?.kind ?? entry.messages?.[0]?.kind,

@@ -1,0 +1,63 @@
+/**
+ * Which display names and titles are valid, and when two are the same. All parties must agree on that, so characters are listed by
+ * number: Unicode's classes differ between versions of Node.js. untrusted.ts decides how a valid name is shown.
+ */
+
+const anyOf = (ranges: string): string => `[${ranges.replace(/(\w+)\s*/g, '\\u{$1}')}]`;
+
+/** Control, direction, invisible and private characters, unusual spaces, and what is left of a wrong encoding. */
+const FORBIDDEN =
+  anyOf(`0-1f 7f-9f ad 34f 61c 115f-1160 1680 17b4-17b5 180b-180f 2000-200b 200e-200f 2028-202e 205f-206f
+  2800 3164 d800-f8ff fdd0-fdef fe00-fe0d feff ffa0 fff0-ffff 1bca0-1bca3 1d159 1d173-1d17a e0000-10ffff`);
+/** Persian, Indic scripts and emoji need joiners and variation selectors. */
+const JOINER = anyOf('200c-200d fe0e-fe0f');
+const HIDDEN = new RegExp(
+  `${FORBIDDEN}|(?<!${anyOf('a9 ae 620-dff 203c-3299 fe0f 1f000-1faff')})${JOINER}(?!\\u20e3)`,
+  'gu',
+);
+
+/** Escapes what no name may contain, in the same way on every machine. */
+export const withoutHidden = (text: string): string =>
+  text.replace(HIDDEN, (hidden) => `\\u{${hidden.codePointAt(0)!.toString(16)}}`);
+
+/** `max` counts UTF-16 code units, each of which takes at most three bytes. */
+export const isDisplayText = (text: string, max: number): boolean =>
+  text !== '' && text.length <= max && text.search(HIDDEN) < 0;
+
+export const isDisplayName = (text: string, max: number): boolean =>
+  isDisplayText(text, max) && !/^\s|\s\s|\s$/.test(text);
+
+/** What normalisation changes or moves. All are assigned in Unicode 14, so their normal forms are fixed for ever (UAX 15, section 3). */
+const STABLE =
+  anyOf(`a0-374 37a-37e 384-38a 38c 38e-390 3aa-4f9 587 591-5c7 610-6ed 711-74a 7eb-7f3 7fd-82d 859-85b 898-95f 9bc 9cb-9cd 9dc-9dd
+  9df 9fe a33 a36 a3c a4d a59-a5b a5e abc acd b3c b48 b4b-b4d b5c-b5d b94 bca-bcd c3c c48 c4d c55-c56 cbc-cc0 cc7-cc8 cca-ccd
+  d3b-d3c d4a-d4d dca dda-dde e33-e3a e48-e4b eb3-eba ec8-ecb edc-edd f0c-f43 f4d-f69 f71-f93 f9d-fb9 fc6 1026-108d 10fc
+  135d-135f 1714-1715 1734 17d2-17dd 18a9 1939-193b 1a17-1a18 1a60-1a7c 1a7f 1ab0-1ace 1b06-1b44 1b6b-1b73 1baa-1bf3 1c37
+  1cd0-1cf9 1d2c-1f15 1f18-1f1d 1f20-1f45 1f48-1f4d 1f50-1f57 1f59 1f5b 1f5d 1f5f-1f7d 1f80-1fb4 1fb6-1fc4 1fc6-1fd3 1fd6-1fdb
+  1fdd-1fef 1ff2-1ff4 1ff6-1ffe 2000-205f 2070-2071 2074-208e 2090-209c 20a8 20d0-20f0 2100-2189 219a-232a 2460-2adc 2c7c-2cf1
+  2d6f 2d7f 2de0-2dff 2e9f-2ef3 2f00-2fd5 3000-303a 304c-3094 3099-30ff 3131-318e 3192-319f 3200-321e 3220-33ff a66f-a6f1 a770
+  a7f2-a82c a8c4 a8e0-a953 a9b3-a9c0 aab0-aac1 aaf6 ab5c-ab69 abed ac00-d7a3 f900-fa6d fa70-fad9 fb00-fb06 fb13-fb17 fb1d-fb36
+  fb38-fb3c fb3e fb40-fb41 fb43-fb44 fb46-fbb1 fbd3-fd8f fd92-fdc7 fdf0-fe19 fe20-fe52 fe54-fe66 fe68-fe6b fe70-fe74 fe76-fefc
+  ff01-ffbe ffc2-ffc7 ffca-ffcf ffd2-ffd7 ffda-ffdc ffe0-ffe6 ffe8-ffee 1109a-110ab 1112e-1112f 1134b-1134c 114bb-114be
+  115ba-115bb 11938 1d15e-1d1c0 2f800-2fa1d`);
+const [STABLE_RUN, JOINERS] = [new RegExp(`${STABLE}+`, 'gu'), new RegExp(JOINER, 'gu')];
+
+/** The same for names that differ only by normalisation (NFKD) or by joiners. */
+export const normalName = (name: string): string =>
+  name.replace(JOINERS, '').replace(STABLE_RUN, (run) => run.normalize('NFKD'));
+
+/** Each group begins with an ASCII character, for which the others can pass. */
+const LOOK_ALIKES: readonly string[] =
+  `(❨❪❲⟮⦅⦗⸨〔﴾ )❩❫❳⟯⦆⦘⸩〕﴿ aаАαΑɑ bВΒЬ cсСᴄ dԁ eеЕΕ gɡԌց hһНΗհ iіІιΙıɩ kкКκΚ lӏӀǀ
+  mМΜ nΝո oоОοΟօᴏ pрРρΡ rг sѕЅꜱ tтТτΤ uսՍ vνѵᴠ wԝԜᴡ xхХΧ× yуУүγΥ`.split(/\s+/);
+
+/** The name as a hasty reader sees it, for comparisons with ASCII: in lower case, and without accents and look-alikes. */
+export const skeleton = (name: string): string =>
+  normalName(name)
+    .replace(/[A-Z]/g, (letter) => letter.toLowerCase())
+    .replace(/[\u0300-\u036f]/g, '')
+    .replace(/[^ -~]/g, (other) => LOOK_ALIKES.find((group) => group.includes(other))?.[0] ?? other);
+
+/** Whether each bracket is closed, and none is closed that the name has not opened. */
+export const keepsBrackets = (name: string): boolean =>
+  !/[()]/.test(skeleton(name).replace(/\([^()]*\)/g, ''));
