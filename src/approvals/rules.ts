@@ -402,7 +402,7 @@ export function judgeApprovals(
  * How many approvals there are of which no two share a person or a console: the largest matching. By the theorem of Konig,
  * that is also the least number of bad people and lying consoles that could have brought about all of `given`.
  */
-function independent(given: readonly Given[]): number {
+export function independent(given: readonly Given[]): number {
   /** The person to whom each console is given. */
   const owners = new Map<PartyName, string>();
   const find = (person: string, tried: Set<PartyName>): boolean =>

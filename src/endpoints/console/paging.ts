@@ -44,7 +44,9 @@ export function pageOf(
     const text = textOf(listed).toLowerCase();
     return wanted.some((each) => text.includes(each));
   };
-  const found = view.find === '' ? all : all.filter(isFound);
+  // A link names its request by the whole id. Requests that quote that id must not push it off the page.
+  const linked = all.find(({ request }) => request.id === view.find);
+  const found = linked ? [linked] : view.find === '' ? all : all.filter(isFound);
   const pages = Math.max(1, Math.ceil(found.length / PAGE_SIZE));
   const page = Math.min(view.page, pages);
   const rankOf = (listed: ListedRequest): number =>

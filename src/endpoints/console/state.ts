@@ -6,6 +6,7 @@ import { graveWords } from '../../content/grave-words.js';
 import { type Mark, summaryMarks } from '../../content/marks.js';
 import { asMpcError } from '../../core/errors.js';
 import { asciiJson, printable, visible } from '../../core/untrusted.js';
+import { approvalRequest } from '../../daemon/requests/validate-request.js';
 import { operationOf } from '../../party/operations/table.js';
 import { describeApprovalPolicy, explain } from '../../service/approvals.js';
 import { describeForApprovers } from '../../service/describe.js';
@@ -17,6 +18,7 @@ import type { Awaited } from './awaited.js';
 import { hasOwnEscapes } from './escapes.js';
 import { withLotTitle } from './lot-title.js';
 import { pageOf, type View } from './paging.js';
+import { type Progress, progressOf } from './progress.js';
 
 const WORDS = Object.fromEntries(OPERATION_NAMES.map((name) => [name, operationOf(name).words]));
 
@@ -35,6 +37,7 @@ export interface ShownRequest extends RequestDescription {
   readonly warnings: readonly string[];
   /** The verdict of the approval policy, if the policy decides here. */
   readonly explanation?: CommandResult<'explain'> | undefined;
+  readonly progress: readonly Progress[];
 }
 
 export interface ConsoleState extends View {
@@ -135,6 +138,9 @@ function show(service: Service, listed: ListedRequest): ShownRequest {
   const described = describeForApprovers(service.context, listed);
   const first = listed.valid?.messages[0];
   const { note, receiver } = listed.request.facts;
+  const { policyApprovals } = service.context;
+  const { policy } = policyApprovals.file;
+  const explanation = explanationOf(service, described);
   return {
     ...described,
     contents: described.contents.map((summary) => withLotTitle(described.operation, summary, first?.title)),
@@ -149,7 +155,11 @@ function show(service: Service, listed: ListedRequest): ShownRequest {
     warnings: graveWords(described.grave),
     isAnyQuorum: receiver !== undefined,
     isCommitted: listed.isCommitted,
-    explanation: explanationOf(service, described),
+    explanation,
+    progress:
+      policy && listed.valid && explanation?.decision === 'waiting'
+        ? progressOf(policy, approvalRequest(listed.valid), explanation)
+        : [],
   };
 }
 

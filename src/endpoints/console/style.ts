@@ -14,6 +14,7 @@ export const STYLE = `:root {
   --caution-wash: #fdf2d7;
   --warning: #a32a16;
   --warning-wash: #fdebe7;
+  --bar-height: 0px;
   --radius: 0.625rem;
   --fixed: ui-monospace, 'SF Mono', Menlo, Consolas, 'DejaVu Sans Mono', monospace;
   font: 100%/1.5 system-ui, sans-serif;
@@ -148,28 +149,31 @@ dialog {
   box-shadow: 0 1rem 3rem rgb(0 0 0 / 25%);
 }
 dialog::backdrop { background: rgb(0 0 0 / 55%); }
+.answers { position: sticky; bottom: 0; display: flow-root; padding-bottom: 1rem; background: var(--paper); }
+dialog:has(> .answers) { padding-bottom: 0; scroll-padding-bottom: 5rem; }
 dialog h2 { margin: 0 0 1rem; font-size: 1.25rem; }
 [role='alert']:empty { margin: 0; padding: 0; }
 
 .news {
-  position: fixed; inset: auto 1.5rem 1.5rem auto; max-width: min(30rem, calc(100vw - 2rem)); margin: 0; padding: 0.75rem 1rem;
+  position: fixed; inset: auto auto 5rem 1rem; z-index: 3; max-width: 13rem; margin: 0; padding: 0.75rem 1rem;
   border-radius: 0.5rem; background: var(--ink); color: var(--paper); pointer-events: none;
 }
 .news:empty { padding: 0; }
 
 @media (max-width: 52rem) {
-  html { scroll-padding-bottom: 5rem; }
+  :root { --bar-height: 3.75rem; scroll-padding-block: var(--bar-height); }
   .frame { display: block; }
-  .side { border-right: 0; border-bottom: 1px solid var(--line); }
-  .side > div { position: static; flex-direction: row; align-items: center; gap: 0.5rem; height: auto; padding: 0.5rem 0.5rem 0.5rem 0.25rem; }
+  .side { position: sticky; top: 0; z-index: 2; border-right: 0; border-bottom: 1px solid var(--line); }
+  .side > div { position: static; flex-direction: row; align-items: center; gap: 0.5rem; height: var(--bar-height); padding: 0.5rem 0.5rem 0.5rem 0.25rem; }
   .who { margin: 0 0 0 auto; }
-  .side nav { position: fixed; inset: auto 0 0; z-index: 1; border-top: 1px solid var(--line); background: var(--paper); }
+  .side nav { position: fixed; inset: auto 0 0; height: var(--bar-height); border-top: 1px solid var(--line); background: var(--paper); }
   .side nav ul { display: flex; padding: 0.25rem; }
   .side nav li { flex: 1 1 auto; }
   .side nav a { position: relative; flex-direction: column; gap: 0.125rem; margin: 0; padding: 0.375rem 0.125rem; font-size: 0.6875rem; text-align: center; }
   .count { position: absolute; top: 0; left: 55%; }
   main { padding: 1.25rem 0.75rem 6rem; }
-  .news { inset: auto 1rem 4.5rem auto; }
+  /* News take the place of the header, so that they cover nothing of the page. */
+  .news:not(:empty) { inset: 0 0 auto; max-width: none; height: var(--bar-height); padding: 0 0.75rem; overflow: hidden; border-radius: 0; font-size: 0.8125rem; line-height: 1.25rem; align-content: safe center; }
 }
 @media (max-width: 40rem) {
   h1 { font-size: 1.375rem; }

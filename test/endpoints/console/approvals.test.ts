@@ -108,7 +108,7 @@ test('a payment that two people approve at two consoles is signed', { skip: NO_B
   await ann!.decide('Approve', /^A payment of 0.5 ETH/);
   await ann!.page.getByText('The request needs more approvals').waitFor();
   await visit(ben!, 'bob');
-  await ben!.page.getByText('ann has approved the request at the console of alice').waitFor();
+  await ben!.page.getByText('ann approved on alice').waitFor();
   await ben!.decide('Approve', /^A payment of 0.5 ETH/);
   assert.equal((await result).signatures?.length, 1);
   await ann!.page.getByText('Done: A payment of 0.5 ETH').waitFor();
@@ -172,7 +172,7 @@ test('a holder outside the proposed quorum shows a request, with its note as tex
   const result = requestOperation({ socket: daemons.socketOf('alice') }, 'sign', { items }, { note });
   await visit(ann, 'charlie');
   await ann.page.getByText('any quorum that has approved; proposed: alice and').waitFor();
-  const shown = ann.page.getByRole('definition').filter({ hasText: 'The asker’s own word' });
+  const shown = ann.page.getByRole('definition').filter({ hasText: 'Requester’s note (unverified)' });
   assert.equal(await shown.getByRole('blockquote').textContent(), '<b>checked</b> \\u{202e}by ben');
   await ann.decide('Approve', /rent/);
   assert.equal((await result).signatures?.length, 1);

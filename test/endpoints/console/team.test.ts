@@ -76,10 +76,10 @@ test('a payment reads well, and a person without a sign-in approves it among 200
   assert.equal(await page.evaluate('getSelection().toString()'), PAYEE);
   await assertUsable(page);
   await ann.decide('Approve', /1,250,000.5/);
-  await page.getByRole('region', { name: 'Waiting for others' }).getByText('ann has approved').waitFor();
-  const decided = page.getByRole('listitem').filter({ hasText: 'ann has approved' });
+  await page.getByRole('region', { name: 'Waiting for others' }).getByText('ann approved').waitFor();
+  const decided = page.getByRole('listitem').filter({ hasText: 'ann approved' });
   assert.deepEqual(await decided.getByRole('button').allTextContents(), ['Reject…']);
-  // The news may cover these buttons, until the next touch.
+  // The news cover the header, until the next touch.
   await page.locator('.news:not(:empty)').waitFor();
   await page.getByRole('heading', { name: 'Requests', level: 1 }).click();
   assert.equal(await page.locator('.news').textContent(), '');

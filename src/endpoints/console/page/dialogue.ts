@@ -28,8 +28,7 @@ export async function confirm({ title, content, verb, isDanger, act }: Question)
     // The focus begins above the content, not at the buttons below it.
     element('h2', { id, tabindex: '-1', autofocus: '' }, title),
     content,
-    fault,
-    element('div', { class: 'buttons' }, yes, no),
+    element('div', { class: 'answers' }, fault, element('div', { class: 'buttons' }, yes, no)),
   );
   document.body.append(dialog);
   no.addEventListener('click', () => dialog.close());
@@ -64,7 +63,9 @@ export const whatIsWrong = (error: unknown): string =>
   error instanceof DOMException
     ? error.name === 'InvalidStateError'
       ? 'this device has a passkey of that person already'
-      : 'the passkey was not used: try again'
+      : error.name === 'SecurityError'
+        ? 'the browser allows no passkeys of this cluster at this address: tell an operator'
+        : 'the passkey was not used: try again'
     : error instanceof Error
       ? error.message
       : String(error);

@@ -131,7 +131,7 @@ addEventListener('hashchange', () => {
 async function follow(): Promise<void> {
   for (let seen = 0; isSignedIn(); ) {
     const at = place;
-    const view = at.page === PAGES[0] ? at.query : new URLSearchParams();
+    const view = new URLSearchParams(at.page !== PAGES[0] ? {} : at.rest ? { find: at.rest } : at.query);
     const page = /^[1-9]\d{0,8}$/.exec(view.get('page') ?? '')?.[0] ?? '1';
     const query = new URLSearchParams({
       seen: String(seen),

@@ -31,7 +31,7 @@ export const messagesOf = (messages: readonly ShownMessage[], isSpelt: boolean):
           'section',
           {},
           element('h4', {}, drawn(headingOf(each.summary, each, isSpelt))),
-          each.grave && notice('bad', `Grave: ${each.grave.join(', ')}`),
+          each.grave && notice('bad', `High risk: ${each.grave.join(', ')}`),
           message(each, isSpelt),
         ),
       );
@@ -61,7 +61,7 @@ export const noteFact = (note: string | undefined): Part =>
     ? undefined
     : fact('note', [
         element('blockquote', {}, readable(note)),
-        element('span', { class: 'quiet small' }, 'The asker’s own word, which nobody has checked'),
+        element('span', { class: 'quiet small' }, 'Requester’s note (unverified)'),
       ]);
 
 /** Who has asked: a party, or a client of that party. */

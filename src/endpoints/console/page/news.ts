@@ -20,7 +20,7 @@ export function tell(text: string): void {
   }, NEWS_MILLIS);
 }
 
-// On a phone the news can cover buttons, so the next touch clears them.
+// On a phone the news cover the header, so the next touch clears them.
 document.addEventListener('pointerdown', () => tell(''));
 
 let known: ReadonlyMap<string, Request> | undefined;

@@ -1,7 +1,8 @@
 /** An open request as people need to see it. */
 import type { CommandResult } from '../../../service/schemas.js';
+import type { Progress } from '../progress.js';
 import type { ConsoleState } from '../state.js';
-import { badge, notice } from './components.js';
+import { badge, buttons, notice } from './components.js';
 import { element, type Part } from './elements.js';
 import { askerOf, graveNotices, headingOf, inWords, keyOf, messagesOf, noteFact } from './messages.js';
 import { addressOf } from './page.js';
@@ -29,7 +30,7 @@ export const heading = (request: Request): Part => [
     'p',
     { class: 'about' },
     request.key === undefined ? undefined : badge(['key ', element('strong', {}, keyOf(request))]),
-    element('span', {}, `Asked by ${askerOf(request)}, `, time(request.since)),
+    element('span', {}, `Requested by ${askerOf(request)}, `, time(request.since)),
     shortId(request.id),
   ),
   element('h3', {}, drawn(titleSegments(request))),
@@ -88,46 +89,45 @@ function stateText({ state, waitingFor, until, explanation }: Request): Part {
 export function standing(request: Request): Part {
   const text = stateText(request);
   const { verdicts = [], given = [] } = request.explanation ?? {};
-  const refusing = verdicts.filter(({ state }) => state === 'refuses');
+  const open = verdicts.filter(({ state }) => state !== 'refuses');
+  const explained = verdicts.filter(({ reasons }) => reasons.length > 0);
   return [
     given.map(({ person, console, decision, until }) =>
       element(
         'p',
         {},
         badge(person, decision === 'approved' ? 'good' : 'bad'),
-        ` has ${decision} the request at the console of ${console}`,
-        decision === 'approved' ? element('span', { class: 'quiet' }, ', until ', time(until)) : undefined,
+        ` ${decision} on ${console}`,
+        decision === 'approved'
+          ? element('span', { class: 'quiet' }, ', valid until ', time(until))
+          : undefined,
       ),
     ),
     text === undefined ? undefined : element('p', {}, text),
-    verdicts
-      .filter(({ state }) => state !== 'refuses')
-      .map(({ rule, state, reasons, missing }) =>
-        element(
-          'p',
-          {},
-          state === 'waits'
-            ? 'The rule '
-            : `${reasons.length === 0 ? 'Allowed' : 'Allowed in part'} by the rule `,
-          element('strong', {}, rule),
-          reasons.length === 0
-            ? '.'
-            : `${reasons[0] === missing?.reason ? '' : ':'} ${reasons.map((reason) => (reason === missing?.reason ? missingText(missing) : reason)).join('; ')}.`,
-        ),
-      ),
-    verdicts.length > 0 && refusing.length === verdicts.length && request.waitingFor.length > 0
+    open.map(({ rule, state, reasons }) => {
+      const progress = request.progress.find((each) => each.rule === rule);
+      const rest = progress === undefined ? reasons.join('; ') : missingText(progress);
+      return element(
+        'p',
+        {},
+        state === 'waits' ? 'Rule ' : `${reasons.length === 0 ? 'Allowed' : 'Allowed in part'} by the rule `,
+        element('strong', {}, rule),
+        rest === '' ? '.' : `: ${rest}.`,
+      );
+    }),
+    verdicts.length > 0 && open.length === 0 && request.waitingFor.length > 0
       ? element('p', { class: 'warning' }, 'No rule allows the request.')
       : undefined,
-    refusing.length === 0
+    explained.length === 0
       ? undefined
       : element(
           'details',
-          { class: 'small', id: `refusing-${request.id}` },
-          element('summary', {}, `Why ${count(refusing.length, 'rule')} cannot allow the request`),
+          { class: 'small', id: `rules-${request.id}` },
+          element('summary', {}, 'What each rule says'),
           element(
             'ul',
             {},
-            refusing.map(({ rule, reasons }) =>
+            explained.map(({ rule, reasons }) =>
               element('li', {}, element('strong', {}, rule), `: ${reasons.join(', ')}`),
             ),
           ),
@@ -136,7 +136,29 @@ export function standing(request: Request): Part {
 }
 
 /** A rule that waits names everybody who could approve. Of a large team, the first few are enough. */
-function missingText({ approvals, people: names }: { approvals: number; people: readonly string[] }): string {
-  const few = names.length > 8 ? [...names.slice(0, 6), `${names.length - 6} others`] : names;
-  return `waits for ${count(approvals, 'more approval')}: ${approvals < names.length ? 'any of ' : ''}${list(few)}`;
+function missingText({ given, needed, people }: Progress): string {
+  if (given === needed) return 'needs an approval on one more console';
+  const few = people.length > 8 ? [...people.slice(0, 6), `${people.length - 6} others`] : people;
+  return `needs ${needed - given} more from ${needed - given < people.length ? 'any of ' : ''}${list(few)}`;
+}
+
+/** The progress of the nearest rule, with links to the request at other consoles if it needs one. */
+export function progressLine({ id, progress: [nearest] }: Request): Part {
+  if (nearest === undefined) return undefined;
+  const { given, needed, elsewhere } = nearest;
+  const links = elsewhere.map(({ party, origin }) =>
+    element('a', { class: 'button', href: `${origin}/${addressOf(`requests/${id}`)}` }, `Open on ${party}`),
+  );
+  const why =
+    links.length > 0
+      ? 'One must come from another console:'
+      : given === needed
+        ? 'One must be repeated here.'
+        : '';
+  return element(
+    'div',
+    { id: `progress-${id}`, class: 'progress' },
+    element('p', {}, element('strong', {}, `${given} of ${count(needed, 'approval')}.`), ` ${why}`),
+    links.length === 0 ? undefined : buttons(links),
+  );
 }

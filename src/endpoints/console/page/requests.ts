@@ -1,5 +1,6 @@
 /** The page Requests: what waits for the person who has signed in, what waits for others, and what is running. */
 import type { CommandResult } from '../../../service/schemas.js';
+import type { Story } from '../sections/history-story.js';
 import type { ConsoleState } from '../state.js';
 import { ask } from './client.js';
 import { button, buttons, empty, field, head, notice, section } from './components.js';
@@ -8,7 +9,8 @@ import { element, type Part } from './elements.js';
 import { addressOf, type Page, type Visit } from './page.js';
 import { pager, search } from './paging.js';
 import { decide } from './passkeys.js';
-import { content, heading, type Messages, type Request, standing, title } from './request.js';
+import { content, heading, type Messages, progressLine, type Request, standing, title } from './request.js';
+import { story } from './story.js';
 import { count } from './words.js';
 
 /** The messages of open requests by the id of their request, which is a hash of them. */
@@ -16,26 +18,18 @@ const read = new Map<string, Messages>();
 /** The approval policy and the summaries with which each was fetched. A daemon decodes a request again when its lists change. */
 const fetchedWith = new WeakMap<Messages, string>();
 
-export const REQUESTS: Page<void> = {
+export const REQUESTS: Page<Story | null> = {
   name: 'requests',
   title: 'Requests',
   icon: 'M3 13h5l2 3h4l2-3h5M3 13l3-8h12l3 8v6H3z',
-  load: ({ state }) => readMessages(state),
-  draw: ({ state }) => [
-    head('Requests', summary(state)),
-    state.status.approval === 'policy'
-      ? undefined
-      : notice(
-          'plain',
-          `Passkeys decide only on freezes${state.status.approval === 'manual' ? '' : ' and policy changes'} here: the settings of this daemon say “${state.status.approval}”.`,
-        ),
-    passkeyNotice(state),
-    search(state),
-    state.requests.length === 0
-      ? empty(state.find === '' ? 'No requests are open.' : 'No open request has that text.')
-      : groups(state),
-    pager(state),
-  ],
+  async load({ state, rest }, signal) {
+    await readMessages(state);
+    if (rest === '' || state.requests.some(({ id }) => id === rest)) return null;
+    return await ask<Story>(`/history-story/${encodeURIComponent(rest)}`, undefined, signal).catch(
+      () => null,
+    );
+  },
+  draw: ({ state, rest }, ended) => (rest === '' ? overview(state) : single(rest, state, ended)),
   actions: {
     approved: (id, visit) => askToDecide(id, 'approved', visit),
     rejected: (id, visit) => askToDecide(id, 'rejected', visit),
@@ -46,6 +40,35 @@ export const REQUESTS: Page<void> = {
       location.assign(addressOf('requests', { find: form.querySelector('input')!.value.trim() })),
   },
 };
+
+const overview = (state: ConsoleState): Part => [
+  head('Requests', summary(state)),
+  modeNotice(state),
+  passkeyNotice(state),
+  search(state),
+  state.requests.length === 0
+    ? empty(state.find === '' ? 'No requests are open.' : 'No open request has that text.')
+    : groups(state),
+  pager(state),
+];
+
+/** The request that a notification or another console links to. `ended` is `null` if the history does not have it. */
+function single(id: string, state: ConsoleState, ended: Story | null | undefined): Part {
+  const request = state.requests.find((each) => each.id === id);
+  if (request !== undefined)
+    return [head('Request'), modeNotice(state), element('ul', {}, item(request, state))];
+  if (ended !== null) return ended === undefined ? head('Request') : story(ended);
+  const history = element('a', { href: addressOf(`history/${id}`) }, 'Look in the history');
+  return [head('Request'), empty(`This request is not open on ${state.status.party}. `, history, '.')];
+}
+
+const modeNotice = ({ status: { approval, party } }: ConsoleState): Part =>
+  approval === 'policy'
+    ? undefined
+    : notice(
+        'plain',
+        `${party} does not ask approvers before it signs: its approval mode is “${approval}”. You can still freeze keys${approval === 'manual' ? '' : ' and decide on policy changes'}.`,
+      );
 
 /** A link leads to this page, also for a person who has come to make or confirm a passkey. */
 const passkeyNotice = ({ person }: ConsoleState): Part =>
@@ -91,12 +114,18 @@ const item = (request: Request, state: ConsoleState): HTMLElement =>
         content(request, read.get(request.id)),
       ),
     ),
-    element('div', { class: 'stand' }, element('div', {}, standing(request)), decisions(request, state)),
+    element('div', { class: 'stand' }, standing(request)),
+    element('div', { class: 'decide' }, progressLine(request), decisions(request, state)),
   );
 
-function decisions({ id, state, explanation, isCommitted }: Request, { person, forMe }: ConsoleState): Part {
+function decisions(
+  { id, state, explanation, isCommitted, progress: [nearest] }: Request,
+  { person, forMe }: ConsoleState,
+): Part {
   if (explanation === undefined) return undefined;
   const isWanted = person === undefined || forMe.includes(id);
+  const isLastElsewhere =
+    nearest !== undefined && nearest.elsewhere.length > 0 && nearest.needed - nearest.given < 2;
   const hasApproved = explanation.given.some(
     (each) => each.person === person && each.decision === 'approved',
   );
@@ -104,7 +133,7 @@ function decisions({ id, state, explanation, isCommitted }: Request, { person, f
     // Nobody can approve what they cannot read.
     state !== 'waiting' || !read.has(id) || (hasApproved && !isWanted)
       ? undefined
-      : button('Approve…', 'approved', id, { class: isWanted ? 'first' : undefined }),
+      : button('Approve…', 'approved', id, { class: isWanted && !isLastElsewhere ? 'first' : undefined }),
     isCommitted ? undefined : button('Reject…', 'rejected', id, { class: 'danger' }),
   );
 }
@@ -124,7 +153,7 @@ function askToDecide(
     content: [
       heading(request),
       element('div', { class: 'content' }, content(request, read.get(id))),
-      isApproval ? undefined : field('Reason (optional; the asker and all holders see it)', reason),
+      isApproval ? undefined : field('Reason (optional; the requester and all parties see it)', reason),
       notice(
         'plain',
         isApproval

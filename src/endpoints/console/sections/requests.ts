@@ -10,10 +10,17 @@ export const REQUESTS: Section = {
 .head + section > h2, #search + section > h2 { margin-top: 0; }
 .request { padding: 0; }
 .request > div { padding: 1.25rem 1.5rem; }
-.request > .stand { display: flex; flex-wrap: wrap; align-items: start; gap: 0.75rem 1.5rem; padding-block: 1rem; border-top: 1px solid var(--line); }
-.stand > div:first-child { flex: 1 1 20rem; min-width: 0; }
-.stand p:first-child { margin-top: 0; }
-.stand .buttons { margin: 0; }
+.request > .stand { padding-block: 0.5rem; border-top: 1px solid var(--line); }
+/* The buttons stay on the screen while their request does. */
+.request > .decide {
+  position: sticky; bottom: var(--bar-height); display: flex; flex-wrap: wrap; align-items: end; gap: 0.5rem 1.5rem; padding-block: 0.75rem;
+  border-top: 1px solid var(--line); border-radius: 0 0 var(--radius) var(--radius); background: var(--paper);
+}
+.request > div:empty { display: none; }
+.progress { display: grid; flex: 1 1 20rem; gap: 0.5rem; align-self: center; min-width: 0; }
+.progress .buttons { flex-wrap: nowrap; overflow-x: auto; }
+.progress .button { border-color: var(--accent); background: var(--accent-wash); color: var(--accent); white-space: nowrap; outline-offset: -2px; }
+.decide p, .decide .buttons { margin: 0; }
 .about { display: flex; flex-wrap: wrap; align-items: baseline; gap: 0.25rem 0.75rem; margin: 0 0 0.5rem; color: var(--quiet); font-size: 0.8125rem; }
 /* A shadow at the lower edge says that more follows. The paper covers it at the end. */
 .request .content {
@@ -36,7 +43,8 @@ dd.amount .amount { font-weight: 600; }
 .pager .buttons { margin: 0; color: var(--ink); }
 @media (max-width: 40rem) {
   .request > div { padding: 1rem; }
-  .stand .buttons { width: 100%; }
+  .request .content { max-height: none; }
+  .decide .buttons { width: 100%; }
 }
 `,
 };
