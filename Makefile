@@ -27,7 +27,7 @@ ALONE := node scripts/alone.js
 
 help:
 	@echo 'make demo          run all parties of CONFIG on this machine, in one terminal'
-	@echo 'make trial         run four daemons on this machine, and approve a payment in your browser'
+	@echo 'make trial         run three daemons on this machine, and approve a payment in your browser'
 	@echo 'make run-alice     run one party; likewise run-bob, run-charlie, run-dave'
 	@echo 'make certs         make the certificates of CONFIG that are missing'
 	@echo 'make test          run the quick tests, which need only Node.js, npm and make'
@@ -65,7 +65,7 @@ demo: build
 	@exec $(PROGRAM) demo $(OPTIONS)
 
 trial: build
-	@exec scripts/trial.sh
+	@exec $(PROGRAM) dev --people
 
 run-%: build
 	@$(ALONE) $(PROGRAM) certs --if-none --config="$$CONFIG" >&2

@@ -1,13 +1,14 @@
-// A certificate authority whose key no machine holds: node examples/authority.mjs state/alice/control.sock KEY www.example
+// A certificate authority whose key no machine holds: node examples/authority.mjs p256 www.example
 // The key is on P-256 and signs `certificate`. Prints the authority's certificate and one for a new key of www.example.
+// Export ECDSA_MPC_URL and ECDSA_MPC_SECRET first: the HTTPS address and ID.SECRET of a client, or what `ecdsa-mpc dev` prints.
 import 'reflect-metadata';
 import { webcrypto } from 'node:crypto';
 import * as x509 from '@peculiar/x509';
 import { connect } from 'ecdsa-mpc';
 import { certificateKeysOf } from 'ecdsa-mpc/x509';
 
-const [socket, name, host] = process.argv.slice(2);
-const service = await connect({ socket });
+const [name, host] = process.argv.slice(2);
+const service = await connect({ url: process.env.ECDSA_MPC_URL, secret: process.env.ECDSA_MPC_SECRET });
 const { keys, crypto } = await certificateKeysOf(await service.key(name));
 const signingAlgorithm = { name: 'ECDSA', hash: 'SHA-256' };
 const inDays = (days) => new Date(Date.now() + days * 86_400_000);

@@ -1,14 +1,14 @@
 // A web service that gives out JSON Web Tokens, as a client of a daemon over HTTPS:
-//   URL=https://localhost:8443 ACCESS_KEY_ID=… SECRET_ACCESS_KEY=… NODE_EXTRA_CA_CERTS=certs/rootCA.pem \
-//     node examples/token-service.mjs 3000
+//   node examples/token-service.mjs 3000 p256
 //   curl 'http://localhost:3000/?user=bob'
-// The client has one key, which signs `jwt`.
+// The key signs `jwt`.
+// Export ECDSA_MPC_URL and ECDSA_MPC_SECRET first: the HTTPS address and ID.SECRET of a client, or what `ecdsa-mpc dev` prints.
 import { createServer } from 'node:http';
 import { connect } from 'ecdsa-mpc';
 
-const { URL: url, ACCESS_KEY_ID: accessKeyId, SECRET_ACCESS_KEY: secretAccessKey } = process.env;
-const service = await connect({ url, accessKeyId, secretAccessKey });
-const key = await service.key();
+const [port, name] = process.argv.slice(2);
+const service = await connect({ url: process.env.ECDSA_MPC_URL, secret: process.env.ECDSA_MPC_SECRET });
+const key = await service.key(name);
 const alg = { 'P-256': 'ES256', secp256k1: 'ES256K', Ed25519: 'EdDSA' }[key.curve];
 const encode = (value) => Buffer.from(JSON.stringify(value)).toString('base64url');
 
@@ -22,4 +22,4 @@ createServer(async ({ url: path }, response) => {
   } catch (error) {
     response.writeHead(503).end(`${error.message}\n`);
   }
-}).listen(Number(process.argv[2]), 'localhost', () => console.log('ready'));
+}).listen(Number(port), 'localhost', () => console.log('ready'));

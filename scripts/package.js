@@ -12,7 +12,15 @@ const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const target = resolve(process.argv[2] ?? root);
 const description = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
 const { devDependencies: _tools, scripts: _scripts, ...installed } = description;
-const listed = description.files.filter((name) => !name.startsWith('!'));
+/** The paths that an entry of `files` names. Examples are listed by file: trying one leaves keys in its folder. */
+function pathsOf(entry) {
+  const [parent, ending] = entry.split('/*');
+  if (ending === undefined) return [entry];
+  return readdirSync(join(root, parent))
+    .filter((name) => name.endsWith(ending))
+    .map((name) => join(parent, name));
+}
+const listed = description.files.filter((name) => !name.startsWith('!')).flatMap(pathsOf);
 
 const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-package-'));
 const npm = (...args) =>
@@ -29,6 +37,7 @@ try {
   // npm packs the modes, which depend on the umask of whoever builds.
   for (const entry of readdirSync(folder, { recursive: true, withFileTypes: true }))
     if (entry.isFile()) chmodSync(join(entry.parentPath, entry.name), 0o644);
+  for (const script of pathsOf('examples/*.sh')) chmodSync(join(folder, script), 0o755);
   const [{ filename }] = JSON.parse(npm('pack', '--json', `--pack-destination=${target}`));
   const hash = createHash('sha256')
     .update(readFileSync(join(target, filename)))

@@ -34,6 +34,7 @@ const FLOORS: readonly (readonly string[])[] = [
   ['service'],
   ['endpoints'],
   ['library'],
+  ['dev'],
   ['cli'],
 ];
 /** The folder of {@link FLOORS} that `path` stands in. */
@@ -48,9 +49,9 @@ const PURE = floorOf('protocol/backup');
 
 /** Modules that only some folders or files may import. */
 const RESERVED: readonly (readonly [module: RegExp, ...owners: string[]])[] = [
-  [/^node:fs/, 'storage/files', 'storage/keystore', 'cli'],
+  [/^node:fs/, 'storage/files', 'storage/keystore', 'dev', 'cli'],
   [/^node:(tls|net|https?|http2|dgram|dns)/, 'network', 'endpoints', 'library'],
-  [/^node:child_process$/, 'cli', 'party/backups/recovery-key.ts', 'daemon/approvals/program.ts'],
+  [/^node:child_process$/, 'dev', 'cli', 'party/backups/recovery-key.ts', 'daemon/approvals/program.ts'],
   [/^(node:worker_threads|piscina)$/, 'protocol/compute'],
   [/^@noble\/hashes\//, 'crypto/curve', 'core', 'content'],
   [/^@noble\//, 'crypto/curve', 'crypto/schnorr', 'core'],
@@ -114,7 +115,7 @@ const WORDS: readonly (readonly [what: string, word: RegExp, ...owners: string[]
     'protocol/point-jobs.ts',
     'protocol/sign.ts',
   ],
-  ['the end of the process', /process\.(exit|abort)\b/, 'cli/main.ts'],
+  ['the end of the process', /process\.(exit|abort)\b/, 'cli/main.ts', 'dev/supervisor.ts'],
   ['a computed import', /\bimport\((?!')/, 'protocol/compute'],
   ['Math.random', /Math\.random/],
   [

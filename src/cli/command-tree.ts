@@ -28,6 +28,7 @@ const ALL = [...OF_KEYS, '--multiplication', ...TIMES];
 const SHARED_FLAGS: Readonly<Record<string, readonly string[]>> = {
   run: [...OF_CEREMONY, '--self'],
   demo: OF_CEREMONY,
+  dev: ['--json'],
   certs: OF_CLUSTER,
   'certs request': OF_CERTIFICATE,
   'certs install': OF_CERTIFICATE,

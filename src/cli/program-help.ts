@@ -39,6 +39,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     contracts: 'list contracts, so that their calls can be read',
   },
   'Other commands': {
+    dev: 'start a throw-away cluster for development',
     run: 'run one party through the whole ceremony (default command)',
     demo: 'run all parties on this machine',
     completion: 'print a script that completes commands in bash, zsh or fish',

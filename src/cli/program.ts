@@ -14,6 +14,7 @@ import { completionCommand } from './commands/completion.js';
 import { consoleCommand } from './commands/console.js';
 import { contractsCommand } from './commands/contracts.js';
 import { demoCommand } from './commands/demo.js';
+import { devCommand } from './commands/dev.js';
 import { historyCommand } from './commands/history.js';
 import { importCommand } from './commands/import.js';
 import { initCommand } from './commands/init.js';
@@ -49,6 +50,7 @@ export function buildProgram(context: CommandContext): Command {
   program.addCommand(inherit(program, runCommand(context)), { isDefault: true });
   for (const command of [
     demoCommand(context),
+    devCommand(context),
     certsCommand(),
     keygenCommand(context),
     keysCommand(context),

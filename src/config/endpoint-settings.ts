@@ -57,6 +57,12 @@ export const apiSchema = z
   .strictObject({
     address: listenField('127.0.0.1:8443'),
     tls: z.boolean().default(true).describe('`false`: plain HTTP, on a loopback address only'),
+    insecureSecrets: z
+      .boolean()
+      .optional()
+      .describe(
+        '`true`: accept bearer secrets without TLS, as `ecdsa-mpc dev` does. Not for real keys: while the daemon is down, any local user can listen on its port',
+      ),
     nodes: nodeList
       .optional()
       .describe(

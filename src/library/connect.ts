@@ -1,11 +1,11 @@
 /**
  * For programs that sign with keys of a daemon:
  *
- *     const service = await connect({ socket: 'state/alice/control.sock' });
+ *     const service = await connect({ url: 'https://localhost:8443', secret });
  *     const key = await service.key('treasury');
  *     const { der } = await key.sign({ kind: 'text', message: 'hello' });
  *
- * With `{ url, accessKeyId, secretAccessKey }` it goes over HTTPS, as a client with rights of its own (docs/develop/clients.md).
+ * The secret is that of a client (docs/develop/clients.md). An operator's script can give `{ socket }` instead.
  */
 
 import { fromHex } from '../core/bytes.js';
@@ -24,6 +24,7 @@ import {
   signalOf,
 } from './arguments.js';
 import type {
+  ApiAddress,
   Descriptors,
   DetachedRequest,
   Endpoint,
@@ -42,6 +43,7 @@ export { MpcError } from '../core/errors.js';
 export { Signature } from '../crypto/curve/ecdsa.js';
 export { SchnorrSignature } from '../crypto/schnorr/signature.js';
 export type {
+  ApiAddress,
   Descriptors,
   DetachedRequest,
   HttpsAddress,
@@ -84,12 +86,24 @@ export interface DetachOptions extends Omit<SignOptions, 'detach'> {
   readonly detach: true;
 }
 
+/**
+ * The detached overloads take their types from a type parameter, which TypeScript erases when it compares overloads. So a mock
+ * of `sign` that only returns signatures still has its type. Both overloads declare the parameter, or the arguments of such a
+ * mock would have no types. Callers never give it.
+ */
+// biome-ignore lint/suspicious/noExplicitAny: a mock may read `detach`, or pass its options on as `SignOptions`
+interface Call<Options = Omit<SignOptions, 'detach'> & { readonly detach?: any }, Result = unknown> {
+  readonly options: Options;
+  readonly result: Result;
+}
+type Detached = Call<DetachOptions, DetachedRequest>;
+
 /** A daemon that can be asked. Throws `USAGE` for a faulty address. Only the calls of the service reach the daemon. */
-export async function connect(address: SocketAddress | HttpsAddress): Promise<Service> {
-  const hint = 'give { socket } or { url, accessKeyId, secretAccessKey }';
+export async function connect(address: SocketAddress | HttpsAddress | ApiAddress): Promise<Service> {
+  const hint = 'give { url, secret }, { url, accessKeyId, secretAccessKey } or { socket }';
   checkArgument(isObject(address), 'the address of the daemon is not an object', hint);
   const { socket } = address as Partial<SocketAddress>;
-  if (socket === undefined) return new Service(new HttpsEndpoint(address as HttpsAddress));
+  if (socket === undefined) return new Service(new HttpsEndpoint(address as HttpsAddress | ApiAddress));
   checkArgument(typeof socket === 'string' && /^[^\0]+$/.test(socket), 'the socket is not a path', hint);
   return new Service(socketEndpoint(socket));
 }
@@ -247,9 +261,9 @@ export class Key {
   }
 
   /** Makes a lasting request, and returns its id at once. {@link Service.wait} gives the signature. */
-  sign(message: Message, options: DetachOptions): Promise<DetachedRequest>;
+  sign<C extends Call = Detached>(message: Message, options: C['options']): Promise<C['result']>;
   /** Waits until enough parties have approved. Throws an {@link MpcError}, with code `REJECTED` if one says no. */
-  sign(message: Message, options?: SignOptions): Promise<Signature>;
+  sign<_C extends Call = Detached>(message: Message, options?: SignOptions): Promise<Signature>;
   async sign(
     message: Message,
     options: SignOptions | DetachOptions = {},
@@ -259,9 +273,15 @@ export class Key {
   }
 
   /** Makes one lasting request for up to 64 messages, and returns its id at once. */
-  signAll(messages: readonly Message[], options: DetachOptions): Promise<DetachedRequest>;
+  signAll<C extends Call = Detached>(
+    messages: readonly Message[],
+    options: C['options'],
+  ): Promise<C['result']>;
   /** One request for up to 64 messages. Some kinds, such as `bitcoin`, need several signatures for one message. */
-  signAll(messages: readonly Message[], options?: SignOptions): Promise<Signature[]>;
+  signAll<_C extends Call = Detached>(
+    messages: readonly Message[],
+    options?: SignOptions,
+  ): Promise<Signature[]>;
   signAll(
     messages: readonly Message[],
     options: SignOptions | DetachOptions = {},

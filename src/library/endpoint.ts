@@ -69,6 +69,12 @@ export interface HttpsAddress {
   readonly ca?: string | undefined;
 }
 
+/** The same with one secret. The URL may also be that of a local cluster, `http://127.0.0.1:PORT`. */
+export interface ApiAddress extends Pick<HttpsAddress, 'url' | 'ca'> {
+  /** The bearer token of a client: its access key id, a dot, and its secret access key. */
+  readonly secret: string;
+}
+
 export interface KeyFacts {
   readonly keyId: string;
   readonly curve: string;

@@ -1,6 +1,6 @@
 /** Asks a daemon over HTTPS, as one of its clients. A proxy may stand between, and may answer in the daemon's place. */
 
-import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
+import { type IncomingHttpHeaders, type IncomingMessage, request as plainRequest } from 'node:http';
 import { type RequestOptions, request } from 'node:https';
 import { z } from 'zod';
 import { CollectedBytes } from '../core/collected-bytes.js';
@@ -13,6 +13,7 @@ import { CURVE_NAMES } from '../crypto/curve/names.js';
 import { AWAY_MILLIS, keepAsking } from '../endpoints/keep-asking.js';
 import { checkArgument } from './arguments.js';
 import {
+  type ApiAddress,
   type DetachedRequest,
   type Endpoint,
   type HttpsAddress,
@@ -120,23 +121,19 @@ export class HttpsEndpoint implements Endpoint {
   readonly #ca: string | undefined;
 
   /** Throws `USAGE` for an address that cannot work. */
-  constructor({ url, accessKeyId, secretAccessKey, ca }: HttpsAddress) {
+  constructor(address: HttpsAddress | ApiAddress) {
+    const { url, ca } = address;
     const parsed = URL.canParse(url) ? new URL(url) : undefined;
+    const isLocal = hasSecret(address) && parsed?.protocol === 'http:' && parsed.hostname === '127.0.0.1';
     checkArgument(
-      parsed?.protocol === 'https:',
+      parsed?.protocol === 'https:' || isLocal,
       'the url of the daemon is missing, or does not begin with https://',
-      'give a url such as https://localhost:8443, or the socket of a daemon on this machine',
+      'give a url such as https://localhost:8443, a control socket, or the { url, secret } of `ecdsa-mpc dev`',
     );
-    for (const [name, value] of Object.entries({ accessKeyId, secretAccessKey }))
-      checkArgument(
-        typeof value === 'string' && /^[!-~]+$/.test(value.trim()),
-        `${name} is missing, or has invalid characters`,
-        'give the value as `ecdsa-mpc clients add` has shown it',
-      );
     const path = parsed.pathname.replace(/\/+$/, '');
     // `/v1` alone is the beginning of the daemon's own routes, and no place behind a proxy.
     this.#base = parsed.origin + (path === '/v1' ? '' : path);
-    this.#authorization = `Bearer ${accessKeyId.trim()}.${secretAccessKey.trim()}`;
+    this.#authorization = `Bearer ${tokenOf(address)}`;
     this.#ca = ca;
   }
 
@@ -236,6 +233,29 @@ export class HttpsEndpoint implements Endpoint {
   }
 }
 
+const hasSecret = (address: HttpsAddress | ApiAddress): address is ApiAddress =>
+  'secret' in address && (address as Partial<HttpsAddress>).secretAccessKey === undefined;
+
+/** The bearer token. Throws `USAGE` for one that cannot be valid. */
+function tokenOf(address: HttpsAddress | ApiAddress): string {
+  if (hasSecret(address)) {
+    checkArgument(
+      typeof address.secret === 'string' && /^\w+\.[!-~]+$/.test(address.secret.trim()),
+      'secret is missing, or does not have the form ID.SECRET',
+      'join the access key id and the secret access key of `ecdsa-mpc clients add` with a dot',
+    );
+    return address.secret.trim();
+  }
+  const { accessKeyId, secretAccessKey } = address;
+  for (const [name, value] of Object.entries({ accessKeyId, secretAccessKey }))
+    checkArgument(
+      typeof value === 'string' && /^[!-~]+$/.test(value.trim()),
+      `${name} is missing, or has invalid characters`,
+      'give the value as `ecdsa-mpc clients add` has shown it',
+    );
+  return `${accessKeyId.trim()}.${secretAccessKey.trim()}`;
+}
+
 const bodyOf = ({ items, ...order }: SignOrder): object => ({
   ...order,
   items: items.map((item) => ({ ...item, message: Buffer.from(item.message).toString('base64') })),
@@ -245,7 +265,7 @@ const bodyOf = ({ items, ...order }: SignOrder): object => ({
 function exchange(url: string, options: RequestOptions, body: string | undefined): Promise<Reply> {
   return new Promise((resolve, reject) => {
     let isAnswered = false;
-    const sent = request(url, options, (response) => {
+    const sent = (url.startsWith('http:') ? plainRequest : request)(url, options, (response) => {
       isAnswered = true;
       resolve(replyOf(response));
     });

@@ -164,6 +164,10 @@ test('a faulty address is refused at once', async () => {
     [{ socket: 5 }, /not a path/],
     [{ ...address, url: 'localhost:8443' }, /https:\/\//],
     [{ ...address, url: 'http://localhost' }, /https:\/\//],
+    [{ ...address, url: 'http://127.0.0.1' }, /https:\/\//],
+    [{ url: 'http://localhost', secret: 'ID.secret' }, /https:\/\//],
+    [{ url: address.url, secret: undefined }, /^secret is missing/],
+    [{ url: address.url, secret: 'without-its-id' }, /ID\.SECRET/],
     [{ ...address, accessKeyId: undefined }, /accessKeyId is missing/],
     [{ ...address, secretAccessKey: 'two\nlines' }, /^secretAccessKey is missing, or has invalid characters/],
   ];

@@ -26,14 +26,14 @@ const KEYS: readonly (OrderOf<'keygen'> & { readonly name: string })[] = [
   { name: 'coins', curve: 'secp256k1', kinds: ['bitcoin'] },
   { name: 'authority', kinds: ['certificate', 'certificate-request'] },
   { name: 'service' },
-  { name: 'tokens', kinds: ['jwt'] },
+  { name: 'tokens', kinds: ['jwt', 'text'] },
 ];
 const makeFolder = clusterFolders();
 let daemons: DaemonProcesses;
 /** Over the control socket, and as a client over HTTPS. */
 let services: readonly [Service, Service];
 let socket: string;
-/** What the client for tokens has in its environment. */
+/** What the examples have in their environment. */
 let environment: Readonly<Record<string, string>>;
 
 before(async () => {
@@ -49,12 +49,10 @@ before(async () => {
     'app',
     KEYS.map(({ name }) => name),
   );
-  const secrets = await addClient('tokens', ['tokens']);
   socket = join(daemons.stateOf('alice'), 'control.sock');
   environment = {
-    URL: `https://localhost:${port}`,
-    ACCESS_KEY_ID: secrets.accessKeyId,
-    SECRET_ACCESS_KEY: secrets.secretAccessKey,
+    ECDSA_MPC_URL: `https://localhost:${port}`,
+    ECDSA_MPC_SECRET: `${app.accessKeyId}.${app.secretAccessKey}`,
     NODE_EXTRA_CA_CERTS: join(cwd, 'certs', 'rootCA.pem'),
   };
   const ca = readFileSync(join(cwd, 'certs', 'rootCA.pem'), 'utf8');
@@ -216,28 +214,29 @@ test('@peculiar/x509 makes a certificate authority, certificates and requests', 
 
 /** What an example prints. */
 async function example(name: string, ...args: readonly string[]): Promise<string> {
-  const { status, stdout, stderr } = await start(process.execPath, [
-    join(REPOSITORY, 'examples', name),
-    ...args,
-  ]).ended;
+  const { status, stdout, stderr } = await start(
+    process.execPath,
+    [join(REPOSITORY, 'examples', name), ...args],
+    { env: { ...process.env, ...environment } },
+  ).ended;
   assert.equal(status, 0, stderr);
   return stdout.trim();
 }
 
 test('example: sign a text', async () => {
-  const { publicKey } = await keyNamed('service');
-  const der = Buffer.from(await example('sign.mjs', socket, 'service', 'hello'), 'hex');
+  const { publicKey } = await keyNamed('tokens');
+  const der = Buffer.from(await example('sign.mjs', 'tokens', 'hello'), 'hex');
   assert.ok(verify('sha256', Buffer.from('hello'), createPublicKey(publicKey), der));
 });
 
 test('example: pay on Ethereum', async () => {
-  const signed = EthersTransaction.from(await example('pay.mjs', socket, 'treasury', to, '0.05'));
+  const signed = EthersTransaction.from(await example('pay.mjs', 'treasury', to, '0.05'));
   assert.equal(signed.from, (await keyNamed('treasury')).ethereumAddress);
   assert.equal(signed.value, 5n * 10n ** 16n);
 });
 
 test('example: be a certificate authority', async () => {
-  const pem = await example('authority.mjs', socket, 'authority', 'www.example');
+  const pem = await example('authority.mjs', 'authority', 'www.example');
   const [authority, certificate] = pem
     .split(/(?<=-----END CERTIFICATE-----)/)
     .map((text) => new X509Certificate(text));
@@ -247,7 +246,7 @@ test('example: be a certificate authority', async () => {
 
 test('example: give out tokens', async () => {
   const port = await freePort();
-  const args = [join(REPOSITORY, 'examples', 'token-service.mjs'), String(port)];
+  const args = [join(REPOSITORY, 'examples', 'token-service.mjs'), String(port), 'tokens'];
   const running = start(process.execPath, args, { env: { ...process.env, ...environment } });
   try {
     await running.prints(/ready/);

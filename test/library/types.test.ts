@@ -1,24 +1,36 @@
-// A user's program in TypeScript compiles against the package's declarations.
+// A user's program in TypeScript compiles against all entry points, and loads them, with each module system.
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { REPOSITORY, start } from '../support/processes/command.js';
+import { start } from '../support/processes/command.js';
+import { application, assertCompiles } from '../support/programs/typescript.js';
+import { either } from '../support/torture.js';
 
 const PROGRAM = `
+import 'reflect-metadata';
 import * as x509 from '@peculiar/x509';
+// @ts-ignore This library has no types for CommonJS under node16.
 import { Psbt } from 'bitcoinjs-lib';
 import { connect, type LastingRequest, MpcError, type Signature, type SignOptions } from 'ecdsa-mpc';
 import { signPsbt } from 'ecdsa-mpc/bitcoinjs';
 import { KeySigner } from 'ecdsa-mpc/ethers';
+import { signerOf } from 'ecdsa-mpc/solana';
+import { startCluster } from 'ecdsa-mpc/testing';
 import { accountOf } from 'ecdsa-mpc/viem';
 import { certificateKeysOf } from 'ecdsa-mpc/x509';
 import { Contract, JsonRpcProvider, NonceManager, type Signer } from 'ethers';
+// @ts-ignore This library has no types for CommonJS under node16.
 import { createWalletClient, http, nonceManager } from 'viem';
+// @ts-ignore This library has no types for CommonJS under node16.
 import { mainnet } from 'viem/chains';
 
-const service = await connect({ socket: 'control.sock' });
+const entries = [connect, signPsbt, KeySigner, signerOf, startCluster, accountOf, certificateKeysOf];
+console.log(entries.every((each) => typeof each === 'function'));
+
+export async function neverCalled() {
+const { url, secret } = await startCluster();
+const service = await connect({ url, secret });
 const key = await service.key('treasury');
 await key.sign({ message: 'hello' }).catch((error) => error instanceof MpcError && error.code === 'REJECTED');
 
@@ -35,24 +47,41 @@ new Contract('0x', [], new NonceManager(signer));
 const account = accountOf(key, { nonceManager });
 await createWalletClient({ account, chain: mainnet, transport: http() }).sendTransaction({ to: account.address });
 
+// @ts-expect-error The types are not lost on the way.
+new KeySigner(key, null, { blind: key.id });
+
 await signPsbt(new Psbt(), key);
 
 const { keys, crypto } = await certificateKeysOf(key);
 await x509.X509CertificateGenerator.createSelfSigned({ name: 'CN=Root', keys }, crypto);
+}
 `;
 
-test('a strict program compiles with all adapters', async (context) => {
-  const cwd = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-test-'));
-  context.after(() => rmSync(cwd, { recursive: true }));
-  const [ours, theirs] = [join(REPOSITORY, 'node_modules'), join(cwd, 'node_modules')];
-  mkdirSync(theirs);
-  for (const name of readdirSync(ours)) symlinkSync(join(ours, name), join(theirs, name));
-  symlinkSync(REPOSITORY, join(theirs, 'ecdsa-mpc'));
-  writeFileSync(join(cwd, 'program.mts'), PROGRAM);
-  const options = '--strict --noEmit --skipLibCheck --module nodenext --target es2022 --types node'.split(
-    ' ',
-  );
-  const { status, stdout } = await start(join(ours, '.bin', 'tsc'), [...options, 'program.mts'], { cwd })
-    .ended;
-  assert.equal(status, 0, stdout);
-});
+/** KeySigner is declared once for each module system. */
+const SAME_SIGNER = `
+type Imported = typeof import('ecdsa-mpc/ethers', { with: { 'resolution-mode': 'import' } });
+type Required = typeof import('ecdsa-mpc/ethers', { with: { 'resolution-mode': 'require' } });
+type Shape<M extends Imported | Required> = [keyof M, keyof InstanceType<M['KeySigner']>, ConstructorParameters<M['KeySigner']>[0 | 2 | 'length']];
+export const same = (a: Shape<Imported>, b: Shape<Required>): [typeof b, typeof a] => [a, b];
+`;
+
+const SETTINGS = [
+  ['current', '--module node16 program.cts program.mts same.mts', 'program.cjs'],
+  ['5', '--module commonjs --moduleResolution node10 program.ts', 'program.js'],
+  ['5', '--module node16 program.cts', 'program.cjs'],
+  ['5', '--module nodenext program.cts program.mts', 'program.mjs'],
+  ['5', '--module esnext --moduleResolution bundler program.mts', 'program.mjs'],
+  ['current', '--module nodenext program.cts program.mts', 'program.cjs'],
+  ['current', '--module commonjs --moduleResolution bundler program.ts', 'program.js'],
+  ['current', '--module esnext --moduleResolution bundler program.mts', 'program.mjs'],
+] as const;
+
+for (const [compiler, args, output] of SETTINGS.slice(0, either(1, SETTINGS.length)))
+  test(`a strict program compiles and loads all entry points: TypeScript ${compiler}, ${args}`, async (context) => {
+    const cwd = application(context);
+    for (const ending of ['ts', 'cts', 'mts']) writeFileSync(join(cwd, `program.${ending}`), PROGRAM);
+    writeFileSync(join(cwd, 'same.mts'), SAME_SIGNER);
+    await assertCompiles(cwd, compiler, args);
+    const { stdout, stderr } = await start(process.execPath, [output], { cwd }).ended;
+    assert.equal(stdout, 'true\n', stderr);
+  });

@@ -1,11 +1,11 @@
-// What README has a newcomer try. One after the other, since both take the usual ports. The demo and the trial belong to the
+// What README has a newcomer try. The demo and the trial belong to the
 // long form. package.test.ts runs a demo in both forms.
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { Approver } from '../support/approvals/approvers.js';
-import { type Ended, REPOSITORY, start } from '../support/processes/command.js';
+import { type Ended, REPOSITORY, start, startCommand } from '../support/processes/command.js';
 import { NO_BROWSER } from '../support/programs/browser.js';
 import { TORTURE } from '../support/torture.js';
 import { assertAsInReadme } from './demo-in-readme.js';
@@ -38,10 +38,10 @@ if (TORTURE)
   test('a newcomer makes a passkey, approves a payment, and sees its signature', {
     skip: NO_BROWSER,
   }, async () => {
-    const trial = start(join(REPOSITORY, 'scripts', 'trial.sh'), []);
+    const trial = startCommand(['dev', '--people']);
     try {
       await trial.prints(/Your turn:.*#.*#.*\n/s);
-      const links = trial.stdout().match(/http:\/\/localhost:900[12]\/#[\w-]+/g)!;
+      const links = trial.stdout().match(/http:\/\/localhost:\d+\/#[\w-]+/g)!;
       const faults: string[] = [];
       const ann = await Approver.arrive('ann', faults);
       await ann.open(links[0]!);
@@ -52,12 +52,12 @@ if (TORTURE)
       await ann.confirmPasskey();
       await trial.prints(/A payment waits for you/);
       await ann.decide('Approve', /^A payment of 0.25 ETH/);
-      await trial.prints(/Signature: +[0-9a-f]{130}\n.*Ctrl-C ends the trial/s);
-      await ann.signIn('http://localhost:9003');
+      await trial.prints(/Signature: +[0-9a-f]{130}\n.*Ctrl-C stops/s);
+      await ann.signIn(/Sign in at (\S+)/.exec(trial.stdout())![1]!);
       await ann.goTo('People and rules');
       await ann.page.getByText('0.15 ETH of 0.5 left').waitFor();
       await ann.goTo('Keys');
-      await ann.page.getByRole('link', { name: 'savings' }).waitFor();
+      await ann.page.getByRole('link', { name: 'taproot' }).waitFor();
       await ann.goTo('Cluster');
       await ann.page.getByRole('img', { name: 'Chart of signatures: 5 signed, 1 not signed' }).waitFor();
       assert.deepEqual(faults, []);
@@ -65,7 +65,7 @@ if (TORTURE)
       trial.child.kill('SIGTERM');
     }
     const { status, stdout, stderr } = await trial.ended;
-    assert.deepEqual([status, stderr], [130, '']);
-    const [, folder] = /deleting (.+)\n/.exec(stdout)!;
+    assert.equal(status, 0, stderr);
+    const [, folder] = /cluster\.json are in (.+)\n/.exec(stdout)!;
     assert.ok(!existsSync(folder!));
   });

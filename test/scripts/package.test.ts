@@ -42,6 +42,11 @@ test('the package holds what runs, and no native code, tests or source maps of o
     (path) => /^package\/((?:.+\/)?node_modules\/(?:@[^/]+\/)?[^/]+)\//.exec(path)?.[1] ?? [],
   );
   assert.deepEqual([...new Set(found)].sort(), needed.filter((path) => path !== '').sort());
+  const entries: string[] = JSON.stringify(JSON.parse(read('package.json')).exports).match(
+    /(?<=:"\.\/)[^"]+/g,
+  )!;
+  for (const path of [...entries, 'examples/sign.mjs', 'examples/release.sh', 'examples/docker/Dockerfile'])
+    assert.ok(paths.includes(`package/${path}`), path);
   const unwanted = /\.(?:node|so|dylib|dll|wasm|exe)$|^package\/dist\/(?:test\/|bench\/|.*\.map$)/;
   assert.deepEqual(
     paths.filter((path) => unwanted.test(path)),

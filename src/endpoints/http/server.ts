@@ -139,6 +139,7 @@ function appOf(
   strangers: Strangers,
   ethereum: EthereumEndpoint,
 ): Hono<Env> {
+  const isSecure = identity !== undefined || address.insecureSecrets === true;
   const { clients } = context.service;
   const { clock, store } = context.service.context;
   const replays = new ReplayGuard(context.service.context);
@@ -155,7 +156,7 @@ function appOf(
       to.add(socket, IDLE_MILLIS);
     });
     await next();
-    if (call.res.status === 401) call.header('WWW-Authenticate', challenge(call, identity !== undefined));
+    if (call.res.status === 401) call.header('WWW-Authenticate', challenge(call, isSecure));
     if (isKms(call)) call.header('x-amzn-RequestId', randomUUID());
     call.header('Cache-Control', 'no-store');
     call.header('X-Content-Type-Options', 'nosniff');
@@ -180,7 +181,7 @@ function appOf(
     const { url = '', headers } = incoming;
     // Before the body is read: strangers cannot fill the memory.
     const isEthereum = call.req.path.startsWith(ETHEREUM);
-    const client = (isEthereum ? clientBySecret : clientOf)(headers, clients, identity !== undefined);
+    const client = (isEthereum ? clientBySecret : clientOf)(headers, clients, isSecure);
     // Anybody could name a client: a signed request takes none of the client's room before it is checked.
     const isProved = isEthereum || isBearer(headers);
     using proved = isProved ? answered.take(client.accessKeyId, 0) : undefined;

@@ -9,9 +9,9 @@ import { NPM_ENVIRONMENT } from './npm.js';
 
 /**
  * `.` has Foundry and solc, `hardhat` has Hardhat 2 and 3, `contracts` has the contracts of Uniswap, Safe and others,
- * `kubernetes` has the types of its API, and `solana` has Solana's libraries and LiteSVM.
+ * `kubernetes` has the types of its API, `solana` has Solana's libraries and LiteSVM, and `typescript` has TypeScript 5.
  */
-type Folder = '.' | 'contracts' | 'hardhat' | 'kubernetes' | 'solana';
+type Folder = '.' | 'contracts' | 'hardhat' | 'kubernetes' | 'solana' | 'typescript';
 
 const ready = new Set<Folder>();
 

@@ -1,0 +1,34 @@
+/** The temporary folder of a local cluster, and the paths in it. */
+import { mkdtempSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { MAX_PATH_BYTES } from '../endpoints/control/socket.js';
+import { exists, withFile } from '../storage/files/files.js';
+import { checkUnalterable } from '../storage/files/private.js';
+
+export const PARTIES = ['alice', 'bob', 'charlie'] as const;
+const PREFIX = 'ecdsa-mpc-dev-';
+
+export const stateIn = (folder: string, party: string): string => join(folder, 'state', party);
+export const socketIn = (folder: string, party: string): string =>
+  join(stateIn(folder, party), 'control.sock');
+export const settingsIn = (folder: string, party: string): string =>
+  join(stateIn(folder, party), 'settings.json');
+
+/** Whether daemons can run below `base`: the paths of their sockets fit, and no other user can replace their files. */
+function isSuitable(base: string): boolean {
+  try {
+    if (exists(base)) checkUnalterable(base);
+    return Buffer.byteLength(socketIn(join(base, `${PREFIX}XXXXXX`), 'charlie')) <= MAX_PATH_BYTES;
+  } catch {
+    return false;
+  }
+}
+
+/** Creates the folder in TMPDIR, or in /tmp if daemons cannot run there. Throws `FILE`. */
+export function createFolder(): string {
+  const base = [resolve(tmpdir())].find(isSuitable) ?? '/tmp';
+  return withFile(base, 'set TMPDIR to a writable folder with a short path', () =>
+    mkdtempSync(join(base, PREFIX)),
+  );
+}

@@ -1,0 +1,106 @@
+/** What a local cluster consists of: the files of its parties, its keys and its client. */
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { makeCertificates } from '../certificates/trial-ca.js';
+import { loadCluster } from '../config/cluster.js';
+import { GRAVE } from '../config/operations.js';
+import { loadSettings } from '../config/settings.js';
+import { runCommand } from '../endpoints/control/client.js';
+import { requestOperation } from '../endpoints/control/operations.js';
+import { freePorts } from '../network/free-ports.js';
+import type { OrderOf } from '../party/operations/table.js';
+import { Keystore } from '../storage/keystore/keystore.js';
+import { readPassphrase } from '../storage/keystore/passphrase.js';
+import { PARTIES, settingsIn, socketIn, stateIn } from './folder.js';
+import type { ClusterDetails, ClusterKey, Plan } from './messages.js';
+
+const HOST = '127.0.0.1';
+/** The lowest cost that a keystore accepts. The passphrase is random, and is stored beside the keys. */
+const SCRYPT = { N: 2 ** 14, r: 8, p: 1 };
+
+type NewKey = OrderOf<'keygen'> & Pick<ClusterKey, 'name' | 'curve' | 'kinds'>;
+
+const ETHEREUM = ['ethereum', 'ethereum-message', 'ethereum-typed-data', 'ethereum-authorization'] as const;
+const X509 = ['certificate', 'certificate-request', 'crl', 'ocsp'] as const;
+const KEYS: readonly NewKey[] = [
+  { name: 'p256', curve: 'P-256', kinds: ['text', 'jwt', ...X509] },
+  {
+    name: 'secp256k1',
+    curve: 'secp256k1',
+    kinds: ['text', ...ETHEREUM, 'bitcoin', 'bitcoin-message'],
+    network: 'regtest',
+  },
+  { name: 'eddsa', curve: 'Ed25519', kinds: ['text', 'jwt'] },
+  // A key for Solana can sign no other message type.
+  { name: 'solana', curve: 'Ed25519', kinds: ['solana'] },
+  { name: 'taproot', curve: 'BIP-340', kinds: ['bitcoin'], network: 'regtest' },
+];
+const TREASURY: NewKey = { name: 'treasury', curve: 'secp256k1', kinds: ['ethereum', 'text'] };
+
+const writeJson = (path: string, value: object): void => writeFileSync(path, JSON.stringify(value, null, 2));
+
+/** Writes the files of all parties, and returns the URL of the API. A second call only chooses other ports. Throws `CONFIG`. */
+export async function writeFiles(
+  folder: string,
+  { people, nodes, tokens, contracts, chains }: Plan,
+): Promise<string> {
+  const [api, ...addresses] = (await freePorts(HOST, 1 + 2 * PARTIES.length)).map(
+    (port) => `${HOST}:${port}`,
+  );
+  const config = join(folder, 'cluster.json');
+  writeJson(config, {
+    ca_cert: 'certs/rootCA.pem',
+    parties: PARTIES.map((name) => ({
+      name,
+      address: addresses.pop(),
+      cert: `certs/${name}-cert.pem`,
+      key: `certs/${name}-key.pem`,
+    })),
+    multiplication: 'ot',
+    policy: { threshold: 2, of: PARTIES },
+    tokens,
+    contracts,
+    chains,
+  });
+  await makeCertificates(loadCluster(config));
+  using passphrase = await readPassphrase({ file: join(folder, 'passphrase'), environment: {}, isNew: true });
+  for (const party of PARTIES) {
+    using store = await Keystore.open({
+      folder: stateIn(folder, party),
+      party,
+      passphrase,
+      create: true,
+      scrypt: SCRYPT,
+    });
+    writeJson(settingsIn(folder, party), {
+      approval: 'auto',
+      approveAlso: GRAVE,
+      audit: { facts: true },
+      api: party === 'alice' ? { address: api, tls: false, insecureSecrets: true, nodes } : undefined,
+      console: people ? { address: addresses.pop(), signIn: true } : undefined,
+    });
+    loadSettings({ stateFolder: store.folder });
+  }
+  return `http://${api}`;
+}
+
+/** Creates the keys and the client at the running daemons. */
+export async function createKeys(folder: string, url: string, plan: Plan): Promise<ClusterDetails> {
+  const socket = socketIn(folder, 'alice');
+  const keys: ClusterKey[] = [];
+  const wanted = KEYS.filter(({ name }) => plan.keys?.some((each) => each === name) ?? true);
+  for (const key of plan.people ? [...wanted, TREASURY] : wanted) {
+    const { name, curve, kinds } = key;
+    await requestOperation({ socket }, 'keygen', key);
+    const { keyId, publicKey, pem, ethereum, bitcoin, solana } = await runCommand({ socket }, 'public-key', {
+      key: name,
+    });
+    keys.push({ name, keyId, curve, kinds, publicKey, pem, ethereum, bitcoin, solana });
+  }
+  const { accessKeyId, secretAccessKey } = await runCommand({ socket }, 'add-client', {
+    name: 'dev',
+    keys: keys.map(({ name }) => name),
+    may: ['sign', 'keygen', 'refresh', 'status', 'requests'],
+  });
+  return { url, secret: `${accessKeyId}.${secretAccessKey}`, socket, folder, keys };
+}

@@ -1,0 +1,93 @@
+/** The process that owns the folder and the daemons of a local cluster, and removes both when its parent is gone. See launch.ts. */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { closeSync, openSync, readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { asMpcError, describeError, MpcError } from '../core/errors.js';
+import { runCommand } from '../endpoints/control/client.js';
+import { createFolder, PARTIES, socketIn } from './folder.js';
+import type { Plan, Report } from './messages.js';
+import { createKeys, writeFiles } from './provision.js';
+
+const MAIN = fileURLToPath(new URL('../cli/main.js', import.meta.url));
+/** Another process may take a free port before its daemon listens there. */
+const ATTEMPTS = 3;
+const START_MILLIS = 120_000;
+
+const daemons = new Set<ChildProcess>();
+let isEnding = false;
+
+const tell = (report: Report): Promise<unknown> => new Promise((resolve) => process.send!(report, resolve));
+
+/** Runs the daemon of a party. Throws the end of its log when it exits. */
+async function runDaemon(folder: string, party: string): Promise<never> {
+  const path = join(folder, `${party}.log`);
+  const log = openSync(path, 'w');
+  const args = [MAIN, 'serve', `--self=${party}`, '--passphrase-file=passphrase'];
+  // A daemon stops when its channel closes.
+  const child = spawn(process.execPath, args, { cwd: folder, stdio: ['ignore', log, log, 'ipc'] });
+  closeSync(log);
+  daemons.add(child);
+  const [status, signal] = await once(child, 'exit').finally(() => daemons.delete(child));
+  const cause = signal ?? (status && readFileSync(path, 'utf8').trim().split('\n').slice(-2).join('; '));
+  throw new MpcError('UNREACHABLE', `the daemon of ${party} has exited (${cause || 'it was stopped'})`);
+}
+
+/** The state is thrown away, so no daemon needs an orderly stop. */
+const killDaemons = (): Promise<unknown> =>
+  Promise.all([...daemons].map((child) => child.kill('SIGKILL') && once(child, 'exit')));
+
+const isConnected = (socket: string): Promise<boolean> =>
+  runCommand({ socket }, 'status', {}).then(
+    ({ links }) => links.every(({ up }) => up),
+    () => false,
+  );
+
+async function untilConnected(folder: string, exited: Promise<never>): Promise<void> {
+  const deadline = performance.now() + START_MILLIS;
+  for (const party of PARTIES)
+    while (!(await Promise.race([exited, isConnected(socketIn(folder, party))]))) {
+      if (performance.now() > deadline)
+        throw new MpcError('TIMEOUT', `${party} did not connect to its peers`);
+      await setTimeout(50);
+    }
+}
+
+async function supervise(plan: Plan): Promise<void> {
+  process.umask(0o077);
+  const folder = createFolder();
+  process.once('exit', () => rmSync(folder, { recursive: true, force: true }));
+  process.chdir(folder);
+  await tell({ folder });
+  for (let attempt = 1; ; attempt++) {
+    const url = await writeFiles(folder, plan);
+    if (isEnding) return;
+    const exits = PARTIES.map((party) => runDaemon(folder, party));
+    const exited = Promise.race(exits);
+    try {
+      await untilConnected(folder, exited);
+      await tell({ ready: await Promise.race([exited, createKeys(folder, url, plan)]) });
+    } catch (error) {
+      if (attempt === ATTEMPTS || asMpcError(error).code !== 'UNREACHABLE') throw error;
+      await killDaemons();
+      rmSync(join(folder, 'state'), { recursive: true });
+      continue;
+    }
+    // Users may stop bob or charlie, to see that the other two still sign.
+    return await exits[0];
+  }
+}
+
+async function end(cause?: unknown): Promise<void> {
+  if (isEnding) return;
+  isEnding = true;
+  if (cause !== undefined) await tell({ error: describeError(asMpcError(cause)) });
+  await killDaemons();
+  process.exit();
+}
+
+for (const event of ['disconnect', 'SIGINT', 'SIGTERM', 'SIGHUP']) process.on(event, () => end());
+process.on('uncaughtException', end);
+process.once('message', (plan: Plan) => process.connected && supervise(plan).catch(end));

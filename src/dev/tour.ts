@@ -1,0 +1,118 @@
+/** `dev --people`: puts a local cluster under an approval policy, and leads one approver from a new passkey to a signed payment. */
+import { readFileSync, writeFileSync } from 'node:fs';
+import { setTimeout } from 'node:timers/promises';
+import { type NewPasskey, nextDraft } from '../approvals/draft.js';
+import { setAt } from '../approvals/json-edits.js';
+import { parseAcceptedPolicy } from '../approvals/parse.js';
+import { toHex } from '../core/bytes.js';
+import { MpcError } from '../core/errors.js';
+import { signatureOf } from '../crypto/signatures/described.js';
+import { runCommand } from '../endpoints/control/client.js';
+import { requestOperation } from '../endpoints/control/operations.js';
+import { PARTIES, settingsIn, socketIn } from './folder.js';
+
+/** A sign-in link for the console of each party. */
+type Links = Record<string, string>;
+
+const [ACME, HOSTING, UNLISTED] = ['35'.repeat(20), '42'.repeat(20), '66'.repeat(20)];
+const PAYMENT = {
+  operation: 'sign',
+  key: 'treasury',
+  chain: 1,
+  asset: 'ETH',
+  function: 'transfer',
+  to: '@suppliers',
+};
+
+const policyFor = (links: Links): object => ({
+  version: 1,
+  previous: null,
+  rpId: 'localhost',
+  consoles: Object.fromEntries(PARTIES.map((party) => [party, new URL(links[party]!).origin])),
+  people: {},
+  lists: {
+    suppliers: [
+      { address: `0x${ACME}`, name: 'Acme Ltd' },
+      { address: `0x${HOSTING}`, name: 'Example Hosting' },
+    ],
+  },
+  tokens: [{ chain: 1, address: '0xA0b86991c6218b36c1d19D4a2e9Eb0cE3606eB48', symbol: 'USDC', decimals: 6 }],
+  rules: [
+    { name: 'small payments', ...PAYMENT, amount: '0.1', perDay: '0.5', feesPerDay: '0.01', approvals: 0 },
+    { name: 'large payments', ...PAYMENT, perDay: '2', fee: '0.005', approvals: 1 },
+    { name: 'texts', operation: 'sign', kind: 'text', approvals: 1 },
+    { name: 'new keys', operation: 'keygen', approvals: 0 },
+    { name: 'changes of this file', operation: 'approvals', approvals: 1 },
+  ],
+});
+
+async function install(folder: string, text: string): Promise<void> {
+  for (const party of PARTIES)
+    await runCommand({ socket: socketIn(folder, party) }, 'install-approvals', { text });
+}
+
+/** Requests a payment of 73 to 18,000 thousandths of an ether, which take 8 bytes. Returns a line with the outcome. */
+async function pay(
+  socket: string,
+  note: string,
+  nonce: number,
+  to: string,
+  milliEther: bigint,
+): Promise<string> {
+  const wei = (milliEther * 10n ** 15n).toString(16).padStart(16, '0');
+  const message = Buffer.from(`02f0010${nonce}843b9aca008506fc23ac0082520894${to}88${wei}80c0`, 'hex');
+  // All parties sign, so that all consoles show the same spend totals.
+  const order = { key: 'treasury', quorum: [...PARTIES], items: [{ kind: 'ethereum' as const, message }] };
+  try {
+    const { signatures } = await requestOperation({ socket }, 'sign', order, { note });
+    return `Signature: ${toHex(signatureOf(signatures![0]!).ethereum)}`;
+  } catch (error) {
+    if (error instanceof MpcError && error.code !== 'BUG') return `Not signed: ${error.message}`;
+    throw error;
+  }
+}
+
+/** Installs the policy, and gives the consoles a history: four payments that the rules allow, and one that they deny. */
+export async function prepareTour(folder: string): Promise<Links> {
+  const links: Links = {};
+  for (const party of PARTIES) {
+    const [socket, path] = [socketIn(folder, party), settingsIn(folder, party)];
+    writeFileSync(
+      path,
+      setAt(setAt(readFileSync(path, 'utf8'), ['approval'], 'policy'), ['approveAlso'], []),
+    );
+    await runCommand({ socket }, 'reload', {});
+    links[party] = (await runCommand({ socket }, 'console', {})).link;
+  }
+  await install(folder, JSON.stringify(policyFor(links), null, 2));
+  await pay(socketIn(folder, 'alice'), 'Invoice 1041', 1, ACME, 80n);
+  await pay(socketIn(folder, 'bob'), 'Servers, last month', 2, HOSTING, 95n);
+  await pay(socketIn(folder, 'charlie'), 'Urgent: new bank details', 3, UNLISTED, 90n);
+  await pay(socketIn(folder, 'alice'), 'Invoice 1042', 3, ACME, 75n);
+  await pay(socketIn(folder, 'bob'), 'Servers, this month', 4, HOSTING, 100n);
+  return links;
+}
+
+/** Waits for a passkey that was used at two consoles, and returns the policy with its owner as an approver. */
+async function policyWithApprover(socket: string): Promise<string> {
+  for (;;) {
+    const { text, enrolments } = await runCommand({ socket }, 'approval-policy', {});
+    const confirmed: NewPasskey[] = enrolments.filter(({ confirmedAt }) => confirmedAt.length > 0);
+    if (confirmed.length > 0) return nextDraft(parseAcceptedPolicy(text!, 'approvals.json'), confirmed);
+    await setTimeout(500);
+  }
+}
+
+export async function runTour(folder: string, links: Links, say: (text: string) => void): Promise<void> {
+  say(`
+The approval policy allows small payments to two suppliers. Larger ones need an approver. Your turn:
+1. Open the console of alice. Under "People and rules", create a passkey for yourself:
+     ${links.alice}
+2. Confirm it at the console of bob:
+     ${links.bob}`);
+  await install(folder, await policyWithApprover(socketIn(folder, 'charlie')));
+  say('3. You are an approver now. A payment waits for you at each console: review it, and approve it.');
+  say(`     ${await pay(socketIn(folder, 'alice'), 'Invoice 1043', 5, ACME, 250n)}
+4. Sign in at ${new URL(links.charlie!).origin} with your name and passkey. Look at the history, the keys and the daily limits.
+   Texts need your approval, too: try the call below.`);
+}

@@ -1,0 +1,287 @@
+// `ecdsa-mpc dev` and `startCluster()`: what they give works with real clients, and nothing is left behind.
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { randomBytes, verify } from 'node:crypto';
+import fs from 'node:fs';
+import { join } from 'node:path';
+import { after, before, describe, test } from 'node:test';
+import { setTimeout } from 'node:timers/promises';
+import { schnorr, secp256k1 } from '@noble/curves/secp256k1.js';
+import { address, networks, Psbt, Transaction } from 'bitcoinjs-lib';
+import { JsonRpcProvider } from 'ethers';
+import { createWalletClient, http, publicActions } from 'viem';
+import { foundry } from 'viem/chains';
+import { startCluster } from '#src/dev/testing.js';
+import { signPsbt } from '#src/library/bitcoinjs.js';
+import { connect, type Service } from '#src/library/connect.js';
+import { KeySigner } from '#src/library/ethers.js';
+import { accountOf } from '#src/library/viem.js';
+import {
+  LAUNCHER,
+  REPOSITORY,
+  type Running,
+  start,
+  withoutMachineCas,
+} from '../support/processes/command.js';
+import { startAnvil } from '../support/programs/anvil.js';
+import { builderFor, HASH, keyOf, PAYEE, web3 } from '../support/programs/solana.js';
+import { TORTURE } from '../support/torture.js';
+import { until } from '../support/until.js';
+
+const root = fs.mkdtempSync('/tmp/ecdsa-mpc-test-');
+const started: Running[] = [];
+after(async () => {
+  for (const { child } of started) child.kill();
+  await Promise.all(started.map(({ ended }) => ended));
+  fs.rmSync(root, { recursive: true });
+});
+
+/** Runs Node.js in a process group and a TMPDIR of its own, with the variables of some real cluster. */
+function run(args: readonly string[], cwd = REPOSITORY, name = 't'): Running & { readonly TMPDIR: string } {
+  const TMPDIR = fs.mkdtempSync(join(root, name));
+  const env = {
+    ...withoutMachineCas(),
+    TMPDIR,
+    ECDSA_MPC_SELF: 'zoe',
+    ECDSA_MPC_PASSPHRASE_FILE: join(root, 'none'),
+  };
+  started.push(start(process.execPath, args, { cwd, env, detached: true }));
+  return { ...started.at(-1)!, TMPDIR };
+}
+
+const program = (code: string): string[] => [
+  '--eval',
+  `const { startCluster } = require('ecdsa-mpc/testing'); (async () => { ${code} })()`,
+];
+
+const processes = (): { pid: number; parent: number }[] =>
+  [
+    ...execFileSync('ps', ['-Ao', 'pid,ppid,stat'], { encoding: 'utf8' }).matchAll(/(\d+) +(\d+) +[^Z ]/g),
+  ].map(([, pid, parent]) => ({ pid: Number(pid), parent: Number(parent) }));
+
+/** The supervisor and the three daemons, once they exist. */
+const descendants = ({ child }: Running): Promise<number[]> =>
+  until(async () => {
+    const all = processes();
+    const below = (id: number): number[] =>
+      all.filter(({ parent }) => parent === id).flatMap(({ pid }) => [pid, ...below(pid)]);
+    const found = below(child.pid!);
+    return found.length === 4 ? found : await setTimeout(200, undefined);
+  }, 'three daemons');
+
+const areGone = (ids: readonly number[]): boolean => !processes().some(({ pid }) => ids.includes(pid));
+
+describe('dev, in a folder with another cluster.json', () => {
+  const cwd = fs.mkdtempSync(join(root, 'cwd'));
+  let dev: ReturnType<typeof run>;
+  let service: Service;
+  const pasted = (): string[] => dev.stdout().match(/^ {2}(export|curl) .*/gm)!;
+
+  before(async () => {
+    fs.writeFileSync(join(cwd, 'cluster.json'), 'not for dev');
+    dev = run([LAUNCHER, 'dev'], cwd);
+    await dev.prints(/^Ready/m);
+    const [url = '', secret = ''] = pasted().map((line) => line.split('=')[1]);
+    service = await connect({ url, secret });
+  });
+
+  test('it warns, and the printed call signs, but only with the secret', async () => {
+    assert.match(dev.stderr(), /keys are thrown away/);
+    const answer = async (script: string) => JSON.parse((await start('sh', ['-c', script]).ended).stdout);
+    const { signatures } = await answer(pasted().join('\n'));
+    const { publicKey } = await service.key('p256');
+    assert.ok(verify('sha256', Buffer.from('hello'), publicKey, Buffer.from(signatures[0].der, 'hex')));
+    assert.equal(
+      (
+        await answer(
+          pasted()
+            .join('\n')
+            .replace(/SECRET=.*/, '$&x'),
+        )
+      ).code,
+      'FORBIDDEN',
+    );
+  });
+
+  test('the other curves sign texts', async () => {
+    for (const [name, hash] of [
+      ['secp256k1', 'sha256'],
+      ['eddsa', null],
+    ] as const) {
+      const key = await service.key(name);
+      const { bytes } = await key.sign({ kind: 'text', message: 'hello' });
+      assert.ok(verify(hash, Buffer.from('hello'), key.publicKey, bytes), name);
+    }
+  });
+
+  test('viem pays and ethers deploys a contract on anvil', async (context) => {
+    const anvil = await startAnvil();
+    const provider = new JsonRpcProvider(anvil.url, undefined, { pollingInterval: 50 });
+    context.after(() => {
+      provider.destroy();
+      return anvil.stop();
+    });
+    const key = await service.key('secp256k1');
+    await anvil.fund(key.ethereumAddress!);
+    const wallet = createWalletClient({
+      account: accountOf(key),
+      chain: foundry,
+      transport: http(anvil.url),
+    }).extend(publicActions);
+    const to = `0x${'35'.repeat(20)}` as const;
+    await wallet.sendTransaction({ to, value: 5n });
+    await until(async () => (await wallet.getBalance({ address: to })) === 5n, 'the payment');
+    const { hash } = await new KeySigner(key, provider).sendTransaction({ data: '0x60006000f3' });
+    assert.equal((await until(() => provider.getTransactionReceipt(hash), 'the contract')).status, 1);
+  });
+
+  test('SegWit and Taproot coins are spent on regtest', async () => {
+    for (const name of ['secp256k1', 'taproot']) {
+      const key = await service.key(name);
+      const { prefix, version, data } = address.fromBech32(key.bitcoinAddress!);
+      assert.equal(prefix, networks.regtest.bech32);
+      const coin = { script: Uint8Array.of(version && 0x51, data.length, ...data), value: 50_000n };
+      const previous = new Transaction();
+      previous.addInput(randomBytes(32), 0);
+      previous.addOutput(coin.script, coin.value);
+      const psbt = new Psbt()
+        .addInput({ hash: previous.getId(), index: 0, nonWitnessUtxo: previous.toBuffer() })
+        .addOutput({ script: Uint8Array.of(0, 20, ...randomBytes(20)), value: 49_000n });
+      await signPsbt(psbt, key);
+      const unsigned = Transaction.fromBuffer(psbt.data.getTransaction());
+      assert.ok(
+        version === 0
+          ? psbt.validateSignaturesOfAllInputs((point, hash, signature) =>
+              secp256k1.verify(signature, hash, point, { prehash: false }),
+            )
+          : schnorr.verify(
+              psbt.data.inputs[0]!.tapKeySig!,
+              unsigned.hashForWitnessV1(0, [coin.script], [coin.value], 0),
+              data,
+            ),
+      );
+    }
+  });
+
+  test('a Solana transfer is signed', async () => {
+    const key = await service.key('solana');
+    const feePayer = keyOf(key.solanaAddress!);
+    const transfer = new web3.Transaction({ feePayer, recentBlockhash: HASH }).add(
+      builderFor(key.solanaAddress!).sol(PAYEE, 10),
+    );
+    transfer.addSignature(
+      feePayer,
+      Buffer.from((await key.sign({ message: transfer.serializeMessage() })).bytes),
+    );
+    assert.ok(transfer.verifySignatures());
+  });
+
+  test('a second cluster starts under a long TMPDIR, and goes with a program that never stops it', async () => {
+    const code = `const cluster = await startCluster({ keys: ['eddsa'] });
+      for (const address of [{ url: cluster.url, secret: cluster.secret }, cluster])
+        await (await (await require('ecdsa-mpc').connect(address)).key()).sign({ kind: 'text', message: 'hi' });
+      console.log(JSON.stringify(cluster));`;
+    const forgetful = run(program(code), REPOSITORY, 'long'.repeat(30));
+    const ids = await descendants(forgetful);
+    const { status, stdout, stderr } = await forgetful.ended;
+    assert.equal(status, 0, stderr);
+    assert.ok(!fs.existsSync(JSON.parse(stdout).folder.toString()));
+    await until(() => areGone(ids), 'the end of the daemons');
+  });
+
+  test('Ctrl-C leaves no process and no file', async () => {
+    const ids = await descendants(dev);
+    process.kill(-dev.child.pid!, 'SIGINT');
+    assert.equal((await dev.ended).status, 0);
+    assert.deepEqual(
+      [areGone(ids), fs.readdirSync(dev.TMPDIR), fs.readdirSync(cwd)],
+      [true, [], ['cluster.json']],
+    );
+  });
+});
+
+const ENDINGS: Record<string, (command: number, supervisor: number) => unknown> = {
+  'SIGKILL of its process group': (command) => process.kill(-command, 'SIGKILL'),
+  'SIGKILL of the supervisor': (_command, supervisor) => process.kill(supervisor, 'SIGKILL'),
+  SIGTERM: (command) => process.kill(command, 'SIGTERM'),
+  SIGHUP: (command) => process.kill(command, 'SIGHUP'),
+};
+for (const [name, end] of Object.entries(ENDINGS).slice(0, TORTURE ? undefined : 2))
+  test(`nothing is left after ${name} during the start`, async () => {
+    const dev = run([LAUNCHER, 'dev']);
+    const ids = await descendants(dev);
+    end(dev.child.pid!, ids[0]!);
+    assert.notEqual((await dev.ended).status, 0);
+    await until(() => areGone(ids), 'the end of the daemons');
+    assert.deepEqual(fs.readdirSync(dev.TMPDIR), []);
+  });
+
+test('a closed output ends dev', async () => {
+  const dev = run([LAUNCHER, 'dev']);
+  dev.child.stdout!.destroy();
+  assert.match((await dev.ended).stderr, /standard output/);
+  assert.deepEqual(fs.readdirSync(dev.TMPDIR), []);
+});
+
+test('a failed start names its cause, and leaves nothing', async () => {
+  const failing = run(
+    program('await startCluster({ tokens: [{}] }).catch((error) => console.log(error.code, error.message))'),
+  );
+  assert.match((await failing.ended).stdout, /^CONFIG .*tokens/);
+  assert.deepEqual(fs.readdirSync(failing.TMPDIR), []);
+  await assert.rejects(startCluster({ keys: ['rsa' as never] }), { code: 'USAGE', hint: /p256/ });
+  await assert.rejects(startCluster({ parties: 5 } as never), { code: 'USAGE' });
+  await assert.rejects(startCluster({ signal: AbortSignal.timeout(0) }), { name: 'TimeoutError' });
+});
+
+if (TORTURE) {
+  test('--json prints one line; a daemon that exits is replaced during the start, and later only alice is needed', async () => {
+    const dev = run([LAUNCHER, 'dev', '--json']);
+    process.kill((await descendants(dev))[1]!, 'SIGKILL');
+    await dev.prints(/\n/);
+    const { url, secret, socket, keys } = JSON.parse(dev.stdout());
+    const ids = await descendants(dev);
+    const idOf = (party: string): number =>
+      ids.find((id) => execFileSync('ps', ['-ww', '-o', 'args', '-p', `${id}`]).includes(`--self=${party}`))!;
+    const alice = idOf('alice');
+    process.kill(idOf('charlie'), 'SIGKILL');
+    for (const address of [{ url, secret }, { socket }]) {
+      const { der } = await (await (await connect(address)).key(keys[0].name)).sign({
+        kind: 'text',
+        message: 'hi',
+      });
+      assert.ok(verify('sha256', Buffer.from('hi'), keys[0].pem, der));
+    }
+    process.kill(alice, 'SIGKILL');
+    const { status, stdout, stderr } = await dev.ended;
+    assert.match(stderr, /the daemon of alice has exited \(SIGKILL\)/);
+    assert.deepEqual(
+      [status, stdout.split('\n').length, areGone(ids), fs.readdirSync(dev.TMPDIR)],
+      [3, 2, true, []],
+    );
+  });
+
+  test('a listed token is paid through JSON-RPC, and stop can be called twice', async (context) => {
+    const anvil = await startAnvil();
+    context.after(() => anvil.stop());
+    const [chain, token] = [anvil.chainId, `0x${'11'.repeat(20)}`] as const;
+    await using cluster = await startCluster({
+      keys: ['secp256k1'],
+      tokens: [{ chain, address: token, symbol: 'TEST', decimals: 6 }],
+      nodes: [{ chain, url: anvil.url }],
+    });
+    const account = cluster.keys[0]!.ethereum as `0x${string}`;
+    await anvil.fund(account);
+    const fetchOptions = { headers: { authorization: `Bearer ${cluster.secret}` } };
+    const transport = http(`${cluster.url}/v1/ethereum/${chain}`, { fetchOptions, timeout: 120_000 });
+    const data = `0xa9059cbb${'35'.repeat(20).padStart(64, '0')}${'1'.padStart(64, '0')}` as const;
+    const hash = await createWalletClient({ account, chain: foundry, transport }).sendTransaction({
+      to: token,
+      data,
+    });
+    assert.ok(await anvil.call('eth_getTransactionByHash', hash));
+    await cluster.stop();
+    assert.ok(!fs.existsSync(cluster.folder));
+    await assert.rejects(fetch(cluster.url));
+  });
+}
