@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { keccak256, recoverAddress } from 'viem';
-import { type Answer, freePort, linesOf } from '../interface/product.js';
+import { type Answer, linesOf } from '../interface/product.js';
 import { Authenticator } from '../support/approvals/approvals.js';
 import { REPOSITORY } from '../support/processes/command.js';
 import {
@@ -18,8 +18,6 @@ import {
   signing,
 } from '../support/released/old-cluster.js';
 import { fieldsOf } from '../support/released/same-fields.js';
-import { restoreState } from '../support/released/state-folders.js';
-import { goBackTo } from '../support/released/then.js';
 
 const read = (...path: string[]): string => readFileSync(join(OLD_CLUSTER, ...path), 'utf8');
 const old: Outside = JSON.parse(read('outside.json'));
@@ -42,16 +40,7 @@ async function assertPaid(result: Answer, transaction: Buffer): Promise<void> {
 }
 
 before(async () => {
-  for (const self of PARTIES) restoreState(join(OLD_CLUSTER, self), cluster.stateOf(self));
-  product.write('cluster.json', read('cluster.json'));
-  // Only ports and TLS certificates are new.
-  for (const file of ['cluster.json', 'state/alice/settings.json']) {
-    const [first, ...rest] = product.read(file).split(/(?<=127\.0\.0\.1:)\d+/);
-    let text = first!;
-    for (const part of rest) text += `${await freePort()}${part}`;
-    product.write(file, text);
-  }
-  await goBackTo(join(OLD_CLUSTER, 'alice', 'audit.log'), product.folder);
+  await cluster.restore(OLD_CLUSTER);
   await cluster.start();
 });
 

@@ -1,14 +1,17 @@
 /**
- * The cluster of test/fixtures/cluster-674ad75, as its users reach it. Commit 674ad75 has run it for the fixture, and this version runs
- * it in test/cli/upgraded-cluster.test.ts. Both get the same orders.
+ * A cluster as its users reach it. An earlier commit runs it to record test/fixtures/cluster-COMMIT, and this version takes that fixture
+ * over in test/cli/upgraded-cluster.test.ts or upgraded-busy-cluster.test.ts.
  */
 import assert from 'node:assert/strict';
+import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { encodeFunctionData, erc20Abi, type Hex, hexToBytes, parseEther, serializeTransaction } from 'viem';
-import { type Answer, Product, type Started } from '../../interface/product.js';
+import { type Answer, freePort, Product, type Started } from '../../interface/product.js';
 import { type Authenticator, CONSOLES, PAYEE, type SavedPasskey } from '../approvals/approvals.js';
 import { until } from '../until.js';
 import { FIXTURES } from './released-formats.js';
+import { restoreState, saveState } from './state-folders.js';
+import { goBackTo } from './then.js';
 
 export const OLD_CLUSTER = join(FIXTURES, 'cluster-674ad75');
 export const PARTIES = ['alice', 'bob', 'charlie'] as const;
@@ -70,6 +73,70 @@ export class OldCluster implements Disposable {
     return join(this.product.folder, 'state', self);
   }
 
+  /** Runs a command that must succeed, and returns its output. */
+  async run(line: string): Promise<string> {
+    const { status, stdout } = await this.product.output(line);
+    assert.equal(status, 0, `${line}: ${stdout}`);
+    return stdout;
+  }
+
+  /** Creates and starts a 2-of-3 cluster under an approval policy. `more` has further fields of cluster.json and of each party's settings. */
+  async install(policy: object, more: Partial<Record<Party | 'cluster', object>> = {}): Promise<void> {
+    const address = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
+    const parties = [];
+    for (const name of PARTIES)
+      parties.push({ name, address: await address(), cert: `certs/${name}.pem`, key: `certs/${name}.key` });
+    this.product.write('cluster.json', {
+      ca_cert: 'certs/ca.pem',
+      policy: { threshold: 2, of: PARTIES },
+      parties,
+      ...more.cluster,
+    });
+    await this.run('certs');
+    for (const self of PARTIES) {
+      await this.run(`init --self ${self}`);
+      const api = self === 'alice' ? { address: await address() } : undefined;
+      this.product.write(`state/${self}/settings.json`, {
+        approval: 'policy',
+        presignatures: 0,
+        api,
+        ...more[self],
+      });
+    }
+    await this.start();
+    for (const self of PARTIES) await this.order(self, 'install-approvals', { text: JSON.stringify(policy) });
+    await this.untilAll('status', ({ approvalPolicy }) => approvalPolicy.otherAt.length === 0);
+  }
+
+  /** Adds a client at alice that may sign with the key `treasury`, and returns its bearer token. */
+  async addClient(name: string): Promise<string> {
+    const added = await this.order('alice', 'add-client', { name, keys: ['treasury'], may: ['sign'] });
+    return `${added.accessKeyId}.${added.secretAccessKey}`;
+  }
+
+  /** Writes the stopped cluster to a fixture. */
+  save(fixture: string, outside: object, readme: string): void {
+    rmSync(fixture, { recursive: true, force: true });
+    for (const self of PARTIES) saveState(this.stateOf(self), join(fixture, self));
+    cpSync(join(this.product.folder, 'cluster.json'), join(fixture, 'cluster.json'));
+    writeFileSync(join(fixture, 'outside.json'), `${JSON.stringify(outside, null, 2)}\n`);
+    writeFileSync(join(fixture, 'README.md'), readme);
+  }
+
+  /** Takes over the files and the date of a fixture. Only ports and TLS certificates are new. */
+  async restore(fixture: string): Promise<void> {
+    const { product } = this;
+    for (const self of PARTIES) restoreState(join(fixture, self), this.stateOf(self));
+    product.write('cluster.json', readFileSync(join(fixture, 'cluster.json'), 'utf8'));
+    for (const file of ['cluster.json', 'state/alice/settings.json']) {
+      const [first, ...rest] = product.read(file).split(/(?<=127\.0\.0\.1:)\d+/);
+      let text = first!;
+      for (const part of rest) text += `${await freePort()}${part}`;
+      product.write(file, text);
+    }
+    await goBackTo(join(fixture, 'alice', 'audit.log'), product.folder);
+  }
+
   async start(): Promise<void> {
     for (const self of PARTIES)
       this.#daemons.push(this.product.start(`serve --self ${self} --json --timeout 10m`));
@@ -82,6 +149,11 @@ export class OldCluster implements Disposable {
 
   async stop(): Promise<void> {
     await this.atRest();
+    await this.interrupt();
+  }
+
+  /** Stops the daemons as systemd does, whatever requests are open. */
+  async interrupt(): Promise<void> {
     for (const { child, status } of this.#daemons.splice(0)) {
       child.kill('SIGTERM');
       assert.equal(await status, 0);
@@ -110,22 +182,22 @@ export class OldCluster implements Disposable {
   }
 
   /** The answer that a client of alice gets over HTTPS to an order to sign. */
-  async askAsClient(token: string, body: object): Promise<Answer> {
+  async askAsClient(token: string, body: object, waits = true): Promise<Answer> {
     const port = Number(JSON.parse(this.product.read('state/alice/settings.json')).api.address.split(':')[1]);
     const way = { headers: { authorization: `Bearer ${token}` }, ca: this.product.read('certs/ca.pem') };
     let reply = await this.product.fetch(port, '/v1/sign', { ...way, body });
-    while (reply.status === 202)
+    while (waits && reply.status === 202)
       reply = await this.product.fetch(port, `/v1/requests/${JSON.parse(reply.text).request}?wait=30s`, way);
     return JSON.parse(reply.text);
   }
 
-  /** `person` approves the one open request at the console of `self`. Returns the answer of the daemon. */
-  async approve(self: Party, person: string, authenticator: Authenticator): Promise<Answer> {
+  /** `person` approves the request `wanted`, or the only open one, at the console of `self`. Returns the answer of the daemon. */
+  async approve(self: Party, person: string, authenticator: Authenticator, wanted?: string): Promise<Answer> {
     const { hash: policy } = await this.order(self, 'approval-policy');
     const decided = { person, decision: 'approved', until: Date.now() + 3_600_000, policy } as const;
     return await until(async () => {
       const { requests } = await this.order(self, 'requests');
-      const id = requests.find(({ state }: Answer) => state === 'waiting')?.id;
+      const id = wanted ?? requests.find(({ state }: Answer) => state === 'waiting')?.id;
       const approval = id && authenticator.approve(id, decided, { origin: CONSOLES[self] });
       const answer = id && (await this.try(self, 'give-approval', { id, approval }));
       // The request is listed a moment before its party takes decisions on it.

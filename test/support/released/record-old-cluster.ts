@@ -1,12 +1,9 @@
 /** Has a built checkout of 674ad75 write test/fixtures/cluster-674ad75: `node dist/test/support/released/record-old-cluster.js CHECKOUT`. */
-import assert from 'node:assert/strict';
-import { cpSync, rmSync, writeFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { resolve } from 'node:path';
 import { enrolmentId } from '#src/approvals/people.js';
-import { type Answer, freePort } from '../../interface/product.js';
+import type { Answer } from '../../interface/product.js';
 import { Authenticator, CONSOLES, PEOPLE, policyFile } from '../approvals/approvals.js';
 import { dollars, ether, OLD_CLUSTER, OldCluster, type Outside, PARTIES, signing } from './old-cluster.js';
-import { saveState } from './state-folders.js';
 
 const README = `A cluster as commit 674ad75 left it: keys, people, rules, a running sum, clients and audit logs.
 outside.json has what people and programs kept. test/support/released/record-old-cluster.ts made all of it.
@@ -37,29 +34,6 @@ const first = {
 const [checkout] = process.argv.slice(2);
 if (checkout === undefined) throw new Error('name the folder of a built checkout');
 using cluster = new OldCluster(resolve(checkout));
-const { product } = cluster;
-
-async function run(line: string): Promise<void> {
-  const { status, stdout } = await product.output(line);
-  assert.equal(status, 0, `${line}: ${stdout}`);
-}
-
-async function install(): Promise<void> {
-  const address = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
-  const parties = [];
-  for (const name of PARTIES)
-    parties.push({ name, address: await address(), cert: `certs/${name}.pem`, key: `certs/${name}.key` });
-  product.write('cluster.json', { ca_cert: 'certs/ca.pem', policy: { threshold: 2, of: PARTIES }, parties });
-  await run('certs');
-  for (const self of PARTIES) {
-    await run(`init --self ${self}`);
-    const api = self === 'alice' ? { address: await address() } : undefined;
-    product.write(`state/${self}/settings.json`, { approval: 'policy', presignatures: 0, api });
-  }
-  await cluster.start();
-  for (const self of PARTIES) await cluster.order(self, 'install-approvals', { text: JSON.stringify(first) });
-  await cluster.untilAll('status', ({ approvalPolicy }) => approvalPolicy.otherAt.length === 0);
-}
 
 /** Alice asks. The first of `people` approves at the console of alice, the second at that of bob. */
 async function approved(name: string, order: object, ...people: (keyof typeof PEOPLE)[]): Promise<Answer> {
@@ -83,12 +57,7 @@ async function enrol(person: string): Promise<Authenticator> {
   return authenticator;
 }
 
-async function addClient(name: string): Promise<string> {
-  const added = await cluster.order('alice', 'add-client', { name, keys: ['treasury'], may: ['sign'] });
-  return `${added.accessKeyId}.${added.secretAccessKey}`;
-}
-
-await install();
+await cluster.install(first);
 await approved('keygen', { name: 'treasury', curve: 'secp256k1', kinds: ['ethereum'] }, 'ann');
 await approved('keygen', { name: 'login', curve: 'P-256', kinds: ['text'] }, 'cleo');
 await approved('refresh', { key: 'treasury' });
@@ -106,7 +75,7 @@ const { hash } = await approved('approvals', { text: JSON.stringify(second) }, '
 await cluster.untilAll('approval-policy', (policy) => policy.hash === hash);
 await enrol('erik');
 
-const tokens = { shop: await addClient('shop'), removed: await addClient('removed') };
+const tokens = { shop: await cluster.addClient('shop'), removed: await cluster.addClient('removed') };
 await cluster.order('alice', 'remove-client', { name: 'removed' });
 const results = [
   await cluster.askAsClient(tokens.shop, signing('treasury', ether('0.5'))),
@@ -129,9 +98,4 @@ const outside: Outside = {
   refusals: await cluster.refusals(tokens),
 };
 await cluster.stop();
-
-rmSync(OLD_CLUSTER, { recursive: true, force: true });
-for (const self of PARTIES) saveState(cluster.stateOf(self), join(OLD_CLUSTER, self));
-cpSync(join(product.folder, 'cluster.json'), join(OLD_CLUSTER, 'cluster.json'));
-writeFileSync(join(OLD_CLUSTER, 'outside.json'), `${JSON.stringify(outside, null, 2)}\n`);
-writeFileSync(join(OLD_CLUSTER, 'README.md'), README);
+cluster.save(OLD_CLUSTER, outside, README);
