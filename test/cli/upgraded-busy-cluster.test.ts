@@ -110,8 +110,9 @@ test('the half-approved payment needs one more approval, and retries get the sam
   await assertPaid(result, PAYMENTS.waiting);
   // The second start reads what the first has migrated.
   if (TORTURE) {
- await cluster.interrupt();
-  await cluster.start();}
+    await cluster.interrupt();
+    await cluster.start();
+  }
   assert.deepEqual((await pay('waiting')).signatures, result.signatures);
 });
 
@@ -162,7 +163,10 @@ test('the audit logs verify across the upgrade, with one signature for each requ
 test('folders with old and new backups rebuild the refreshed keys', async () => {
   const drill = await cluster.run(`backup verify ${BACKED_UP.map((self) => `safe/${self}`).join(' ')}`);
   for (const key of REFRESHED)
-    assert.match(drill, new RegExp(`${key} .* ${BACKED_UP.join(', ')} .*epoch ${key === 'treasury' ? 2 : 1}`));
+    assert.match(
+      drill,
+      new RegExp(`${key} .* ${BACKED_UP.join(', ')} .*epoch ${key === 'treasury' ? 2 : 1}`),
+    );
   for (const self of either<readonly string[]>([], PARTIES)) {
     const recover = `backup recover safe/${self} --recovery-key safe/recovery-${self}.key.pem`;
     assert.match(await cluster.run(`${recover} --self ${self} --state new-${self}`), /Recovered 4 of 4 keys/);
