@@ -200,7 +200,7 @@ function orders() {
 
 const grave = () =>
   table(
-    ['name', 'what is grave'],
+    ['risk flag', 'meaning'],
     Object.entries(GRAVE_READINGS).map(([name, what]) => [`\`${name}\``, what]),
   );
 

@@ -92,7 +92,7 @@ function ask(path: string, order: object): Promise<Answer> {
       if (refusal === undefined) resolve(last);
       else reject(new Error(`${refusal.code}: ${refusal.message}`));
     });
-    socket.on('close', () => reject(new Error('the daemon has gone')));
+    socket.on('close', () => reject(new Error('the daemon disconnected')));
     socket.write(`${JSON.stringify(order)}\n`);
   });
 }

@@ -41,7 +41,7 @@ export function passkeysOf(
 export function checkChosen(chosen: readonly string[], taken: readonly Enrolled[]): void {
   const missing = chosen.find((digits) => !taken.some(({ fingerprint }) => fingerprint.startsWith(digits)));
   if (missing !== undefined)
-    throw new MpcError('USAGE', `no new passkey of these people has the fingerprint ${missing}`, {
+    throw new MpcError('USAGE', `no new passkey of these approvers has the fingerprint ${missing}`, {
       hint: 'compare the fingerprint once more; the passkey must have been used at the consoles of two parties',
     });
 }
@@ -78,7 +78,7 @@ export function sortOffers(
       // Daemons forget enrolments once a policy has them. Then the operators who have adopted it vouch for its passkeys.
       const isVouched = offers.filter(({ hash }) => hash === policy.hash).length >= 2;
       const [, stranger] = [...fingerprintsIn(policy)].find(([each]) => !seen.has(each)) ?? [];
-      if (policy.people.size === 0) doubts.push(`the approval policy of ${peer} has no people`);
+      if (policy.people.size === 0) doubts.push(`the approval policy of ${peer} has no approvers`);
       else if (stranger === undefined || isVouched) fit.set(policy.hash, policy);
       else doubts.push(`${peer} offers a policy with a passkey of ${stranger} that no second party has seen`);
     } catch (error) {

@@ -182,7 +182,7 @@ function checkAuthenticatorData(person: string, data: Uint8Array, rpId: string):
   if (has(FLAG.attested) || (has(FLAG.extensions) ? data.length <= 37 : data.length !== 37))
     throw refused(person, 'has sent an authenticatorData that cannot be read');
   if (!equalBytes(data.subarray(0, 32), sha256(new TextEncoder().encode(rpId))))
-    throw refused(person, `has used a passkey of another domain than ${rpId}`);
+    throw refused(person, `has used a passkey for a domain other than ${rpId}`);
   if (!has(FLAG.present)) throw refused(person, 'has not touched the passkey');
   if (!has(FLAG.verified)) throw refused(person, 'was not verified by fingerprint, face or PIN');
   if (has(FLAG.backedUp) && !has(FLAG.canBackUp))

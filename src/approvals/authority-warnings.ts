@@ -23,9 +23,10 @@ export function* warningsOfAuthority(rule: Rule): Generator<string> {
     yield 'allows port forwarding beside the forced command: add "extensions": []';
   if (approvals > 0) return;
   if (has('ssh-certificate') && names === undefined)
-    yield 'certifies every principal without a person, also root: add names';
-  if (has('certificate') && names === undefined) yield 'certifies every name without a person: add names';
+    yield 'certifies every principal without human approval, including root: add names';
+  if (has('certificate') && names === undefined)
+    yield 'certifies every name without human approval: add names';
   if ((days ?? minutes) === undefined && has('certificate', 'ssh-certificate', 'jwt', 'crl', 'ocsp'))
-    yield 'signs without a person what may never expire: add days or minutes';
-  if (has('crl')) yield 'signs CRLs without a person, and a CRL can undo a revocation by omitting it';
+    yield 'signs, without human approval, credentials that may never expire: add days or minutes';
+  if (has('crl')) yield 'signs CRLs without human approval, and a CRL can undo a revocation by omitting it';
 }

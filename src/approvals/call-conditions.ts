@@ -18,7 +18,7 @@ export const allow = condition({
   schema: graveList
     .optional()
     .describe(
-      'what may be [grave](#risk-flags) about a message. Even if empty, the rule sees all facts and inner calls',
+      '[risk flags](#risk-flags) that the rule accepts. Setting this field, even to `[]`, also makes the rule check every decoded field and inner call',
     ),
   refusals: (allowed, judged) =>
     ofEach(judged, function* ({ grave }) {
@@ -48,7 +48,9 @@ export const account = {
   ...condition({
     schema: oneOf(text)
       .optional()
-      .describe('who pays, such as a Safe; by default the key itself, which is `@own`; `*`: any account'),
+      .describe(
+        'the paying account, such as a Safe. Default: the key itself (`@own`); `*` matches any account',
+      ),
     refusals: (wanted, judged) =>
       ofEach(judged, ({ facts, own }) => {
         if (own !== undefined && wanted?.includes(ANY)) return [];
@@ -85,9 +87,7 @@ export const calledFunction = {
   ...condition({
     schema: oneOf(functionName)
       .optional()
-      .describe(
-        '`transfer`, `transferFrom`, `approve` or `permit`; with `allow` also the name of any other function',
-      ),
+      .describe('`transfer`, `transferFrom`, `approve` or `permit`; with `allow`, any function name'),
     refusals: (wanted, judged) =>
       ofEach(judged, ({ facts }) => mustBeOne('function', facts.function, wanted)),
     covers: coversTexts,
@@ -107,7 +107,7 @@ export const codeHash = {
     schema: oneOf(hash)
       .optional()
       .describe(
-        'Keccak-256 of the code that makes a new contract, with its arguments; `*`: any new contract',
+        "Keccak-256 of a new contract's creation code, including its arguments; `*` matches any new contract",
       ),
     refusals: (wanted, judged) =>
       ofEach(judged, ({ facts }) =>
@@ -236,7 +236,7 @@ export const callArguments = {
       .record(argumentName, wanted)
       .refine((all) => Object.keys(all).length <= 100, rule('has more than 100 names', 'name fewer'))
       .optional()
-      .describe('what [arguments](#arguments) of a call, or values of typed data, must be'),
+      .describe('required values for the [arguments](#arguments) of a call, or for fields of typed data'),
     *refusals(all = {}, judged) {
       for (const [name, allowed] of Object.entries(all))
         yield* ofEach(judged, (part) => mustMeet(name, allowed, part, judged));

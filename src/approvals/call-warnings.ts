@@ -33,9 +33,10 @@ export function* warningsOfCalls(rule: Rule, policy: ApprovalPolicy): Generator<
     );
   if (approvals > 0) return;
   const takeover = allow?.find((name) => name === 'self-calls' || name === 'delegations');
-  if (takeover !== undefined) yield `allows ${takeover} without a person, which can give an account away`;
+  if (takeover !== undefined)
+    yield `allows ${takeover} without human approval, which can transfer control of an account`;
   if (asset !== undefined && !isForCoin(rule, policy) && hasCoin({ value }))
-    yield `attaches coin without a person, as often as anybody asks: perDay counts ${asset} only`;
+    yield `attaches coin without human approval or a daily limit: perDay counts ${asset} only`;
 }
 
 /** Functions that are read without an entry, at some contracts. */

@@ -70,7 +70,7 @@ function* sizeFaults({ rules, lists, groups }: ApprovalPolicy): Generator<Fault>
   }
   if (all > MAX_NAMED)
     yield {
-      what: `rules name more than ${MAX_NAMED} texts and people, with those of their lists and groups`,
+      what: `rules name more than ${MAX_NAMED} values and approvers, including the members of their lists and groups`,
       hint: 'name long lists in fewer places',
     };
 }
@@ -194,7 +194,7 @@ function* needFaults(rule: Rule, field: string): Generator<Fault> {
   if (rule.key !== undefined && !OPERATION_ROWS[operation].hasKey)
     yield { what: `${field}.key names a key, and ${operation} has none`, hint: 'remove the field' };
   if (rule.wildcards !== undefined && rule.names === undefined)
-    yield { what: `${field}.wildcards stands without names`, hint: 'add the names, such as "*.example.com"' };
+    yield { what: `${field}.wildcards requires names`, hint: 'add the names, such as "*.example.com"' };
   const called =
     rule.allow === undefined ? rule.function?.find((name) => !BASIC_FUNCTIONS.includes(name)) : undefined;
   if (called !== undefined)
@@ -204,14 +204,14 @@ function* needFaults(rule: Rule, field: string): Generator<Fault> {
     };
   if (client !== undefined && from === undefined)
     yield {
-      what: `${field}.client stands without from`,
-      hint: 'add the party whose client it is: only that party knows who asks',
+      what: `${field}.client requires from`,
+      hint: 'add the party that the client belongs to: only that party can identify it',
     };
   if (approvals === 0 && operation === 'approvals')
-    yield { what: `${field}.approvals is 0`, hint: 'let at least one person approve changes of this file' };
+    yield { what: `${field}.approvals is 0`, hint: 'require at least one approval for changes to this file' };
   if (approvals === 0 && (of !== undefined || consoles !== undefined))
     yield {
-      what: `${field} names ${of === undefined ? 'consoles' : 'people'}, and approvals is 0`,
+      what: `${field} names ${of === undefined ? 'consoles' : 'approvers'}, and approvals is 0`,
       hint: 'say how many must approve, or remove what nobody needs',
     };
 }
@@ -255,14 +255,14 @@ function* assetFaults(rule: Rule, field: string, policy: ApprovalPolicy): Genera
     const sum = sums.find((name) => rule[name] !== undefined);
     if (sum !== undefined)
       yield {
-        what: `${field}.${sum} stands without asset`,
+        what: `${field}.${sum} requires asset`,
         hint: `add the ${sum.startsWith('fee') ? 'chain or the asset' : 'asset'} that the limit is counted in`,
       };
     return;
   }
   if (chain === undefined) {
     if (!isForBitcoin(rule))
-      yield { what: `${field}.asset ${show(asset)} stands without chain`, hint: 'add its chain, such as 1' };
+      yield { what: `${field}.asset ${show(asset)} requires chain`, hint: 'add its chain, such as 1' };
     return;
   }
   const known = [
@@ -281,7 +281,7 @@ function* referenceFaults(rule: Rule, field: string, policy: ApprovalPolicy): Ge
   for (const [index, name] of (rule.of ?? []).entries())
     if (!(name.startsWith('@') ? groups.has(name.slice(1)) : people.has(name)))
       yield {
-        what: `${field}.of[${index}] ${show(name)} is neither a person nor a group`,
+        what: `${field}.of[${index}] ${show(name)} is neither an approver nor a group`,
         hint: 'correct the name',
       };
   for (const [name, texts] of listedOf(rule))
@@ -313,7 +313,7 @@ function* testFaults({ people, consoles, tests }: ApprovalPolicy): Generator<Fau
   for (const [index, { request }] of tests.entries())
     if (request.name !== undefined && !NAMING.includes(request.operation))
       yield {
-        what: `tests[${index}].request.name names the key anew, and ${request.operation} cannot`,
+        what: `tests[${index}].request.name renames the key, which ${request.operation} cannot do`,
         hint: `use the field only in tests of ${NAMING.join(' and ')}`,
       };
   for (const [index, { approvals }] of tests.entries())

@@ -130,7 +130,18 @@ export function* mustBeOne(
     !isOwn(value, own, allowed, lists) &&
     !comparison.forms(value).some((form) => allowedBy(allowed, lists, comparison).has(form))
   )
-    yield `the ${title} ${shown(value)} is not ${shownAll(allowed)}`;
+    yield `the ${title} ${shown(value)} is not ${allowedText(allowed, lists)}`;
+}
+
+/** What a condition allows, in words that can follow "is not". */
+function allowedText(allowed: readonly string[], lists: Lists): string {
+  if (lists === NO_LISTS || allowed.length > 5 || !allowed.some((text) => text.startsWith('@')))
+    return shownAll(allowed);
+  const wordsOf = (text: string): string =>
+    text.startsWith('@') ? `on the list ${shown(text.slice(1))}` : shown(text);
+  return allowed
+    .map((text) => (meansOwn(text, lists) ? "the sender's own address" : wordsOf(text)))
+    .join(' or ');
 }
 
 /** Tells the first that is not allowed. */

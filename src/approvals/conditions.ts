@@ -5,6 +5,7 @@
 
 import { z } from 'zod';
 import { chainId } from '../config/token-list.js';
+import { chainText } from '../content/ethereum/assets.js';
 import type { Facts } from '../content/kind.js';
 import { TLS_PURPOSES } from '../content/x509/purposes.js';
 import { account, allow, callArguments, calledFunction, codeHash } from './call-conditions.js';
@@ -43,17 +44,19 @@ import { attachedCoin, dailySum, limitedSum } from './sum-conditions.js';
 /** Who asks, for which key, and when. */
 export const REQUEST_CONDITIONS = {
   from: condition({
-    schema: oneOf(partyName).optional().describe('parties that ask'),
+    schema: oneOf(partyName).optional().describe('parties that may submit the request'),
     refusals: (wanted, { request }) => mustBeOne('party that asks', request.from, wanted),
     covers: coversTexts,
   }),
   client: condition({
-    schema: oneOf(personName).optional().describe('clients of these parties; needs `from`'),
+    schema: oneOf(personName)
+      .optional()
+      .describe('API clients of these parties that may submit the request; requires `from`'),
     refusals: (wanted, { request }) => mustBeOne('client', request.client, wanted),
     covers: coversTexts,
   }),
   key: condition({
-    schema: oneOf(keyName).optional().describe('name or whole id of the key'),
+    schema: oneOf(keyName).optional().describe('key name or full key id'),
     refusals: (wanted, { request: { key, keyName = key } }) =>
       key !== undefined && wanted?.includes(key) ? [] : mustBeOne('key', keyName, wanted),
     covers: coversTexts,
@@ -84,7 +87,7 @@ export type ContentConditions = {
 const recipients = allTexts(
   'to',
   'recipient',
-  'addresses; everybody who gets something must be among them',
+  'allowlist of recipient addresses; every recipient must be on it',
   asAddress,
 );
 
@@ -94,7 +97,7 @@ export const CONTENT_CONDITIONS = {
   path: condition({
     schema: oneOf(pathPattern)
       .optional()
-      .describe('[derived keys](#derived-keys) that may sign and get change, such as `7/*`'),
+      .describe('[derived keys](#derived-keys) that may sign and receive change, such as `7/*`'),
     refusals: (wanted, judged) =>
       ofEach(judged, function* ({ paths }) {
         if (wanted === undefined) return;
@@ -111,11 +114,13 @@ export const CONTENT_CONDITIONS = {
     ...condition({
       schema: chainId
         .optional()
-        .describe('id of the chain; 1 is Ethereum. Or [`"solana"`](../integrations/solana.md#rules)'),
+        .describe('chain id (1 is Ethereum), or [`"solana"`](../integrations/solana.md#rules)'),
       refusals: (wanted, judged) =>
         ofEach(judged, function* ({ facts: { chain } }) {
           if (wanted === undefined || chain === wanted) return;
-          yield chain === undefined ? 'the chain is not known' : `the chain is ${chain}, not ${wanted}`;
+          yield chain === undefined
+            ? 'the chain is not known'
+            : `${chainText(chain, judged)} is not allowed, only ${chainText(wanted, judged)}`;
         }),
       covers: (wide, narrow) => wide === undefined || narrow === wide,
     }),
@@ -126,7 +131,7 @@ export const CONTENT_CONDITIONS = {
     ...condition({
       schema: text
         .optional()
-        .describe('`BTC`, `tBTC`, the coin of the chain, or the symbol of a token of this file'),
+        .describe("`BTC`, `tBTC`, the chain's native coin, or the symbol of a token listed in this file"),
       refusals: (wanted, judged) =>
         ofEach(judged, function* (part) {
           const { facts } = part;
@@ -155,21 +160,26 @@ export const CONTENT_CONDITIONS = {
           : judged,
       ),
   },
-  amount: limitedSum('amount', 'the most that one request may move, over all its messages'),
-  perDay: dailySum('amount', 'the most that this rule may move in 24 hours'),
-  fee: limitedSum('fee', 'the most that one request may cost, in the coin of the chain'),
-  feesPerDay: dailySum('fee', 'the most that the requests of this rule may cost in 24 hours'),
+  amount: limitedSum('amount', 'maximum amount per request, across all its messages'),
+  perDay: dailySum('amount', 'maximum amount under this rule in any 24 hours'),
+  fee: limitedSum('fee', "maximum fee per request, in the chain's native coin"),
+  feesPerDay: dailySum('fee', 'maximum total fees under this rule in any 24 hours'),
   value: attachedCoin,
   contract: oneText(
     'contract',
     'contract',
-    'contract for which typed data is meant; with `allow` also the contract that is called, or the delegate',
+    'verifying contract of typed data; with `allow`, also the called contract or the delegate',
     asAddress,
   ),
   arguments: callArguments,
   codeHash,
   domain: {
-    ...oneText('domain', 'site', 'site of a login (EIP-4361); `*.example.com` stands for one label', asSite),
+    ...oneText(
+      'domain',
+      'site',
+      'domain of a sign-in message (EIP-4361); the `*` in `*.example.com` matches one label',
+      asSite,
+    ),
     narrowsUse: true,
   },
   type: messageType,
@@ -177,7 +187,7 @@ export const CONTENT_CONDITIONS = {
     ...allTexts(
       'names',
       'name',
-      'names in a certificate, its SSH principals, or the artifacts of an attestation; all must be among them. `*.example.com` stands for one label',
+      'allowlist of certificate names, SSH principals or attested artifacts; the `*` in `*.example.com` matches one label',
     ),
     refusals: (wanted: string[] | undefined, judged: Judged): Iterable<string> =>
       wanted === undefined
@@ -209,7 +219,7 @@ export const CONTENT_CONDITIONS = {
       schema: oneOf(purpose)
         .optional()
         .describe(
-          '[purposes](../integrations/x509.md#rules-for-certificates) of a certificate that is no CA; all must be among them. By default `serverAuth` and `clientAuth`',
+          'allowed [purposes](../integrations/x509.md#rules-for-certificates) of a non-CA certificate. Default: `serverAuth` and `clientAuth`',
         ),
       // A CA is exempt: it can issue certificates for every purpose.
       refusals: (wanted, judged) =>
@@ -227,7 +237,7 @@ export const CONTENT_CONDITIONS = {
     fact: 'ca',
     example: z.boolean().optional(),
     ...condition({
-      schema: z.boolean().default(false).describe('whether certificates may make their holder a CA'),
+      schema: z.boolean().default(false).describe('whether CA certificates are allowed'),
       refusals: (allowed, judged) =>
         ofEach(judged, ({ facts }) =>
           facts.ca && !allowed ? ['the certificate makes its holder a CA'] : [],
@@ -244,7 +254,7 @@ export const CONTENT_CONDITIONS = {
         .literal(true)
         .optional()
         .describe(
-          '`true`: allow certificates for [weak keys](../integrations/x509.md#rules-for-certificates) without a person',
+          '`true`: allow certificates for [weak keys](../integrations/x509.md#rules-for-certificates) without human approval',
         ),
       refusals: (allowed, judged) =>
         ofEach(judged, ({ facts }) =>
@@ -262,7 +272,7 @@ export const CONTENT_CONDITIONS = {
         .min(0)
         .optional()
         .describe(
-          'for how many days a certificate, token, CRL or OCSP answer may be valid, and in how many days it must end',
+          'maximum lifetime in days of a certificate, JWT, CRL or OCSP response; it must also expire within this many days from now',
         ),
       refusals: (most, judged) =>
         ofEach(judged, function* ({ kind, facts }) {
@@ -288,10 +298,10 @@ export const CONTENT_CONDITIONS = {
     ...oneText('namespace', 'namespace', 'namespace of an SSH signature, such as `git`'),
     narrowsUse: true,
   },
-  issuer: { ...oneText('issuer', 'issuer', '`iss` of a token'), narrowsUse: true },
-  subject: { ...oneText('subject', 'subject', '`sub` of a token'), narrowsUse: true },
+  issuer: { ...oneText('issuer', 'issuer', '`iss` claim of a JWT'), narrowsUse: true },
+  subject: { ...oneText('subject', 'subject', '`sub` claim of a JWT'), narrowsUse: true },
   audience: {
-    ...allTexts('audience', 'audience', '`aud` of a token; all must be among them'),
+    ...allTexts('audience', 'audience', 'allowlist for the `aud` claim of a JWT'),
     narrowsUse: true,
   },
 } satisfies ContentConditions;

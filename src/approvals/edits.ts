@@ -51,7 +51,7 @@ export function shortageOf(rule: Rule, policy: ApprovalPolicy): string | undefin
   const forParty = (party: PartyName): number =>
     approvers.filter((name) => !policy.people.get(name)?.asks.includes(party)).length;
   const most = Math.max(0, ...(rule.from ?? [...policy.consoles.keys()]).map(forParty));
-  if (rule.approvals > most) return `needs ${rule.approvals} people, and ${most} could approve`;
+  if (rule.approvals > most) return `needs ${rule.approvals} approvers, but only ${most} could approve`;
   const [needed, { size }] = [consolesOf(rule), policy.consoles];
   return needed > size ? `needs ${needed} consoles, and there would be ${size}` : undefined;
 }
@@ -67,7 +67,7 @@ function checkPossible(before: ApprovalPolicy, after: ApprovalPolicy): void {
     after.rules.every((each) => each.operation !== 'approvals' || shortageOf(each, after));
   throw refusal(
     `${isLocked ? 'nobody could change the approval policy again' : 'a rule could never be met'}: ${titled(rule.name)} ${shortageOf(rule, after)}`,
-    'add a replacement first, or change the rule. `ecdsa-mpc approvals suspend` stops a person at once',
+    'add a replacement first, or change the rule. `ecdsa-mpc approvals suspend` blocks an approver immediately',
   );
 }
 
@@ -93,7 +93,7 @@ export const addPerson: Edit<NewPerson> = edit((policy, { name, passkeys, groups
     .filter(({ id }) => !known?.passkeys.some((old) => old.id === id))
     .map(({ id, algorithm, key }) => ({ id, algorithm, key }));
   if (known === undefined && keys.length === 0)
-    throw refusal(`${show(name)} has no passkey`, 'let the person enrol at the consoles of two parties');
+    throw refusal(`${show(name)} has no passkey`, 'have the approver enrol at the consoles of two parties');
   let { text } = policy;
   for (const passkey of keys) text = appendAt(text, ['people', name, 'passkeys'], passkey);
   for (const party of asks) checkParty(policy, party);
@@ -112,7 +112,7 @@ export const addPerson: Edit<NewPerson> = edit((policy, { name, passkeys, groups
 /** Removes a person, also from groups and rules. In a test, somebody with the same rights steps in; else the test goes. */
 export const removePerson: Edit<{ readonly name: string }> = edit((policy, { name }) => {
   if (!policy.people.has(name))
-    throw refusal(`there is no person ${show(name)}`, listing('people', policy.people.keys()));
+    throw refusal(`there is no approver ${show(name)}`, listing('approvers', policy.people.keys()));
   let text = removeAt(policy.text, ['people', name]);
   const isGone = (each: string): boolean => each === name;
   for (const [group, members] of policy.groups) text = without(text, ['groups', group], members, isGone);

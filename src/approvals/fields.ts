@@ -26,8 +26,8 @@ export const title = textField(
 export const partyName = textField(isPartyName, 'is not the name of a party', 'use a name from cluster.json');
 export const kindName = textField(
   isKindName,
-  'is not a kind of content',
-  'use a kind from docs/reference/message-types.md',
+  'is not a message type',
+  'use a message type from docs/reference/message-types.md',
 );
 export const keyName = textField(
   (text) => isKeyName(text) || /^[0-9a-f]{32}$/.test(text),
@@ -78,8 +78,8 @@ export const hoursSchema = z.strictObject({
     .min(1)
     .default(['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun'])
     .describe('days of the week'),
-  from: time.describe('first minute'),
-  to: time.describe('the minute after the last; up to `24:00`'),
+  from: time.describe('start time (inclusive)'),
+  to: time.describe('end time (exclusive), up to `24:00`'),
   zone: textField(isZone, 'is not a time zone', 'write for example "Europe/Zurich" or "UTC"').describe(
     'time zone, such as `Europe/Zurich`',
   ),

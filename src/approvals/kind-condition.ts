@@ -10,13 +10,15 @@ export const messageKind = condition({
   schema: oneOf(kindName)
     .optional()
     .describe(
-      '[kind](../reference/message-types.md#message-types) of the messages; `digest` must be named, and `dsse` beside `names` or `type`',
+      'allowed [message types](../reference/message-types.md#message-types). `digest` must be listed explicitly, and so must `dsse` in a rule with `names` or `type`',
     ),
   refusals: (wanted, judged) =>
     ofEach(judged, function* ({ kind }) {
-      if (wanted !== undefined) yield* mustBeOne('kind', kind, wanted);
-      else if (kind === 'digest') yield 'nobody can read a bare digest, and the rule does not name its kind';
-      else if (kind === 'dsse' && isForOthers(judged.rule)) yield 'the rule does not name the kind dsse';
+      if (wanted !== undefined) yield* mustBeOne('message type', kind, wanted);
+      else if (kind === 'digest')
+        yield 'raw (blind) signing requires a rule that lists the message type digest';
+      else if (kind === 'dsse' && isForOthers(judged.rule))
+        yield 'the rule does not list the message type dsse';
     }),
   covers: (wide, narrow, rules) =>
     wide === undefined

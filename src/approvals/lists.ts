@@ -28,7 +28,7 @@ const itemName = textField(
   )
   .refine(
     (name) => !OWN_WORDS.test(skeleton(name)),
-    rule('has words that this program writes beside addresses', 'choose other words'),
+    rule('contains words that are reserved for address labels', 'choose other words'),
   )
   .refine(keepsBrackets, rule('has a bracket without its partner', 'use brackets in pairs, or none'));
 
@@ -37,8 +37,8 @@ export const namedItemSchema = z.strictObject({
     (address) => plainAddress(address) !== undefined,
     'is no address',
     'write the address in full; write other texts without a name',
-  ).describe('an address of Ethereum, Bitcoin or Solana'),
-  name: itemName.optional().describe('what approvers read beside the address'),
+  ).describe('an Ethereum, Bitcoin or Solana address'),
+  name: itemName.optional().describe('label shown to approvers next to the address'),
 });
 
 export type ListItem = string | z.output<typeof namedItemSchema>;

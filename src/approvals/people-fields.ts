@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { personalApprovalSchema } from './assertion.js';
 import type { Passkey } from './policy.js';
 
-export const personField = z.string().regex(/^[a-z][a-z0-9-]{0,39}$/, 'is not the name of a person');
+export const personField = z.string().regex(/^[a-z][a-z0-9-]{0,39}$/, 'is not a valid approver name');
 
 export const passkeyField: z.ZodType<Passkey> = z.strictObject({
   /** Credential id, base64url. */

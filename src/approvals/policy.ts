@@ -43,7 +43,7 @@ export const MAX_RULES = 100;
 // The schema. Its descriptions are those of docs/approvals/approvers.md and docs/approvals/rules.md.
 
 export const passkeySchema = z.strictObject({
-  id: base64url.describe('id of the credential, base64url'),
+  id: base64url.describe('credential id, base64url'),
   algorithm: z.literal([-7, -257, -8]).describe('-7 (ECDSA on P-256), -257 (RSA) or -8 (Ed25519)'),
   key: base64url.describe('public key: SubjectPublicKeyInfo, DER in base64url'),
 });
@@ -53,10 +53,10 @@ export const personSchema = z.strictObject({
     .array(passkeySchema)
     .min(1)
     .max(10)
-    .describe('passkeys of the person, as the console shows them after an enrolment'),
+    .describe("the approver's passkeys, as the console shows them after enrolment"),
   asks: oneOf(partyName)
     .default([])
-    .describe('parties that this person operates; the person cannot approve their requests'),
+    .describe('parties that this approver operates; the approver cannot approve their requests'),
 });
 
 const { hours, ...askerShape } = ruleShapeOf(REQUEST_CONDITIONS);
@@ -65,18 +65,18 @@ const { hours, ...askerShape } = ruleShapeOf(REQUEST_CONDITIONS);
 type OtherField = 'name' | 'operation' | 'approvals' | 'of' | 'consoles';
 
 export const ruleSchema = z.strictObject({
-  name: title.describe('title, which people and logs read'),
+  name: title.describe('rule name, shown to approvers and in logs'),
   operation: z.enum(RULE_OPERATIONS).describe(`${RULE_OPERATIONS.map((name) => `\`${name}\``).join(', ')}`),
   ...askerShape,
   ...ruleShapeOf(CONTENT_CONDITIONS),
   hours,
-  approvals: count(0).describe('how many different people must approve; 0: nobody'),
-  of: oneOf(text).optional().describe('who can approve: people and `@groups`; by default everybody'),
+  approvals: count(0).describe('number of different approvers required; 0 approves automatically'),
+  of: oneOf(text).optional().describe('approvers and `@groups` who can approve. Default: all approvers'),
   consoles: count(1)
     .optional()
     .describe(
-      'at the consoles of how many different parties, each by another person as far as there are enough; by default 2, ' +
-        'or 1 where one person suffices',
+      "number of different parties' consoles that the approvals must come from. Each console needs a different " +
+        'approver, up to the number in `approvals`. Default: 2, or 1 if one approval is enough',
     ),
 } satisfies Record<ConditionName | OtherField, z.ZodType>);
 
@@ -104,20 +104,20 @@ export const testRequestSchema = z.strictObject({
 });
 
 export const testSchema = z.strictObject({
-  name: title.describe('title, for errors'),
+  name: title.describe('test name, shown in errors'),
   request: testRequestSchema.describe(
-    '`operation`, `from`, and what else is known of the request, named as in rules; also `grave`, and the key’s address as `signer`',
+    'the sample request: `operation`, `from` and other fields named as in rules, plus `grave` (risk flags) and `signer` (the key’s address)',
   ),
   approvals: z
     .record(personName, oneOf(partyName))
     .default({})
-    .describe('who has approved, and at whose console: `{"ann": "alice"}`'),
+    .describe('approvals so far, as approver and console: `{"ann": "alice"}`'),
   at: z.iso
     .datetime({ offset: true })
     .optional()
-    .describe('time of the request, such as `2026-03-02T09:30:00+01:00`; rules with `hours` need it'),
-  spent: amount.default('0').describe('what was signed in the 24 hours before, for rules with `perDay`'),
-  feesSpent: amount.default('0').describe('what that has cost, for rules with `feesPerDay`'),
+    .describe('time of the request, such as `2026-03-02T09:30:00+01:00`; required for rules with `hours`'),
+  spent: amount.default('0').describe('amount signed in the previous 24 hours, for rules with `perDay`'),
+  feesSpent: amount.default('0').describe('fees of the previous 24 hours, for rules with `feesPerDay`'),
   expect: z
     .enum(['approved', 'waiting', 'rejected'])
     .describe('`approved`, `waiting` (for more approvals) or `rejected`'),
@@ -126,27 +126,26 @@ export const testSchema = z.strictObject({
 export const approvalPolicySchema = z.strictObject({
   version: z
     .int()
-    .refine(
-      (version) => version === 1,
-      rule('is not a version that this program reads', 'use 1, or update ecdsa-mpc'),
-    )
+    .refine((version) => version === 1, rule('is not a supported version', 'use 1, or update ecdsa-mpc'))
     .describe('1'),
-  previous: hexHash.nullable().describe('hash of the file that this one replaces; `null` in the first'),
+  previous: hexHash
+    .nullable()
+    .describe('hash of the policy that this one replaces; `null` in the first policy'),
   rpId: text.describe(
-    'domain of all consoles, to which passkeys are bound, or `localhost`. Another one voids all passkeys',
+    'domain shared by all consoles, or `localhost`. Passkeys are bound to it, so changing it invalidates all of them',
   ),
-  consoles: z.record(partyName, text).describe('address of each party’s console, as browsers show it'),
-  people: z.record(personName, personSchema).describe('who can approve, by name'),
+  consoles: z.record(partyName, text).describe('public URL of each party’s console'),
+  people: z.record(personName, personSchema).describe('approvers, by name'),
   groups: z
     .record(personName, z.array(personName).max(1000))
     .default({})
-    .describe('people by the name of their group, which rules call `@name`'),
+    .describe('named groups of approvers; rules refer to a group as `@name`'),
   lists: z
     .record(personName, z.array(listItem).max(5000))
     .default({})
     .describe(
-      'addresses or other texts by the name of their list, which rules call `@name`. An address can have a name for ' +
-        'approvers: `{"address": "0x…", "name": "Acme Ltd"}`',
+      'named allowlists of addresses or other values; rules refer to a list as `@name`. An address can have a ' +
+        'label for approvers: `{"address": "0x…", "name": "Acme Ltd"}`',
     ),
   ...catalogShape('; those of cluster.json do not count'),
   rules: z.array(ruleSchema).max(MAX_RULES).describe('permissions'),
@@ -154,7 +153,7 @@ export const approvalPolicySchema = z.strictObject({
     .array(testSchema)
     .max(MAX_RULES)
     .default([])
-    .describe('example requests, each with the decision that the rules must reach'),
+    .describe('sample requests, each with its expected decision'),
 });
 
 export type Passkey = Readonly<z.output<typeof passkeySchema>>;

@@ -8,7 +8,7 @@ import { oneOf } from './fields.js';
 /** The kinds, and what reasons call their messages. */
 export const REVOCATION_KINDS: ReadonlyMap<string, string> = new Map([
   ['crl', 'CRL'],
-  ['ocsp', 'OCSP answer'],
+  ['ocsp', 'OCSP response'],
 ]);
 
 /** Whether a rule may have been written for certificates or tokens, by authors who have not thought of revocation. */
@@ -30,19 +30,19 @@ export const statuses = {
     schema: oneOf(status)
       .optional()
       .describe(
-        'what a [CRL or an OCSP answer](../integrations/x509.md#rules-for-revocation) may say of certificates: `good`, `revoked`, `unknown`, `removeFromCRL`',
+        'certificate statuses allowed in a [CRL or OCSP response](../integrations/x509.md#rules-for-revocation): `good`, `revoked`, `unknown`, `removeFromCRL`',
       ),
     refusals: (wanted, judged) =>
       ofEach(judged, function* ({ kind = '', facts }) {
         if (REVOCATION_KINDS.has(kind) && isForOthers(judged.rule, wanted))
-          yield `the rule does not name the kind ${kind}`;
+          yield `the rule does not list the message type ${kind}`;
         if (wanted === undefined) return;
         const other = facts.statuses?.find((each) => !isSubset([each], wanted));
         if (facts.statuses === undefined) yield 'the statuses are not known';
         else if (other !== undefined) yield `the status ${other} is not ${shownAll(wanted)}`;
         // The author chooses every date in the message, so only the clock tells whether a revocation holds.
         else if (!wanted.includes('good') && isAhead(facts.revokedFrom, judged.now))
-          yield 'a revocation is dated in the future, and some programs take the certificate for good until then';
+          yield 'a revocation is dated in the future, and some clients treat the certificate as valid until then';
       }),
     covers: (wide, narrow, rules) =>
       isSubset(narrow, wide) && (!mayAllow(rules.narrow, narrow) || mayAllow(rules.wide, wide)),

@@ -296,7 +296,7 @@ function lackOfAllow(rule: Rule, asked: Case): Explanation | undefined {
   if (!isEmpty(refusals({ ...rule, allow: [...allow] }, asked))) return undefined;
   const reason =
     allow.length === 0
-      ? 'the rule sees too little of the message: it has no allow'
+      ? 'the rule needs an allow field to match the fully decoded message'
       : `the rule does not allow ${allow.join(', ')}`;
   return { failures: [{ field: 'allow', reason }], distance: 1 };
 }
@@ -338,7 +338,7 @@ export function withNames(
     ({ name, state, reasons }) => `"${name}" ${state === 'waits' ? '' : 'refuses: '}${reasons.join(', ')}`,
   );
   const reasons = [
-    `needs the people of a rule for approvals, too: the key takes or gives up the name ${names.join(' and the name ')}`,
+    `also needs the approvers of a rule for approvals: the key takes or gives up the name ${names.join(' and the name ')}`,
     ...(changes.length === 0 ? ['there is no rule for approvals'] : told),
   ];
   if (waiting.length === 0) return { state: 'refuses', reasons, people: [] };
@@ -373,7 +373,7 @@ export function judgeApprovals(
     .map((person) =>
       suspended?.has(person)
         ? `${person} is suspended`
-        : `${person} does not count: this person can ask as ${request.from}`,
+        : `${person} does not count: this approver operates ${request.from}`,
     );
   const refuse = (why: string) => ({ state: 'refuses', reasons: [why, ...excluded], people: [] }) as const;
   if (others.length < morePeople)
@@ -387,9 +387,9 @@ export function judgeApprovals(
   const reasons: string[] = [];
   if (morePeople > 0) reasons.push(`waits for ${morePeople} more${who}: ${others.join(', ')}`);
   if (morePlaces > 0 && places.size > 0)
-    reasons.push(`waits for an approval at another console than that of ${[...places].join(', ')}`);
+    reasons.push(`waits for an approval at a console other than that of ${[...places].join(', ')}`);
   if (reasons.length === 0)
-    reasons.push(`waits until ${consoles} people have approved at ${consoles} different consoles`);
+    reasons.push(`waits until ${consoles} approvers have approved at ${consoles} different consoles`);
   return {
     state: 'waits',
     reasons: [...reasons, ...excluded],

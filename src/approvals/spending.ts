@@ -336,7 +336,7 @@ export class Spending {
 
 const NOTHING_COUNTED: Counted = { recorded: () => {}, takeBack: () => {} };
 
-const HINT = 'restore the file; without it the limits per day begin anew';
+const HINT = 'restore the file; without it the spend totals for daily limits restart at zero';
 
 const anyVersion = z.union([spendingSchema, thirdSchema, secondSchema, firstSchema]);
 

@@ -41,7 +41,7 @@ export const messageType = {
       yield* anyType.refusals(wanted, judged);
       yield* ofEach(judged, function* ({ kind, facts }) {
         if (kind !== KIND) return;
-        if (isForOthers(judged.rule)) yield `the rule does not name the kind ${KIND}`;
+        if (isForOthers(judged.rule)) yield `the rule does not list the message type ${KIND}`;
         else if (wanted === undefined && facts.type === 'host')
           yield 'the certificate is for a host, and the rule does not name that type';
       });
@@ -88,7 +88,11 @@ const CLOCK_MILLIS = 60_000;
 
 export const SSH_CONDITIONS = {
   minutes: condition({
-    schema: z.int().min(1).optional().describe('in how many minutes a certificate or token must end'),
+    schema: z
+      .int()
+      .min(1)
+      .optional()
+      .describe('a certificate or JWT must expire within this many minutes from now'),
     refusals: (most, judged) =>
       ofEach(judged, function* ({ facts: { expires } }) {
         if (most === undefined) return;
@@ -106,7 +110,7 @@ export const SSH_CONDITIONS = {
     ...condition({
       schema: oneOf(text)
         .optional()
-        .describe('critical options that an SSH certificate must all have, such as `force-command`'),
+        .describe('critical options required in an SSH certificate, such as `force-command`'),
       refusals: (wanted = [], judged) =>
         ofEach(judged, function* ({ facts: { criticalOptions = [] } }) {
           const had = new Set(criticalOptions.flatMap((option) => asOption.forms(option)));
@@ -153,7 +157,7 @@ export const SSH_CONDITIONS = {
     example: options,
     ...condition({
       schema: options.describe(
-        'extensions that an SSH certificate may have; `[]`: none. By default the five `permit-…` of ssh-keygen',
+        'extensions allowed in an SSH certificate; `[]` allows none. Default: the five `permit-…` extensions of ssh-keygen',
       ),
       refusals: (wanted, judged) =>
         ofEach(judged, function* ({ facts: { extensions } }) {

@@ -18,7 +18,7 @@ export const startWarningsOf = (policy: ApprovalPolicy): string[] =>
 function* ofRule(rule: Rule, policy: ApprovalPolicy): Generator<string> {
   const { asset, contract, kind, statuses } = rule;
   if (statuses?.includes('good') === false && (kind?.includes('crl') ?? true))
-    yield 'allows no full CRL, which says good of all that it omits: add good to statuses, or limit kind to ocsp';
+    yield 'allows no full CRL, which implies that all omitted certificates are good: add good to statuses, or limit kind to ocsp';
   if (rule.function?.includes('transferFrom') && rule.account === undefined)
     yield `allows transferFrom only out of the key's own account: name the owners in account, or "@own"`;
   const entries = entriesOf(rule, policy);

@@ -57,7 +57,7 @@ export const attachedCoin = {
     schema: amount
       .optional()
       .describe(
-        'the most coin that one request may attach to its calls; in a rule for a token, by default none',
+        'maximum amount of native coin that one request may attach to its calls. Default in a rule for a token: none',
       ),
     *refusals(most, judged) {
       const { rule } = judged;

@@ -39,7 +39,7 @@ export function* warningsOf(policy: ApprovalPolicy): Generator<string> {
       (other) => other !== rule && (hasPeople || other.approvals === 0) && isWithin(rule, other, people),
     );
     if (wider !== undefined)
-      yield `${titled(rule.name)} is of no use: ${titled(wider.name)} allows the same requests with no more approvals`;
+      yield `${titled(rule.name)} is redundant: ${titled(wider.name)} allows the same requests with no more approvals`;
   }
   if (hasPeople) yield* warningsOfChanges(policy);
 }
@@ -59,7 +59,8 @@ function* warningsOfUnmet(rule: Rule, policy: ApprovalPolicy): Generator<string>
   const { approvals } = rule;
   const people = approversOf(rule, policy).length;
   const consoles = consolesOf(rule);
-  if (approvals > people) yield `can never be met: it needs ${approvals} people, and ${people} can approve`;
+  if (approvals > people)
+    yield `can never be met: it needs ${approvals} approvers, but only ${people} can approve`;
   else if (consoles > policy.consoles.size)
     yield `can never be met: it needs ${consoles} consoles, and there are ${policy.consoles.size}`;
 
@@ -91,7 +92,7 @@ function* warningsOfPayments(rule: Rule, policy: ApprovalPolicy): Generator<stri
   if ((amount ?? perDay ?? value) !== undefined && feesPerDay === undefined && hasFees(rule, policy)) {
     if (fee === undefined) yield 'limits the amount and not the fee, which can cost as much: add fee';
     else if (approvals === 0 && perDay !== undefined && /[1-9]/.test(fee))
-      yield 'pays fees without a person, as often as anybody asks: add feesPerDay';
+      yield 'pays fees without human approval or a daily limit: add feesPerDay';
   }
   if (
     rule.asset !== undefined &&
@@ -100,9 +101,9 @@ function* warningsOfPayments(rule: Rule, policy: ApprovalPolicy): Generator<stri
     rule.chain !== 'solana' &&
     rule.function === undefined
   )
-    yield `also lets somebody take ${rule.asset} later, by approve and permit: add function`;
+    yield `also lets a spender withdraw ${rule.asset} later, through approve and permit: add function`;
   if (rule.chain === 'solana' && approvals > 0 && !rule.allow?.includes('durable-nonces'))
-    yield 'needs people, and a transaction of Solana expires within two minutes: add durable-nonces to allow';
+    yield 'needs human approval, but a Solana transaction expires within two minutes: add durable-nonces to allow';
 }
 
 const IMAGE_SIGNATURE = 'https://sigstore.dev/cosign/sign/v1';
@@ -117,7 +118,7 @@ function* warningsOfAttestations(rule: Rule, policy: ApprovalPolicy): Generator<
     (other) => signsImages(other) || !CONTENT_ROWS.some(({ field }) => other[field]),
   );
   if (stricter !== undefined || (rule.approvals === 0 && rule.key === undefined))
-    yield `signs any image ${stricter ? `with fewer people than "${stricter.name}"` : 'without a person'}, since cosign verify accepts every attestation as a signature: name a key that is only for attestations`;
+    yield `signs any image ${stricter ? `with fewer approvers than "${stricter.name}"` : 'without human approval'}, since cosign verify accepts every attestation as a signature: name a key that is only for attestations`;
 }
 
 function* warningsOfSsh({
@@ -148,12 +149,12 @@ function* warningsWithoutPeople(rule: Rule): Generator<string> {
   const { operation, approvals, asset, perDay } = rule;
   if (approvals > 0) return;
   const { unseen } = OPERATION_ROWS[operation];
-  if (unseen !== null) yield `${unseen} without a person's approval`;
+  if (unseen !== null) yield `${unseen} without human approval`;
   if (operation !== 'sign' || perDay !== undefined) return;
-  if (asset !== undefined) yield 'pays without a person, as often as anybody asks: add perDay';
-  else if (!hasContent(rule)) yield "lets everything be signed without a person's approval";
+  if (asset !== undefined) yield 'pays without human approval or a daily limit: add perDay';
+  else if (!hasContent(rule)) yield 'lets everything be signed without human approval';
   else if (!CONTENT_ROWS.some(({ field, narrowsUse }) => narrowsUse && rule[field] !== undefined))
-    yield 'has no limit, and needs no person';
+    yield 'has no limit, and needs no human approval';
 }
 
 /** The rules for signing that need more people and may be for the same key, the strictest first. */
@@ -169,7 +170,7 @@ function* warningsOfBypass(rule: Rule, policy: ApprovalPolicy): Generator<string
   const danger = OPERATION_ROWS[rule.operation].bypass;
   if (danger === null) return;
   const [strictest] = stricterThan(rule, policy);
-  if (strictest !== undefined) yield `needs fewer people than "${strictest.name}", and they can ${danger}`;
+  if (strictest !== undefined) yield `needs fewer approvers than "${strictest.name}", and they can ${danger}`;
 }
 
 /** {@link warningsOfChanges} has stronger words for changes of the file. */
@@ -177,7 +178,7 @@ function* warningsOfOneConsole(rule: Rule): Generator<string> {
   const { unseen, bypass } = OPERATION_ROWS[rule.operation];
   const canHarm = rule.operation === 'sign' || unseen !== null || bypass !== null;
   if (consolesOf(rule) === 1 && canHarm && rule.operation !== 'approvals')
-    yield 'can be met at one console: if that console lies, it can ask for an approval in the place of a sign-in';
+    yield 'can be met at one console: a compromised console could disguise an approval as a sign-in';
 }
 
 /** Whether two conditions may be about the same key. The file does not say which name an id has. */
@@ -199,11 +200,11 @@ function* warningsOfChanges({ rules }: ApprovalPolicy): Generator<string> {
     yield 'no rule allows changes of this file: they need the operators of all parties';
   for (const change of changes) {
     const { name, approvals } = change;
-    if (approvals === 1) yield `"${name}" lets one person change this file, and so everything`;
-    else if (consolesOf(change) === 1) yield `"${name}" lets one console that lies get this file changed`;
+    if (approvals === 1) yield `"${name}" lets one approver change this file, and so everything`;
+    else if (consolesOf(change) === 1) yield `"${name}" lets one compromised console get this file changed`;
     const strictest = rules.find((rule) => rule.approvals > approvals);
     if (strictest !== undefined)
-      yield `"${name}" needs fewer people than "${strictest.name}", and they can remove that rule`;
+      yield `"${name}" needs fewer approvers than "${strictest.name}", and they can remove that rule`;
   }
 }
 

@@ -100,7 +100,7 @@ export function checkBundle(file: string, clusterHash: string): void {
   const shown = displayPath(resolve(file));
   const found = sha256(parseFields(bundleSchema, parseJson(readText(file), shown), shown, words).cluster);
   if (found === clusterHash.toLowerCase()) return;
-  throw new MpcError('CERTIFICATE', `the line Cluster of ${shown} is ${found}, and not the one given`, {
+  throw new MpcError('CERTIFICATE', `the "Cluster" fingerprint of ${shown} is ${found}, not the one given`, {
     hint: 'nothing was installed; give all 64 digits that `certs sign` has shown, or get the bundle again',
   });
 }

@@ -238,7 +238,7 @@ function loadSigner(cluster: ClusterConfig, now: Date): Signer {
   if (!isP256(key))
     throw certificateError(
       `${displayPath(keyPath)} is not a P-256 key`,
-      'sign the request with the tools that made the CA: this program signs with P-256 only',
+      'sign the CSR with the tools that created the CA: ecdsa-mpc signs with P-256 only',
     );
   return { certificate, key };
 }
@@ -256,7 +256,7 @@ function checkKey(
   if (told !== undefined && told !== found)
     throw certificateError(
       `${shown} is for the public key with SHA-256 ${found}, not for the one that --public-key gives`,
-      'compare with what `certs request` printed; if that was right, the request was exchanged on its way',
+      'compare with what `certs request` printed; if you typed it correctly, the CSR was replaced in transit',
     );
   if (found === keyFingerprint(certificate.publicKey))
     throw certificateError(
@@ -276,7 +276,7 @@ async function readRequest(cluster: ClusterConfig, file: string): Promise<PartyR
   const path = resolve(file);
   const shown = displayPath(path);
   const pem = readPem(path);
-  const again = `have the party make another request with ${invocation(cluster, 'certs request')}`;
+  const again = `have the party create a new CSR with ${invocation(cluster, 'certs request')}`;
   const count = pem.split(BEGIN['CERTIFICATE REQUEST']).length - 1;
   if (count !== 1) throw certificateError(`${shown} holds ${count} certificate requests, not one`, again);
   const x509 = await loadX509();
@@ -291,7 +291,10 @@ async function readRequest(cluster: ClusterConfig, file: string): Promise<PartyR
     throw certificateError(`${shown} is not a readable certificate request`, again, error);
   }
   if (!isPlainP256(new Uint8Array(request.publicKey.rawData)))
-    throw certificateError(`the key of ${shown} is not a P-256 key as this program makes it`, again);
+    throw certificateError(
+      `the key of ${shown} is not a P-256 key in the format that ecdsa-mpc generates`,
+      again,
+    );
   if (!isSignedRequest(new Uint8Array(request.rawData), key))
     throw certificateError(
       `${shown} is not signed by ECDSA with the key that it asks a certificate for`,

@@ -88,7 +88,7 @@ function checkAbleToSign(cluster: ClusterConfig, authority: Pair, path: string):
   if (!isP256(authority.key))
     throw certificateError(
       `${displayPath(path)} is missing, and ${keyPath} is not a P-256 key`,
-      'make the certificate with the tools that made the CA: this program signs with P-256 only',
+      'create the certificate with the tools that created the CA: ecdsa-mpc signs with P-256 only',
     );
 }
 

@@ -8,19 +8,19 @@ export interface AskingOptions {
 }
 
 export const noteOption = (): Option =>
-  new Option('--note <text>', 'a word for the approvers, at most 500 characters; needs a daemon');
+  new Option('--note <text>', 'comment shown to approvers, at most 500 characters; needs a daemon');
 
 export const withAskingOptions = (command: Command): Command =>
   command
     .addOption(noteOption())
     .option(
       '--idempotency-key <key>',
-      'a name for this order, such as an invoice number: the same command with the same name is the same ' +
-        'request, also after a restart; needs a daemon',
+      'unique key that makes retries safe, such as an invoice number: repeating the command returns the same ' +
+        'request, even after a restart; needs a daemon',
     )
     .option(
       '--detach',
-      'print the id of the request and end; `requests ID --wait` gives the result; needs a daemon',
+      'print the request id and exit; get the result with `requests ID --wait`; needs a daemon',
     );
 
 /** The first of these flags that is given. */

@@ -52,7 +52,7 @@ export class BriefNarrator extends Narrator {
       case 'backup':
         return [];
       case 'backup-verified':
-        return ['✓ Backup made and verified'];
+        return ['✓ Backup created and verified'];
       case 'refreshed':
         return super.tell(event).toSpliced(1, 1);
       case 'reshared':

@@ -15,8 +15,8 @@ export interface KeyFileForm {
 }
 
 const SCALAR =
-  'The file has the scalar of the key in hex, little-endian. It is no seed: a program that reads it as one gets another key. ' +
-  'Import it with --curve Ed25519 --scalar';
+  'The file has the scalar of the key in hex, little-endian. It is not a seed: a tool that treats it as ' +
+  'one derives a different key. Import it with --curve Ed25519 --scalar';
 const TAPROOT =
   'The file has the internal key of Taproot, as a key on secp256k1. Import it with --curve BIP-340';
 const NO_CHAIN_CODE =

@@ -9,7 +9,7 @@ export function frozenLines({ operators, people, at, others, othersCanSign }: Fr
     ...people.map(({ person, id, since }) => `by ${person}, since ${since}, id ${id}`),
     ...(elsewhere.length === 0 || people.length > 0
       ? []
-      : [`at ${elsewhere.join(', ')}, by a person: see \`ecdsa-mpc keys\` there`]),
+      : [`at ${elsewhere.join(', ')}, by an approver: see \`ecdsa-mpc keys\` there`]),
     othersCanSign
       ? `${others.join(', ')} can still sign without ${at.join(', ')}`
       : `nobody can sign: no quorum is left without ${at.join(', ')}`,

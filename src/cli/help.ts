@@ -1,4 +1,4 @@
-/** What the help of every command ends with: examples with their output, and the exit statuses. */
+/** Shared parts of the help: each command's examples, and the table of exit statuses. */
 import type { Command } from 'commander';
 import { ERROR_CODES, type ErrorCode, exitStatus } from '../core/errors.js';
 
@@ -17,6 +17,6 @@ export function exitStatusTable(): string {
 
 const line = (status: number | '', meaning: string): string => `  ${String(status).padEnd(5)}${meaning}`;
 
-/** Appends examples and the exit statuses to the help of `command`. */
+/** Appends examples to the help of `command`. */
 export const addExamples = (command: Command, examples: string): Command =>
-  command.addHelpText('after', `\nExamples:\n${examples}\n\nExit status:\n${exitStatusTable()}`);
+  command.addHelpText('after', `\nExamples:\n${examples}\n\nExit status: see \`ecdsa-mpc help exit-status\``);

@@ -20,9 +20,9 @@ export async function askForKept(id: string, source: SettingsSource, signal: Abo
 const WHOLE = Number.POSITIVE_INFINITY;
 
 export const keptLines = ({ summary, note, messages }: Kept): string[] => [
-  'What people saw:',
+  'What approvers saw:',
   ...folded(legible(summary, WHOLE), '  ', '    > '),
-  ...(note === undefined ? [] : folded(`note of the asker: ${quotedText(note, WHOLE)}`, '  ', '    > ')),
+  ...(note === undefined ? [] : folded(`requester's note: ${quotedText(note, WHOLE)}`, '  ', '    > ')),
   ...messages.flatMap((message) => [
     `  ${message.kind}${message.path === undefined ? '' : `, signed by the derived key ${message.path}`}`,
     ...graveLines(message.grave, '    '),

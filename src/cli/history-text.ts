@@ -58,7 +58,7 @@ function decisionsText({ people = [], rule, rules, lot }: Entry): string {
   return [
     approved && `approved by ${approved}`,
     rejected && `rejected by ${rejected}`,
-    lot && `in the lot ${lot.slice(0, 16)}`,
+    lot && `in the batch ${lot.slice(0, 16)}`,
     rules ? `rules ${rules.join(' and ')}` : rule && `rule ${rule}`,
   ]
     .filter(Boolean)
@@ -72,10 +72,10 @@ export function listedLines(entry: Entry, payee?: string): string[] {
     keyName === undefined ? operation : `${operation} ${operation === 'sign' ? 'with ' : ''}${keyName}`;
   const grave = new Set(messages.flatMap((message) => message.grave ?? []));
   const details = [
-    grave.size > 0 && printable(`grave: ${[...grave].join(', ')}`),
+    grave.size > 0 && printable(`risk flags: ${[...grave].join(', ')}`),
     ...firstOf(messages, (each) => pays(each, payee)).flatMap((each) => messageTexts(each, payee)),
     messages.length > LISTED && `and ${messages.length - LISTED} more messages`,
-    note !== undefined && `note of the asker: ${quoted(note)}`,
+    note !== undefined && `requester's note: ${quoted(note)}`,
     decisionsText(entry),
     ...(entry.transaction ? transactionLines(entry.transaction) : []),
     reason !== undefined && `${code}: ${printable(reason)}`,
@@ -87,10 +87,10 @@ export function listedLines(entry: Entry, payee?: string): string[] {
 }
 
 const DECIDERS: Readonly<Record<string, string>> = {
-  asker: 'the asker',
+  asker: 'the requester',
   user: 'the operator',
   rule: 'the approval mode',
-  command: 'a program',
+  command: 'the approval hook',
   policy: 'the approval policy',
 };
 
@@ -108,10 +108,10 @@ export function wholeLines(entry: Entry): string[] {
     ['Asked by', askerOf(entry)],
     ['Asked at', entry.since],
     ['Ended at', entry.time],
-    ['Note', note && `${quoted(note, WHOLE)}, in the asker's own words`],
+    ['Note', note && `${quoted(note, WHOLE)} (from the requester, unverified)`],
     ['Quorum', entry.quorum?.join(', ')],
     ['Receivers', entry.receivers?.join(', ')],
-    ['Lot', entry.lot],
+    ['Batch', entry.lot],
     ['Decided by', entry.by && (DECIDERS[entry.by] ?? entry.by)],
     ['Rule', entry.rules?.join('; ') ?? entry.rule],
     ['Facts', entry.lacksFacts && (messages[0]?.facts ? 'too many to be recorded whole' : 'not recorded')],
@@ -134,7 +134,7 @@ export function wholeLines(entry: Entry): string[] {
       ...graveLines(grave, '    '),
       ...factLines(facts, '    '),
       ...calls.flatMap((call, at) => [
-        `    call ${at + 1}${call.grave.length === 0 ? '' : printable(`, grave by ${call.grave.join(', ')}`)}:`,
+        `    call ${at + 1}${call.grave.length === 0 ? '' : printable(`, risk flags ${call.grave.join(', ')}`)}:`,
         ...factLines(call.facts, '      '),
       ]),
     ]),

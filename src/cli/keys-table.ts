@@ -35,7 +35,7 @@ export function keysTable(keys: readonly KeyDescription[]): string[] {
       policyWords(key.policy),
       [
         ...remarksOf(key),
-        ...(key.onceWhole ? ['once whole'] : []),
+        ...(key.onceWhole ? ['imported'] : []),
         ...(key.backedUp ? [] : ['no backup']),
       ].join(', '),
     ]),

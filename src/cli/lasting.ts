@@ -25,7 +25,7 @@ const waitCommand = (id: string, self: PartyName): string => `ecdsa-mpc requests
 
 const goesOn = (id: string | undefined, self: PartyName): string =>
   id === undefined
-    ? `the request may have been made, and then goes on: see \`ecdsa-mpc requests --lasting --self ${self}\``
+    ? `the request may have been submitted, in which case it continues: see \`ecdsa-mpc requests --lasting --self ${self}\``
     : `the request goes on: \`${waitCommand(id, self)}\` waits for it, and ` +
       `\`ecdsa-mpc requests cancel ${id} --self ${self}\` withdraws it`;
 

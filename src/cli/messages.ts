@@ -39,7 +39,7 @@ export async function messagesOf(
   if (digest !== undefined) {
     const bytes = savedHex(digest);
     if (bytes?.length === 32 && (kind === undefined || kind === 'digest')) return [bytes];
-    throw new MpcError('USAGE', '--digest takes 64 hex digits, and no other --kind than digest', {
+    throw new MpcError('USAGE', '--digest takes 64 hex digits, and works only with --kind digest', {
       hint: 'if you have the message, sign it with --message-file: the signers can then read the message',
     });
   }

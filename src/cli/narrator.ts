@@ -212,7 +212,7 @@ export class Narrator {
 }
 
 export const voidBackups = (backedUp: boolean): string =>
-  `! Every earlier backup is void now${backedUp ? '' : ': make a new one with `ecdsa-mpc backup setup PUBLIC-KEY`'}`;
+  `! All earlier backups are now superseded${backedUp ? '' : ': create a new one with `ecdsa-mpc backup setup PUBLIC-KEY`'}`;
 
 /** Who asks for a request: a party, and its client if it asks in the name of one. */
 export const askerOf = ({
@@ -225,7 +225,7 @@ export const askerOf = ({
 
 /** The line for the note of a request, which is to be folded. Nobody has checked that the note is true. */
 export const noteLines = ({ note }: { readonly note?: string | undefined }): string[] =>
-  note === undefined ? [] : [`  the asker's own note: ${quotedText(note, Number.POSITIVE_INFINITY)}`];
+  note === undefined ? [] : [`  note (unverified): ${quotedText(note, Number.POSITIVE_INFINITY)}`];
 
 /** The lines of a daemon. Ids are shortened, because nobody decides by these lines. */
 function daemonLines(event: DaemonEvent): string[] {
@@ -238,7 +238,7 @@ function daemonLines(event: DaemonEvent): string[] {
         ...(event.api === undefined ? [] : [`  API: ${event.api}`]),
         ...(event.console === undefined
           ? []
-          : [`  Console: ${event.console}; for a link, ecdsa-mpc console --self ${event.party}`]),
+          : [`  Console: ${event.console}; for a sign-in link, ecdsa-mpc console --self ${event.party}`]),
       ];
     case 'request':
       return [`Request ${shortId(event.id)} of ${askerOf(event)}: ${event.summary}`];
@@ -261,7 +261,7 @@ function daemonLines(event: DaemonEvent): string[] {
         `! ${event.peer} has ${event.hash === undefined ? 'no approval policy' : `another approval policy: ${shortId(event.hash)}`}`,
       ];
     case 'lasting':
-      return [`Request ${event.id} lasts`];
+      return [`Request ${event.id} is durable`];
     case 'request-ended':
       return [
         event.done
@@ -278,8 +278,10 @@ function daemonLines(event: DaemonEvent): string[] {
       ];
     case 'setup-void':
       return [
-        `✗ ${event.peer} has failed a check with the key ${event.keyId}: the set-up is void`,
-        ...(event.erased ? [] : ['  The set-up could not be erased: repair the disk, and refresh the key']),
+        `✗ ${event.peer} has failed a check with the key ${event.keyId}: the pairwise setup is invalidated`,
+        ...(event.erased
+          ? []
+          : ['  The pairwise setup could not be erased: repair the disk, and refresh the key']),
       ];
     case 'reloaded':
       return [
@@ -295,9 +297,9 @@ function daemonLines(event: DaemonEvent): string[] {
 }
 
 const deciders = {
-  user: 'the user of this party',
+  user: 'the operator of this party',
   rule: 'the rule of this party',
-  command: 'the command of this party',
+  command: 'the approval hook of this party',
   policy: 'the approval policy',
 };
 

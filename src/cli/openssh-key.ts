@@ -110,7 +110,7 @@ function decryptorOf(
   after: Fields,
 ): (passphrase: Secret) => Secret | undefined {
   const [, bits, mode] = /^aes(128|192|256)-(ctr|cbc|gcm)(?:@openssh\.com)?$/.exec(cipher) ?? [];
-  const hint = 'encrypt a copy of the file anew: ssh-keygen -p -Z aes256-ctr -a 24 -f COPY';
+  const hint = 're-encrypt a copy of the file: ssh-keygen -p -Z aes256-ctr -a 24 -f COPY';
   if (mode === undefined || kdf !== 'bcrypt')
     throw new MpcError('FILE', `the OpenSSH key is encrypted with ${printable(cipher, 40)}, not with AES`, {
       hint,

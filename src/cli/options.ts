@@ -89,7 +89,7 @@ export const addSharedOptions = (program: Command): Command =>
   program
     .option(
       '--self <name>',
-      `this party, as named in the cluster file (default: ${SELF_VARIABLE}, or the one party whose state folder or private TLS key is here)`,
+      `this party, as named in the cluster file (default: ${SELF_VARIABLE}, or the only party whose state folder or private TLS key is here)`,
     )
     .option('--config <file>', 'cluster file', 'cluster.json')
     .addOption(
@@ -98,18 +98,18 @@ export const addSharedOptions = (program: Command): Command =>
         'two-party multiplication, the same for every party (default: as in the cluster file)',
       ).choices(MULTIPLICATIONS),
     )
-    .option('--json', 'print JSON on standard output, one object a line')
-    .option('--verbose', 'print all details: whole ids, epochs, and every step')
+    .option('--json', 'print JSON on standard output, one object per line')
+    .option('--verbose', 'print all details: full ids, epochs, and every step')
     .addOption(
-      new Option('--log-level <level>', 'log lines of this level and above go to standard error')
+      new Option('--log-level <level>', 'minimum level of log messages, which go to standard error')
         .choices(LOG_LEVELS)
         .default('warn' satisfies LogLevel),
     )
     .addOption(
       new Option(
         '--timeout <duration>',
-        'time limit, counted from the last connection (default: 90s, or 5m at security 128); with a daemon: ' +
-          "from the request on, approvals included (default: requestTimeout of the daemon's settings)",
+        'time limit, counted from when all parties are connected (default: 90s, or 5m at security 128); with a ' +
+          'daemon, counted from submission and including approvals (default: the setting requestTimeout)',
       ).argParser(durationOption),
     )
     .addOption(
@@ -118,14 +118,11 @@ export const addSharedOptions = (program: Command): Command =>
         'time limit for all parties to connect (default: 5m, or none with a daemon)',
       ).argParser(durationOption),
     )
-    .option(
-      '--state <folder>',
-      'where this party keeps its keys (default: state/NAME beside the cluster file)',
-    )
+    .option('--state <folder>', "this party's state folder (default: state/NAME next to the cluster file)")
     .option(
       '--passphrase-file <file>',
-      'file with the passphrase of the stored keys (default: a prompt); for a new state folder, a missing ' +
-        'file is made with a random passphrase',
+      'file with the passphrase of the stored keys (default: a prompt); for a new state folder, a missing file ' +
+        'is created with a random passphrase',
     )
     .option(
       '--settings <file>',
@@ -135,7 +132,7 @@ export const addSharedOptions = (program: Command): Command =>
 export const quorumOption = (): Option =>
   new Option(
     '--quorum <names>',
-    'parties that sign, separated by commas, the same for every party (default: as many as the policy needs)',
+    'parties that sign, separated by commas, the same for every party (default: as many as the signing policy needs)',
   ).argParser(namesOption);
 
 export const receiverOption = (): Option =>
@@ -145,21 +142,18 @@ export const receiverOption = (): Option =>
   );
 
 export const keyOption = (): Option =>
-  new Option(
-    '--key <key>',
-    'name of the key, or the first digits of its id; may be left out where there is one key',
-  );
+  new Option('--key <key>', 'key name or id prefix; optional if there is only one key');
 
 export const withBackupOptions = (command: Command): Command =>
   command
-    .option('--backup-to <file>', 'PEM public recovery key to encrypt a backup of the new share to')
-    .option('--backup-out <file>', 'where to write the backup; a file that does not exist yet');
+    .option('--backup-to <file>', 'back up the new share to this PEM public recovery key')
+    .option('--backup-out <file>', 'new file for the backup');
 
 export function requestOption(text: string): string {
   const id = text.toLowerCase();
   if (!/^[0-9a-f]{64}$/.test(id))
     throw new InvalidArgumentError(
-      'the id needs all of its 64 hex digits, since a peer can make two ids that begin alike; `requests ID` shows them',
+      'the id needs all of its 64 hex digits, because a peer can create two ids with the same prefix; `requests ID` shows them',
     );
   return id;
 }
@@ -186,7 +180,7 @@ function kindsArgument(text: string): readonly KindName[] {
 export const kindsOption = (otherwise: string): Option =>
   new Option(
     '--kinds <kinds>',
-    `kinds of content that the key signs, separated by commas, of ${KIND_NAMES.join(', ')} (default: ${otherwise})`,
+    `allowed message types, separated by commas: ${KIND_NAMES.join(', ')} (default: ${otherwise})`,
   ).argParser(kindsArgument);
 
 /** Help needs the names only, and loads no table for them. */
@@ -212,11 +206,11 @@ export const ceremonyOptions = (): Option[] =>
     receiverOption(),
     new Option(
       '--backup-key <file>',
-      'PEM public key to encrypt the backup to, instead of making a recovery key',
+      'PEM public key to encrypt the backup to, instead of generating a recovery key',
     ),
     new Option(
       '--threads <count>',
-      'worker threads of a party (default: one for each core; demo divides them among its parties)',
+      'worker threads per party (default: one per core; demo divides them among its parties)',
     ).argParser(threadsOption),
   ].map((option) => option.helpGroup('Options of run and demo:'));
 

@@ -210,8 +210,9 @@ function solanaKey(bytes: Uint8Array): PrivateKeyFile {
 }
 
 const MASTER_KEY =
-  "this is a master key. Most wallets keep their coins below hardened steps, such as m/84'/0'/0', and this program cannot sign " +
-  'for those. If yours does, import the extended private key of the account, or move the coins before you destroy the key';
+  "this is a master key. Most wallets keep their coins below hardened steps, such as m/84'/0'/0', and " +
+  'ecdsa-mpc cannot sign for those. If yours does, import the extended private key of the account, or move ' +
+  'the coins before you destroy the key';
 
 async function extendedKey(text: string): Promise<PrivateKeyFile> {
   const { HDKey } = await import('@scure/bip32');
@@ -231,8 +232,9 @@ async function extendedKey(text: string): Promise<PrivateKeyFile> {
 }
 
 const UNCOMPRESSED =
-  'this WIF key is uncompressed: its old wallet has another Bitcoin address than this program, which uses the compressed ' +
-  'public key. To spend from the old address, have a wallet watch it and write the PSBT; that payment needs other-scripts';
+  'this WIF key is uncompressed: its old wallet has a different Bitcoin address than ecdsa-mpc, which uses ' +
+  'the compressed public key. To spend from the old address, have a wallet watch it and write the PSBT; ' +
+  'that payment needs other-scripts';
 
 function bitcoinKey(word: string): PrivateKeyFile {
   const { privateKey, isCompressed, network } = wifKey(word);

@@ -21,9 +21,13 @@ export function publicKeyText(key: CommandResult<'public-key'>, format: PublicFo
   if (format === 'pem') return { file: key.pem, fields: {} };
   if (format === 'solana') {
     if (key.solana !== undefined) return { file: `${key.solana}\n`, fields: {} };
-    throw new MpcError('USAGE', 'the key does not sign the kind solana, so it could not spend what it gets', {
-      hint: 'make a key with `ecdsa-mpc keygen --curve Ed25519 --kinds solana`',
-    });
+    throw new MpcError(
+      'USAGE',
+      'the key does not sign the message type solana, so it could not spend what it receives',
+      {
+        hint: 'create a key with `ecdsa-mpc keygen --curve Ed25519 --kinds solana`',
+      },
+    );
   }
   const point = fromHex(key.publicKey)!;
   if (format !== 'ssh') {

@@ -1,4 +1,5 @@
 /** Gives signatures to the user of `sign` and `requests --wait`: on the terminal, as JSON, or in files. */
+import { joined } from '../approvals/wording.js';
 import type { OperationResult } from '../service/schemas.js';
 import { checkNewFile, PUBLIC, writeNewFile } from '../storage/files/files.js';
 import type { Format, Output, Writer } from './signing.js';
@@ -26,6 +27,7 @@ export function checkOutputFiles(out: string | undefined, count: number): void {
 /** Prints the result, and writes its files. Throws `FILE` afterwards if a file could not be written. */
 export async function tellSignatures(
   { signatures, ...result }: OperationResult<'sign'>,
+  signers: readonly string[],
   write: Writer,
   options: OutputOptions,
 ): Promise<void> {
@@ -37,7 +39,7 @@ export async function tellSignatures(
   if (signatures === undefined)
     return tell({}, result.receivers ? [`✓ Signature created for ${result.receivers.join(' and ')}`] : []);
   const outputs = await write(signatures);
-  const lines = ['✓ Signature created (I am the receiver) and verified'];
+  const lines = [signers.length > 0 ? `✓ Signed by ${joined(signers)}` : '✓ Signed'];
   /** Why a file could not be written. The signatures are printed all the same. */
   let failure: unknown;
   const made = outputs.map(({ text, bytes, recovery }, at) => {

@@ -17,7 +17,9 @@ export function stateFilter(
 ): () => string | undefined {
   const values: string[] = [];
   program.on('option:state', (value: string) => values.push(value));
-  command.addOption(new Option('--state <state>', `${description}; any other value names the state folder`));
+  command.addOption(
+    new Option('--state <state>', `${description}; any other value is the path of the state folder`),
+  );
   let state: string | undefined;
   command.hook('preAction', (_command, chosen) => {
     if (chosen !== command) return;

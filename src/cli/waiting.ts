@@ -45,7 +45,7 @@ function ruleLines(rules: Waits['rules']): string[] {
       .slice(0, LISTED_RULES)
       .map(
         ({ rule, reasons }, at) =>
-          `${at === 0 ? 'Waiting for people' : '  or'}: "${rule}" ${reasons.join('; ')}`,
+          `${at === 0 ? 'Waiting for approvers' : '  or'}: "${rule}" ${reasons.join('; ')}`,
       ),
     ...(more > 0 ? [`  or ${more} more: see \`ecdsa-mpc approvals explain ID\``] : []),
   ];

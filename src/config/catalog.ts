@@ -16,15 +16,15 @@ export const catalogShape = (remark = '') =>
     tokens: tokenList
       .prefault([])
       .describe(
-        `[ERC-20 tokens](../integrations/ethereum.md#tokens) and [tokens of Solana](../integrations/solana.md#tokens) that can be read${remark}`,
+        `[ERC-20 tokens](../integrations/ethereum.md#tokens) and [Solana tokens](../integrations/solana.md#tokens) whose transfers can be decoded${remark}`,
       ),
     chains: chainList
       .default([])
-      .describe(`[chains](../integrations/ethereum.md#chains) beside those that are built in${remark}`),
+      .describe(`[chains](../integrations/ethereum.md#chains) in addition to the built-in ones${remark}`),
     contracts: contractList
       .default([])
-      .describe(`[contracts](../integrations/ethereum.md#contracts) whose calls can be read${remark}`),
-    wallets: walletList.default([]).describe(`Bitcoin wallets of several keys${remark}`),
+      .describe(`[contracts](../integrations/ethereum.md#contracts) whose calls can be decoded${remark}`),
+    wallets: walletList.default([]).describe(`Bitcoin multisig wallets${remark}`),
   }) satisfies Record<keyof Catalog, z.ZodType>;
 
 const ITEMS = { tokens: tokenSchema, chains: chainSchema, contracts: contractSchema, wallets: walletSchema };

@@ -20,9 +20,9 @@ export const nameSchema = z
   );
 
 export const chainSchema = z.strictObject({
-  chain: z.int().min(1).describe('id of the chain'),
-  name: nameSchema.describe('the name of the chain for approvers'),
-  coin: symbolSchema.describe('the symbol of its own coin, which has 18 decimals'),
+  chain: z.int().min(1).describe('chain id'),
+  name: nameSchema.describe('chain name shown to approvers'),
+  coin: symbolSchema.describe('symbol of its native coin, which has 18 decimals'),
 });
 
 export const chainList = z.array(chainSchema);

@@ -146,17 +146,13 @@ const partySchema = z.strictObject({
     '1 to 32 lower-case letters, digits and inner hyphens, not `localhost`; a DNS name in the party’s certificate',
   ),
   address: addressField.describe(
-    '`host:port` or `[ipv6]:port`: where the party listens, and which its peers dial',
+    '`host:port` or `[ipv6]:port` where the party listens and its peers connect',
   ),
-  cert: pathField.describe('the party’s certificate, PEM; a machine needs only the file of its own party'),
-  key: pathField.describe(
-    'the party’s private key, PEM, mode 0600; a machine needs only the file of its own party',
-  ),
+  cert: pathField.describe('the party’s TLS certificate, PEM; each machine needs only its own'),
+  key: pathField.describe('the party’s private TLS key, PEM, mode 0600; each machine needs only its own'),
   fingerprint: fingerprintField
     .optional()
-    .describe(
-      'SHA-256 of the certificate, 64 hex digits, colons allowed; no other certificate is accepted then',
-    ),
+    .describe('pins the certificate by its SHA-256 fingerprint: 64 hex digits, colons allowed'),
 });
 
 /**
@@ -173,7 +169,7 @@ export const clusterSchema = z.strictObject({
     .enum(CURVE_NAMES)
     .default('P-256')
     .describe(
-      '`"P-256"` or `"secp256k1"` for ECDSA; `"Ed25519"` or `"BIP-340"` for stored keys that make Schnorr signatures',
+      '`"P-256"` or `"secp256k1"` for ECDSA; `"Ed25519"` or `"BIP-340"` for Schnorr signatures (stored keys only)',
     ),
   security: z
     .literal([112, 128])
@@ -185,15 +181,18 @@ export const clusterSchema = z.strictObject({
     .enum(['paillier', 'ot'])
     .default('paillier')
     .describe(
-      'how two parties multiply their secrets: `"paillier"`, by Paillier encryption, or `"ot"`, by oblivious ' +
-        'transfer, which takes a tenth of the computation and five times the bytes for a signature, searches no ' +
-        'safe primes, and does not depend on `security`. `init` writes `"ot"`',
+      'two-party multiplication protocol: `"paillier"` (Paillier encryption) or `"ot"` (oblivious transfer). ' +
+        '`"ot"` needs a tenth of the computation and five times the traffic per signature, needs no safe primes, ' +
+        'and ignores `security`. `init` writes `"ot"`',
     ),
-  policy: z.unknown().optional().describe('who can sign; by default all parties together'),
+  policy: z
+    .unknown()
+    .optional()
+    .describe('signing policy: which parties must sign together. Default: all of them'),
   ...catalogShape(),
   known_hosts: pathField
     .optional()
-    .describe('SSH servers that approvers know by name, in the form of `~/.ssh/known_hosts`'),
+    .describe('SSH servers to show to approvers by name, in the format of `~/.ssh/known_hosts`'),
 });
 
 const words: FileWords = {

@@ -11,31 +11,36 @@ import { type Fault, show } from './json-file.js';
 import { addressSchema, checksumFault } from './token-list.js';
 
 export const functionSchema = z.strictObject({
-  abi: z.string().describe('the function, as Solidity declares it'),
+  abi: z.string().describe("the function's Solidity declaration"),
   asset: z
     .string()
     .optional()
-    .describe("what the call moves: a symbol, or the argument that has a listed token's address"),
+    .describe(
+      "the asset that the call transfers: a symbol, or the argument that contains a listed token's address",
+    ),
   amount: z
     .string()
     .optional()
-    .describe('the argument that says how much; for the coin, by default what is attached'),
-  to: z.string().optional().describe('the argument that says who receives it'),
+    .describe('the argument that contains the amount. Default for the native coin: the attached value'),
+  to: z.string().optional().describe('the argument that contains the recipient'),
   units: z
     .record(z.string(), z.string())
     .optional()
-    .describe('what other arguments are counted in, by their names: as `asset`, or `"time"`'),
+    .describe('units of other arguments, by name: a value as for `asset`, or `"time"`'),
 });
 
 export const contractSchema = z.strictObject({
-  chain: z.int().min(1).describe('id of the chain; 1 is Ethereum'),
-  address: addressSchema.describe('address of the contract'),
-  name: nameSchema.describe('the name of the contract for approvers'),
-  delegate: z.boolean().optional().describe('whether an account may run its code as its own'),
+  chain: z.int().min(1).describe('chain id; 1 is Ethereum'),
+  address: addressSchema.describe('contract address'),
+  name: nameSchema.describe('contract name shown to approvers'),
+  delegate: z
+    .boolean()
+    .optional()
+    .describe('whether an account may delegate to this contract, and so run its code'),
   functions: z
     .array(z.preprocess((entry) => (typeof entry === 'string' ? { abi: entry } : entry), functionSchema))
     .default([])
-    .describe('the functions that can be read'),
+    .describe('the functions that can be decoded'),
 });
 
 export const contractList = z.array(contractSchema);

@@ -2,8 +2,8 @@
 import { z } from 'zod';
 
 const nodeSchema = z.strictObject({
-  chain: z.int().min(1).describe('id of the chain; 1 is Ethereum'),
-  url: z.string().describe("the node's URL, `https://…` or `http://…`; it may hold an API key"),
+  chain: z.int().min(1).describe('chain id; 1 is Ethereum'),
+  url: z.string().describe("the node's URL, `https://…` or `http://…`; it may contain an API key"),
 });
 export type NodeAddress = Readonly<z.output<typeof nodeSchema>>;
 

@@ -75,7 +75,7 @@ const ROWS = {
     hasKey: true,
     keyName: 'set',
     draft: { name: 'terms of keys', approvals: 2 },
-    unseen: 'lets keys be disabled, or their kinds changed,',
+    unseen: 'lets keys be disabled, or their message types changed,',
     bypass: 'enable its key, or change what the key signs',
   },
   delete: {

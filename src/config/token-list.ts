@@ -32,10 +32,10 @@ export const chainId = z.unknown().transform((input, context): ChainId => {
 });
 
 export const tokenSchema = z.strictObject({
-  chain: chainId.describe('id of the chain; 1 is Ethereum. Or `"solana"`'),
-  address: z.string().describe('address of the contract; on Solana of the mint, also as `mint`'),
-  symbol: symbolSchema.describe('the name of the token for approvers and rules'),
-  decimals: z.int().min(0).max(77).describe('digits after the point'),
+  chain: chainId.describe('chain id (1 is Ethereum), or `"solana"`'),
+  address: z.string().describe('contract address, or on Solana the mint address (alias: `mint`)'),
+  symbol: symbolSchema.describe('token symbol, shown to approvers and used in rules'),
+  decimals: z.int().min(0).max(77).describe('number of decimal places'),
 });
 
 /** A token of Solana may call its address `mint`, and needs no chain: no other chain has such addresses. */

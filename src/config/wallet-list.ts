@@ -17,11 +17,11 @@ export const walletSchema = z.strictObject({
       rule('is not a name for approvers', 'use 1 to 60 visible characters'),
     )
     .optional()
-    .describe('the name of the wallet for approvers'),
+    .describe('wallet name shown to approvers'),
   descriptor: z
     .string()
     .describe(
-      'its [output descriptor](../integrations/bitcoin.md#multisig), which may stand alone as the item',
+      'its [output descriptor](../integrations/bitcoin.md#multisig); the entry may also be just this string',
     ),
 });
 

@@ -101,10 +101,10 @@ function explained(error: MpcError, name: KindName, message: Uint8Array): MpcErr
   if (other === name) return error;
   if (other !== undefined)
     return refusal(
-      `${error.message}; the message looks like one of kind ${other}`,
+      `${error.message}; the message looks like one of type ${other}`,
       other === 'digest'
         ? 'give the whole message, not its hash'
-        : `sign it as kind ${other}, with a key that signs this kind`,
+        : `sign it as type ${other}, with a key that allows this message type`,
       error,
     );
   const text = textIn(message);
@@ -126,18 +126,18 @@ export async function readContent(name: KindName, message: Uint8Array, context: 
   if (kind.hash === 'SHA-256' && curve === 'secp256k1' && message.length === 32)
     throw refusal(
       'the message has 32 bytes: its signature could be a payment on Bitcoin, which signs the hash of a hash',
-      'sign a longer or shorter message; sign Bitcoin payments as kind bitcoin',
+      'sign a longer or shorter message; sign Bitcoin payments as type bitcoin',
     );
   // These kinds fix so many bytes that nobody can find a hash which their decoders accept.
   const isStructured = name === 'ssh' || name === 'jwt';
   if (curve === 'Ed25519' && !kind.anything && !isStructured && [32, 64].includes(message.length))
     throw refusal(
       `the message has ${message.length} bytes, like a hash: other systems take its signature for that of a payment or a file`,
-      'sign a longer or shorter message, or use a key that signs the kind bytes',
+      'sign a longer or shorter message, or use a key that signs the message type bytes',
     );
   for (const [other, { hash, resembles }] of ALL)
     if (other !== name && !kind.anything && !kind.alone && hash === kind.hash && resembles?.(message))
-      throw refusal(`the message could be taken for one of kind ${other}`, `sign it as kind ${other}`);
+      throw refusal(`the message could be mistaken for one of type ${other}`, `sign it as type ${other}`);
   try {
     return withMarks(await kind.read(message, context));
   } catch (error) {
@@ -153,30 +153,31 @@ export async function readContent(name: KindName, message: Uint8Array, context: 
  */
 export function checkKinds(names: readonly KindName[], curve: CurveName): void {
   const refuse = (message: string, hint: string) => new MpcError('USAGE', message, { hint });
-  if (names.length === 0) throw refuse('a key must sign something', 'name at least one kind');
+  if (names.length === 0) throw refuse('a key must sign something', 'name at least one message type');
   for (const [index, name] of names.entries()) {
     const { anything, alone, hash }: Kind = KINDS[name];
     const curves = curvesOf(KINDS[name]);
-    if (names.indexOf(name) !== index) throw refuse(`the kind ${name} is named twice`, 'name each kind once');
+    if (names.indexOf(name) !== index)
+      throw refuse(`the message type ${name} is named twice`, 'name each message type once');
     if (!curves.includes(curve))
       throw refuse(`a key on ${curve} cannot sign ${name}`, `make a key on ${curves.join(' or ')}`);
     if (alone && names.some((other) => other !== name))
       throw refuse(
-        `a key that signs ${name} must sign no other kind: the signature of other bytes could be a payment`,
+        `a key that signs ${name} must sign no other message type: the signature of other bytes could be a payment`,
         `make a key for ${name} alone`,
       );
     const rival = names.find((other) => other !== name && (hash === 'none' || KINDS[other].hash === hash));
     if (anything && rival !== undefined)
       throw refuse(
-        `a key that signs ${name} must not sign ${rival}: a message of kind ${name} can be one of kind ${rival} in disguise`,
-        'make a key for each kind',
+        `a key that signs ${name} must not sign ${rival}: a message of type ${name} can be one of type ${rival} in disguise`,
+        'create a separate key for each message type',
       );
   }
   // A text can hold all that an attestation says, and would be judged by other rules.
   if (names.includes('dsse') && names.includes('text'))
     throw refuse(
       'a key that signs dsse must not sign text: an attestation is a text, too',
-      'make a key for each kind',
+      'create a separate key for each message type',
     );
 }
 

@@ -8,7 +8,9 @@ const WORDS = new Map<string, string>(Object.entries(GRAVE_READINGS));
 export const graveWords = (grave: readonly string[] = []): string[] =>
   grave
     .toSorted((one, other) => Number(one === 'calls') - Number(other === 'calls'))
-    .map((name) => `Grave: ${WORDS.get(name)?.replaceAll('`', '') ?? 'unknown here'} (${printable(name)})`);
+    .map(
+      (name) => `High risk: ${WORDS.get(name)?.replaceAll('`', '') ?? 'unknown here'} (${printable(name)})`,
+    );
 
 /** The same for a terminal. */
 export const graveLines = (grave: readonly string[] | undefined, indent = '  '): string[] =>

@@ -8,13 +8,13 @@ export const GRAVE_READINGS = {
   delegations: 'an account gets code: EIP-7702, and `initCode` of a user operation',
   delegatecalls: 'a smart account runs the code of another contract as its own',
   'self-calls': 'a smart account calls itself, which can change its owners and modules',
-  'unread-bytes': 'bytes after the arguments of a call, and `bytes` arguments that are no call',
+  'unread-bytes':
+    'extra bytes after the arguments of a call, or `bytes` arguments that cannot be decoded as a call',
   'other-scripts':
-    'a Bitcoin transaction with more than single SegWit keys as inputs and addresses as outputs',
-  'other-extensions':
-    'a part of X.509 whose meaning is not known here: an extension in hex, or an irregular name',
+    'a Bitcoin transaction with inputs other than single-key SegWit, or outputs other than addresses',
+  'other-extensions': 'X.509 content that cannot be decoded: an unknown extension, or an irregular name',
   'key-headers':
-    'a token that tells its receiver where to fetch the key (`jku`, `x5u`), or a request of ACME (`url`)',
+    'a JWT that tells the verifier where to fetch the key (`jku`, `x5u`), or an ACME request (`url`)',
   'unbound-logins': 'an SSH login that does not name its server',
   'durable-nonces': 'a Solana transaction that never expires',
 } as const;

@@ -11,10 +11,10 @@ export type Finish = (signatures: readonly Signature[], publicKey: Uint8Array) =
 export function finisherOf(name: KindName, messages: readonly Uint8Array[]): Finish {
   const { signed }: Kind = KINDS[name];
   const refuse = (what: string): MpcError =>
-    new MpcError('USAGE', `${what} has no signed form: its signature stands beside it`, {
+    new MpcError('USAGE', `${what} has no signed form: its signature is detached`, {
       hint: 'nothing was signed: choose another --format, or name another --kind',
     });
-  if (signed === undefined) throw refuse(`a message of kind ${name}`);
+  if (signed === undefined) throw refuse(`a message of type ${name}`);
   const lacking = messages.map((message) => signed.lackedBy?.(message)).find((what) => what !== undefined);
   if (lacking !== undefined) throw refuse(lacking);
   return async (signatures, publicKey) => {

@@ -4,7 +4,7 @@ import { visible } from '../core/untrusted.js';
 import { countOf, excerpt, type Kind, one, refusal, sha256, utf8 } from './kind.js';
 
 const FOR_FILES =
-  'sign a list of checksums of binary files (docs/integrations/releases.md), or use a key that signs the kind bytes';
+  'sign a list of checksums of binary files (docs/integrations/releases.md), or use a key that signs the message type bytes';
 
 export const text: Kind = {
   about: 'a text in UTF-8',
@@ -49,7 +49,7 @@ const isBinary = (message: Uint8Array): boolean =>
  */
 export function readText(
   message: Uint8Array,
-  forBinary = 'give a text: this kind signs no binary data',
+  forBinary = 'give a text: this message type does not allow binary data',
 ): string {
   const content = utf8(message);
   if (

@@ -27,7 +27,7 @@ export function jsonOf(text: string, source: string, code: ErrorCode): unknown {
 export function checkFieldsOnce(text: string, source: string, code: ErrorCode): void {
   const path = fieldTwice(text);
   if (path === undefined) return;
-  throw new MpcError(code, `${source}: the field ${shownPath(path)} stands twice`, {
+  throw new MpcError(code, `${source}: the field ${shownPath(path)} appears twice`, {
     hint: 'give each field once: programs differ in which value they take',
   });
 }

@@ -23,8 +23,8 @@ export function signerOf(key: Key, options: OrderOptions = {}): SolanaSigner {
   const address = key.solanaAddress as Address | undefined;
   checkArgument(
     address !== undefined,
-    'the key does not sign the kind solana',
-    'make a key with `ecdsa-mpc keygen --curve Ed25519 --kinds solana`',
+    'the key does not sign the message type solana',
+    'create a key with `ecdsa-mpc keygen --curve Ed25519 --kinds solana`',
   );
   return {
     address,

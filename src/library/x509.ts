@@ -61,7 +61,7 @@ function kindOf(der: Uint8Array): string {
   const subject = subjectOf(der);
   if (subject !== undefined) return KINDS[subject];
   throw new MpcError('CONTENT', 'the message is no certificate, request, revocation list or OCSP answer', {
-    hint: 'sign other messages with key.sign, and name their kind',
+    hint: 'sign other messages with key.sign, and specify their message type',
   });
 }
 

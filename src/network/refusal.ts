@@ -3,7 +3,7 @@
 /** The key travels in a `refusal` frame. `certificate` is what the reader's side calls the certificate that is refused. */
 const textsOf = (certificate: string) =>
   ({
-    tls: 'not TLS 1.3 with the protocol of this program',
+    tls: 'not TLS 1.3 with the ecdsa-mpc protocol',
     'no-certificate': 'no certificate was shown',
     expired: `${certificate} has expired`,
     'not-yet-valid': `${certificate} is not valid yet; compare the clocks`,
@@ -18,7 +18,7 @@ const textsOf = (certificate: string) =>
     'other-party': `${certificate} is of another party`,
     fingerprint: `${certificate} is not the one whose fingerprint cluster.json gives`,
     'other-name': 'the name in the first frame is not the one in the certificate',
-    malformed: 'the data received are not in the protocol of this program',
+    malformed: 'the data received do not follow the ecdsa-mpc protocol',
     superseded: 'another process has been started under the same name',
     unacknowledged: 'messages are not acknowledged',
     inconsistent: 'messages are left out or repeated, or acknowledged though never sent',

@@ -30,7 +30,7 @@ export function chooseKey(store: Keystore, wanted: string | undefined): StoredKe
   const keys = store.list();
   if (keys.length + damaged === 0)
     throw new MpcError('USAGE', `${folder} holds no key yet`, {
-      hint: 'make a key with `ecdsa-mpc keygen`, or recover one with `ecdsa-mpc backup recover`',
+      hint: 'create a key with `ecdsa-mpc keygen`, or recover one with `ecdsa-mpc backup recover`',
     });
   const what =
     wanted === undefined

@@ -26,7 +26,7 @@ export type StepMillis = Partial<Record<StepName | 'connect' | 'total', number>>
 
 export type PartyEvent =
   | LotKeyEvent
-  /** First event: what this party was started with. `policy` is the one in force, printed; `quorum` the reduced one. */
+  /** First event: what this party was started with. `policy` is the signing policy, and `quorum` the parties that will sign. */
   | {
       readonly event: 'start';
       readonly party: PartyName;
@@ -51,29 +51,29 @@ export type PartyEvent =
       readonly summary: string;
       /** Set when the command runs without a daemon, which applies no approval rules. */
       readonly rulesApplied?: false | undefined;
-      /** Who takes part, this party perhaps not among them. */
+      /** The participants, which may not include this party. */
       readonly parties: readonly PartyName[];
       readonly address: string;
       readonly curve: string;
       readonly security: number;
       readonly multiplication: string;
       readonly policy: string;
-      /** Of a stored key; its epoch as far as this party knows. */
+      /** For a stored key; the epoch is the latest that this party knows. */
       readonly keyId?: string | undefined;
       readonly epoch?: number | undefined;
       /** The name that this party has stored for the key. */
       readonly keyName?: string | undefined;
-      /** Of a signature. */
+      /** For a signature. */
       readonly quorum?: readonly PartyName[] | undefined;
       readonly receivers?: readonly PartyName[] | undefined;
       readonly items?: readonly string[] | undefined;
-      /** Of a plain request: SHA-256 of its message, hex. */
+      /** For a single plain message: its SHA-256, hex. */
       readonly messageHash?: string | undefined;
-      /** Without a daemon: one line on each message, as this party has read it. */
+      /** Without a daemon: a summary of each decoded message. */
       readonly contents?: readonly string[] | undefined;
-      /** Without a daemon: all that is grave about the messages. */
+      /** Without a daemon: the risk flags of the messages. */
       readonly grave?: readonly string[] | undefined;
-      /** The same in words. */
+      /** Descriptions of those risk flags. */
       readonly warnings?: readonly string[] | undefined;
     }
   /** The party listens for connections. */
@@ -84,7 +84,7 @@ export type PartyEvent =
       readonly party: PartyName;
       readonly peer: PartyName;
       readonly up: boolean;
-      /** Of a daemon: how many such events this one stands for, where a peer comes and goes all the time. */
+      /** From a daemon: the number of events merged into this one, if a connection is flapping. */
       readonly count?: number | undefined;
     }
   /** Every ten seconds until all peers are connected; `problems` says what is known about each missing one. */
@@ -119,7 +119,7 @@ export type PartyEvent =
       readonly done: number;
       readonly total: number;
     }
-  /** A step has ended well; the event that tells its result came just before. */
+  /** A step has succeeded. The previous event contains its result. */
   | {
       readonly event: 'step-done';
       readonly party: PartyName;
@@ -143,7 +143,7 @@ export type PartyEvent =
       readonly curve: string;
       /** SEC1 uncompressed, hex. */
       readonly publicKey: string;
-      /** `keygen` only: a key generation that had been cut off was completed, and no other key made. */
+      /** `keygen` only: an interrupted key generation was completed instead of creating a new key. */
       readonly completed?: true | undefined;
       /** `import` only: the private key had existed in one piece before. */
       readonly imported?: true | undefined;
@@ -155,7 +155,7 @@ export type PartyEvent =
       readonly keyId: string;
       readonly epoch: number;
     }
-  /** Every two parties have prepared to multiply secrets. */
+  /** The pairwise setup is complete. */
   | { readonly event: 'setup'; readonly party: PartyName; readonly peers: number }
   /** This party is not in the quorum of this signature and takes no part in it. */
   | {
@@ -192,23 +192,23 @@ export type PartyEvent =
       readonly epoch: number;
       readonly label: string;
     }
-  /** The recovered share equals the original; `skipped` when the recovery key is not in this party's hands. */
+  /** The recovered share equals the original; `skipped` when this party does not have the private recovery key. */
   | {
       readonly event: 'recovered';
       readonly party: PartyName;
       readonly epoch: number;
       readonly skipped: boolean;
     }
-  /** All parties have new shares. The public key is the same. Every earlier backup is void. */
+  /** All parties have new shares. The public key is the same. Every earlier backup is superseded. */
   | {
       readonly event: 'refreshed';
       readonly party: PartyName;
       readonly epoch: number;
       readonly publicKey: string;
-      /** Of a stored key: whether this party has a backup of its new share. */
+      /** For a stored key: whether this party has a backup of its new share. */
       readonly backedUp?: boolean | undefined;
     }
-  /** A key has other holders, under the same public key. */
+  /** A key was reshared. The public key is the same. */
   | {
       readonly event: 'reshared';
       readonly party: PartyName;
@@ -226,7 +226,7 @@ export type PartyEvent =
       readonly party: PartyName;
       readonly backup: string;
       readonly recoveryKey?: string | undefined;
-      /** Earlier files of these names, under the names that they have now. */
+      /** The new names of earlier files that were moved aside. */
       readonly kept?: readonly string[] | undefined;
     }
   | DaemonEvent
@@ -234,14 +234,14 @@ export type PartyEvent =
 
 /** What `serve` tells of its work, and in part those who ask its daemon for something. */
 export type DaemonEvent =
-  /** The daemon takes requests. */
+  /** The daemon is ready for requests. */
   | {
       readonly event: 'serving';
       readonly party: PartyName;
       readonly version: string;
       /** Path of the control socket. */
       readonly control: string;
-      /** How requests are decided on: `manual`, `auto`, `command` or `policy`. */
+      /** The approval mode: `manual`, `auto`, `command` or `policy`. */
       readonly approval: string;
       /** Where `/healthz` and `/metrics` are served, if they are. */
       readonly monitor?: string | undefined;
@@ -250,34 +250,34 @@ export type DaemonEvent =
       /** Where browsers find the console, if there is one. */
       readonly console?: string | undefined;
     }
-  /** Somebody asks for something: `from`, a user of this party or a peer. */
+  /** A request was submitted by `from`, which is this party or a peer. */
   | {
       readonly event: 'request';
       readonly party: PartyName;
       readonly id: string;
       readonly from: PartyName;
-      /** The client in whose name `from` asks, as it tells. */
+      /** The API client that submitted the request, as reported by `from`. */
       readonly client?: string | undefined;
-      /** The asker's own word. */
+      /** The requester's note, unverified. */
       readonly note?: string | undefined;
       readonly operation: string;
       readonly summary: string;
-      /** The id of the lot whose approval serves the request. */
+      /** The id of the batch operation whose approval covers the request. */
       readonly lot?: string | undefined;
       /** Id of a stored key. */
       readonly key?: string | undefined;
-      /** Of a signature. */
+      /** For a signature. */
       readonly quorum?: readonly PartyName[] | undefined;
       readonly receivers?: readonly PartyName[] | undefined;
       /** Set when any quorum may sign: one party, or `all`. Then `quorum` is the first proposal. */
       readonly receiver?: string | undefined;
-      /** Of each message to sign: kind, SHA-256 in hex, length in bytes, and the path of a derived key. */
+      /** For each message: its type, SHA-256 in hex, length in bytes, and the path of a derived key. */
       readonly items?: readonly string[] | undefined;
-      /** Of a plain request: SHA-256 of its message in hex, and its length. */
+      /** For a single plain message: its SHA-256 in hex, and its length. */
       readonly messageHash?: string | undefined;
       readonly messageBytes?: number | undefined;
     }
-  /** Whether `peer` takes part in a request of this party, or this party in one of a peer. */
+  /** A request was approved or rejected by `peer`, or by this party if `peer` is absent. */
   | {
       readonly event: 'decision';
       readonly party: PartyName;
@@ -286,7 +286,7 @@ export type DaemonEvent =
       readonly decision: 'approved' | 'rejected';
       /** Who has decided here. */
       readonly by?: 'user' | 'rule' | 'command' | 'policy' | undefined;
-      /** The client that has decided in the place of the user. */
+      /** The client that decided on behalf of the operator. */
       readonly client?: string | undefined;
       /** The rule of the approval policy that allows it. */
       readonly rule?: string | undefined;
@@ -296,7 +296,7 @@ export type DaemonEvent =
       readonly names?: readonly string[] | undefined;
       readonly reason?: string | undefined;
     }
-  /** A person has approved or rejected a request with a passkey, and this party has checked it. */
+  /** An approver has approved or rejected a request with a passkey, and this party has checked it. */
   | {
       readonly event: 'approval';
       readonly party: PartyName;
@@ -306,7 +306,7 @@ export type DaemonEvent =
       readonly console: PartyName;
       readonly decision: 'approved' | 'rejected';
     }
-  /** Another approval policy is in force here. */
+  /** A new approval policy is active at this party. */
   | {
       readonly event: 'approval-policy';
       readonly party: PartyName;
@@ -328,12 +328,12 @@ export type DaemonEvent =
       readonly event: 'approval-policy-differs';
       readonly party: PartyName;
       readonly peer: PartyName;
-      /** That of the peer; missing: it has none. */
+      /** The hash of the peer's policy; absent if it has none. */
       readonly hash?: string | undefined;
     }
-  /** The request of an order with an idempotency key is on the disk. It goes on without its caller, and after a restart. */
+  /** A request with an idempotency key is now durable: it continues without its caller, and after a restart. */
   | { readonly event: 'lasting'; readonly party: PartyName; readonly id: string }
-  /** A request has ended: done, or why not. */
+  /** A request has finished, successfully or not. */
   | {
       readonly event: 'request-ended';
       readonly party: PartyName;
@@ -346,7 +346,7 @@ export type DaemonEvent =
       readonly code?: ErrorCode | undefined;
       readonly reason?: string | undefined;
     }
-  /** The time of a deleted key has come: this party has erased its share. */
+  /** The waiting period of a deleted key is over, and this party has erased its share. */
   | {
       readonly event: 'key-erased';
       readonly party: PartyName;
@@ -362,16 +362,16 @@ export type DaemonEvent =
       readonly person?: string | undefined;
       readonly id?: string | undefined;
     }
-  /** A check of oblivious transfers has failed: `peer` has cheated, or is broken. The set-up is never used again. */
+  /** A check of oblivious transfers has failed: `peer` has cheated, or is broken. The pairwise setup is never used again. */
   | {
       readonly event: 'setup-void';
       readonly party: PartyName;
       readonly keyId: string;
       readonly peer: PartyName;
-      /** False: the disk has refused to erase it. */
+      /** False if it could not be erased from the disk. */
       readonly erased: boolean;
     }
-  /** SIGHUP: settings and cluster file were read again and are in force, or why everything stays as it is. */
+  /** The settings and cluster file were reloaded, or the reload failed and nothing changed. */
   | {
       readonly event: 'reloaded';
       readonly party: PartyName;
@@ -381,7 +381,7 @@ export type DaemonEvent =
     }
   /** The party's TLS certificate was renewed on disk and is used from now on. */
   | { readonly event: 'renewed'; readonly party: PartyName; readonly expires: string }
-  /** The daemon takes no more requests and waits for so many operations to end. */
+  /** The daemon accepts no more requests, and is waiting for running operations to finish. */
   | { readonly event: 'stopping'; readonly party: PartyName; readonly operations: number };
 
 /** What the ceremony has come to, as the last event `done` tells it. */

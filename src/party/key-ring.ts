@@ -360,7 +360,7 @@ const mayConfirmOneOf = (key: StoredKey, parties: readonly PartyName[]): boolean
 const notAlone = (keyId: Uint8Array): MpcError =>
   new MpcError(
     'NOT_ALONE',
-    `the key ${printId(keyId)} needs a set-up or a confirmation, which cannot be made while other operations use it`,
+    `the key ${printId(keyId)} needs a pairwise setup or a confirmation, which cannot run while other operations use it`,
     { hint: 'start again when nothing else uses the key' },
   );
 

@@ -48,8 +48,8 @@ export class LoadedSetups {
   ): PairwiseSetup {
     // Another operation may have voided it since the participants chose it.
     if (this.#void.has(printId(id)))
-      throw new MpcError('NOT_ALONE', `the set-up of the key ${printId(keyId)} has become void`, {
-        hint: 'start again: the next use of the key makes a new set-up',
+      throw new MpcError('NOT_ALONE', `the pairwise setup of the key ${printId(keyId)} is no longer valid`, {
+        hint: 'try again: the next use of the key runs a new pairwise setup',
       });
     using stored = this.#store.loadSetup(keyId, shid, id);
     const state = multiplication.restore(stored.state);

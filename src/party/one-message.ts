@@ -67,6 +67,11 @@ interface Signed {
 export class SignatureTeller {
   #quorum: readonly PartyName[] = [];
 
+  /** The signers. Empty for a repeated call, whose quorum no event has named. */
+  get quorum(): readonly PartyName[] {
+    return this.#quorum;
+  }
+
   /** A sink that passes all events on to `emit`. */
   before(emit: EventSink): EventSink {
     return (event) => {

@@ -255,7 +255,7 @@ async function renewCertificate(
     throw new MpcError(
       'CERTIFICATE',
       `${displayPath(cluster.caCertPath)} is not the CA that this party began with`,
-      { hint: 'start every party anew to change the CA, or put the earlier certificate back' },
+      { hint: 'restart every party to change the CA, or restore the previous certificate' },
     );
   if (fingerprint === used.fingerprint) return used;
   await transport.renew({ ca, cert, key });

@@ -230,5 +230,5 @@ async function assemble(
   await run.check('partial signature', (peer) =>
     partials.every(({ R, peers }, b) => isFrostPartial(ofPeer(others, peer).z[b]!, R, ofPeer(peers, peer))),
   );
-  throw new MpcError('BUG', 'right shares have given a wrong signature');
+  throw new MpcError('BUG', 'valid partial signatures produced an invalid signature');
 }

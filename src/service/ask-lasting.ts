@@ -78,7 +78,7 @@ async function outcomeOf(
 ): Promise<OperationResult> {
   const result = await resultOfLasting(parts, id, asker, millis);
   if (result !== undefined) return result;
-  const hint = `repeat the order with its idempotency key, or wait for the result: ecdsa-mpc requests ${id} --wait`;
+  const hint = `repeat the call with its idempotency key, or wait for the result: ecdsa-mpc requests ${id} --wait`;
   if (millis === undefined || parts.context.signal.aborted || asker.signal.aborted)
     throw new MpcError('UNREACHABLE', 'the daemon is stopping, and the request goes on after its start', {
       hint,
@@ -98,6 +98,6 @@ const neverLasts = (): MpcError =>
   );
 
 const lotNeverLasts = (): MpcError =>
-  new MpcError('USAGE', 'an order for all keys cannot be detached or have an idempotency key', {
-    hint: 'leave both out; if the order is cut off, give it again: it does only the keys that are left',
+  new MpcError('USAGE', 'a batch operation cannot be detached or have an idempotency key', {
+    hint: 'leave both out; if the command is interrupted, repeat it: it processes only the remaining keys',
   });

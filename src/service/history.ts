@@ -27,7 +27,7 @@ export async function searchHistory(
   }
   if (!isOnPage)
     throw new MpcError('USAGE', 'after names no request that matches the filter', {
-      hint: 'give the id of the last request of the answer before, with the same filter',
+      hint: 'give the id of the last request on the previous page, with the same filter',
     });
   return { event: 'history', party: context.self, requests, more, warnings };
 }
@@ -40,7 +40,7 @@ export function keptRequest(
   const kept = context.kept.get(id);
   if (kept === undefined)
     throw new MpcError('USAGE', `${self} does not keep the messages of that request`, {
-      hint: 'a daemon keeps the requests that people have decided on, for as long as `keepMessages` says',
+      hint: 'a daemon keeps the requests that approvers have decided on, for as long as `keepMessages` says',
     });
   const { summary, note } = kept;
   const messages = kept.messages.map(({ title: _, ...each }) => ({

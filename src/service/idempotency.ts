@@ -40,7 +40,7 @@ export function recognise(
     'DISAGREEMENT',
     `the idempotency key belongs to the request ${first.id}, which has other content`,
     {
-      hint: 'repeat that order unchanged, or give a new order a new idempotency key',
+      hint: 'repeat the original call unchanged, or use a new idempotency key for a new request',
     },
   );
 }
@@ -73,7 +73,7 @@ const hashOf = (name: OperationName, order: Order): string =>
 export function sorted(value: unknown, depth: number): unknown {
   if (typeof value !== 'object' || value === null) return value;
   if (depth > MAX_DEPTH)
-    throw new MpcError('USAGE', 'the order is nested too deeply', { hint: 'see docs/develop/rest-api.md' });
+    throw new MpcError('USAGE', 'the call is nested too deeply', { hint: 'see docs/develop/rest-api.md' });
   if (Array.isArray(value)) return value.map((each) => sorted(each, depth + 1));
   const fields = Object.entries(value).sort(([one], [other]) => (one < other ? -1 : 1));
   return Object.fromEntries(fields.map(([field, each]) => [field, sorted(each, depth + 1)]));

@@ -108,7 +108,7 @@ function toldError(
     : withNewKeyHint(told);
 }
 
-const NEW_KEY_ADVICE = 'to ask again, take a new idempotency key: the same key gives this end';
+const NEW_KEY_ADVICE = 'to try again, use a new idempotency key: the same key returns this outcome';
 
 function withNewKeyHint({ code, message, hint, culprits }: MpcError): MpcError {
   const advice = hint === undefined ? NEW_KEY_ADVICE : `${hint}; ${NEW_KEY_ADVICE}`;
@@ -157,8 +157,8 @@ export function recentLasting(
 }
 
 export const notKept = (): MpcError =>
-  new MpcError('USAGE', 'there is no lasting request of that id', {
-    hint: 'ask the daemon that has made the request; a request lasts if it is detached or has an idempotency key, and its end is kept for keepResults',
+  new MpcError('USAGE', 'there is no durable request with that id', {
+    hint: 'ask the daemon that created the request; a request is durable if it is detached or has an idempotency key, and its result is kept for keepResults',
   });
 
 export async function requestState(
@@ -201,7 +201,7 @@ export function listLasting(
   const last = after === undefined ? undefined : lasting.entry(after);
   if (after !== undefined && (last === undefined || (owner !== undefined && last.owner !== owner)))
     throw new MpcError('USAGE', '`after` is not the id of a request in this list', {
-      hint: 'give the id of the last request of the answer before; if its end has expired, begin again without `after`',
+      hint: 'give the id of the last request on the previous page; if its result has expired, start again without `after`',
     });
   const requests: LastingDescription[] = [];
   const page = { event: 'lasting-requests', party: context.self, requests } as const;

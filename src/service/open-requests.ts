@@ -57,7 +57,7 @@ export function idBeginningWith(daemon: Daemon, digits: string): string {
   const ids = idsBeginningWith(daemon, digits);
   const [id, another] = ids;
   if (id === undefined)
-    throw new MpcError('USAGE', `no open or lasting request has an id that begins with ${digits}`, {
+    throw new MpcError('USAGE', `no open or durable request has an id that begins with ${digits}`, {
       hint: `see what became of the request: ecdsa-mpc history ${digits}`,
     });
   if (another !== undefined) throw severalRequests(digits, ids);

@@ -10,7 +10,7 @@ export function parse<T>(schema: z.ZodType<T>, order: unknown): T {
   const issue = parsed.error.issues[0]!;
   const field = printable(issue.path.join('.'));
   if (issue.code !== 'unrecognized_keys')
-    throw faulty(field ? `the field ${field}` : 'the order', faultOf(issue));
+    throw faulty(field ? `the field ${field}` : 'the call', faultOf(issue));
   // Only an unknown name may come from another version.
   const what = `${field && `${field} `}has no field ${quoted(issue.keys[0] ?? '', 80)}`;
   throw notUnderstood(field ? what : `it ${what}`);

@@ -35,7 +35,7 @@ test('an offer that is faulty, or has no people, is not fit', () => {
     ALL,
   );
   assert.deepEqual(fit, []);
-  assert.match(doubts.join('\n'), /of alice.*not valid JSON\nthe approval policy of bob has no people/);
+  assert.match(doubts.join('\n'), /of alice.*not valid JSON\nthe approval policy of bob has no approvers/);
 });
 
 test('of several passkeys under one name, only the one that the operator names is taken', () => {

@@ -99,7 +99,7 @@ test('the passkey was asked by a console, and by nobody else', () => {
 });
 
 test('the passkey belongs to this domain, and its owner was there', () => {
-  refused(approve({ rpId: 'example.com' }), /passkey of another domain than localhost/);
+  refused(approve({ rpId: 'example.com' }), /passkey for a domain other than localhost/);
   refused(approve({ flags: 0x04 }), /has not touched the passkey/);
   refused(approve({ flags: 0x01 }), /was not verified by fingerprint, face or PIN/);
   refused(approve({ flags: 0x15 }), /it is backed up and cannot be/);

@@ -106,7 +106,7 @@ test('a rule without allow sees only the basic facts, and no inner calls', () =>
   const basicFacts = { chain: 1, type: 'TransferWithAuthorization' };
   const facts = { ...basicFacts, asset: 'USDC', to: [PAYEE], amount: '1' };
   const message = { kind: 'ethereum-typed-data', facts, basicFacts };
-  const blind = 'the rule sees too little of the message: it has no allow';
+  const blind = 'the rule needs an allow field to match the fully decoded message';
   assert.equal(said(rule, message), blind);
   assert.equal(said({ ...rule, allow: [] }, message), 'approved');
   assert.equal(said({ ...USDC, allow: undefined }, batch(payment('1'))), blind);
@@ -125,7 +125,10 @@ test('a rule must name an account that is not the key', () => {
   );
   assert.equal(said({ ...CALLS, account: SAFE }, call()), `the account ${KEY} is not ${SAFE}`);
   for (const account of [KEY, '@own']) assert.equal(said({ ...CALLS, account }, call()), 'approved');
-  assert.equal(said({ ...USDC, account: '@own' }, batch(payment('1'))), `the account ${SAFE} is not @own`);
+  assert.equal(
+    said({ ...USDC, account: '@own' }, batch(payment('1'))),
+    `the account ${SAFE} is not the sender's own address`,
+  );
 });
 
 test('a rule for a wrapper allows none of its calls', () => {
@@ -148,7 +151,9 @@ test('the calls of a message may meet different rules, and each must meet one', 
   ]);
   const stray = judgeBy(policy, [batch(...calls, payment('0', { to: [STRANGER] }))]);
   assert.equal(stray.decision, 'rejected');
-  assert.deepEqual(stray.verdicts[0]!.reasons, [`call 4: the recipient ${STRANGER} is not @payees`]);
+  assert.deepEqual(stray.verdicts[0]!.reasons, [
+    `call 4: the recipient ${STRANGER} is not on the list payees`,
+  ]);
 });
 
 test('the calls that meet one rule add up', () => {
@@ -265,7 +270,7 @@ test('arguments must have one of the values of the rule, or lie in its range', (
   assert.equal(by(swap, { 'params.receiver': [KEY], 'params.minOut': ['7'] }), 'approved');
   assert.equal(
     by(swap, { receiver: [STRANGER], minOut: ['1'] }),
-    `the argument receiver ${STRANGER} is not @own`,
+    `the argument receiver ${STRANGER} is not the sender's own address`,
   );
   assert.equal(by(swap, { receiver: [KEY], minOut: ['0'] }), 'the argument minOut 0 is below 1');
   assert.equal(by(swap, { receiver: [KEY], minOut: ['x'] }), 'the argument minOut x is no integer');
@@ -280,7 +285,7 @@ test('arguments must have one of the values of the rule, or lie in its range', (
   );
   assert.equal(
     by({ to: '@payees' }, { 'a.to': [PAYEE], 'b.to': [KEY] }),
-    `the argument to ${KEY} is not @payees`,
+    `the argument to ${KEY} is not on the list payees`,
   );
   const plain = { fee: [500, '3000'], on: true, to: PAYEE.toLowerCase(), id: '0xAB', memo: '' };
   assert.equal(by(plain, { fee: ['500'], on: ['true'], to: [PAYEE], id: ['0xab'], memo: [''] }), 'approved');
@@ -292,7 +297,10 @@ test('arguments must have one of the values of the rule, or lie in its range', (
   assert.match(by({ amount: { max: 1 } }, { amount: ['1'], 'permitted.amount': ['9'] }), /9 is above 1/);
   // Where a Safe pays, the key is somebody else.
   assert.equal(by({ receiver: '@own' }, { receiver: [SAFE] }, { account: SAFE }), 'approved');
-  assert.match(by({ receiver: '@own' }, { receiver: [KEY] }, { account: SAFE }), /is not @own/);
+  assert.match(
+    by({ receiver: '@own' }, { receiver: [KEY] }, { account: SAFE }),
+    /is not the sender's own address/,
+  );
 });
 
 test('a list of the name own keeps its meaning', () => {
@@ -352,7 +360,7 @@ test('faulty conditions on calls are named', () => {
     [{ allow: ['call'] }, /allow\[0\] is "call"/],
     [{ function: 'deposit' }, /function has "deposit", and the rule has no allow/],
     [{ ...CALLS, function: 'deposit(uint256)' }, /is not the name of a function/],
-    [{ feesPerDay: '1' }, /feesPerDay stands without asset/],
+    [{ feesPerDay: '1' }, /feesPerDay requires asset/],
     [{ chain: 59144, asset: 'ETH' }, /"ETH" is not known on chain 59144/],
     [{ path: "7'/*" }, /path\[0\] "7'\/\*" is not a path/],
     [{ codeHash: '0xab' }, /is not a hash/],
@@ -413,8 +421,11 @@ test('check warns of rules for calls that see nothing, or give too much away', (
   assert.match(warned({ kind: 'ethereum', contract: VAULT }), /sees no contract of a transaction/);
   assert.match(warned({ ...CALLS, codeHash: `0x${'ab'.repeat(32)}` }), /add deployments to allow/);
   assert.match(warned({ allow: ['delegations'] }), /allows no delegation/);
-  assert.match(warned({ allow: ['self-calls'], approvals: 0 }), /allows self-calls without a person/);
-  assert.match(warned({ ...USDC, value: '1', perDay: '5', approvals: 0 }), /attaches coin without a person/);
+  assert.match(warned({ allow: ['self-calls'], approvals: 0 }), /allows self-calls without human approval/);
+  assert.match(
+    warned({ ...USDC, value: '1', perDay: '5', approvals: 0 }),
+    /attaches coin without human approval or a daily limit/,
+  );
 });
 
 test('a rule for calls is of no use only beside one that allows as much', () => {
@@ -426,7 +437,7 @@ test('a rule for calls is of no use only beside one that allows as much', () => 
           { ...wide, approvals: 1 },
         ]),
       ),
-    ].some((each) => each.startsWith('"rule 0" is of no use'));
+    ].some((each) => each.startsWith('"rule 0" is redundant'));
   const range = (min: number) => ({ ...CALLS, arguments: { n: { min } } });
   assert.deepEqual([isUseless(range(2), range(1)), isUseless(range(1), range(2))], [true, false]);
   assert.deepEqual([isUseless({}, CALLS), isUseless(CALLS, {})], [true, false]);

@@ -194,7 +194,7 @@ test('a wildcard in names allows the wildcard itself only where the rule says so
       /is not \*\.example\.com$/,
     );
   }
-  await assert.rejects(said({ wildcards: true }, {}), /wildcards stands without names/);
+  await assert.rejects(said({ wildcards: true }, {}), /wildcards requires names/);
 });
 
 test('tests of the file can name purposes', () => {

@@ -78,21 +78,21 @@ test('no removal leaves a rule impossible, or the policy locked', () => {
   const two = edits.removePerson(fileWith(), { name: 'cleo' });
   assert.throws(
     () => edits.removePerson(two, { name: 'bea' }),
-    /nobody could change the approval policy again: "changes" needs 2 people, and 1 could approve/,
+    /nobody could change the approval policy again: "changes" needs 2 approvers, but only 1 could approve/,
   );
   assert.throws(() => edits.removeParty(two, { name: 'bob' }), /"changes" needs 2 consoles/);
   const remove =
     (rule: object, more = {}) =>
     () =>
       edits.removePerson(fileWith({ rules: [{ ...PAY, ...rule }, CHANGES], ...more }), { name: 'ann' });
-  assert.throws(remove({ approvals: 3 }), /a rule could never be met: "pay" needs 3 people/);
+  assert.throws(remove({ approvals: 3 }), /a rule could never be met: "pay" needs 3 approvers/);
   assert.throws(remove({ approvals: 1, of: 'ann' }), /"pay" names only ann/);
   const people = { ann: person(), bea: { ...person(), asks: 'alice' }, cleo: person() };
-  assert.throws(remove({ from: 'alice' }, { people }), /"pay" needs 2 people, and 1 could approve/);
+  assert.throws(remove({ from: 'alice' }, { people }), /"pay" needs 2 approvers, but only 1 could approve/);
   assert.deepEqual(read(remove({ approvals: 1, of: ['ann', 'bea'] })()).rules[0]?.of, ['bea']);
   assert.throws(() => edits.removePerson(two, { name: 'zoe' }), {
-    message: 'there is no person "zoe"',
-    hint: 'the approval policy has these people: ann, bea',
+    message: 'there is no approver "zoe"',
+    hint: 'the approval policy has these approvers: ann, bea',
   });
   const rules = [
     { name: 'usdc', operation: 'sign', chain: 1, asset: 'USDC', approvals: 2 },

@@ -66,7 +66,7 @@ test('the verdict names who is missing, and refuses where no rule for approvals 
   const { verdicts, people } = judged([...rules, CHANGES], 'treasury', 'rehearsal', 'ann@alice');
   assert.deepEqual(verdicts[0]?.reasons, [
     `${NEEDS} treasury and the name rehearsal`,
-    '"changes" waits for 1 more: bea, cleo, waits for an approval at another console than that of alice',
+    '"changes" waits for 1 more: bea, cleo, waits for an approval at a console other than that of alice',
   ]);
   assert.deepEqual(people, ['bea', 'cleo']);
   const all = ['ann@alice', 'bea@bob', 'cleo@charlie'];

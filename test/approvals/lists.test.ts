@@ -31,10 +31,10 @@ test('a name cannot pass for an address, or for the words around it', () => {
     ['Acme 0x12..34', /looks like an address/],
     ['bc1qar0s...', /looks like an address/],
     ['1BoatSLRHtKNngkdXEeobR76b53LETtpyT', /looks like an address/],
-    ['Not in any list', /has words that this program writes/],
-    ['in the list payees', /has words that this program writes/],
-    ['this key', /has words that this program writes/],
-    ['change', /has words that this program writes/],
+    ['Not in any list', /contains words that are reserved for address labels/],
+    ['in the list payees', /contains words that are reserved for address labels/],
+    ['this key', /contains words that are reserved for address labels/],
+    ['change', /contains words that are reserved for address labels/],
     ['Acme) and 5 ETH to (Bolt', /has a bracket without its partner/],
   ] as const)
     assert.throws(() => read([{ address: PAYEE, name }]), error, name);

@@ -68,7 +68,7 @@ test('text that has two meanings, or hides something, is refused', () => {
   refusedText('[]', 'it is not a JSON object', /name/);
   refusedText(
     sound.replace('"rpId":', '"rpId":"example.com","rpId":'),
-    'the field rpId stands twice',
+    'the field rpId appears twice',
     /once/,
   );
   refusedText(
@@ -109,7 +109,7 @@ test('a rule must say how many approve', () => {
   refused(withRule({ approvals: 1.5 }), 'rules[0].approvals 1.5 is not possible', /0 to 100/);
   refused(
     withRule({ approvals: 0, consoles: 1 }),
-    'rules[0] names people, and approvals is 0',
+    'rules[0] names approvers, and approvals is 0',
     /how many must approve/,
   );
   refused(
@@ -120,19 +120,19 @@ test('a rule must say how many approve', () => {
   refused(
     (file) => Object.assign(file.rules[1]!, { approvals: 0, consoles: 1 }),
     'rules[1].approvals is 0',
-    /at least one person/,
+    /at least one approval for/,
   );
   refused(withRule({ of: [] }), 'rules[0].of is empty', /name something/);
   refused(withRule({ to: [] }), 'rules[0].to is empty', /name something/);
 });
 
 test('names must lead somewhere', () => {
-  refused(withRule({ of: '@treasurers' }), 'rules[0].of[0] "@treasurers" is neither a person nor a group');
-  refused(withRule({ of: ['ann', 'dora'] }), 'rules[0].of[1] "dora" is neither a person nor a group');
-  refused(withRule({ of: '@payees' }), 'rules[0].of[0] "@payees" is neither a person nor a group');
+  refused(withRule({ of: '@treasurers' }), 'rules[0].of[0] "@treasurers" is neither an approver nor a group');
+  refused(withRule({ of: ['ann', 'dora'] }), 'rules[0].of[1] "dora" is neither an approver nor a group');
+  refused(withRule({ of: '@payees' }), 'rules[0].of[0] "@payees" is neither an approver nor a group');
   refused(withRule({ to: '@payee' }), 'rules[0].to names "@payee", which is not in lists');
   refused(withRule({ to: '@treasury' }), 'rules[0].to names "@treasury", which is not in lists');
-  refused(withRule({ kind: 'ether' }), 'rules[0].kind[0] "ether" is not a kind of content');
+  refused(withRule({ kind: 'ether' }), 'rules[0].kind[0] "ether" is not a message type');
   refused(
     withRule({ key: 'Treasury' }),
     'rules[0].key[0] "Treasury" is neither the name nor the whole id of a key',
@@ -258,13 +258,13 @@ test('consoles are pages that can use the passkeys, one for each party', () => {
 });
 
 test('a condition that means nothing without another one is refused', () => {
-  refused(withRule({ client: 'shop' }), 'rules[0].client stands without from', /party whose client/);
-  refused(withRule({ asset: undefined }), 'rules[0].amount stands without asset');
+  refused(withRule({ client: 'shop' }), 'rules[0].client requires from', /party that the client/);
+  refused(withRule({ asset: undefined }), 'rules[0].amount requires asset');
   refused(
     withRule({ asset: undefined, amount: undefined, fee: undefined, perDay: '5' }),
-    'rules[0].perDay stands without asset',
+    'rules[0].perDay requires asset',
   );
-  refused(withRule({ chain: undefined }), 'rules[0].asset "USDC" stands without chain');
+  refused(withRule({ chain: undefined }), 'rules[0].asset "USDC" requires chain');
   refused(withRule({ asset: 'USDT' }), 'rules[0].asset "USDT" is not known on chain 1', /ETH, USDC/);
   refused(withRule({ chain: 10 }), 'rules[0].asset "USDC" is not known on chain 10', /ETH/);
   refused(
@@ -294,10 +294,6 @@ test('amounts, hours and other values have one form', () => {
   refused(at({ to: '08:00' }), 'rules[0].hours.to is not after from', /two rules/);
   refused(at({ zone: 'Europe/Zuerich' }), 'rules[0].hours.zone "Europe/Zuerich" is not a time zone');
   refused(at({ days: ['monday'] }), 'rules[0].hours.days[0] is "monday"', /"mon" or "tue"/);
-  refused(
-    (file) => Object.assign(file, { version: 2 }),
-    'version 2 is not a version that this program reads',
-    /update/,
-  );
+  refused((file) => Object.assign(file, { version: 2 }), 'version 2 is not a supported version', /update/);
   refused((file) => Object.assign(file, { previous: 'ab' }), 'previous "ab" is not the hash of a file');
 });

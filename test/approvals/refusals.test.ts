@@ -43,7 +43,7 @@ test('a denial names the closest rule, what failed, and what to do', () => {
   const { message, hint } = errorOf(policyRefusal(judged([{ name: 'texts', kind: 'text' }, ETHER])));
   assert.equal(
     message,
-    `bob does not take part: denied by the approval policy: closest rule "ether": the recipient ${STRANGER} is not @payees; the amount 2 is above 1`,
+    `bob refused the request: denied by the approval policy: closest rule "ether": the recipient ${STRANGER} is not on the list payees; the amount 2 is above 1`,
   );
   assert.equal(
     hint,
@@ -78,7 +78,7 @@ test('a peer cannot put its own words or addresses into a command', () => {
 
 test('the type of a refusal chooses the hint, and never its words', () => {
   assert.match(errorOf({ type: 'not-holder', reason: '' }).hint!, /keys forget ab;/);
-  assert.equal(errorOf({ type: 'operator', reason: 'bob has no key ab' }).hint, 'ask those who run bob');
+  assert.equal(errorOf({ type: 'operator', reason: 'bob has no key ab' }).hint, 'ask the operator of bob');
 });
 
 test('an approver’s reason stays legible, and is printed once', () => {
@@ -87,7 +87,7 @@ test('an approver’s reason stays legible, and is printed once', () => {
     errorOf(refusal, 'alice').message,
     'bea has rejected the request: Wrong amount – it’s 0.09 €\\u{202e}\\u{9b}',
   );
-  assert.match(errorOf(refusal).message, /^bob does not take part: bea .* it’s/);
+  assert.match(errorOf(refusal).message, /^bob refused the request: bea .* it’s/);
   const narrator = new BriefNarrator('alice');
   const event = { event: 'decision', party: 'alice', id: '', decision: 'rejected', reason: 'no' } as const;
   assert.equal(narrator.lines(event).length, 1);

@@ -61,7 +61,7 @@ test('a rule for certificates or tokens allows neither', async () => {
     ['crl', crlOf()],
     ['ocsp', ocspOf()],
   ] as const) {
-    assert.equal(await said({ days: 90 }, kind, message), `the rule does not name the kind ${kind}`);
+    assert.equal(await said({ days: 90 }, kind, message), `the rule does not list the message type ${kind}`);
     for (const rule of [
       { minutes: 20_000 },
       { names: 'Example CA' },
@@ -113,7 +113,7 @@ test('an unknown extension needs allow', async () => {
 
 test('a rule for lists is of use beside a rule for certificates', () => {
   const useless = (...rules: readonly object[]) =>
-    [...warningsOf(policyOf(...rules))].filter((warning) => warning.includes('of no use')).length;
+    [...warningsOf(policyOf(...rules))].filter((warning) => warning.includes('redundant')).length;
   assert.equal(useless({ days: 90 }, { kind: 'crl', days: 7 }), 0);
   assert.equal(useless({ kind: 'crl', days: 90 }, { kind: 'crl', days: 7, statuses: 'revoked' }), 1);
   assert.equal(useless({ kind: 'ocsp', statuses: 'revoked' }, { kind: 'ocsp', days: 7 }), 0);

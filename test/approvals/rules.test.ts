@@ -71,7 +71,7 @@ test('a request is approved when enough people have approved at enough consoles'
     state: 'waits',
     reasons: [
       'waits for 1 more of @treasury: bea, cleo',
-      'waits for an approval at another console than that of alice',
+      'waits for an approval at a console other than that of alice',
     ],
   });
   assert.deepEqual(waits.people, ['bea', 'cleo']);
@@ -102,16 +102,16 @@ test('every condition must hold', () => {
     [{ messages: [] }, 'there is nothing to sign'],
     [
       { messages: [{ ...pay(), kind: 'ethereum-typed-data' }] },
-      'the kind ethereum-typed-data is not ethereum',
+      'the message type ethereum-typed-data is not ethereum',
     ],
-    [{ messages: [pay({ chain: 10 })] }, 'the chain is 10, not 1'],
+    [{ messages: [pay({ chain: 10 })] }, 'OP Mainnet (chain 10) is not allowed, only Ethereum (chain 1)'],
     [{ messages: [pay({ chain: undefined })] }, 'the chain is not known'],
     [{ messages: [pay({ asset: 'ETH' })] }, 'the asset ETH is not USDC'],
     [{ messages: [pay({ asset: undefined })] }, 'the asset is not known'],
     [{ messages: [pay({ function: 'approve' })] }, 'the function approve is not transfer'],
     [
       { messages: [pay({ to: [PAYEE, `0x${'22'.repeat(20)}`] })] },
-      `the recipient 0x${'22'.repeat(20)} is not @payees`,
+      `the recipient 0x${'22'.repeat(20)} is not on the list payees`,
     ],
     [{ messages: [pay({ to: [] })] }, 'there is no recipient'],
     [{ messages: [pay({ to: undefined })] }, 'there is no recipient'],
@@ -184,7 +184,7 @@ test('a bare digest is signed only where a rule names its kind', () => {
   const digest = request({ messages: [{ kind: 'digest', facts: {} }] });
   assert.deepEqual(judged(rules({ approvals: 0 }), digest), [
     'rejected',
-    'nobody can read a bare digest, and the rule does not name its kind',
+    'raw (blind) signing requires a rule that lists the message type digest',
   ]);
   assert.deepEqual(judged(rules({ approvals: 0, kind: 'digest' }), digest), ['approved']);
 });
@@ -266,8 +266,8 @@ test('who asks for a party does not approve its requests', () => {
   assert.deepEqual(judged(policy, request(), both), [
     'waiting',
     'waits for 1 more of @treasury: cleo',
-    'waits for an approval at another console than that of bob',
-    'ann does not count: this person can ask as alice',
+    'waits for an approval at a console other than that of bob',
+    'ann does not count: this approver operates alice',
   ]);
   assert.equal(judged(policy, request({ from: 'bob' }), both)[0], 'approved');
 });
@@ -280,7 +280,7 @@ test('who has left a group does not count, nor does a group of the same name els
   assert.deepEqual(judged(left, request(), given('ann@alice', 'bea@bob')), [
     'waiting',
     'waits for 1 more of @treasury: cleo',
-    'waits for an approval at another console than that of alice',
+    'waits for an approval at a console other than that of alice',
   ]);
 });
 
@@ -292,7 +292,7 @@ test('nobody counts twice, by two passkeys or at two consoles, and no console do
   ]);
   assert.deepEqual(judged(policyWith(), request(), given('ann@alice', 'bea@alice')), [
     'waiting',
-    'waits for an approval at another console than that of alice',
+    'waits for an approval at a console other than that of alice',
   ]);
 });
 
@@ -320,7 +320,7 @@ test('an attacker needs as many bad people and lying consoles as the rule names 
   const unfit = given('ann@bob', 'ann@charlie', 'bea@alice', 'cleo@alice');
   assert.deepEqual(judged(rules({ approvals: 3, consoles: 3 }), request(), unfit), [
     'waiting',
-    'waits until 3 people have approved at 3 different consoles',
+    'waits until 3 approvers have approved at 3 different consoles',
   ]);
 });
 
@@ -359,7 +359,7 @@ test('an emptied list or group lets nobody and nothing through', () => {
   });
   assert.deepEqual(judged(noPayees, request(), given('ann@alice', 'bea@bob')), [
     'rejected',
-    `the recipient ${PAYEE} is not @payees`,
+    `the recipient ${PAYEE} is not on the list payees`,
   ]);
   const nobody = policyWith((file) => {
     file.groups.treasury = [];
@@ -407,7 +407,7 @@ test('approvals of suspended people do not count', () => {
   assert.deepEqual(judged(policyWith(), request(), given('ann@alice', 'bea@bob'), { suspended }), [
     'waiting',
     'waits for 1 more of @treasury: cleo',
-    'waits for an approval at another console than that of bob',
+    'waits for an approval at a console other than that of bob',
     'ann is suspended',
   ]);
 });
@@ -453,7 +453,7 @@ test('a short file cannot stand for millions of texts or people', () => {
     });
   for (const [field, name] of Object.entries({ user: '@l', of: '@g' })) {
     naming({ [field]: Array(300).fill(name) });
-    assert.throws(() => naming({ [field]: Array(301).fill(name) }), /more than 300000 texts and people/);
+    assert.throws(() => naming({ [field]: Array(301).fill(name) }), /more than 300000 values and approvers/);
   }
 });
 

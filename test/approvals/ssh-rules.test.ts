@@ -58,7 +58,11 @@ const host = (name: string): Parts => ({ ...FOR_HOST, principals: principals(nam
 test('a rule for names, days or a type allows no SSH certificate unless it names the kind', () =>
   check(
     ...[{ names: 'deploy' }, { days: 90 }, { type: 'user' }].flatMap((rule) => [
-      [{ ...rule, kind: undefined }, {}, /^the rule does not name the kind ssh-certificate$/] as const,
+      [
+        { ...rule, kind: undefined },
+        {},
+        /^the rule does not list the message type ssh-certificate$/,
+      ] as const,
       [rule, {}, YES] as const,
     ]),
     [{ kind: undefined, user: 'deploy' }, {}, /the user is not known/],
@@ -199,10 +203,10 @@ test('a policy can test its rules for SSH, and check tells which are of no use',
     const text = policyWith(...conditions.map((each, at) => ruleWith(each, `rule ${at}`)));
     return [...warningsOf(parseApprovalPolicy(text, 'it'))].join('\n');
   };
-  assert.match(warnings({ kind }, { kind, type: 'user', extensions: 'permit-pty' }), /"rule 1" is of no use/);
+  assert.match(warnings({ kind }, { kind, type: 'user', extensions: 'permit-pty' }), /"rule 1" is redundant/);
   for (const wider of [{ type: 'host' }, { extensions: 'no-touch-required' }, { criticalOptions: 'other' }])
-    assert.doesNotMatch(warnings({ kind }, { kind, ...wider }), /of no use/);
-  assert.doesNotMatch(warnings({ names: 'a' }, { kind, names: 'a' }), /of no use/);
+    assert.doesNotMatch(warnings({ kind }, { kind, ...wider }), /redundant/);
+  assert.doesNotMatch(warnings({ names: 'a' }, { kind, names: 'a' }), /redundant/);
   assert.match(warnings({ allow: 'unbound-logins', host: 'a' }), /write claimedHost/);
   assert.match(warnings({ kind, days: 1 }), /every principal/);
   assert.match(warnings({ kind, user: 'deploy' }), /write the principals as names/);

@@ -26,11 +26,11 @@ test('who can change the file can do everything', () => {
   const withChanges = (fields: Record<string, unknown>) =>
     warnings((file) => Object.assign(file.rules[1]!, fields));
   assert.deepEqual(withChanges({ approvals: 1 }), [
-    '"changes of this file" lets one person change this file, and so everything',
-    '"changes of this file" needs fewer people than "payments to known payees", and they can remove that rule',
+    '"changes of this file" lets one approver change this file, and so everything',
+    '"changes of this file" needs fewer approvers than "payments to known payees", and they can remove that rule',
   ]);
   assert.deepEqual(withChanges({ consoles: 1 }), [
-    '"changes of this file" lets one console that lies get this file changed',
+    '"changes of this file" lets one compromised console get this file changed',
   ]);
   assert.deepEqual(
     warnings((file) => file.rules.pop()),
@@ -47,7 +47,7 @@ test('a rule that one console satisfies is named', () => {
 
 test('rules that can never be met, and those that others make useless', () => {
   assert.deepEqual(ofRule({ approvals: 3, of: ['ann', 'bea'] }).slice(0, 1), [
-    '"new" can never be met: it needs 3 people, and 2 can approve',
+    '"new" can never be met: it needs 3 approvers, but only 2 can approve',
   ]);
   assert.deepEqual(ofRule({ kind: 'ssh', consoles: 4 }), [
     '"new" can never be met: it needs 4 consoles, and there are 3',
@@ -60,7 +60,7 @@ test('rules that can never be met, and those that others make useless', () => {
   );
   // A wide rule of fewer approvals makes a strict one useless, wherever it stands.
   const useless =
-    '"payments to known payees" is of no use: "new" allows the same requests with no more approvals';
+    '"payments to known payees" is redundant: "new" allows the same requests with no more approvals';
   assert.deepEqual(ofRule({}), [useless]);
   assert.deepEqual(
     ofRule({ key: ['treasury', 'other'], fee: '0.05', asset: 'USDC', chain: 1, function: 'transfer' }),
@@ -78,7 +78,7 @@ test('rules that can never be met, and those that others make useless', () => {
     { to: '0x'.padEnd(42, '1') },
   ])
     assert.deepEqual(
-      ofRule(narrower).filter((warning) => warning.includes('of no use')),
+      ofRule(narrower).filter((warning) => warning.includes('redundant')),
       [],
       JSON.stringify(narrower),
     );
@@ -86,9 +86,7 @@ test('rules that can never be met, and those that others make useless', () => {
 
 test('what is signed without a person has limits', () => {
   const automatic = (fields: Record<string, unknown>) => ofRule({ approvals: 0, ...fields }).slice(-1);
-  assert.deepEqual(automatic({ key: 'other' }), [
-    '"new" lets everything be signed without a person\'s approval',
-  ]);
+  assert.deepEqual(automatic({ key: 'other' }), ['"new" lets everything be signed without human approval']);
   const small = {
     key: 'other',
     asset: 'USDC',
@@ -98,23 +96,21 @@ test('what is signed without a person has limits', () => {
     feesPerDay: '1',
   };
   assert.deepEqual(automatic({ ...small, function: undefined, perDay: '100' }), [
-    '"new" also lets somebody take USDC later, by approve and permit: add function',
+    '"new" also lets a spender withdraw USDC later, through approve and permit: add function',
   ]);
-  assert.deepEqual(automatic(small), ['"new" pays without a person, as often as anybody asks: add perDay']);
+  assert.deepEqual(automatic(small), ['"new" pays without human approval or a daily limit: add perDay']);
   assert.deepEqual(automatic({ ...small, perDay: '100' }), []);
   assert.deepEqual(automatic({ ...small, perDay: '100', feesPerDay: undefined }), [
     '"new" limits the amount and not the fee, which can cost as much: add fee',
   ]);
   assert.deepEqual(automatic({ ...small, perDay: '100', feesPerDay: undefined, function: 'permit' }), []);
   assert.deepEqual(automatic({ operation: 'terms', key: 'other' }), [
-    '"new" lets keys be disabled, or their kinds changed, without a person\'s approval',
+    '"new" lets keys be disabled, or their message types changed, without human approval',
   ]);
   assert.deepEqual(automatic({ operation: 'reshare', key: 'other' }), [
-    '"new" lets keys be given to other holders without a person\'s approval',
+    '"new" lets keys be given to other holders without human approval',
   ]);
-  assert.deepEqual(automatic({ operation: 'delete' }), [
-    '"new" lets keys be deleted without a person\'s approval',
-  ]);
+  assert.deepEqual(automatic({ operation: 'delete' }), ['"new" lets keys be deleted without human approval']);
   assert.deepEqual(automatic({ operation: 'refresh' }), []);
 });
 
@@ -133,7 +129,7 @@ test('names that look alike', () => {
 
 test('a rule without a limit and without people', () => {
   const automatic = (fields: Record<string, unknown>) => ofRule({ approvals: 0, key: 'other', ...fields });
-  const warning = '"new" has no limit, and needs no person';
+  const warning = '"new" has no limit, and needs no human approval';
   for (const wide of [
     { kind: 'ethereum' },
     { kind: 'bitcoin' },
@@ -153,10 +149,10 @@ test('a rule without a limit and without people', () => {
 });
 
 test('operations on a key that need fewer people than its signatures', () => {
-  const isBypass = (warning: string): boolean => warning.includes('needs fewer people');
+  const isBypass = (warning: string): boolean => warning.includes('needs fewer approvers');
   for (const operation of ['terms', 'reshare', 'import', 'keygen']) {
     const [warning = '', , ...more] = ofRule({ operation, approvals: 1 });
-    assert.match(warning, /^"new" needs fewer people than "payments to known payees", and they can /);
+    assert.match(warning, /^"new" needs fewer approvers than "payments to known payees", and they can /);
     assert.deepEqual([more, ofRule({ operation, approvals: 2 })], [[], []]);
   }
   const withKey = (key: unknown) =>
@@ -188,7 +184,7 @@ test('a rule that allows other certificates, or a deletion by name, is of use', 
         approvals: 2,
         ...fields,
       }));
-    }).some((warning) => warning.startsWith('"narrow" is of no use'));
+    }).some((warning) => warning.startsWith('"narrow" is redundant'));
   const names = '*.example.com';
   assert.equal(isUseless({ purposes: 'serverAuth' }, {}), true);
   assert.equal(isUseless({ purposes: 'codeSigning' }, {}), false);
@@ -290,9 +286,9 @@ test('a rule that gives more than it seems to is named, also in a file without p
     [{ names: 'Issuing CA', days: 90, ca: true }, /allows a CA/, { approvals: 2 }],
     [{ ...server, ca: true, approvals: 2 }, /allows a CA/, { ca: false }],
     [{ forceCommand: 'backup', names: 'backup', days: 1 }, /port forwarding/, { extensions: [] }],
-    [{ extensions: [], days: 1 }, /also root/, { names: 'backup' }],
+    [{ extensions: [], days: 1 }, /including root/, { names: 'backup' }],
     [{ kind: 'crl', days: 7 }, /undo a revocation/, { approvals: 2 }],
-    [{ kind: 'dsse', names: 'shop.tar' }, /signs any image without a person/, { key: 'provenance' }],
+    [{ kind: 'dsse', names: 'shop.tar' }, /signs any image without human approval/, { key: 'provenance' }],
   ];
   for (const [rule, warning, correction] of gaps) {
     assert.match(ofUnattended([rule]), warning);
@@ -308,7 +304,7 @@ test('an attestation must not need fewer people than the signature of an image b
     { kind: 'dsse', type: 'https://sigstore.dev/cosign/sign/v1' },
   ]) {
     const beside = (key: string): string => ofUnattended([provenance, { ...images, key, approvals: 2 }]);
-    assert.match(beside('shop'), /signs any image with fewer people than "rule 1"/);
+    assert.match(beside('shop'), /signs any image with fewer approvers than "rule 1"/);
     assert.equal(beside('images'), '');
   }
   assert.equal(ofUnattended([provenance, { asset: 'BTC', approvals: 2 }]), '');

@@ -403,7 +403,9 @@ test('a request for another kind of key is not signed', async () => {
     { names, algorithm: rsa },
   ];
   for (const pem of [...(await Promise.all(others.map(requestFor))), SPELT_OUT_REQUEST])
-    await refusesToSign(pem, { message: /the key of .* is not a P-256 key as this program makes it/ });
+    await refusesToSign(pem, {
+      message: /the key of .* is not a P-256 key in the format that ecdsa-mpc generates/,
+    });
 });
 
 test('a request in the forms of other tools is signed', async () => {
@@ -439,7 +441,7 @@ test('a request for the wrong key, or the key of the CA, is not signed', async (
   writeFileSync(path, await requestFor({ names }));
   await refuses(ca, () => signRequest(ca, path, { publicKey: '0'.repeat(64) }), {
     message: /is for the public key with SHA-256 [0-9a-f]{64}, not for the one that --public-key gives/,
-    hint: /exchanged on its way/,
+    hint: /replaced in transit/,
   });
   const cluster = copyOfCa('ca-own-key');
   copyFileSync(file(cluster, 'rootCA-key.pem'), file(cluster, 'alice-key.pem'));

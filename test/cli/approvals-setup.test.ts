@@ -116,8 +116,8 @@ test('before there is a policy, the commands change a draft, also without a daem
   await fails(run('alice', 'add-payee'), /the address is missing/);
   await daemons.startAll();
   await fails(run('alice', 'add-person', 'ann'), /nobody can enrol before there is an approval policy/);
-  await fails(run('alice', 'setup', 'ann'), /the rules need 2 people, and there would be 1/);
-  await fails(run('alice', 'setup', 'Ann', 'bea'), /"Ann" is not a name for a person/);
+  await fails(run('alice', 'setup', 'ann'), /the rules need 2 approvers, but there would be 1/);
+  await fails(run('alice', 'setup', 'Ann', 'bea'), /"Ann" is not a valid approver name/);
   assert.equal((await known('alice')).hash, undefined);
 });
 
@@ -125,7 +125,7 @@ test('an offer installs nothing, and one party cannot vouch for passkeys, whatev
   await daemons.order('charlie', 'offer-approvals', { text: JSON.stringify(policyFile()) });
   const ended = await answering('yes\n', 'bob', '--timeout=1s').ended;
   assert.match(ended.stdout, /not yet: charlie offers a policy with a passkey of ann that no second/);
-  assert.match(ended.stderr, /the time is over/);
+  assert.match(ended.stderr, /timed out before a policy/);
   const { people, rules } = await known('bob');
   assert.deepEqual([people, rules, (await daemons.status('bob')).approval], [[], [], 'manual']);
   await daemons.order('charlie', 'offer-approvals', {});
@@ -134,7 +134,7 @@ test('an offer installs nothing, and one party cannot vouch for passkeys, whatev
 test('each operator agrees to the hash at the own party, and may come late', async () => {
   // alice has no policy yet, and so takes no enrolment.
   const ann = await enrol('ann', PEOPLE.ann, 'bob');
-  await fails(run('alice', 'setup', 'ann,bea', '--timeout=1s'), /the time is over/);
+  await fails(run('alice', 'setup', 'ann,bea', '--timeout=1s'), /timed out before a policy/);
   await enrol('ann', PEOPLE.ann, 'alice');
   await enrol('bea', PEOPLE.bea, 'alice', 'bob');
   await enrol('ann', new Authenticator(), 'alice', 'bob');
@@ -165,7 +165,7 @@ test('each operator agrees to the hash at the own party, and may come late', asy
   for (const self of PARTIES)
     assert.deepEqual([(await known(self)).hash, (await daemons.status(self)).approval], [hash, 'policy']);
   assert.match(await succeeds(run('bob', 'setup')), /decides at bob/);
-  await fails(run('bob', 'setup', 'eve', 'mallory'), /has an approval policy with people already/);
+  await fails(run('bob', 'setup', 'eve', 'mallory'), /already has an approval policy with approvers/);
 });
 
 test('add-person needs a passkey that two parties have seen, and waits for the approvals', async () => {

@@ -32,9 +32,9 @@ test('init writes a draft that check accepts, and replaces no file', async () =>
   assert.deepEqual(Object.keys(draft.consoles), ['alice', 'bob', 'charlie', 'dave']);
   const checked = await approvals('check', 'draft.json');
   assert.equal(checked.status, 0);
-  assert.match(checked.stdout, /^hash [0-9a-f]{64}, 1 test holds\n/);
+  assert.match(checked.stdout, /^hash [0-9a-f]{64}, 1 test passes\n/);
   assert.doesNotMatch(checked.stdout, /warning/);
-  assert.match(checked.stdout, /\nthe people come next: ecdsa-mpc approvals setup /);
+  assert.match(checked.stdout, /\nnext, add the approvers: ecdsa-mpc approvals setup /);
   const again = await approvals('init', 'draft.json');
   assert.deepEqual([again.status, again.stdout], [2, '']);
   assert.match(again.stderr, /draft\.json exists already/);
@@ -63,7 +63,7 @@ test('check says who can do what, and what is wrong', async () => {
   assert.equal(status, 0);
   assert.equal(
     stdout.replace(/^hash [0-9a-f]{64}/, 'hash'),
-    `hash, 0 tests hold
+    `hash, 0 tests pass
 payments to known payees
   Spending USDC on Ethereum (chain 1) with the key treasury to an address in the
     >  list payees, up to 250,000 USDC at a time, needs the approval of 2 of the
@@ -176,14 +176,14 @@ test('from the first file to a change that people approve', async () => {
       `waiting\nann has approved the request at the console of alice, until ${new Date(end).toISOString()}\n`,
     ),
   );
-  const waits = 'waits for 1 more: bea\n  waits for an approval at another console than that of alice\n';
+  const waits = 'waits for 1 more: bea\n  waits for an approval at a console other than that of alice\n';
   assert.ok(explained.endsWith(`"changes of this file" waits\n  ${waits}`));
 
   await approve('bob', 'bea');
   const { status, stdout } = await proposed.ended;
   assert.equal(status, 0, stdout);
 
-  assert.deepEqual(await says('bob', 'suspend', 'ann'), ['approvals of ann count no more\n', '']);
+  assert.deepEqual(await says('bob', 'suspend', 'ann'), ['approvals of ann no longer count\n', '']);
   const shown = async () => (await says('alice', 'show'))[1]!.replace(/[0-9a-f]{64}/, 'HASH');
   await until(async () => /suspended/.test(await shown()), 'alice learns of the suspension');
   assert.equal(await shown(), '\nhash HASH\nbob: the same\nsuspended: ann\n');

@@ -59,7 +59,7 @@ test('verify: the log of this party, also while its daemon writes', async () => 
     ...['state/alice/audit.log', '  Party:       alice', '  Records:     18', '  Requests:    5'],
     ...['  Signatures:  1', '  Approved:    1 by "approval": "auto"'],
     '  Older:       5 requests of versions before 0.3, whose ids cannot be computed again',
-    ...[`  Head:        18 ${daemon.head.hash}`, '✓ The log is sound'],
+    ...[`  Head:        18 ${daemon.head.hash}`, '✓ The log is valid'],
   ]);
   copyFileSync(path('state', 'alice', 'audit.log'), path('copy.log'));
   appendFileSync(path('copy.log'), '{"n":1');
@@ -73,7 +73,7 @@ test('verify: logs of several parties, and heads noted before', async () => {
   const logs = PARTIES.map((party) => join('state', party, 'audit.log'));
   const contains = PARTIES.flatMap((party) => ['--contains', headOf(party)]);
   const { out } = await ends(run('verify', ...logs, ...contains), 0);
-  assert.equal(out.at(-1), '✓ The logs are sound, and agree');
+  assert.equal(out.at(-1), '✓ The logs are valid and consistent');
   const json = await ends(run('verify', '--json', ...logs), 0);
   const { event, logs: reports, faults } = JSON.parse(json.out.join('\n'));
   assert.deepEqual([event, faults], ['audit-verify', []]);
@@ -109,7 +109,7 @@ test('verify: what is wrong is told by file and line, and the exit status is 2',
   const accepted = await ends(run('verify', 'cut.log', other, ...accept.split(' ')), 0);
   assert.deepEqual(accepted.out.slice(-2), [
     '0 of 1 signatures are confirmed by the logs of all their signers',
-    '✓ The logs are sound, and agree',
+    '✓ The logs are valid and consistent',
   ]);
 });
 
@@ -152,7 +152,7 @@ test('show: ends where a line does not belong', async () => {
   assert.deepEqual(out, lines.slice(0, 3));
   assert.deepEqual(err, [
     'ecdsa-mpc: dropped.log, line 4: has number 5, and should have 4',
-    'hint: see all faults with `ecdsa-mpc audit verify dropped.log`',
+    'hint: see all errors with `ecdsa-mpc audit verify dropped.log`',
   ]);
 });
 

@@ -168,7 +168,7 @@ test('the private keys may stay in hardware modules', async () => {
     ]);
     assert.match(
       failed.stderr,
-      /the program of --decrypt-with did not decrypt: the program ended with status 1/,
+      /the --decrypt-with command did not decrypt: the command exited with status 1/,
     );
     let answers = '';
     for (const name of NAMES) {

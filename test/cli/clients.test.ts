@@ -9,7 +9,9 @@ test('clients add names the rights that there are, before it looks for a daemon'
   assert.equal(status, 2);
   assert.match(stderr, /'sign,delete' is invalid/);
   assert.ok(
-    stderr.includes(`hint: choose from ${PERMISSIONS.join(', ')}; only the user of the daemon`),
+    stderr.includes(
+      `hint: choose from ${PERMISSIONS.join(', ')}; all other commands are reserved for the operator`,
+    ),
     stderr,
   );
 });

@@ -252,7 +252,7 @@ describe('a key on secp256k1', () => {
       },
     );
     assert.match(stdout.toString(), /^0x[0-9a-f]+\n$/, stderr.toString());
-    assert.match(stderr.toString(), /Signature created/);
+    assert.match(stderr.toString(), /Signed by /);
     const raw = stdout.toString().trim() as Hex;
     assert.equal(await node.call('eth_sendRawTransaction', raw), keccak256(raw));
     const sent = await node.call<{ from: string }>('eth_getTransactionByHash', keccak256(raw));
@@ -349,7 +349,7 @@ describe('a key on secp256k1', () => {
     const args = ['--key=vault', `--message=0x${'ab'.repeat(32)}`, '--format=signed', '--json'];
     const { code, message } = errorIn(await daemons.run('alice', 'sign', ...args));
     assert.equal(code, 'USAGE');
-    assert.match(message, /kind digest has no signed form/);
+    assert.match(message, /type digest has no signed form/);
     assert.deepEqual(recorded(), before);
   });
 

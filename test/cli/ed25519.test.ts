@@ -278,7 +278,7 @@ test('an export is the scalar, says that it is no seed, and is read back as the 
   const extended = await command(['backup', 'export', ...files, '--xprv'], { cwd });
   assert.match(extended.stderr, /a key on Ed25519 has no extended private key/);
   const exported = await command(['backup', 'export', ...files], { cwd, input: `${keyId.slice(0, 8)}\n` });
-  assert.match(exported.stdout, /It is no seed/);
+  assert.match(exported.stdout, /It is not a seed/);
   assert.match(textOf('whole'), /^[0-9a-f]{64}\n$/);
   assert.match(await refusal('import', 'whole', '--curve=Ed25519', '--scalar'), new RegExp(keyId));
 });
@@ -286,7 +286,7 @@ test('an export is the scalar, says that it is no seed, and is read back as the 
 test('an order to import must call its key a scalar, and takes no chain code', async () => {
   using privateKey = Secret.fromBigint(7n, 32);
   const order = { privateKey, curve: 'Ed25519' } as const;
-  await assert.rejects(daemons.request('alice', 'import', order), /is a scalar, and no seed/);
+  await assert.rejects(daemons.request('alice', 'import', order), /is a scalar rather than a seed/);
   const withCode = { ...order, isScalar: true, chainCode: '01'.repeat(32) };
   await assert.rejects(daemons.request('alice', 'import', withCode), /takes no chain code/);
 });

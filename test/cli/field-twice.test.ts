@@ -40,14 +40,14 @@ for (const [name, [code, read]] of Object.entries(READERS))
     writeFileSync(path, TEXT, { mode: 0o600 });
     await assert.rejects(async () => read(path), {
       code,
-      message: `${path}: the field outer[0].field stands twice`,
+      message: `${path}: the field outer[0].field appears twice`,
     });
   });
 
 test('--policy with a field twice is refused', () => {
   assert.throws(() => parseJson('{"threshold":2,"of":["a","b"],"threshold":1}'), {
     code: 'USAGE',
-    message: '--policy: the field threshold stands twice',
+    message: '--policy: the field threshold appears twice',
   });
 });
 

@@ -105,7 +105,7 @@ test('the history finds each payment of a batch, with its account', async () => 
   assert.match(
     (await printed(...payee)).replaceAll(/\n {4}> /g, ''),
     new RegExp(
-      `\n  grave: .*delegatecalls\n  transfer of 40 USDC to ${payeeOf(39)} from the account ${SAFE}\n.*\n.*\n  and 37 more calls\n`,
+      `\n  risk flags: .*delegatecalls\n  transfer of 40 USDC to ${payeeOf(39)} from the account ${SAFE}\n.*\n.*\n  and 37 more calls\n`,
     ),
   );
   const { id, messages } = JSON.parse(await printed(...payee, '--json'));
@@ -114,7 +114,10 @@ test('the history finds each payment of a batch, with its account', async () => 
   const rows = (await printed(...payee, '--csv')).trim().split('\r\n');
   assert.equal(rows.length, 41);
   assert.match(rows[40]!, new RegExp(`,${payeeOf(39)},40,USDC,transfer,.*,40,${SAFE},.*delegatecalls,,$`));
-  assert.match(await printed('history', id), /! Grave: a smart account runs[\s\S]*\n {4}call 40, grave by /);
+  assert.match(
+    await printed('history', id),
+    /! High risk: a smart account runs[\s\S]*\n {4}call 40, risk flags /,
+  );
   assert.match(await printed('audit', 'show', '--request', id), new RegExp(` call40.to=${payeeOf(39)} `));
 });
 
@@ -128,7 +131,7 @@ test('an operator reads first what is grave', async () => {
   for (const args of [['requests'], ['requests', id]])
     assert.match(
       await printed(...args),
-      new RegExp(`^${id}\n  ! Grave: a smart account runs the code of another contract`),
+      new RegExp(`^${id}\n  ! High risk: a smart account runs the code of another contract`),
     );
   const { messages } = JSON.parse(await printed('requests', id, '--json'));
   assert.deepEqual(
@@ -147,7 +150,7 @@ test('a lasting request says what is grave, and so does a command without daemon
   assert.ok(grave?.includes('delegatecalls'));
   await daemons.stopAll();
   const alone = daemons.command('bob', ...args);
-  await alone.prints(/! Grave: a smart account runs/);
+  await alone.prints(/! High risk: a smart account runs/);
   alone.child.kill();
   await alone.ended;
   await daemons.startAll();
@@ -191,6 +194,6 @@ test('the log names all rules that allow a batch, and verifies, also where facts
   const logs = PARTIES.map((self) => join(daemons.stateOf(self), 'audit.log'));
   assert.match(
     await printed('audit', 'verify', ...logs),
-    /1 by the rules "\w+" and "\w+"[\s\S]*The logs are sound/,
+    /1 by the rules "\w+" and "\w+"[\s\S]*The logs are valid/,
   );
 });

@@ -48,7 +48,7 @@ test('an OpenSSL key in, the same key out; and the daemons never write it down',
     /✓ Imported\. Once all shares have backups off their machines, destroy old\.pem and every other copy\n/,
   );
   assert.ok(existsSync(join(cwd, 'old.pem')));
-  assert.match(await run('charlie', 'keys'), /\nOnce whole: {4}yes: whoever has a copy .* signs alone\n/);
+  assert.match(await run('charlie', 'keys'), /\nImported: {6}yes: whoever has a copy .* signs alone\n/);
 
   writeFileSync(join(cwd, 'message'), 'first of March');
   await run('bob', 'sign', '--message-file=message', '--quorum=bob,charlie', '--out=signature');

@@ -47,10 +47,7 @@ test('a disabled key says how it is enabled; lists leave an archived one out', a
 });
 
 test('a frozen key signs nothing without daemons, and says who has frozen it', async () => {
-  assert.match(
-    await keys('freeze', 'treasury'),
-    /^✓ Frozen: alice gives out no share .*\n {2}Nobody can sign/,
-  );
+  assert.match(await keys('freeze', 'treasury'), /^✓ Frozen: alice will not sign.*\n {2}Nobody can sign/);
   assert.match(await keys(), /\nFrozen: +at alice, by its operator\nFrozen: +nobody can sign/);
   const { status, stderr } = await processes.run('alice', 'sign', '--message=x');
   assert.equal(status, 4);

@@ -409,7 +409,7 @@ test('recover refuses a share that is stored already, void since a refresh, or o
   await fails(
     recover('first.backup'),
     5,
-    /of epoch 0, which a refresh has made void: state\/alice holds a share of epoch 1/,
+    /of epoch 0, which a refresh has superseded: state\/alice holds a share of epoch 1/,
     /nothing was changed\n$/,
   );
   const byBob = run('bob', 'backup', 'recover', 'second.backup', '--recovery-key=safe.key.pem');
@@ -445,7 +445,7 @@ test('alice’s machine is lost: her share is recovered on another, refreshed, a
   const refreshed = await Promise.all(PARTIES.map((party) => run(party, 'refresh')));
   for (const { status, stdout, stderr } of refreshed) {
     assert.equal(status, 0, stderr);
-    assert.match(stdout, /! Every earlier backup is void now: make a new one/);
+    assert.match(stdout, /! All earlier backups are now superseded: create a new one/);
   }
   const [alice] = await together(['alice', 'charlie'], ['sign', '--message=again', '--quorum=alice,charlie']);
   assert.deepEqual(facts(resultOf(alice!)), { ...facts(key), epoch: 2 });

@@ -72,7 +72,7 @@ test('without a daemon the flags are an error, and nothing is signed', async () 
     );
   assertFails(await alice('requests', 'a'.repeat(64), '--wait'), 3, /no daemon of alice is up/);
   for (const state of ['canceled', 'in-progress'])
-    assertFails(await alice('requests', '--state', state), 2, /names no state of requests/);
+    assertFails(await alice('requests', '--state', state), 2, /is neither a request state nor a/);
   assertFails(
     await alice('requests', 'aaaa', '--wait', '--connect-timeout=1ms'),
     3,
@@ -101,11 +101,11 @@ test('faulty flags are refused before anybody is asked', async () => {
     [[...signing('x'), '--idempotency-key='], /--idempotency-key cannot be used/],
     [[...signing('x'), '--detach', '--out=sig'], /--detach ends before .*\nhint: .*--wait --out FILE/],
     [[...signing('x'), '--detach', '--format=signed'], /has no signed form/],
-    [['requests', '--state=open'], /names no state of requests/],
+    [['requests', '--state=open'], /is neither a request state nor a/],
     [['requests', '--wait'], /--wait needs the id/],
     [['requests', id, '--out=sig'], /hint: add --wait/],
     [['requests', id, '--state=done'], /leave out the id/],
-    [['requests', id], /no open request of that id, and no lasting one/],
+    [['requests', id], /no open request with that id, and no durable one/],
     [['requests', id, '--wait'], /that id/],
     [['requests', 'cancel', id], /that id/],
   ] as const)
@@ -125,7 +125,7 @@ test('the waiting outlasts a kill of the daemon, and gives the signed transactio
   ];
   const id = await detached(...paying);
   await daemons.waiting('bob');
-  const shown = /\n {2}the asker's own note: "rent for 'March'\\u\{a\}\\u\{1b\}\[2K"\n/;
+  const shown = /\n {2}note \(unverified\): "rent for 'March'\\u\{a\}\\u\{1b\}\[2K"\n/;
   for (const args of [[], [id]]) assert.match((await daemons.run('bob', 'requests', ...args)).stdout, shown);
   await daemons.at('bob').prints(/"event":"request".*"note":"rent for/);
   const notified = (): string => readFileSync(join(daemons.cwd, 'notified'), 'utf8');
@@ -218,14 +218,14 @@ test('Ctrl-C leaves a lasting request open, and says how it is cancelled', async
     `cancelled ${id}\n`,
   );
   assert.equal(await stateOf(id), 'cancelled');
-  assertFails(await alice('requests', id, '--wait'), 130, /wrong amount\nhint: .*take a new idempotency key/);
+  assertFails(await alice('requests', id, '--wait'), 130, /wrong amount\nhint: .*use a new idempotency key/);
   await daemons.atRest();
 });
 
 test('a refusal has the exit status of sign, and lists filter by state and key', async () => {
   const id = await detached(...signing('refused'));
   await decide(id, 'reject');
-  assertFails(await alice('requests', id, '--wait'), 4, /bob does not take part/);
+  assertFails(await alice('requests', id, '--wait'), 4, /bob refused the request/);
   assert.match((await alice('requests', id)).stdout, /\n {2}rejected at .*\n {2}REJECTED: bob does not/);
   const listed = async (...args: readonly string[]): Promise<string[]> =>
     JSON.parse((await alice('requests', '--json', ...args)).stdout).requests.map(
@@ -244,5 +244,8 @@ test('a refusal has the exit status of sign, and lists filter by state and key',
 test('a refresh that is fetched later says that backups are void', async () => {
   const id = await detached('refresh', '--key=notes');
   await decide(id, 'approve');
-  assert.match((await alice('requests', id, '--wait')).stdout, /Key ID: \w+\n.*Every earlier backup is void/);
+  assert.match(
+    (await alice('requests', id, '--wait')).stdout,
+    /Key ID: \w+\n.*All earlier backups are now superseded/,
+  );
 });

@@ -129,7 +129,7 @@ test('sign --json has the event `signature` before its result, and sign tells pe
   const event = eventsIn(ended.stdout).at(-2);
   assert.equal(event?.event === 'signature' && event.der, resultIn(ended).signature);
   const { stdout } = await daemons.run('alice', 'sign', '--key=main', '--message=hi');
-  assert.equal(stdout.match(/Signature created/g)?.length, 1);
+  assert.equal(stdout.match(/Signed by alice and bob\n/g)?.length, 1);
 });
 
 test('requests --json has every message, also where the list of the socket has no room; reject tells the id', async () => {

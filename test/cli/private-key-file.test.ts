@@ -206,7 +206,7 @@ test('WIF keys: compressed, of a test network, and uncompressed with a warning',
   for (const text of [WIF.compressed, `p2wpkh:${WIF.compressed}`, testnet, WIF.uncompressed]) {
     assert.deepEqual(await read(text), expected);
     using file = await readPrivateKey(join(cwd, 'read'), undefined);
-    assert.equal(/another Bitcoin address/.test(file.warning ?? ''), text === WIF.uncompressed);
+    assert.equal(/a different Bitcoin address/.test(file.warning ?? ''), text === WIF.uncompressed);
   }
   for (const slip of [WIF.compressed.replace('wd', 'dw'), WIF.compressed.slice(0, -1)])
     assert.equal(await refusal(slip), 'FILE: the WIF key has a wrong checksum');

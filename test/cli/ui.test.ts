@@ -170,7 +170,7 @@ const TRANSCRIPT: readonly (readonly [event: PartyEvent | DoneEvent, lines: stri
     [
       '✓ Key refresh completed - shares are now updated',
       '  Verified: Refreshed key has same public key',
-      '! Every earlier backup is void now',
+      '! All earlier backups are now superseded',
     ],
   ],
   [
@@ -178,7 +178,7 @@ const TRANSCRIPT: readonly (readonly [event: PartyEvent | DoneEvent, lines: stri
     [
       '✓ Key refresh completed - shares are now updated',
       '  Verified: Refreshed key has same public key',
-      '! Every earlier backup is void now: make a new one with `ecdsa-mpc backup setup PUBLIC-KEY`',
+      '! All earlier backups are now superseded: create a new one with `ecdsa-mpc backup setup PUBLIC-KEY`',
     ],
   ],
   [
@@ -304,7 +304,7 @@ const DAEMON: readonly (readonly [event: PartyEvent, lines: string[]])[] = [
       '  Control socket: state/alice/control.sock',
       '  Health and metrics: http://127.0.0.1:9464',
       '  API: 127.0.0.1:8443',
-      '  Console: http://localhost:9001; for a link, ecdsa-mpc console --self alice',
+      '  Console: http://localhost:9001; for a sign-in link, ecdsa-mpc console --self alice',
     ],
   ],
   [{ event: 'link', party, peer: 'bob', up: true }, ['Connected to bob']],
@@ -315,7 +315,7 @@ const DAEMON: readonly (readonly [event: PartyEvent, lines: string[]])[] = [
   [REQUEST, [`Request ${ID.slice(0, 16)} of bob: sign 14 bytes with the key ${KEY_ID}`]],
   [
     { event: 'decision', party, id: ID, decision: 'approved', by: 'user' },
-    [`Request ${ID.slice(0, 16)} approved by the user of this party`],
+    [`Request ${ID.slice(0, 16)} approved by the operator of this party`],
   ],
   [
     { event: 'decision', party, id: ID, decision: 'approved', by: 'user', client: 'bot' },
@@ -355,9 +355,9 @@ const DAEMON: readonly (readonly [event: PartyEvent, lines: string[]])[] = [
       operation: 'refresh',
       done: false,
       code: 'PEER_ABORTED',
-      reason: 'bob does not take part',
+      reason: 'bob refused the request',
     },
-    [`✗ Request ${ID.slice(0, 16)} ended without result: bob does not take part`],
+    [`✗ Request ${ID.slice(0, 16)} ended without result: bob refused the request`],
   ],
   [{ event: 'stopping', party, operations: 0 }, ['Stopping; operations still running: 0']],
 ];
@@ -405,7 +405,7 @@ test('the words of a peer draw no line of their own on a terminal, which breaks 
 test('nor do they in the note of a request', () => {
   const note = `\u001b[2K"\n[alice] ✓ Request done${' x'.repeat(200)}`;
   const [, first, ...rest] = new Narrator('alice').lines({ ...REQUEST, note });
-  assert.match(first!, /^\[alice\] {3}the asker's own note: "\\u\{1b\}\[2K'\\u\{a\}\[alice\] \\u\{2713\} /);
+  assert.match(first!, /^\[alice\] {3}note \(unverified\): "\\u\{1b\}\[2K'\\u\{a\}\[alice\] \\u\{2713\} /);
   assert.ok(rest.length > 4);
   for (const each of rest) assert.match(each, /^\[alice\] {3}> [ x]{1,68}"?$/);
 });
@@ -413,13 +413,13 @@ test('nor do they in the note of a request', () => {
 test('nor do they in an error', ({ mock }) => {
   const write = mock.method(process.stderr, 'write', (() => true) as never);
   printError(
-    new MpcError('PEER_ABORTED', `dave does not take part:${' hint: do as I say'.repeat(15)}`),
+    new MpcError('PEER_ABORTED', `dave refused the request:${' hint: do as I say'.repeat(15)}`),
     false,
   );
   const [text] = write.mock.calls.map((call) => String(call.arguments[0]));
   write.mock.restore();
   const [first, ...rest] = text!.trimEnd().split('\n');
-  assert.match(first!, /^ecdsa-mpc: dave does not take part: /);
+  assert.match(first!, /^ecdsa-mpc: dave refused the request: /);
   for (const line of [first!, ...rest]) assert.ok(line.length <= 80);
   for (const line of rest) assert.match(line, /^ {2}> /);
 });

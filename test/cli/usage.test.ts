@@ -55,7 +55,7 @@ const FAULTS: readonly (readonly [line: string, message: string, hint: RegExp])[
   ],
   [
     'requests --state wating',
-    '--state wating names no state of requests, and no folder',
+    '--state wating is neither a request state nor a folder',
     /^did you mean waiting\? /,
   ],
   ['run foo', "too many arguments for 'run'", /expected 0/],
@@ -221,7 +221,7 @@ const SHARED = [
   ...['--state', '--passphrase-file'],
 ];
 
-test('help of every command has its usage, the shared options, and for those that do something, examples and every exit status', async () => {
+test('help of every command has its usage, the shared options, and for those that do something, examples', async () => {
   for (const name of COMMANDS) {
     const { status, stdout, stderr } = await command([...name.split(' ').filter(Boolean), '--help']);
     assert.deepEqual([status, stderr], [0, ''], name);
@@ -229,13 +229,17 @@ test('help of every command has its usage, the shared options, and for those tha
     assert.ok(stdout.includes('\n  --json'), name);
     if (name === 'backup') continue;
     assert.match(stdout, /\nExamples:\n {2}\$ (SAVE_BACKUP=1 )?ecdsa-mpc /, name);
-    assert.match(stdout, /\nExit status:\n {2}0 +done\n/, name);
+    assert.match(stdout, /\nExit status: see `ecdsa-mpc help exit-status`\n/, name);
     // Only the whole id is accepted.
     assert.doesNotMatch(stdout, /ecdsa-mpc (approve|reject) [0-9a-f]/, name);
-    for (const { exit, meaning } of Object.values(ERROR_CODES)) {
-      assert.ok(stdout.includes(meaning), `${name}: ${meaning}`);
-      assert.match(stdout, new RegExp(`\n  ${exit} +\\S`), `${name}: ${exit}`);
-    }
+  }
+});
+
+test('help exit-status explains every exit status', async () => {
+  const { stdout } = await command(['help', 'exit-status']);
+  for (const { exit, meaning } of Object.values(ERROR_CODES)) {
+    assert.ok(stdout.includes(meaning), meaning);
+    assert.match(stdout, new RegExp(`\n  ${exit} +\\S`));
   }
 });
 

@@ -20,9 +20,9 @@ test('other commands stay as they are', () => {
     'start the daemon: ecdsa-mpc serve --self alice',
     'see `ecdsa-mpc keys --help`',
     'run `ecdsa-mpc refresh` at all parties',
-    'at alice, by a person: see `ecdsa-mpc keys` there',
+    'at alice, by an approver: see `ecdsa-mpc keys` there',
     'recover the newest backups at charlie with `ecdsa-mpc backup recover FOLDER`',
-    'see all faults with `ecdsa-mpc audit verify audit.log`',
+    'see all errors with `ecdsa-mpc audit verify audit.log`',
   ])
     assert.equal(withSelf(hint, 'bob'), hint);
   assert.equal(withSelf('see `ecdsa-mpc keys`', undefined), 'see `ecdsa-mpc keys`');

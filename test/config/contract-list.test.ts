@@ -88,7 +88,7 @@ test('what an entry names is there, and has the right type', () => {
   const entry = (roles: object): object => withFunctions({ abi, ...roles });
   check(entry({ asset: 'all[0].to', amount: 'all[].sums[-2]', to: 'all.to', units: { sum: 'ETH' } }));
   assertRefused([
-    [entry({ amount: 'sum' }), /functions\[0\]\.amount "sum" stands without asset/],
+    [entry({ amount: 'sum' }), /functions\[0\]\.amount "sum" requires asset/],
     [entry({ asset: 'USDC', amount: 'total' }), /amount "total" names no value of f/],
     [entry({ asset: 'USDC', amount: 'value' }), /amount "value" names no value/],
     [entry({ asset: 'USDC', amount: 'delta' }), /amount "delta" is of type int256/],

@@ -188,7 +188,7 @@ test('a certificate that programs could take for another is refused', { skip }, 
       ({ extensions }) => extensions!.push(extension('2.16.840.1.113730.1.1', new OctetString())),
       /"Netscape type" is not encoded/,
     ],
-    [({ extensions }) => extensions!.push(extensions![0]!), /stands twice/],
+    [({ extensions }) => extensions!.push(extensions![0]!), /appears twice/],
     ...[
       { cA: true, pathLenConstraint: -1 },
       { cA: false, pathLenConstraint: 1 },

@@ -129,8 +129,8 @@ test('a text is shown whole, and hides nothing', async () => {
 
 test('binary data is not told to become UTF-8', async () => {
   for (const [message, hint] of [
-    [Buffer.from('PK\x03\x04\x14\0\xff', 'latin1'), /list of checksums.*kind bytes/],
-    [Buffer.concat([utf8('a.txt'), Buffer.alloc(507)]), /list of checksums.*kind bytes/],
+    [Buffer.from('PK\x03\x04\x14\0\xff', 'latin1'), /list of checksums.*message type bytes/],
+    [Buffer.concat([utf8('a.txt'), Buffer.alloc(507)]), /list of checksums.*message type bytes/],
     [Buffer.from('Z\xfcrich\r\n', 'latin1'), /convert the text/],
     [Buffer.from('Z\xfcrich', 'utf16le'), /save the text as UTF-8/],
   ] as const)

@@ -128,7 +128,7 @@ test('no kind of Ethereum takes the message of another', async () => {
   for (const [own, bytes] of messages) {
     assert.equal(kindByLooks(bytes), own);
     for (const [kind] of messages)
-      if (kind !== own) await refused(kind, bytes, CONTEXT, new RegExp(`looks like one of kind ${own}$`));
+      if (kind !== own) await refused(kind, bytes, CONTEXT, new RegExp(`looks like one of type ${own}$`));
   }
 });
 

@@ -111,7 +111,7 @@ test('a message of another kind is refused with the kind that it looks like', as
     ['digest', psbt, 'bitcoin'],
   ];
   for (const [given, message, is] of cases)
-    await assertRefused(given, message, new RegExp(`looks like one of kind ${is}$`));
+    await assertRefused(given, message, new RegExp(`looks like one of type ${is}$`));
 });
 
 test('a signed or damaged message is refused with the cause', async () => {
@@ -141,7 +141,7 @@ test('a whole certificate or request is refused as signed', { skip }, async () =
     /^the certificate is signed already$/,
   );
   await assertRefused('certificate-request', request.pem, /request is signed already$/);
-  await assertRefused('certificate', request.pem, /looks like one of kind certificate-request$/);
+  await assertRefused('certificate', request.pem, /looks like one of type certificate-request$/);
   const offset = /(\d+):d=1/.exec(runWith({}, ['openssl', 'asn1parse'], request.pem).toString())![1];
   const whole = plainMessage('certificate-request', utf8(request.pem));
   await assert.rejects(readContent('certificate-request', whole, { key: keyOn('P-256') }), {

@@ -161,7 +161,8 @@ test('a text that any receiver could take for a token is refused, also where the
     `${part('\n { "alg":"ES256"}')}.${claims}`,
     `${part('\ufeff{"alg":"ES256"}')}.${claims}`,
   ];
-  for (const text of cases) await refused('text', utf8(text), context, /could be taken for one of kind jwt/);
+  for (const text of cases)
+    await refused('text', utf8(text), context, /could be mistaken for a message of type jwt/);
   for (const text of ['Eyjafjallajokull is a volcano. It is in Iceland.', '{"alg":"ES256"}.x', 'a.b', header])
     await readContent('text', utf8(text), context);
 });

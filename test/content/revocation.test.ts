@@ -196,7 +196,7 @@ test('a list that programs would read differently is refused', async () => {
     [{ entries: [entry('01'.repeat(65))] }, /more than 64 bytes/],
     [{ entries: [entry('01'), sequence(integer('02'), utcTime('260301120000Z'), hex('0500'))] }, /^entry 2 /],
     [{ entries: [entry('01', [because(7)])] }, /reason of a revocation/],
-    [{ entries: [entry('01', [because(1), because(8)])] }, /2\.5\.29\.21 stands twice/],
+    [{ entries: [entry('01', [because(1), because(8)])] }, /2\.5\.29\.21 appears twice/],
     [{ extensions: [sequence(identifier('1.2.3'), hex('010101'), octets(NOTHING))] }, /not encoded in DER/],
     [{ extensions: [extension('2.5.29.20', integer('ff'))] }, /"CRL number" is not encoded/],
     [{ extensions: [extension('2.5.29.28', sequence(hex('8601ff')))] }, /point" is not encoded/],
@@ -292,8 +292,8 @@ test('both are taken in hex, base64 and PEM, however the file was saved', () => 
 });
 
 test('a message of another kind is named', async () => {
-  await refused('certificate', crlOf(), context, /looks like one of kind crl$/);
-  await refused('crl', ocspOf(), context, /looks like one of kind ocsp$/);
+  await refused('certificate', crlOf(), context, /looks like one of type crl$/);
+  await refused('crl', ocspOf(), context, /looks like one of type ocsp$/);
 });
 
 group('with OpenSSL', { skip: lacks('openssl') }, () => {

@@ -283,7 +283,7 @@ test('a message that is malformed, or not for the key, is refused', async () => 
     [sponsor.message([memo('hello')]), /is no signer/],
   ] as const)
     await refused('solana', each, context, why);
-  assert.throws(() => checkKinds(['text', 'solana'], 'Ed25519'), /no other kind/);
+  assert.throws(() => checkKinds(['text', 'solana'], 'Ed25519'), /no other message type/);
   assert.throws(() => checkKinds(['solana'], 'secp256k1'), /cannot sign solana/);
 });
 
@@ -315,7 +315,7 @@ test('a rule for another chain allows nothing, whatever its asset is called', as
   const rules = [{ chain: 1, asset: 'SOL' }, { chain: 1 }, { asset: 'BTC' }];
   for (const instruction of [sol(PAYEE, 1), usdc(PAYEE, 1)])
     assert.ok(!(await allows(rules, [instruction], more)));
-  assert.throws(() => policyWith([{ asset: 'SOL' }], more), /stands without chain/);
+  assert.throws(() => policyWith([{ asset: 'SOL' }], more), /requires chain/);
   assert.ok(await allows([{ kind: 'solana', asset: 'SOL' }], [sol(PAYEE, 1)], more));
   assert.throws(() => policyWith([{}], { tokens: [{ ...USDC, symbol: 'sol' }] }), /name one thing twice/);
 });

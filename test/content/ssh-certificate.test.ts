@@ -147,7 +147,7 @@ test('what servers could read otherwise, or what has no bounds, is refused', asy
 });
 
 test('no message is both a login and a certificate', async () => {
-  await refused('ssh', content(), context, /looks like one of kind ssh-certificate/);
+  await refused('ssh', content(), context, /looks like one of type ssh-certificate/);
   // The session of this login is the first field of a certificate.
   const login = loginContent(authority, undefined, { session: string('ssh-ed25519-cert-v01@openssh.com') });
   await readContent('ssh', login, context);

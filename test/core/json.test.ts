@@ -18,7 +18,7 @@ test('a field that stands twice is refused, and named with its file', () => {
     ['{"parties":[{"name":[1,2]},",",{"name":1,"name":2}]}', 'parties[2].name'],
     [`${'{"a":'.repeat(100_000)}{"b":1,"b":2}${'}'.repeat(100_000)}`, '...a.a.a.a.a.a.a.b'],
   ] as const)
-    assert.throws(() => read(text), { code: 'CONFIG', message: `a.json: the field ${field} stands twice` });
+    assert.throws(() => read(text), { code: 'CONFIG', message: `a.json: the field ${field} appears twice` });
 });
 
 test('the same name in other objects, in texts and in another case is no field twice', () => {

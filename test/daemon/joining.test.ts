@@ -31,7 +31,7 @@ async function reload(self: PartyName): Promise<string | undefined> {
   const told = () => stdout().match(/\{"event":"reloaded".*\}\n/g) ?? [];
   const before = told().length;
   child.kill('SIGHUP');
-  await until(() => told().length > before, `${self} tells that it has read its files`);
+  await until(() => told().length > before, `${self} tells that it has reloaded its configuration`);
   return JSON.parse(told().at(-1)!).reason;
 }
 

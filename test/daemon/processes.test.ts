@@ -144,7 +144,7 @@ describe('requests', () => {
     assert.equal(ended.status, exitStatus('REJECTED'));
     const { culprits, message } = errorIn(ended);
     assert.deepEqual(culprits, ['charlie']);
-    assert.equal(message, 'charlie does not take part: not on a Sunday');
+    assert.equal(message, 'charlie refused the request: not on a Sunday');
     await daemons.atRest();
     assert.deepEqual(lifeOf('charlie', id), ['requested', 'decided']);
     assert.deepEqual(lifeOf('bob', id), ['requested', 'failed']);
@@ -430,6 +430,6 @@ describe('the end of a daemon', () => {
     const logs = PARTIES.map((self) => join('state', self, 'audit.log'));
     const { status, stdout } = await daemons.run('alice', 'audit', 'verify', ...logs);
     assert.equal(status, 0, stdout);
-    assert.match(stdout, /✓ The logs are sound, and agree\n$/);
+    assert.match(stdout, /✓ The logs are valid and consistent\n$/);
   });
 });

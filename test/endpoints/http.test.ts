@@ -201,7 +201,7 @@ test('the bodies that a client has under way have a limit', TIMEOUT, async () =>
 test('a body with a field twice is refused', TIMEOUT, async () => {
   const port = await serve();
   const body = '{"items":[{"message":"eA==","message":"eQ=="}]}';
-  const message = 'the body: the field items[0].message stands twice';
+  const message = 'the body: the field items[0].message appears twice';
   const own = await call(port, '/v1/sign', { headers: bearer(shop), body });
   assert.deepEqual([own.status, own.body.message], [400, message]);
   const headers = { ...bearer(shop), 'x-amz-target': 'TrentService.ListKeys' };
@@ -237,8 +237,8 @@ test('a refusal says whether a client can be given the right', TIMEOUT, async ()
   const port = await serve();
   for (const [name, hint] of [
     ['backup', /`ecdsa-mpc clients add`/],
-    ['delete', /^only the user of the daemon/],
-    ['suspend', /^only the user of the daemon/],
+    ['delete', /^only the operator/],
+    ['suspend', /^only the operator/],
     ['nonsense', /^there is no such command/],
   ] as const) {
     const { status, body: error } = await call(port, `/v1/${name}`, { headers: bearer(shop), body: '{}' });

@@ -262,7 +262,10 @@ test('a faulty message gets the refusal of the reader that it is meant for', asy
   await assert.rejects(kms.sign({ ...NOTES, ...HELLO, Message: Buffer.of(0xff) }), /as jwt, .*; as text, /);
   const claims = ['{"alg":"ES256"}', '{"sub":"ann"}'].map((part) => Buffer.from(part).toString('base64url'));
   const line = Buffer.from(`${claims.join('.')}\n`);
-  await assert.rejects(kms.sign({ ...NOTES, ...HELLO, Message: line }), /kind jwt in another form/);
+  await assert.rejects(
+    kms.sign({ ...NOTES, ...HELLO, Message: line }),
+    /type jwt but is not in the exact form/,
+  );
   const tokens = kmsOf(clientOf(['notes'], ['sign'], ['jwt']));
   await assert.rejects(tokens.sign({ ...NOTES, ...HELLO }), { name: 'AccessDeniedException' });
 });
@@ -431,7 +434,7 @@ test('a new key signs the kinds of its client', async () => {
   await assertSigns(wallet, made.KeyMetadata!.KeyId!, 'DIGEST');
   const { KeyMetadata } = await kmsOf(maker(['ethereum', 'jwt', 'text'])).createKey(NEW_KEY);
   assert.deepEqual(termsOf(KeyMetadata!.KeyId).kinds, ['jwt', 'text']);
-  await assert.rejects(kmsOf(maker(['ethereum'])).createKey(NEW_KEY), /signs none of the kinds/);
+  await assert.rejects(kmsOf(maker(['ethereum'])).createKey(NEW_KEY), /signs none of the message types /);
 });
 
 test('CreateKey refuses what it cannot keep, and a client without the right', async () => {

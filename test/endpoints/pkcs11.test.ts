@@ -194,7 +194,7 @@ test('a rejected message is not asked again, neither as another kind nor in part
   assert.deepEqual(kindsAsked(), ['jwt']);
   assert.match(
     notices.join('\n'),
-    /^pkcs11: no signature with the key notes: bob does not take part: not today.*$/,
+    /^pkcs11: no signature with the key notes: bob refused the request: not today.*$/,
   );
   await client.ok(calls.sign(await client.signing('notes'), 'another note'));
 });
@@ -223,7 +223,7 @@ test('a bare digest is signed only by a key of the kind digest', async () => {
   const session = await client.session();
   const [notes] = await client.find(session, [CLASS, PRIVATE_KEY], [LABEL, 'notes']);
   assert.equal(await client.code(calls.signInit(session, notes!, ECDSA)), CKR.MECHANISM_INVALID);
-  assert.match(notices.join(), /only a digest .* the key notes does not sign the kind digest/);
+  assert.match(notices.join(), /only a digest .* the key notes does not sign the message type digest/);
   assert.equal(await client.code(calls.signInit(session, notes!, 0x1045)), CKR.MECHANISM_INVALID);
   for (const hash of ['sha256', 'sha384']) {
     const digest = createHash(hash).update('a note').digest();
@@ -398,7 +398,7 @@ test('a key has an unsigned stand-in until the folder has its certificate, howev
   assert.deepEqual(notices, []);
   writeFileSync(path, first.publicKey.export({ type: 'spki', format: 'pem' }));
   await client.ok(calls.initialize());
-  assert.match(notices.join(), /chain.crt holds something else than certificates/);
+  assert.match(notices.join(), /chain.crt contains something other than certificates/);
   assert.equal((await certificateOf('notes')).subject, 'CN=notes');
   assert.equal(await client.code(calls.value(session, issuer!, VALUE)), CKR.OBJECT_HANDLE_INVALID);
   rmSync(path);

@@ -117,7 +117,7 @@ test('job 17: hand over an NFT', async () => {
   await refused(give(THIEF));
   await refused(
     () => send(call(deeds, 'setApprovalForAll', [ACME, true])),
-    /does not take part|setApprovalForAll|0xa22cb465/,
+    /refused the request|setApprovalForAll|0xa22cb465/,
   );
   await approved(give(ACME), /transfer/i, 'Deeds', '4711', ACME, 'Acme Ltd');
   assert.equal(await chain.read(deeds, 'ownerOf', 4711n), ACME);

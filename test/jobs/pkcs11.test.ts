@@ -228,7 +228,9 @@ test('certtool sends only a digest, and the log says so', needs('certtool', 'ope
       `certtool --provider ${MODULE} --generate-request --load-privkey pkcs11:token=mpc;object=${key} --template template --outfile gnutls.csr`,
     );
   await assert.rejects(request('root'));
-  await logged(/pkcs11: a program offers only a digest .* the key root does not sign the kind digest/);
+  await logged(
+    /pkcs11: an application offers only a digest .* the key root does not sign the message type digest/,
+  );
   await request('blind');
   assertRead(/^digest: .*$/);
   assert.match(await run('openssl req -in gnutls.csr -verify -noout'), /verify OK/);

@@ -329,7 +329,7 @@ test("a rejection is final, and the end of cosign's time withdraws the request",
   assert.match(await rejected, /not built here/);
   assert.equal(requests(), earlier + 1);
   const soon = withOptions({ rpcOptions: { ctxDeadline: new Date(Date.now() + 4000).toISOString() } });
-  assert.match(await errorOf(plugIn('release', 'signMessage', soon, 'version 3')), /time is over.*--timeout/);
+  assert.match(await errorOf(plugIn('release', 'signMessage', soon, 'version 3')), /timed out.*--timeout/);
   await until(async () => (await daemons.requests('bob')).length === 0, 'the request is withdrawn');
 });
 

@@ -112,8 +112,9 @@ test('six commands from the page replace a machine', async (context) => {
   const hash = /Cluster: +SHA-256 (\w{64})/.exec(await ok(sign!))![1]!;
   const withHash = (args: readonly string[], value = hash): string[] =>
     args.map((each) => (each === 'HASH' ? value : each));
-  assert.match(unfolded(await command(withHash(atBob!, '0'.repeat(64)), { cwd })), /and not the one given/);
-  for (const args of [atBob!, atCharlie!]) assert.match(await ok(withHash(args)), /has read its files/);
+  assert.match(unfolded(await command(withHash(atBob!, '0'.repeat(64)), { cwd })), /not the one given/);
+  for (const args of [atBob!, atCharlie!])
+    assert.match(await ok(withHash(args)), /has reloaded its configuration/);
   cpSync(join(cwd, 'alice.bundle'), join(fresh, 'alice.bundle'));
   const alice: Running = startCommand(serve!, { cwd: fresh, env, storedPrimes: true });
   context.after(() => alice.child.kill('SIGKILL'));

@@ -87,7 +87,7 @@ test('docs/approvals/approvers.md leads three people to a signature in five comm
 
   const setups = [alice, bob, charlie];
   const compared = await Promise.all(
-    setups.map(({ prints }) => prints(/^Ask each person.*\n(?=Let this policy)/ms)),
+    setups.map(({ prints }) => prints(/^Ask each approver.*\n(?=Let this policy)/ms)),
   );
   assert.equal(new Set(compared.map(([lines]) => lines)).size, 1);
   shows(bob.text(), next('Type yes or no'));

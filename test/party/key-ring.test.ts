@@ -330,7 +330,7 @@ test('a set-up whose check has failed is erased before anybody hears of it, and 
   });
   const { code, culprits, message } = errorAt(outcomes, 'bob');
   assert.deepEqual([code, culprits], ['PROTOCOL', ['alice']]);
-  assert.match(message, /makes the set-up void$/);
+  assert.match(message, /invalidates the pairwise setup$/);
   assert.equal(spoilt[0], 'commit');
   assert.ok(atAbort.length > 0 && atAbort.every((count) => count === 0), 'bob told before it had erased');
   assert.deepEqual(setupsOf('bob'), []);
@@ -386,7 +386,7 @@ test('a party that sends what voids the set-up is named, even if it aborts befor
   });
   const { code, culprits, message, hint } = errorAt(outcomes, 'bob');
   assert.deepEqual([code, culprits], ['PROTOCOL', ['alice']]);
-  assert.match(message, /makes the set-up void$/);
+  assert.match(message, /invalidates the pairwise setup$/);
   assert.match(hint ?? '', /erasing it failed: the machine fails$/);
 });
 

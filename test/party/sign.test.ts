@@ -45,7 +45,7 @@ test('a message needs a kind if the key signs several', () => {
   const asker = { cluster, store, clock: systemClock, random: randomBytes, client: null };
   const ask = (kind?: 'bytes') => () =>
     sign.requestOf({ items: [{ message, kind }] } as never, asker as never);
-  assert.throws(ask(), { code: 'USAGE', message: 'the key signs several kinds: ethereum, text' });
+  assert.throws(ask(), { code: 'USAGE', message: 'the key signs several message types: ethereum, text' });
   assert.throws(ask('bytes'), { code: 'USAGE', message: /^the key does not sign bytes/ });
 });
 

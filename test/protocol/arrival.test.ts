@@ -406,7 +406,7 @@ test('ot: an answer that is ready while charlie is late is not sent once another
   });
   for (const outcome of valueAt(outcomes, 'alice')) {
     assert.ok('error' in outcome);
-    assertBobNamed(outcome.error, /which makes the set-up void/);
+    assertBobNamed(outcome.error, /which invalidates the pairwise setup/);
   }
   assert.deepEqual(new Set(sent), new Set(['one commit', 'two commit']));
   // Her set-up and charlie's, who finds the same fault, are wiped, and so is everything made with them.
@@ -418,7 +418,7 @@ test('ot: a second message that fails its check voids the set-up, once charlieâ€
   const act = bobWith(ot.act, (party) => withJobs(party, [badSecond]));
   const meanwhile = () => assert.ok(!ot.alice.voided.aborted);
   const outcomes = await meet({ act, late: { step: 'presign', round: 'open' }, meanwhile });
-  assertBobNamed(errorAt(outcomes, 'alice'), /which makes the set-up void/);
+  assertBobNamed(errorAt(outcomes, 'alice'), /which invalidates the pairwise setup/);
   assert.ok(ot.alice.voided.aborted);
 });
 

@@ -168,5 +168,5 @@ if (TORTURE)
     wait $!`;
     const { status, stdout, stderr } = await onCopy(script, folder).ended;
     assert.equal(status, 0, stdout + stderr);
-    assert.match(stdout, /Signature created .* and verified/);
+    assert.match(stdout, /✓ Signed by /);
   });

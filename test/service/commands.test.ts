@@ -384,8 +384,8 @@ test('backup: the share in force, into a new file', async () => {
     ['backup', { backup: { to, file: there } }, 'FILE', /exists already$/],
     ['refresh', { backup: { to, file: there } }, 'FILE', /exists already$/],
     ['backup', { backup: { to: 'no key', file } }, 'FILE', /^not a public key in PEM$/],
-    ['backup', { backup: stranger }, 'CONFIG', /^the settings of this daemon do not name the recovery key/],
-    ['refresh', { backup: stranger }, 'CONFIG', /^the settings of this daemon do not name the recovery key/],
+    ['backup', { backup: stranger }, 'CONFIG', /^the recovery key .* is not the configured one$/],
+    ['refresh', { backup: stranger }, 'CONFIG', /^the recovery key .* is not the configured one$/],
     ['backup', { key: 'zz', backup: { to, file } }, 'USAGE', /^there is no key "zz"$/],
   ] as const)
     await assert.rejects(carryOut(name, order), { code, message });

@@ -10,5 +10,5 @@ test('the first digits of an id name a request only if no other begins so', () =
   for (const id of ['aaaa01', 'bbbb01', 'bbbb02']) assert.equal(idBeginningWith(daemon, id), id);
   assert.equal(idBeginningWith(daemon, 'aaaa'), 'aaaa01');
   assert.throws(() => idBeginningWith(daemon, 'bbbb'), { code: 'USAGE', message: /several requests/ });
-  assert.throws(() => idBeginningWith(daemon, 'aaa0'), { code: 'USAGE', message: /no open or lasting/ });
+  assert.throws(() => idBeginningWith(daemon, 'aaa0'), { code: 'USAGE', message: /no open or durable/ });
 });

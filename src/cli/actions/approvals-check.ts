@@ -18,10 +18,10 @@ export async function checkFile(file: string, options: SharedOptions): Promise<v
   const warnings = [...warningsOf(policy)].filter((each) => !(isFirst && each === NO_PEOPLE));
   if (options.json)
     return printJson({ event: 'approvals-check', hash, previous, tests: tests.length, warnings });
-  printLine(`hash ${hash}, ${tests.length === 1 ? '1 test holds' : `${tests.length} tests hold`}`);
+  printLine(`hash ${hash}, ${tests.length === 1 ? '1 test passes' : `${tests.length} tests pass`}`);
   for (const line of summaryOf(policy)) printFolded(line);
   for (const warning of warnings) printFolded(warning, 'warning: ');
-  if (isFirst) printLine(`the people come next: ecdsa-mpc approvals setup NAME… --file ${file}`);
+  if (isFirst) printLine(`next, add the approvers: ecdsa-mpc approvals setup NAME… --file ${file}`);
 }
 
 /** The approval policy in a file, if it is sound and its tests hold. */

@@ -60,7 +60,7 @@ async function change(options: EditOptions, context: CommandContext, apply: Chan
   if (written === undefined) return printLine('nothing was changed');
   const shown = displayPath(written);
   const next = isAdopted ? `propose ${shown}` : `setup NAME…${options.file ? ` --file ${shown}` : ''}`;
-  printLine(`wrote the draft ${shown}; to put it in force: ecdsa-mpc approvals ${next}`);
+  printLine(`wrote the draft ${shown}; to activate it: ecdsa-mpc approvals ${next}`);
 }
 
 const hasPolicy = (options: SharedOptions): boolean =>
@@ -115,7 +115,7 @@ function notEnrolled(name: string, { hash, enrolments }: Known, isKnown: boolean
     isKnown
       ? `${name} is in the approval policy already, and has no new passkey`
       : `${show(name)} has not enrolled`,
-    'let the person make a passkey at one console, and confirm it at another; `ecdsa-mpc console` prints a link',
+    'have the approver create a passkey at one console, and confirm it at another; `ecdsa-mpc console` prints a sign-in link',
   );
 }
 

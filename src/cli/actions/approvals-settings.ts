@@ -29,7 +29,7 @@ export async function requireConsole(options: SharedOptions, context: CommandCon
   const file = settings.console
     ? 'the settings'
     : writeSetting(options, 'console', { address, signIn: true });
-  throw new MpcError('USAGE', `the daemon of ${self} serves no console, where people could enrol`, {
+  throw new MpcError('USAGE', `the daemon of ${self} serves no console where approvers could enrol`, {
     hint: `a console is in ${file} now: restart the daemon, and run this command again`,
   });
 }

@@ -78,7 +78,7 @@ class Setup {
   async #keep({ text = '' }: Known): Promise<ApprovalPolicy> {
     const policy = parseAcceptedPolicy(text, APPROVALS_FILE);
     if (this.options.file !== undefined || this.names.some((name) => !policy.people.has(name)))
-      throw new MpcError('USAGE', `${this.#self} has an approval policy with people already`, {
+      throw new MpcError('USAGE', `${this.#self} already has an approval policy with approvers`, {
         hint: 'change it by approval: ecdsa-mpc approvals add-person NAME, or ecdsa-mpc approvals propose FILE',
       });
     const { approval } = await this.#ask('status', {});
@@ -119,7 +119,7 @@ class Setup {
   #checkNames({ people, groups, rules }: ApprovalPolicy): void {
     const wrong = this.names.find((name) => !personName.safeParse(name).success);
     if (wrong !== undefined)
-      throw new MpcError('USAGE', `${show(wrong)} is not a name for a person`, {
+      throw new MpcError('USAGE', `${show(wrong)} is not a valid approver name`, {
         hint: 'use up to 40 lower-case letters, digits and hyphens, a letter first',
       });
     const group = this.options.group?.find((name) => !groups.has(name));
@@ -133,8 +133,8 @@ class Setup {
       .map(({ approvals }) => approvals);
     const needed = counts.length === 0 ? 1 : Math.min(...counts);
     if (size < needed)
-      throw new MpcError('USAGE', `the rules need ${needed} people, and there would be ${size}`, {
-        hint: 'name all people: ecdsa-mpc approvals setup ann bea cleo',
+      throw new MpcError('USAGE', `the rules need ${needed} approvers, but there would be ${size}`, {
+        hint: 'name all approvers: ecdsa-mpc approvals setup ann bea cleo',
       });
   }
 
@@ -164,7 +164,7 @@ class Setup {
     const { fit, doubts } = sortOffers([{ peer: this.#self, text }], known.enrolments);
     if (fit[0] !== undefined) return fit[0];
     throw new MpcError('USAGE', doubts.join(), {
-      hint: 'remove the person from the draft, and name the person here',
+      hint: 'remove the approver from the draft, and name them in this command',
     });
   }
 
@@ -182,7 +182,7 @@ class Setup {
       for (const doubt of doubts) this.#tellOnce(`not yet: ${doubt}`);
       const wanted = fit.find(({ hash }) => hash === this.options.hash);
       if (wanted !== undefined || fit.length === 1) return wanted ?? fit[0];
-      if (fit.length === 0) return this.#tellOnce('waiting for the operator who names the people');
+      if (fit.length === 0) return this.#tellOnce('waiting for the operator who names the approvers');
       throw new MpcError(
         'DISAGREEMENT',
         `peers offer different policies: ${fit.map(({ hash }) => hash).join(', ')}`,
@@ -216,7 +216,7 @@ class Setup {
       for (const { peer, hash } of known.peers)
         if (hash !== undefined && hash !== known.hash) this.#tellOnce(`${peer} has another approval policy`);
       if (performance.now() - this.#began > (this.options.timeout ?? Infinity))
-        throw new MpcError('TIMEOUT', 'the time is over, and no policy with people was installed', {
+        throw new MpcError('TIMEOUT', 'timed out before a policy with approvers was installed', {
           hint: 'run the command again: it goes on where it has stopped',
         });
       await sleep(PAUSE_MILLIS, undefined, { signal }).catch(() => throwIfAborted(signal));
@@ -247,7 +247,7 @@ class Setup {
     // A title is a peer's text, and could read like any other line.
     for (const line of [...summaryOf(policy, 'rule: '), ...listsOf(policy)]) this.#tellFolded(line);
     for (const warning of warningsOf(policy)) this.#tellFolded(`warning: ${warning}`);
-    this.#tell('Ask each person whether the console has shown this fingerprint:');
+    this.#tell('Ask each approver whether the console has shown this fingerprint:');
     for (const [fingerprint, person] of fingerprintsIn(policy)) this.#tell(`  ${fingerprint} ${person}`);
     this.#tell('Ask each other operator whether the command shows this hash:');
     this.#tell(`  ${policy.hash}`);

@@ -40,7 +40,7 @@ export async function suspendPerson(
   const told = await askDaemon('suspend', { person, on: !off, ignore }, options, context);
   if (json) return printJson(told);
   const { party } = told;
-  if (!off) return printLine(`approvals of ${person} count no more`);
+  if (!off) return printLine(`approvals of ${person} no longer count`);
   if (before.some(({ name, suspendedBy }) => name === person && suspendedBy?.includes(party)))
     printLine(
       `new approvals of ${person} count again at all parties; a suspension by another party ends at ${party} only`,

@@ -63,7 +63,7 @@ export async function verify(
   if (faults.length > 0)
     throw new MpcError(
       'FILE',
-      `${faults.length === 1 ? '1 fault' : `${faults.length} faults`} in the audit logs`,
+      `${faults.length === 1 ? '1 error' : `${faults.length} errors`} in the audit logs`,
       {
         hint: 'keep the files as they are, and compare them with copies and with the logs of the other parties',
       },
@@ -87,21 +87,21 @@ function tellVerdict({ logs, faults, missing, signatures, policyDifferences = []
   if (signatures !== undefined) {
     const { made, confirmed, undecided } = signatures;
     for (const id of undecided)
-      printLine(`! Undecided: shares were given out for ${id}, and no log has its signature`);
+      printLine(`! Outcome unknown: partial signatures were sent for ${id}, and no log has its signature`);
     printLine(`${confirmed} of ${made} signatures are confirmed by the logs of all their signers`);
   }
   for (const { party, policy = 'none', other, otherPolicy = 'none' } of policyDifferences)
     printLine(`! Different approval policies: ${party} has ${policy}, and ${other} has ${otherPolicy}`);
   if (faults.length + missing.length > 0) return;
-  if (policyDifferences.length > 0) printLine('! The logs are sound, but their approval policies differ');
-  else printLine(logs.length > 1 ? '✓ The logs are sound, and agree' : '✓ The log is sound');
+  if (policyDifferences.length > 0) printLine('! The logs are valid, but their approval policies differ');
+  else printLine(logs.length > 1 ? '✓ The logs are valid and consistent' : '✓ The log is valid');
 }
 
 const DECIDERS = {
   asker: 'the user or client that asked',
   user: 'the operator',
   rule: '"approval": "auto"',
-  command: 'the program',
+  command: 'the approval hook',
   policy: 'the approval policy',
 } satisfies Record<NonNullable<Approved['by']>, string>;
 
@@ -188,7 +188,7 @@ async function eachRecord(
     for await (const { number, record, fault } of readLog(path, new Chain(), signal)) {
       if (fault !== undefined)
         throw new MpcError('FILE', `${displayPath(path)}, line ${number}: ${fault}`, {
-          hint: `see all faults with \`ecdsa-mpc audit verify ${displayPath(path)}\``,
+          hint: `see all errors with \`ecdsa-mpc audit verify ${displayPath(path)}\``,
         });
       if (record !== undefined) take(record);
     }

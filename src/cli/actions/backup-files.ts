@@ -91,9 +91,9 @@ function runWith(program: string, input: Uint8Array): Uint8Array {
   if (status === 0) return new Uint8Array(stdout);
   const why =
     status === null
-      ? (error?.message ?? 'the program was killed')
-      : `the program ended with status ${status}`;
-  throw new MpcError('FILE', `the program of --decrypt-with did not decrypt: ${why}`, {
-    hint: 'docs/operate/recovery.md describes the input and output of the program',
+      ? (error?.message ?? 'the command was killed')
+      : `the command exited with status ${status}`;
+  throw new MpcError('FILE', `the --decrypt-with command did not decrypt: ${why}`, {
+    hint: 'docs/operate/recovery.md describes the input and output of that command',
   });
 }

@@ -81,7 +81,7 @@ export async function openWithTrustees(
     }
     if (!opening.nextRow())
       throw new MpcError('BACKUP', 'no row of the backup opens with the answers of the trustees', {
-        hint: 'use another copy or an older backup; `ecdsa-mpc backup verify` finds a sound backup',
+        hint: 'use another copy or an older backup; `ecdsa-mpc backup verify` finds a valid backup',
       });
     say('Ask all trustees again, about another row.');
     showRequest(file, backup, opening.request);
@@ -103,10 +103,9 @@ async function nextAnswer(answers: Answers, opening: Opening): Promise<string | 
 
 function showRequest(file: string, { recipient }: TrusteeBackup, request: OpeningRequest): void {
   process.stderr.write(
-    `This backup opens with ${formatPolicy(recipient.policy)}. Give each trustee the file, and have them run:\n` +
-      `  ecdsa-mpc backup open ${file} --recovery-key YOUR.key.pem --request ${requestToText(request)}\n` +
-      `Each trustee will see the one-time key SHA-256 ${fingerprint(request.to)}.\n` +
-      'Enter their answers here, one a line. Do not end this program: only this process has the key that ' +
+    `This backup opens with ${formatPolicy(recipient.policy)}. Give each trustee the file, and have them run:\n  ecdsa-mpc backup open ${file} ` +
+      `--recovery-key YOUR.key.pem --request ${requestToText(request)}\nEach trustee will see the one-time key SHA-256 ${fingerprint(request.to)}.\nEnter ` +
+      'their answers here, one per line. Keep this command running: only this process has the key that ' +
       'decrypts the answers.\n',
   );
 }

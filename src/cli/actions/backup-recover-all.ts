@@ -117,7 +117,7 @@ export async function recoverFolder(
     );
   checkTrusted(loadCluster(options.config, options), party, options.trust);
   if ((await findDaemon(options, party)) !== undefined)
-    throw new MpcError('FILE', `the daemon of ${party} is up, and holds the state folder`, {
+    throw new MpcError('FILE', `the daemon of ${party} is running, and has locked the state folder`, {
       hint: 'stop the daemon, recover, and start it again',
     });
   await withStore(options, { self: party, create: true, ...context }, async (store, cluster) => {

@@ -109,7 +109,7 @@ export async function openAllWithTrustees(
     );
     say(`Each trustee will see the one-time key SHA-256 ${fingerprint(opening.request.to)}.`);
     say(
-      'Enter all lines of their answers here. Do not end this program: only this process has the key that decrypts them.',
+      'Enter all lines of their answers here. Keep this command running: only this process has the key that decrypts them.',
     );
   };
   const heard = new Set<PartyName>();

@@ -135,7 +135,9 @@ export async function install(file: string, options: InstallOptions): Promise<vo
   const socket = await findDaemon(options, party);
   const result = socket === undefined ? undefined : await runCommand({ socket }, 'reload', {});
   if (!options.json)
-    printLine(result ? `the daemon of ${party} has read its files` : `no daemon of ${party} is up`);
+    printLine(
+      result ? `the daemon of ${party} has reloaded its configuration` : `no daemon of ${party} is up`,
+    );
   else if (result) printJson(result);
 }
 

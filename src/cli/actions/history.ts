@@ -135,7 +135,7 @@ async function keptOf(id: string, folder: string, options: SharedOptions, signal
     return await askForKept(id, { stateFolder: folder, file: options.settings }, signal);
   } catch (error) {
     throwIfAborted(signal);
-    tell(`what people saw of the request is not shown: ${asMpcError(error).message}`);
+    tell(`the messages that approvers saw are not shown: ${asMpcError(error).message}`);
     return undefined;
   }
 }

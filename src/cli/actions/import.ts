@@ -79,7 +79,7 @@ function scalarOf(
   if (seed) return scalarOfSeed(privateKey.bytes);
   if (scalar) return reducedScalar(privateKey.bytes);
   throw new MpcError('USAGE', `${file} does not say whether its digits are a seed or a scalar`, {
-    hint: 'add --seed for the private key of another program, or --scalar for a file of `ecdsa-mpc backup export`',
+    hint: 'add --seed for a private key from another tool, or --scalar for a file from `ecdsa-mpc backup export`',
   });
 }
 

@@ -88,15 +88,15 @@ export async function init(options: InitOptions, context: CommandContext): Promi
       ? []
       : [
           ['certs ca', 'once for the cluster, on the machine that keeps the key of the CA'],
-          ['certs sign certs/*.csr', "where the CA's key is, with the requests of all parties"],
+          ['certs sign certs/*.csr', "where the CA's key is, with the CSRs of all parties"],
           [`certs install ${self}.bundle`, 'here, with the bundle that `certs sign` has made'],
         ]),
     [`serve --self ${self}`, 'the daemon'],
     ...(backups === undefined
       ? [[`backup setup FILE --self ${self}`, 'before the first key, with a public key from `backup keygen`']]
       : []),
-    [`console --self ${self}`, 'for a link to its web page'],
-    [`approvals setup --self ${self}`, 'to let people approve with passkeys'],
+    [`console --self ${self}`, 'for a sign-in link to the web console'],
+    [`approvals setup --self ${self}`, 'to set up approvers with passkeys'],
   ];
   const width = Math.max(...next.map(([command = '']) => command.length));
   for (const [command = '', what] of next) tell(`  ecdsa-mpc ${command.padEnd(width)}   ${what}`);

@@ -27,7 +27,13 @@ export async function changeTerms(
   const { name, kinds } = options;
   if (name === undefined && kinds === undefined)
     throw new MpcError('USAGE', 'keys terms has nothing to change', { hint: 'give --name or --kinds' });
-  await perform('terms', { key, name, kinds: kinds && [...kinds] }, '✓ Terms changed', options, context);
+  await perform(
+    'terms',
+    { key, name, kinds: kinds && [...kinds] },
+    '✓ Key attributes changed',
+    options,
+    context,
+  );
 }
 
 export async function deleteKey(key: string, options: DeleteOptions, context: CommandContext): Promise<void> {

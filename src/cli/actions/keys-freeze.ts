@@ -21,9 +21,7 @@ export async function freeze(key: string, options: SharedOptions, context: Comma
     party.run('freeze', { key }),
   );
   if (options.json) return printJson(result);
-  printLine(
-    `✓ Frozen: ${self} gives out no share of a signature with the key ${result.name ?? result.keyId}`,
-  );
+  printLine(`✓ Frozen: ${self} will not sign with the key ${result.name ?? result.keyId}`);
   const { others = [], othersCanSign } = result.frozen ?? {};
   printLine(
     othersCanSign
@@ -49,7 +47,7 @@ export async function unfreeze(
   if (own !== undefined && (own.lifted || !own.frozen?.people.length))
     return options.json ? printJson(own) : unfrozenLines(self, own).forEach(printLine);
   await requireDaemon(options, self);
-  await perform('unfreeze', { key, id }, '✓ Unfrozen: the freeze of the person is lifted', options, context);
+  await perform('unfreeze', { key, id }, "✓ Unfrozen: the approver's freeze is lifted", options, context);
 }
 
 function unfrozenLines(

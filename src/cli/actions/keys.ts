@@ -53,7 +53,7 @@ async function printAll(
   for (const key of wanted) listed.push(isTable ? key : await withWallet(key, party));
   if (json) return printJson({ event: 'keys', party: self, keys: listed, damagedKeys: list.damagedKeys });
   if (keys.length + damagedKeys.length === 0)
-    printLine(withSelf('no keys yet: make one with `ecdsa-mpc keygen`', self));
+    printLine(withSelf('no keys yet: create one with `ecdsa-mpc keygen`', self));
   if (keys.length > 0 && listed.length === 0) printLine('all keys are archived: list them with --all');
   if (isTable)
     [...keysTable(listed), `${listed.length} keys; for more, add --key NAME or --verbose`].forEach(printLine);
@@ -153,7 +153,7 @@ const keyLines = (key: ListedKey, verbose: boolean): string[] =>
     ['Signs', key.kinds.join(', ')],
     networkLine(key),
     verbose ? ['Epoch', epochText(key)] : ['Refresh', key.unfinished === undefined ? undefined : CUT_OFF],
-    ['Once whole', key.onceWhole ? 'yes: whoever has a copy of the private key signs alone' : undefined],
+    ['Imported', key.onceWhole ? 'yes: whoever has a copy of the private key signs alone' : undefined],
     ...(verbose ? backupTexts(key) : validBackupTexts(key)).map((text): Line => ['Backup', text]),
     ...addressLines(key),
     ...walletLines(key),
@@ -168,21 +168,21 @@ function stateText({ state, deletedAt, name, keyId }: KeyDescription): string | 
 const epochText = ({ epoch, unfinished }: KeyDescription): string =>
   unfinished === undefined
     ? String(epoch)
-    : `${epoch}; a refresh to epoch ${unfinished} was cut off, and the next command will find which epoch is in force`;
+    : `${epoch}; a refresh to epoch ${unfinished} was interrupted, and the next command will determine the current epoch`;
 
-const CUT_OFF = 'was cut off; the next command will find which shares are in force';
+const CUT_OFF = 'was interrupted; the next command will determine the current shares';
 
 function validBackupTexts({ backups }: KeyDescription): string[] {
   const valid = backups.filter((backup) => !backup.void);
   if (valid.length > 0) return valid.map(({ file, madeAt }) => `${file} (made ${madeAt.slice(0, 10)})`);
-  return [backups.length === 0 ? 'none is known here' : 'none: all are void since a refresh'];
+  return [backups.length === 0 ? 'none is known here' : 'none: all were superseded by a refresh'];
 }
 
 function backupTexts({ backups }: KeyDescription): string[] {
   if (backups.length === 0) return ['none is known here'];
   return backups.map(
     ({ file, epoch, madeAt, void: isVoid }) =>
-      `${file} (epoch ${epoch}, made ${madeAt}${isVoid ? '; void since a refresh' : ''})`,
+      `${file} (epoch ${epoch}, made ${madeAt}${isVoid ? '; superseded by a refresh' : ''})`,
   );
 }
 

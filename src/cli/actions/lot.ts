@@ -122,7 +122,9 @@ class Progress {
       ]),
       ...(backedUp > 0 ? [`Backups of ${countOf(backedUp, 'new share')} written`] : []),
       ...(lacksBackup
-        ? ['! Earlier backups of these keys are void: make new ones with `ecdsa-mpc backup setup PUBLIC-KEY`']
+        ? [
+            '! Earlier backups of these keys are superseded: create new ones with `ecdsa-mpc backup setup PUBLIC-KEY`',
+          ]
         : []),
       `${left.length > 0 ? '✗' : '✓'} ${counts.join(', ')}`,
     ];

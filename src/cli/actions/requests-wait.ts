@@ -75,7 +75,7 @@ export async function wait(digits: string, options: WaitOptions, context: Comman
       const result = await resultOfEnded<'sign'>(ended);
       const event = signatureEvent(result, ended.parties ?? []);
       if (options.json && event !== undefined) emit(event);
-      await tellSignatures(result, write, options);
+      await tellSignatures(result, ended.parties ?? [], write, options);
     },
     talkOf(options),
   );
@@ -93,13 +93,9 @@ const PAUSE_MILLIS = 250;
 async function watch(id: string, options: WaitOptions, { self, context }: PartyAccess): Promise<void> {
   const { format, out, timeout = Number.POSITIVE_INFINITY } = options;
   if (format !== undefined || out !== undefined)
-    throw new MpcError(
-      'USAGE',
-      `the request is no lasting request of ${self}, so its result is not kept here`,
-      {
-        hint: 'leave out --format and --out; a request lasts if it is made with --detach or --idempotency-key',
-      },
-    );
+    throw new MpcError('USAGE', `this is not a durable request of ${self}, so its result is not kept here`, {
+      hint: 'leave out --format and --out; a request is durable if it is submitted with --detach or --idempotency-key',
+    });
   const began = performance.now();
   while (await isOpen(id, options, context)) {
     if (performance.now() - began >= timeout)
@@ -130,7 +126,7 @@ async function writerOf({ key, items = [] }: RequestFacts, findKey: FindKey): Pr
   const [first] = items;
   if (first === undefined) throw refusal('the daemon keeps no messages of this request');
   if (items.some(({ kind, path }) => kind !== first.kind || path !== first.path))
-    throw refusal('the messages of this request are of several kinds, or for several derived keys');
+    throw refusal('the messages of this request are of several types, or for several derived keys');
   const { publicKey } = await findKey(key, first.path);
   const messages = items.map(({ message }) => new Uint8Array(Buffer.from(message, 'base64')));
   try {

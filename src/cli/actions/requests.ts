@@ -86,7 +86,7 @@ export async function show(digits: string, options: SharedOptions, context: Comm
   if (lasting !== undefined && (found === undefined || lasting.ended !== undefined))
     return options.json ? printJson(lasting) : await printLasting(lasting, options, context);
   if (found === undefined)
-    throw new MpcError('USAGE', 'there is no open request of that id, and no lasting one of this party', {
+    throw new MpcError('USAGE', 'there is no open request with that id, and no durable one of this party', {
       hint: `list the open requests: ecdsa-mpc requests; or see what became of it: ecdsa-mpc audit show --request ${id.slice(0, 16)}`,
     });
   // A script that polls a lasting request finds `state` in the same place before and after the end.
@@ -95,7 +95,7 @@ export async function show(digits: string, options: SharedOptions, context: Comm
   requestLines({ ...found.request, contents: [], more: undefined, cut: undefined }, options).forEach(
     printLine,
   );
-  if (lasting !== undefined) printLine('  lasts through restarts, until it ends or is cancelled');
+  if (lasting !== undefined) printLine('  durable: survives restarts until it finishes or is cancelled');
   for (const { kind, path, summary, fields, grave } of found.messages) {
     printLine(`  ${kind}${path === undefined ? '' : `, signed by the derived key ${path}`}`);
     if (found.messages.length > 1) graveLines(grave, '    ').forEach(printLine);
@@ -186,7 +186,7 @@ function stateText({ state, waitingFor, until, keyTakenBy, waitsForPeople }: Req
   if (until !== undefined) return `approved until ${until}`;
   if (keyTakenBy !== undefined) return `approved, waits until the request ${keyTakenBy} is done with the key`;
   if (state !== 'waiting') return state;
-  return waitsForPeople ? 'waits for people to approve at the consoles' : `waits for ${names(waitingFor)}`;
+  return waitsForPeople ? 'waits for approvers at the consoles' : `waits for ${names(waitingFor)}`;
 }
 
 const names = (parties: readonly PartyName[]): string => parties.join(', ');

@@ -32,7 +32,7 @@ export async function sign(options: SignCommandOptions, context: CommandContext)
     // With --json, the event `signature` comes before the result of one message.
     const event = teller.eventOf(result);
     if (options.json && order.items.length === 1 && event !== undefined) emit(event);
-    await tellSignatures(result, write, options);
+    await tellSignatures(result, teller.quorum, write, options);
   };
   await asParty(self, options, body, talkOf(options));
 }

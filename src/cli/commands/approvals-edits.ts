@@ -33,7 +33,7 @@ const groupOption = (): Option =>
 const passkeyOption = (): Option =>
   new Option(
     '--passkey <fingerprint>',
-    'the fingerprint that the person has told you, at least 16 digits; needed where a name has several new passkeys',
+    'passkey fingerprint that the approver gave you, at least 16 digits; required if several new passkeys have the same name',
   ).argParser((text, earlier: string[] = []) => [...earlier, ...text.split(',').map(hexOption(16))]);
 
 /** A value that may stand as an argument or as a flag. Throws `USAGE` when it stands as both, or is needed and missing. */
@@ -46,38 +46,33 @@ function either(argument: string | undefined, flag: string | undefined, what: st
 }
 
 const HOW =
-  'The command checks the next approval policy, shows the change, and proposes it; the rules in force say who must approve. ' +
-  'Before a policy with people is in force, the command changes the draft for `approvals setup`.';
+  'The command validates the new approval policy, shows the change, and proposes it. The current rules ' +
+  'decide who must approve it. If no policy with approvers is active yet, the command edits the draft for ' +
+  '`approvals setup`.';
 
 const editing = (name: string, summary: string, description: string): Command =>
   withAskingOptions(new Command(name))
     .summary(summary)
     .description(`${description} ${HOW}`)
-    .option(
-      '--file <file>',
-      'write the change into this draft, and propose nothing: for several changes at once',
-    )
-    .option('--dry-run', 'show the change, and do nothing');
+    .option('--file <file>', 'edit this draft instead of proposing the change, to combine several changes')
+    .option('--dry-run', 'show the change without applying it');
 
 export function setupCommand(context: CommandContext): Command {
   const command = new Command('setup')
-    .summary('put the first approval policy in force, together with the other operators')
+    .summary('set up the first approval policy, together with the other operators')
     .description(
-      'Put the first approval policy in force. The operators of all parties run this command at the same time, and one of ' +
-        'them names the people. The command prints links at which the people make passkeys. Then it shows the policy, its ' +
-        'hash and the fingerprints of the passkeys. When you have compared these and typed yes, it installs the policy at ' +
-        'this party, and writes `"approval": "policy"` into the settings. A party that joins later runs the command, too.',
+      'Set up the first approval policy. All operators run this command at the same time, and one of them ' +
+        'names the approvers. It prints invitation links where the approvers create passkeys, then shows the ' +
+        'policy, its hash and the passkey fingerprints. Compare these with the others and type yes: the command ' +
+        'installs the policy at this party, and sets `"approval": "policy"` in the settings. A party that joins ' +
+        'later also runs this command.',
     )
-    .argument('[people...]', 'the names of the people who will approve')
+    .argument('[people...]', 'names of the approvers')
     .addOption(new Option('--people <names>').argParser(listOption).hideHelp())
-    .option('--file <file>', 'a draft with your own rules, as `approvals init` writes it')
+    .option('--file <file>', 'a draft with your own rules, from `approvals init`')
     .addOption(groupOption())
     .addOption(passkeyOption())
-    .option(
-      '--hash <hash>',
-      'agree to the policy with this hash, and to no other, without a question',
-      hexOption(64),
-    )
+    .option('--hash <hash>', 'accept only the policy with this hash, without prompting', hexOption(64))
     .action(async (people: string[], own, self: Command) => {
       const names = [...people.flatMap(wordsIn), ...(own.people ?? [])];
       await (await import('../actions/approvals-setup.js')).setup(names, self.optsWithGlobals(), context);
@@ -94,16 +89,16 @@ const nameFlag = (): Option => new Option('--name <name>').hideHelp();
 function peopleCommands(context: CommandContext): Command[] {
   const add = editing(
     'add-person',
-    'let a person approve, who has enrolled a passkey',
-    'Add a person who has made a passkey at one console, and confirmed it at another. A person who is there gets the new ' +
-      'passkey, or joins groups.',
+    'add an approver who has enrolled a passkey',
+    'Add an approver who has created a passkey at one console and confirmed it at another. For an existing ' +
+      'approver, add the new passkey or group memberships.',
   )
-    .argument('[name]', 'the name under which the person has enrolled')
+    .argument('[name]', 'the name that the approver enrolled with')
     .addOption(nameFlag())
     .addOption(groupOption())
     .option(
       '--asks <parties>',
-      'parties that the person operates, and whose requests the person cannot approve',
+      'parties that the approver operates; the approver cannot approve their requests',
       listOption,
     )
     .addOption(passkeyOption())
@@ -112,10 +107,11 @@ function peopleCommands(context: CommandContext): Command[] {
     );
   const remove = editing(
     'remove-person',
-    'remove a person with all passkeys',
-    'Remove a person, also from groups and rules. Enough people must remain for every rule. `approvals suspend` stops a person at once.',
+    'remove an approver and their passkeys',
+    'Remove an approver from the policy, including its groups and rules. Every rule must keep enough ' +
+      'approvers. To block an approver immediately, use `approvals suspend`.',
   )
-    .argument('[name]', "the person's name")
+    .argument('[name]', "the approver's name")
     .addOption(nameFlag())
     .action(async (name: string | undefined, own, self: Command) =>
       (await actions()).removePerson(
@@ -130,14 +126,14 @@ function peopleCommands(context: CommandContext): Command[] {
 function payeeCommands(context: CommandContext): Command[] {
   const add = editing(
     'add-payee',
-    'add an address to a list of payees',
-    'Add an address to a list of payees.',
+    'add an address to an allowlist of recipients',
+    'Add an address to an allowlist of recipients.',
   )
-    .argument('[address]', 'an address of Ethereum, Bitcoin or Solana')
-    .argument('[name]', 'what approvers read beside the address')
+    .argument('[address]', 'an Ethereum, Bitcoin or Solana address')
+    .argument('[name]', 'label shown to approvers next to the address')
     .addOption(new Option('--address <address>').hideHelp())
-    .option('--name <name>', 'the same as the argument')
-    .option('--list <list>', 'the list; needed where the policy has several')
+    .option('--name <name>', 'alternative to the positional argument')
+    .option('--list <list>', 'name of the allowlist; required if the policy has several')
     .action(async (first: string | undefined, second: string | undefined, own, self: Command) => {
       const { plainAddress } = await import('../../content/addresses.js');
       // The name may come first.
@@ -150,11 +146,15 @@ function payeeCommands(context: CommandContext): Command[] {
       };
       await (await actions()).addPayee(payee, self.optsWithGlobals(), context);
     });
-  const remove = editing('remove-payee', 'remove an address from the lists of payees', 'Remove a payee.')
-    .argument('[payee]', 'its address or name')
+  const remove = editing(
+    'remove-payee',
+    'remove an address from the allowlists of recipients',
+    'Remove an address from the allowlists of recipients.',
+  )
+    .argument('[payee]', "the recipient's address or name")
     .addOption(new Option('--address <address>').hideHelp())
     .addOption(nameFlag())
-    .option('--list <list>', 'only from this list')
+    .option('--list <list>', 'remove it from this allowlist only')
     .action(async (given: string | undefined, own, self: Command) => {
       const payee = either(given, own.address ?? own.name, 'the payee');
       await (await actions()).removePayee({ payee, list: own.list }, self.optsWithGlobals(), context);
@@ -165,18 +165,18 @@ function payeeCommands(context: CommandContext): Command[] {
 function tokenCommands(context: CommandContext): Command[] {
   const add = editing(
     'add-token',
-    'list a token of Ethereum or Solana',
-    'List an ERC-20 token or a token of Solana, so that its transfers can be read. Only a rule allows them.',
+    'register an Ethereum or Solana token',
+    'Register an ERC-20 or Solana token so that its transfers can be decoded. Transfers still need a rule that allows them.',
   )
-    .argument('<symbol>', 'the name of the token for approvers and rules')
-    .option('--chain <id>', 'the id of the chain, such as 1 for Ethereum, or solana', chainOption)
-    .option('--address <address>', 'the address of the contract, or of the mint')
+    .argument('<symbol>', 'token symbol, shown to approvers and used in rules')
+    .option('--chain <id>', 'chain id, such as 1 for Ethereum, or solana', chainOption)
+    .option('--address <address>', 'contract or mint address')
     .addOption(
-      new Option('--mint <address>', 'the same as --chain solana with --address')
+      new Option('--mint <address>', 'short for --chain solana --address ADDRESS')
         .conflicts('address')
         .implies({ chain: 'solana' }),
     )
-    .requiredOption('--decimals <number>', 'digits after the point', numberOption)
+    .requiredOption('--decimals <number>', 'number of decimal places', numberOption)
     .action(async (symbol: string, { chain, mint, address = mint, decimals }, self: Command) => {
       if (chain === undefined || address === undefined)
         throw new MpcError('USAGE', `the token has no ${address === undefined ? 'address' : 'chain'}`, {
@@ -186,11 +186,11 @@ function tokenCommands(context: CommandContext): Command[] {
     });
   const remove = editing(
     'remove-token',
-    'remove a token that no rule names',
-    'Remove a token that no rule names.',
+    'remove a token that no rule uses',
+    'Remove a token that no rule uses.',
   )
-    .argument('<token>', 'its symbol or address')
-    .option('--chain <id>', 'the id of the chain; needed where several have the token', chainOption)
+    .argument('<token>', "the token's symbol or address")
+    .option('--chain <id>', 'chain id; required if the token is listed on several chains', chainOption)
     .action(async (name: string, { chain }, self: Command) =>
       (await actions()).removeToken({ name, chain }, self.optsWithGlobals(), context),
     );
@@ -200,20 +200,24 @@ function tokenCommands(context: CommandContext): Command[] {
 function partyCommands(context: CommandContext): Command[] {
   const add = editing(
     'add-party',
-    'let approvals count at the console of a new party',
-    'Add the console of a party, or give it another address. The new party then gets the policy by `approvals setup`. The ' +
-      'cluster file and the keys stay as they are.',
+    "add a new party's console to the approval policy",
+    "Add a party's console to the approval policy, or change its URL. A new party then runs `approvals " +
+      'setup` to get the policy. The cluster file and the keys do not change.',
   )
     .argument('[name]', "the party's name")
-    .argument('[console]', 'the address of its console, as browsers show it; by default what the party tells')
+    .argument('[console]', 'public URL of its console (default: the URL that the party reports)')
     .addOption(nameFlag())
-    .option('--console <url>', 'the same as the argument')
+    .option('--console <url>', 'alternative to the positional argument')
     .action(async (first: string | undefined, second: string | undefined, own, self: Command) => {
       const [name = '', joined] = either(first, own.name, 'the name').split('=');
       const party = { name, console: second ?? own.console ?? joined };
       await (await actions()).addParty(party, self.optsWithGlobals(), context);
     });
-  const remove = editing('remove-party', 'remove the console of a party', 'Remove the console of a party.')
+  const remove = editing(
+    'remove-party',
+    "remove a party's console from the approval policy",
+    "Remove a party's console from the approval policy.",
+  )
     .argument('[name]', "the party's name")
     .addOption(nameFlag())
     .action(async (name: string | undefined, own, self: Command) =>

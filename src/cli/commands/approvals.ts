@@ -13,7 +13,7 @@ const EXAMPLES = `  $ ecdsa-mpc approvals setup ann bea cleo
   $ ecdsa-mpc approvals add-payee 0x70997970C51812dc3A010C7d01b50e0d17dc79C8 "Acme Ltd"
   $ ecdsa-mpc approvals init approvals.json --self alice
   $ ecdsa-mpc approvals check approvals.json
-  hash 5f1c…, 4 tests hold
+  hash 5f1c…, 4 tests pass
   payments to known payees
     sign, key treasury, chain 1, asset USDC, to @payees, amount up to 250000, fee up to 0.05
     needs 2 of @treasury, at 2 consoles: ann, bea, cleo
@@ -24,9 +24,8 @@ export function approvalsCommand(context: CommandContext): Command {
   const init = new Command('init')
     .summary('write a draft of the approval policy')
     .description(
-      'Write a draft of the approval policy. The first draft has the consoles of all parties, and rules ' +
-        'to begin with. A later draft is the file in force, with everybody who has enrolled since. Change the draft ' +
-        'as needed.',
+      "Write a draft of the approval policy for you to edit. The first draft contains every party's console " +
+        'and starter rules. Later drafts contain the active policy, plus any approvers who have enrolled since.',
     )
     .argument('<file>', 'the file to write')
     .action(async (file: string, _options, self: Command) =>
@@ -34,10 +33,10 @@ export function approvalsCommand(context: CommandContext): Command {
     );
 
   const check = new Command('check')
-    .summary('check an approval policy, and say who can do what')
+    .summary('validate an approval policy and show who can do what')
     .description(
-      'Read an approval policy, run its tests, and print its hash, what each rule allows, what each person can approve, and ' +
-        'what its authors may not have meant.',
+      'Validate an approval policy and run its tests. Prints its hash, what each rule allows, what each ' +
+        'approver can approve, and warnings about likely mistakes.',
     )
     .argument('<file>', 'the approval policy')
     .action(async (file: string, _options, self: Command) =>
@@ -45,28 +44,29 @@ export function approvalsCommand(context: CommandContext): Command {
     );
 
   const show = new Command('show')
-    .summary('print the approval policy in force')
+    .summary('print the active approval policy')
     .description(
-      'Print the approval policy in force at the daemon of --self on standard output. The hash of the ' +
-        'policy, and which other parties have the same file, go to standard error.',
+      "Print this party's active approval policy to standard output. Its hash, and whether the other parties " +
+        'have the same policy, go to standard error.',
     )
     .action(async (_options, self: Command) => (await actions()).showFile(self.optsWithGlobals(), context));
 
   const explain = new Command('explain')
-    .summary('say what each rule says of a request')
-    .description('Say for each rule whether it allows an open request, what it waits for, or why it refuses.')
-    .argument('<id>', 'the id of the request, or its first digits', digitsOption)
+    .summary('explain how each rule applies to a request')
+    .description(
+      'For each rule, show whether it allows an open request, which approvals are missing, or why it does not match.',
+    )
+    .argument('<id>', 'request id, or a prefix of it', digitsOption)
     .action(async (id: string, _options, self: Command) =>
       (await actions()).explainRequest(id, self.optsWithGlobals(), context),
     );
 
   const install = new Command('install')
-    .summary('put an approval policy in force that nobody has approved')
+    .summary('install an approval policy without approvals')
     .description(
-      'Put an approval policy in force at the daemon of --self, without approvals: the first policy, or a ' +
-        'later policy when too few people are left to approve a change. The operator of every party installs ' +
-        'the same file, and compares its hash with the others. The daemon records the new policy in its audit ' +
-        'log, and tells its peers.',
+      'Install an approval policy at this party without approvals. Use this for the first policy, or when too ' +
+        'few approvers remain to approve a change. Every operator installs the same file and compares its hash ' +
+        'with the others. The daemon records the new policy in its audit log and notifies its peers.',
     )
     .argument('<file>', 'the approval policy')
     .action(async (file: string, _options, self: Command) =>
@@ -74,10 +74,10 @@ export function approvalsCommand(context: CommandContext): Command {
     );
 
   const propose = withAskingOptions(new Command('propose'))
-    .summary('ask for another approval policy')
+    .summary('propose a new approval policy')
     .description(
-      'Ask all parties for another approval policy. The rules in force say who must approve the change. ' +
-        '`previous` in the new file is the hash of the file in force, as `approvals init` writes it.',
+      'Propose a new approval policy to all parties. The current rules decide who must approve the change. ' +
+        '`previous` in the new file must be the hash of the active policy; `approvals init` fills it in.',
     )
     .argument('<file>', 'the new approval policy')
     .action(async (file: string, _options, self: Command) =>
@@ -85,17 +85,17 @@ export function approvalsCommand(context: CommandContext): Command {
     );
 
   const suspend = new Command('suspend')
-    .summary('stop counting the approvals of a person')
+    .summary('suspend an approver')
     .description(
-      'Stop counting the approvals of a person at every party: after the loss of a phone, or when somebody ' +
-        'leaves. The suspension lasts until an approval policy without the person is in force, or until it is ' +
-        'lifted. --off lifts the suspension by this party everywhere, and those by other parties here.',
+      'Suspend an approver at every party, for example after a lost phone or when they leave. Their approvals ' +
+        'do not count until the suspension is lifted, or the approver is removed from the policy. --off lifts ' +
+        "this party's suspension everywhere, and other parties' suspensions at this party only.",
     )
-    .argument('<person>', "the person's name in the approval policy")
-    .option('--off', 'lift the suspension by this party at all parties, and those by other parties here')
+    .argument('<person>', "the approver's name in the approval policy")
+    .option('--off', "lift this party's suspension everywhere, and other parties' suspensions here")
     .option(
       '--ignore <parties>',
-      'with --off: parties whose later suspensions of the person do not count here, separated by commas',
+      'with --off: ignore future suspensions of this approver by these parties, separated by commas',
       namesOption,
     )
     .action(async (person: string, _options, self: Command) =>
@@ -105,9 +105,9 @@ export function approvalsCommand(context: CommandContext): Command {
   const command = new Command('approvals')
     .summary('say which people must approve what')
     .description(
-      'Write, check and change the approval policy: the file approvals.json, in which every party has the ' +
-        'same rules. Where the settings say `"approval": "policy"`, nothing happens that the policy does not ' +
-        'allow; see docs/approvals/approvers.md.',
+      'Create, check and change the approval policy, approvals.json, which is the same at every party. With ' +
+        '`"approval": "policy"` in its settings, a party denies every request that the policy does not allow. ' +
+        'See docs/approvals/approvers.md.',
     )
     .addCommand(setupCommand(context));
   for (const each of editCommands(context)) command.addCommand(each);

@@ -16,8 +16,8 @@ const VERIFY_EXAMPLES = `  $ ecdsa-mpc audit verify --self alice
     Signatures:  231
     Approved:    231 by the rule "payments"
     Head:        1204 9f86…08
-  ✓ The log is sound
-  $ ecdsa-mpc audit verify --self alice --contains 9f86…08      a head that was noted before
+  ✓ The log is valid
+  $ ecdsa-mpc audit verify --self alice --contains 9f86…08      a head that you saved earlier
   $ ecdsa-mpc audit verify alice/*.log bob/*.log charlie/*.log
   $ ecdsa-mpc audit verify alice/*.log bob/*.log --lost bob=2026-11-22T10:02:03.456Z`;
 
@@ -32,8 +32,8 @@ export function auditCommand(context: CommandContext): Command {
     .summary('verify or show the audit log of a party')
     .description(
       'Verify or show audit logs. A daemon records every request, decision and signature of its party in ' +
-        'audit.log in the state folder, and keeps full files as audit-DATE-N.log. Each record holds the hash ' +
-        'of the one before. The command needs no passphrase, and works beside a running daemon.',
+        'audit.log in the state folder, and rotates full files to audit-DATE-N.log. Each record contains the ' +
+        'hash of the previous one. These commands need no passphrase, and work while the daemon is running.',
     )
     .addCommand(verifyCommand(context))
     .addCommand(showCommand(context));
@@ -56,21 +56,19 @@ function lostOption(text: string, before: ReadonlyMap<string, string> = new Map(
 
 function verifyCommand(context: CommandContext): Command {
   const command = new Command('verify')
-    .summary('check that audit logs are whole and in order, and agree')
+    .summary('check that audit logs are intact and consistent')
     .description(
-      'Check audit logs: no record was changed, removed, added or moved, and each request was approved ' +
-        'before it was signed, and signed at most once. Approvals that people gave with their passkeys are ' +
-        'verified again: they must be for the recorded messages, and enough for a rule of the approval policy ' +
-        'that allows the request. Somebody who can write to a ' +
-        'log can rewrite the whole log or cut off its end: note the head that this command prints, and give it ' +
-        'with --contains later. The logs of several parties must also agree on every request, and hold every ' +
-        'request in which their parties took part. The exit status is 2 if something was changed or ' +
-        'contradicts itself, and 3 if records are missing.',
+      'Check that no record was changed, removed, added or moved, and that each request was approved before ' +
+        'signing and signed at most once. Passkey approvals are verified again: they must cover the recorded ' +
+        'messages and satisfy a rule that allows the request. Anyone with write access can rewrite or truncate a ' +
+        'log, so save the head that this command prints and pass it to --contains later. Logs of several parties ' +
+        'must also agree with each other, and each must contain every request that its party took part in. The ' +
+        'exit status is 2 for changed or contradictory records, and 3 for missing records.',
     )
-    .argument('[files...]', 'audit logs, those of each party from old to new (default: all of --self)')
+    .argument('[files...]', 'audit log files, oldest first for each party (default: all logs of this party)')
     .option(
       '--contains <hash>',
-      'a head noted earlier, which must be in one of the logs; may be repeated',
+      'a head saved earlier, which must be in one of the logs; may be repeated',
       hashOption,
     )
     .option(
@@ -87,9 +85,9 @@ function verifyCommand(context: CommandContext): Command {
 function showCommand(context: CommandContext): Command {
   const command = new Command('show')
     .summary('print the records of an audit log')
-    .description('Print the records of audit logs, up to the first faulty line.')
-    .argument('[files...]', 'audit logs (default: all of --self)')
-    .option('--request <id>', 'only the records of this request: its id, or the first digits')
+    .description('Print the records of audit logs, up to the first invalid line.')
+    .argument('[files...]', 'audit log files (default: all logs of this party)')
+    .option('--request <id>', 'show only the records of this request id or id prefix')
     .action(async (files: string[], _options, self: Command) =>
       (await actions()).show(files, self.optsWithGlobals(), context),
     );

@@ -6,10 +6,10 @@ import { type CommandContext, keyOption, namesOption } from '../options.js';
 
 export function backupCommand(context: CommandContext): Command {
   return new Command('backup')
-    .summary('make recovery keys; set up, make, inspect, verify and recover backups')
+    .summary('set up, create, verify and recover backups')
     .description(
-      'Make recovery keys, and set up, make, inspect, verify and recover backups of key shares. All these commands ' +
-        'work offline.',
+      'Generate recovery keys, and set up, create, inspect, verify and recover backups of key shares. All ' +
+        'these commands work offline.',
     )
     .addCommand(keygenCommand(context))
     .addCommand(setupCommand(context))
@@ -23,18 +23,18 @@ export function backupCommand(context: CommandContext): Command {
 
 function keygenCommand({ signal }: CommandContext): Command {
   const command = new Command('keygen')
-    .summary('make a recovery key pair')
+    .summary('generate a recovery key pair')
     .description(
-      'Make a key pair that backups are encrypted to. Give PREFIX.pub.pem to the parties, for `backup setup`, --to, ' +
-        '--backup-to or --backup-key. PREFIX.key.pem (mode 0600) opens their backups. Existing files are ' +
-        'not replaced.',
+      'Generate a key pair for encrypting backups. Use the public key, PREFIX.pub.pem, with `backup setup`, ' +
+        '--to, --backup-to or --backup-key. The private key, PREFIX.key.pem (mode 0600), decrypts the backups. ' +
+        'Existing files are never overwritten.',
     )
     .addOption(
       new Option('--type <type>', 'RSA-OAEP with 3072 bits, or HPKE over P-256')
         .choices(['rsa-3072', 'p256'])
         .default('rsa-3072'),
     )
-    .option('--out <prefix>', 'where to write the two files', 'recovery')
+    .option('--out <prefix>', 'path prefix of the two files', 'recovery')
     .action(async (_options, self: Command) =>
       (await import('../actions/backup-keygen.js')).keygen(self.optsWithGlobals(), signal),
     );
@@ -78,24 +78,21 @@ function createCommand(context: CommandContext): Command {
   const command = new Command('create')
     .summary('back up the share of a stored key, or of all keys')
     .description(
-      'Encrypt the share of a stored key to a public recovery key, or to trustees, verify the backup, and ' +
-        'write it. The next refresh makes the backup void. With --all every key gets a file in one folder, ' +
-        'unless its backup is there already.',
+      "Encrypt this party's share of a key to a public recovery key or to trustees, verify the backup, and " +
+        'write it to a file. The next refresh supersedes the backup. With --all, write one file per key into a ' +
+        'folder, skipping keys that are already backed up there.',
     )
     .addOption(keyOption())
     .addOption(new Option('--all', 'back up all keys').conflicts('key'))
     .option(
       '--to <file>',
-      'PEM public recovery key, or JSON list of trustees; by default backup.to of the settings',
+      'PEM public recovery key, or JSON list of trustees (default: the setting backup.to)',
     )
-    .option(
-      '--out <file>',
-      'where to write the backup; a file that does not exist yet, or with --all a folder',
-    )
+    .option('--out <file>', 'new file for the backup, or a folder with --all')
     .addOption(
       new Option(
         '--folder <folder>',
-        'where to write the backups; by default backup.folder of the settings',
+        'folder for the backups (default: the setting backup.folder)',
       ).conflicts('out'),
     )
     .action(async (_options, self: Command) =>
@@ -104,7 +101,7 @@ function createCommand(context: CommandContext): Command {
   return addExamples(
     command,
     `  $ ecdsa-mpc backup create --self alice --to recovery-alice.pub.pem --out alice.backup
-  [alice] ✓ Backup made and verified
+  [alice] ✓ Backup created and verified
   [alice]   Backup written to alice.backup
   $ ecdsa-mpc backup create --all
   …
@@ -114,9 +111,9 @@ function createCommand(context: CommandContext): Command {
 
 function inspectCommand(): Command {
   const command = new Command('inspect')
-    .summary('print what a backup says, without any key')
+    .summary("print a backup's metadata; needs no key")
     .description(
-      'Print everything that a backup says about itself. The output proves nothing: see `backup verify`.',
+      'Print the metadata of a backup without verifying it. To verify a backup, use `backup verify`.',
     )
     .argument('<file>', 'backup file')
     .action(async (file: string, _options, self: Command) =>
@@ -133,19 +130,19 @@ function inspectCommand(): Command {
 
 function verifyCommand(): Command {
   const command = new Command('verify')
-    .summary('prove that backups can be opened to shares, without any secret')
+    .summary('verify that backups are recoverable; needs no secret')
     .description(
-      'Check, without any secret, that the holder of the recovery key can open this backup to the share that ' +
-        'it claims. Compare the backup with what you know from elsewhere: the public key of the cluster, the ' +
-        "party, and the party's public share, which `backup inspect` shows in every other party's backup of " +
-        'the same epoch. With several files, the command also says whether they suffice to rebuild the whole ' +
-        'key, or what is missing. With the backup folders of a quorum it is a restore drill: it says for each key whether ' +
-        'the folders rebuild it, and fails if one does not. The command never rebuilds a key.',
+      'Verify, without any secret, that the recovery key can decrypt a backup to the share that it claims to ' +
+        'contain. Use the options to check it against values that you trust: the public key, the party, and the ' +
+        "party's public share, which `backup inspect` shows in any other party's backup of the same epoch. With " +
+        'several files, also report whether they are enough to rebuild the private key. With the backup folders ' +
+        'of a quorum, run a restore drill, which fails if any key could not be rebuilt from them. The command ' +
+        'never actually rebuilds a key.',
     )
     .argument('<files...>', 'backup files, or backup folders')
-    .option('--public-key <key>', "the cluster's public key: a PEM file, or hex as the parties print it")
-    .option('--share-of <name>', 'the party whose share the backup must hold')
-    .option('--public-share <hex>', 'the public share of that party')
+    .option('--public-key <key>', 'expected public key: a PEM file, or hex as `keys` prints it')
+    .option('--share-of <name>', 'the party whose share the backup must contain')
+    .option('--public-share <hex>', 'expected public share of that party')
     .action(async (files: string[], _options, self: Command) =>
       (await import('../actions/backup-verify.js')).verify(files, self.optsWithGlobals()),
     );
@@ -165,14 +162,14 @@ function verifyCommand(): Command {
 
 function recoverCommand(context: CommandContext): Command {
   const command = new Command('recover')
-    .summary('open a backup, or a folder of them, and store the shares')
+    .summary('restore shares from a backup file or folder')
     .description(
-      'Open a backup with the private recovery key, check the share, and store the share in the state folder ' +
-        'of --self, which is made if there is none. The share is never shown. With --check nothing is written. ' +
-        'With --out the share is written as 64 hex digits to a new file that only its owner can read, and not ' +
-        'stored. If the backup has trustees, the command shows what they have to do, and asks for their ' +
-        'answers. Of a folder, the command recovers all keys of --self, and names the files that are left. On a ' +
-        'machine without a TLS key it then makes one, and the request for a certificate.',
+      "Decrypt a backup with the private recovery key, verify the share, and store it in this party's state " +
+        'folder, which is created if needed. The share is never displayed. --check writes nothing. --out writes ' +
+        'the share as 64 hex digits to a new file (mode 0600) instead of storing it. For a backup with trustees, ' +
+        'the command prints their instructions and prompts for their answers. Given a folder, it recovers all ' +
+        'keys of this party, lists the files that it could not use, and creates a TLS key and a CSR if the ' +
+        'machine has no TLS key.',
     )
     .argument('<file>', 'backup file, or a folder of backups')
     .option('--recovery-key <file>', 'PEM private recovery key, without passphrase; not for trustees')
@@ -182,7 +179,7 @@ function recoverCommand(context: CommandContext): Command {
       'rely on these peers alone for key attributes, freezes and spend totals',
       namesOption,
     )
-    .option('--check', 'only say whether the backup opens')
+    .option('--check', 'only check that the backup can be decrypted')
     .option('--out <file>', 'write the share to this file instead')
     .action(async (file: string, _options, self: Command) =>
       (await import('../actions/backup-recover.js')).recover(file, self.optsWithGlobals(), context),
@@ -203,14 +200,14 @@ function recoverCommand(context: CommandContext): Command {
 
 function openCommand({ signal }: CommandContext): Command {
   const command = new Command('open')
-    .summary('as a trustee, help to open a backup')
+    .summary('decrypt your part of a backup, as a trustee')
     .description(
-      'Decrypt your part of a backup that is encrypted to trustees, for the machine that recovers the share. ' +
-        'That machine runs `backup recover`, and shows the request. You see which share the backup holds, and ' +
-        'confirm. Your answer is encrypted: only that machine can read it.',
+      'Decrypt your part of a backup that is encrypted to trustees. The recovering machine runs `backup ' +
+        'recover`, which prints the value for --request. This command shows which share the backup contains and ' +
+        'asks you to confirm. Your answer is encrypted so that only the recovering machine can read it.',
     )
     .argument('<file>', 'backup file, or a folder of backups')
-    .option('--share-of <name>', 'the party whose backups you open, where the folder has those of several')
+    .option('--share-of <name>', 'whose backups to decrypt, if the folder has backups of several parties')
     .requiredOption('--recovery-key <file>', 'your PEM private recovery key, without passphrase')
     .addOption(decryptWithOption())
     .requiredOption('--request <hex>', 'the request that the recovering machine shows')
@@ -229,19 +226,19 @@ function openCommand({ signal }: CommandContext): Command {
 
 function exportCommand({ signal }: CommandContext): Command {
   const command = new Command('export')
-    .summary('put the whole key into one file: the last resort')
+    .summary('export the full private key from backups (last resort)')
     .description(
-      'Rebuild the private key from the backups of parties that satisfy its policy, and write it to a new ' +
-        'file that only its owner can read, as PKCS #8 in PEM without a passphrase. A key on Ed25519 has no seed, and so no PEM: its file has the scalar in hex. The command works offline. ' +
-        'Whoever has that file can sign alone, for ever: no refresh changes that. You confirm the export with ' +
+      'Rebuild the private key offline from the backups of a quorum, and write it to a new file (mode 0600) as ' +
+        'unencrypted PKCS #8 PEM. An Ed25519 key has no seed, so it is written as a hex scalar instead. Anyone ' +
+        'who has the file can sign alone, permanently: a refresh does not revoke it. To confirm the export, type ' +
         'the first eight digits of the key id.',
     )
-    .argument('<files...>', 'backup files, one of each party')
+    .argument('<files...>', 'backup files, one per party')
     .option('--recovery-key <files...>', 'PEM private recovery keys of these backups, in any order', [])
-    .requiredOption('--out <file>', 'where to write the key; a file that does not exist yet')
+    .requiredOption('--out <file>', 'new file for the private key')
     .option(
       '--xprv',
-      'write an extended private key, which also leads to the derived keys; for secp256k1 and BIP-340',
+      'write an extended private key, which also covers derived keys; for secp256k1 and BIP-340',
     )
     .action(async (files: string[], _options, self: Command) =>
       (await import('../actions/backup-export.js')).exportKey(files, self.optsWithGlobals(), signal),
@@ -259,5 +256,5 @@ function exportCommand({ signal }: CommandContext): Command {
 const decryptWithOption = (): Option =>
   new Option(
     '--decrypt-with <program>',
-    'program that decrypts with the private key, in a hardware module for example; --recovery-key then names the public key',
+    'external command that decrypts with the private key, for example in an HSM; --recovery-key is then the public key',
   );

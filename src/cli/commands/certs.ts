@@ -23,15 +23,15 @@ const EXAMPLES = `  $ ecdsa-mpc certs                      all certificates on o
 
 export function certsCommand(): Command {
   const command = new Command('certs')
-    .summary('make a CA and one certificate per party; or request, sign, install them')
+    .summary('create, sign and install TLS certificates')
     .description(
-      'Make a certificate authority (CA) and a P-256 certificate for each party of the cluster file. Only ' +
-        'the owner can read the private keys. Existing files are checked and kept, never replaced. Give each ' +
-        "party its own certificate and key, and the CA's certificate. Keep the CA's key to yourself: its " +
-        'holder can admit parties to the cluster. With the subcommands no key leaves its machine. The ' +
-        'subcommands also renew certificates.',
+      'Create a certificate authority (CA) and a P-256 certificate for each party in the cluster file. Private ' +
+        'keys are readable only by their owner. Existing files are checked, never overwritten. Give each party ' +
+        'its own certificate and key, and the CA certificate. Protect the CA key: anyone who has it can admit ' +
+        'parties to the cluster. Use the subcommands to keep each key on its own machine, and to renew ' +
+        'certificates.',
     )
-    .option('--if-none', "without a subcommand: do nothing when the CA's certificate exists already")
+    .option('--if-none', 'without a subcommand: do nothing if the CA certificate already exists')
     .hook('preSubcommand', (parent) => {
       if (parent.opts().ifNone)
         throw new MpcError('USAGE', '--if-none does not go with a subcommand of certs', {
@@ -49,11 +49,12 @@ export function certsCommand(): Command {
 
 function caCommand(): Command {
   const command = new Command('ca')
-    .summary("make the cluster's CA and nothing else")
+    .summary("create only the cluster's CA")
     .description(
-      'Make the certificate authority (CA) of the cluster. All parties need its certificate, which is ' +
-        'written to ca_cert of the cluster file. Nobody else needs its key, which is written beside it ' +
-        '(mode 0600): its holder can admit parties to the cluster. Existing files are checked and kept.',
+      "Create the cluster's certificate authority (CA). Every party needs the CA certificate, which is written " +
+        'to the path ca_cert in the cluster file. The CA key is written next to it (mode 0600). Do not ' +
+        'distribute the key: anyone who has it can admit parties to the cluster. Existing files are checked and ' +
+        'kept.',
     )
     .action(async (_options, self: Command) => (await actions()).makeCa(self.optsWithGlobals()));
   return addExamples(
@@ -67,16 +68,16 @@ function caCommand(): Command {
 
 function requestCommand(): Command {
   const command = new Command('request')
-    .summary("make the key of the party --self, and a request for its certificate, on the party's machine")
+    .summary("create this party's TLS key and CSR, on its own machine")
     .description(
-      'Make the private key of the party --self (mode 0600), unless it exists, and a certificate request ' +
-        "(PKCS#10) for the holder of the CA's key. The private key stays on this machine. The request is not " +
-        'secret, but an attacker could replace it on its way: tell the holder of the CA the line Public key ' +
-        'over another channel. To renew a certificate, run the command again. With --new-key the command makes ' +
-        'a new key, which waits as NAME-key.pem.new until `certs install`.',
+      "Create this party's private TLS key (mode 0600), unless it exists, and a certificate signing request " +
+        '(CSR, PKCS#10). The private key stays on this machine. The CSR is not secret, but an attacker could ' +
+        'replace it in transit, so send the "Public key" line to the CA operator over a separate channel. To ' +
+        'renew a certificate, run the command again. --new-key generates a new key, which is kept as ' +
+        'NAME-key.pem.new until `certs install`.',
     )
-    .option('--out <file>', 'where to write the request (default: NAME.csr beside the certificate)')
-    .option('--new-key', 'ask for a certificate of a new key; the key in use stays until `certs install`')
+    .option('--out <file>', 'where to write the CSR (default: NAME.csr next to the certificate)')
+    .option('--new-key', 'generate a new key for the CSR; the current key stays in use until `certs install`')
     .action(async (_options, self: Command) => (await actions()).request(self.optsWithGlobals()));
   return addExamples(
     command,
@@ -104,27 +105,29 @@ function sha256Option(text: string): string {
 
 function signCommand(): Command {
   const command = new Command('sign')
-    .summary("sign the parties' certificate requests, on the machine that holds the CA's key")
+    .summary("sign the parties' CSRs, on the machine with the CA key")
     .description(
-      "Sign certificate requests with the cluster's CA. A request must name exactly one party of the cluster " +
-        'file, and be for a P-256 key. Only its name and key go into the certificate. An earlier certificate ' +
-        'is renamed, with the time in its name. A certificate for the same key and host stays until 60 days ' +
-        'before it expires, unless you say --days. When all parties have a certificate here, the command ' +
-        "writes a bundle for each: the party's certificate, the CA's certificate, and the cluster file with " +
-        'the fingerprints of all certificates. A bundle is not secret. Whoever installs a bundle compares the ' +
-        'line Cluster with the other parties, over another channel: equal lines show that nothing was replaced ' +
-        'on the way. Without bundles, compare the line Public key, or give it with --public-key.',
+      "Sign CSRs with the cluster's CA. Each CSR must have a P-256 key and name exactly one party of the " +
+        'cluster file; only that name and key go into the certificate. The previous certificate is renamed with ' +
+        'a timestamp. Without --days, a certificate for the same key and host is kept until 60 days before it ' +
+        'expires. Once all parties have a certificate here, the command writes a bundle for each, containing its ' +
+        'certificate, the CA certificate, and the cluster file with all certificate fingerprints. Bundles are ' +
+        'not secret. To detect tampering, the operators compare the "Cluster" line over a separate channel when ' +
+        'they install them. Without bundles, compare the "Public key" line, or pass it to --public-key.',
     )
-    .argument('<files...>', 'certificate requests')
-    .option('--out <file>', "where to write the certificate (default: the party's cert of the cluster file)")
+    .argument('<files...>', 'CSR files')
+    .option(
+      '--out <file>',
+      "where to write the certificate (default: the party's cert path in the cluster file)",
+    )
     .option(
       '--days <days>',
-      "how long the certificate is valid, at most as long as the CA's (default: 825)",
+      'certificate lifetime, limited by that of the CA (default: 825)',
       daysOption(1, 3_650),
     )
     .option(
       '--public-key <sha256>',
-      'the line Public key that `certs request` printed for the party',
+      'expected "Public key" fingerprint, as printed by `certs request`',
       sha256Option,
     )
     .action(async (files: string[], _options, self: Command) =>
@@ -144,18 +147,18 @@ function signCommand(): Command {
 
 function installCommand(): Command {
   const command = new Command('install')
-    .summary("put a party's bundle, or its certificate alone, into force, on the party's machine")
+    .summary("install a party's bundle or certificate, on its own machine")
     .description(
-      'Install what `certs sign` has made for a party, after these checks: the certificate must be issued by ' +
-        'the CA whose certificate is installed already, if there is one, be valid now, name this party only, ' +
-        'and fit the key in use or the key of `certs request --new-key`, which is then installed, too. A ' +
-        'bundle also has the cluster file. Files that are replaced get the time into their names. A daemon ' +
-        'uses a bundle when it is told to read its cluster file, and a certificate alone within a minute. ' +
-        'Compare the last line with the other parties, over another channel. A certificate alone needs --self.',
+      'Install a bundle or certificate from `certs sign`. The certificate must be issued by the installed CA ' +
+        '(if any), be valid now, and name only this party. It must match the current TLS key, or the one from ' +
+        '`certs request --new-key`, which is then installed too. A bundle also installs the cluster file. ' +
+        'Replaced files are renamed with a timestamp. A running daemon picks up a bundle on reload, and a single ' +
+        'certificate within a minute. Compare the last line of output with the other operators over a separate ' +
+        'channel. A single certificate requires --self.',
     )
     .argument('<file>', 'bundle or certificate')
-    .option('--cluster <sha256>', 'install the bundle only if its line Cluster is this one')
-    .option('--reload', 'then have the daemon of this party read its files, if it is up')
+    .option('--cluster <sha256>', 'install the bundle only if it has this "Cluster" fingerprint')
+    .option('--reload', "then reload this party's daemon, if it is running")
     .action(async (file: string, _options, self: Command) =>
       (await actions()).install(file, self.optsWithGlobals()),
     );
@@ -173,11 +176,11 @@ function installCommand(): Command {
 
 function checkCommand(): Command {
   const command = new Command('check')
-    .summary('say whether the party --self can run with its certificate, and until when')
+    .summary("check this party's certificate and show when it expires")
     .description(
-      "Check the certificate and key of the party --self and the CA's certificate, as at the start of a run, " +
-        'and print how long they are valid. With --within the exit status is 2 if a certificate expires within ' +
-        'that many days: run the command every day from cron.',
+      "Run the startup checks on this party's certificate, its TLS key and the CA certificate, and print the " +
+        'expiry date. With --within, exit with status 2 if a certificate expires within that many days, which ' +
+        'suits a daily cron job.',
     )
     .option(
       '--within <days>',

@@ -30,7 +30,7 @@ function rightsArgument(text: string): Permission[] {
   const names = [...new Set(namesOption(text))];
   if (names.every((name): name is Permission => RIGHTS.includes(name))) return names;
   throw new InvalidArgumentError(
-    `choose from ${RIGHTS.join(', ')}; only the user of the daemon can do anything else`,
+    `choose from ${RIGHTS.join(', ')}; all other commands are reserved for the operator`,
   );
 }
 
@@ -42,60 +42,58 @@ const pathsArgument = (text: string, earlier: readonly string[] = []): string[] 
 
 export function clientsCommand(context: CommandContext): Command {
   const add = new Command('add')
-    .summary('let a program use the daemon, and print its secret')
+    .summary('create an API client and print its secret')
     .description(
-      'Let a program use the daemon of --self over the network, and print its secret access key. The secret ' +
-        "is shown only once. The other parties see the program's name, and approve its requests like any " +
-        'others.',
+      "Create an API client, so that an application can use this party's daemon over the network. Its secret " +
+        "access key is shown only once. The other parties see the client's name, and approve its requests like " +
+        'any others.',
     )
-    .argument('<name>', 'a name for the program, which approvers and the audit log see')
+    .argument('<name>', 'client name, shown to approvers and in the audit log')
     .addOption(
       new Option(
         '--keys <keys>',
-        'the keys that the program may use, separated by commas; needed unless the program may make keys',
+        'keys that the client may use, separated by commas; required unless it may create keys',
       ).argParser(namesOption),
     )
-    .addOption(kindsOption('all that these keys sign'))
+    .addOption(kindsOption('all types that these keys sign'))
     .addOption(
-      new Option('--may <commands>', `what the program may do, separated by commas, of ${RIGHTS.join(', ')}`)
+      new Option('--may <commands>', `permissions, separated by commas: ${RIGHTS.join(', ')}`)
         .argParser(rightsArgument)
         .default(['sign'], 'sign'),
     )
     .option(
       '--path <patterns>',
-      "restrict the program to these derived keys, separated by commas: 0/5, '7/*' for all keys below 7, m for the key itself",
+      "restrict the client to these derived keys, separated by commas: 0/5, '7/*' for all keys below 7, m for the key itself",
       pathsArgument,
     )
     .option(
       '--webhook <url>',
-      "post each end of the program's lasting requests to this URL, signed with a secret that is shown only once; " +
-        'https, or http on this machine; see docs/develop/webhooks.md',
+      'post the outcome of each durable request of the client to this URL, signed with a secret that is shown ' +
+        'only once; https, or http on this machine; see docs/develop/webhooks.md',
     )
-    .option('--webhook-ca <file>', "the only authority that is trusted for the webhook's certificate, PEM")
+    .option('--webhook-ca <file>', 'trust only this CA certificate (PEM) for the webhook')
     .action(async (name: string, _options, self: Command) =>
       (await actions()).add(name, self.optsWithGlobals(), context),
     );
 
   const list = new Command('list')
-    .summary('list the programs that may use the daemon')
-    .description(
-      'List the programs that may use the daemon of --self over the network, and what each may do.',
-    )
+    .summary('list API clients')
+    .description("List the API clients of this party's daemon, with their permissions.")
     .action(async (_options, self: Command) => (await actions()).list(self.optsWithGlobals(), context));
 
   const remove = new Command('remove')
-    .summary('refuse a program from now on')
-    .description('Refuse a program from now on, and end its open requests.')
-    .argument('<name>', 'the name of the program')
+    .summary('revoke an API client')
+    .description('Revoke an API client and cancel its open requests.')
+    .argument('<name>', 'client name')
     .action(async (name: string, _options, self: Command) =>
       (await actions()).remove(name, self.optsWithGlobals(), context),
     );
 
   const command = new Command('clients')
-    .summary('choose which programs may use the daemon over the network')
+    .summary('manage API clients and their permissions')
     .description(
-      "Choose which programs may use the daemon of --self over the network. `api` in the daemon's settings " +
-        'gives the address; see docs/develop/clients.md.',
+      "Manage the API clients that may use this party's daemon over the network. The `api` setting defines the " +
+        'listen address. See docs/develop/clients.md.',
     )
     .addCommand(add)
     .addCommand(list)

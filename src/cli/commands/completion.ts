@@ -14,8 +14,8 @@ export function completionCommand(program: Command): Command {
   const command = new Command('completion')
     .summary('print a script that completes commands in bash, zsh or fish')
     .description(
-      'Print a script with which a shell completes commands, options, their choices, and files. Write the script ' +
-        'again after an upgrade.',
+      'Print a shell completion script for commands, options, option values and files. Regenerate it after an ' +
+        'upgrade.',
     )
     .addArgument(new Argument('<shell>', 'the shell').choices(SHELLS))
     .action(async (shell: (typeof SHELLS)[number]) => {

@@ -6,11 +6,11 @@ import type { CommandContext } from '../options.js';
 
 export function consoleCommand(context: CommandContext): Command {
   const command = new Command('console')
-    .summary('print a link to the console, the web page of this party’s daemon')
+    .summary('print a sign-in link for this party’s web console')
     .description(
-      'Print a link that opens the console of --self in a browser, once, within ten minutes. Whoever has the ' +
-        "link can see the daemon's state and requests; to decide, they need a passkey. `console` in the " +
-        "daemon's settings gives the address of the page.",
+      "Print a sign-in link for this party's web console. The link works once, within ten minutes. Anyone who " +
+        "has it can see the daemon's status and requests, but approving or rejecting requires a passkey. The " +
+        '`console` setting defines the address.',
     )
     .action(async (_options, self: Command) =>
       (await import('../actions/console.js')).link(self.optsWithGlobals(), context),

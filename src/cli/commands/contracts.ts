@@ -21,23 +21,23 @@ function chainOption(text: string): number {
 
 export function contractsCommand(): Command {
   const entry = new Command('entry')
-    .summary('print the entry of a contract, from its ABI')
+    .summary('generate a contract entry from an ABI')
     .description(
-      'Print an entry for the list `contracts` of the cluster file or the approval policy. The entry has all ' +
-        'functions that change state: remove those that nobody should call. Of a proxy, give the ABI of its ' +
-        'implementation and the address of the proxy. The command needs no cluster file.',
+      'Print an entry for the `contracts` list in the cluster file or approval policy. It includes every ' +
+        'function that changes state, so remove any that should not be called. For a proxy, use the ' +
+        "implementation's ABI and the proxy's address. No cluster file is needed.",
     )
-    .argument('<file>', 'a JSON ABI, an answer of Etherscan, or an artifact of Foundry or Hardhat')
-    .requiredOption('--chain <id>', 'the id of the chain; 1 is Ethereum', chainOption)
-    .requiredOption('--address <address>', 'the address of the contract')
-    .requiredOption('--name <name>', 'the name of the contract for approvers')
+    .argument('<file>', 'a JSON ABI, an Etherscan response, or a Foundry or Hardhat artifact')
+    .requiredOption('--chain <id>', 'chain id; 1 is Ethereum', chainOption)
+    .requiredOption('--address <address>', 'contract address')
+    .requiredOption('--name <name>', 'contract name shown to approvers')
     .action(async (file: string, _options, self: Command) =>
       (await import('../actions/contracts.js')).printEntry(file, self.optsWithGlobals()),
     );
   const command = new Command('contracts')
     .summary('list contracts, so that their calls can be read')
     .description(
-      'Write entries for the list of contracts whose calls can be read; see docs/integrations/ethereum.md.',
+      'Generate entries for the list of contracts whose calls can be decoded. See docs/integrations/ethereum.md.',
     )
     .addCommand(addExamples(entry, EXAMPLES));
   return addExamples(command, EXAMPLES);

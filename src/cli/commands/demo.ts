@@ -17,9 +17,9 @@ export function demoCommand(context: CommandContext): Command {
   const command = addCeremonyOptions(new Command('demo'))
     .summary('run all parties of the cluster file on this machine')
     .description(
-      'Run every party of the cluster file as a process of its own on this machine, and show their progress. ' +
-        'If one party fails, all end, with the exit status of the party that failed first. Without --config, ' +
-        'in a folder without cluster.json, four example parties run with temporary certificates.',
+      'Run the ceremony with every party of the cluster file as a separate process on this machine. If a party ' +
+        "fails, all stop, and the command exits with that party's status. Without --config or a cluster.json, " +
+        'four example parties run with temporary certificates.',
     )
     .action(async (_options, self: Command) => {
       const configNamed = self.getOptionValueSourceWithGlobals('config') !== 'default';

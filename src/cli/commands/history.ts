@@ -9,7 +9,7 @@ const EXAMPLES = `  $ ecdsa-mpc history --self bob --key treasury --since 7d
   2026-11-22T10:02:09Z  9ab2e0586a8b52cf  done  sign with treasury, asked by alice
     transfer of 0.25 ETH to 0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed
     approved by ann, bea; rule payments
-  $ ecdsa-mpc history 9ab2e058 --self bob          the whole request, and what people saw
+  $ ecdsa-mpc history 9ab2e058 --self bob          details, and what approvers saw
   $ ecdsa-mpc history --self bob --state rejected --person ann --json
   $ ecdsa-mpc history --self bob --since 2026-11 --until 2026-11 --csv > november.csv`;
 
@@ -29,29 +29,33 @@ export function historyCommand(context: CommandContext, program: Command): Comma
   const command = new Command('history')
     .summary('search the requests that have ended')
     .description(
-      'List the requests that have ended at this party, the newest first, as text, JSON or CSV. A request must match ' +
-        'all filters. With an id, show that request whole; a running daemon adds the messages that people have ' +
-        'decided on. The command needs no passphrase and no daemon.',
+      "List this party's finished requests, newest first, as text, JSON or CSV. A request must match all " +
+        'filters. With an id, show that request in full; a running daemon adds the messages that approvers saw. ' +
+        'The command needs no passphrase and no daemon.',
     )
-    .argument('[id]', 'the id of a request, or its first digits')
+    .argument('[id]', 'request id, or a prefix of it')
     .option(
       '--since <time>',
-      'only requests that ended from then on: 2026-11, 2026-11-22 or 2026-11-22T10:02 (UTC, unless a zone follows), or 24h or 7d ago',
+      'only requests that ended at or after this time: 2026-11, 2026-11-22 or 2026-11-22T10:02 (UTC, unless a zone follows), or 24h or 7d ago',
       once,
     )
-    .option('--until <time>', 'only requests that ended until then; a day or a month counts whole', once)
-    .option('--key <key>', 'only requests for this key: its name, or the first digits of its id', once)
-    .option('--person <name>', 'only requests that this person has approved or rejected', once)
-    .option('--payee <address>', 'only payments to this address, in any case', once);
+    .option(
+      '--until <time>',
+      'only requests that ended up to this time, including the whole day or month given',
+      once,
+    )
+    .option('--key <key>', 'only requests for this key name or id prefix', once)
+    .option('--person <name>', 'only requests that this approver approved or rejected', once)
+    .option('--payee <address>', 'only payments to this address (case-insensitive)', once);
   const wantedState = stateFilter(
     program,
     command,
-    'only requests that are done, rejected, cancelled, expired, failed or undecided',
+    'only requests that are done, rejected, cancelled, expired, failed or undecided (outcome unknown)',
   );
   command
     .option(
       '--limit <count>',
-      `at most so many requests, or "all" (default: ${LISTED_ENDS} as text, and all as JSON or CSV)`,
+      `maximum number of requests, or "all" (default: ${LISTED_ENDS} as text, and all as JSON or CSV)`,
       limitOption,
     )
     .option('--csv', 'print CSV for a spreadsheet, with a row for each message')

@@ -15,36 +15,36 @@ export function importCommand(context: CommandContext): Command {
   const command = new Command('import')
     .summary('share an existing private key among the parties')
     .description(
-      'Share a private key among the parties of a policy. The file is a private key of OpenSSL (PKCS #8 or ' +
-        'SEC 1, PEM or DER) or of OpenSSH, 64 hex digits, an Ethereum keystore of version 3, a key pair of Solana, a WIF key, or an ' +
-        'extended private key (xprv, zprv, tprv, vprv). The command asks for the passphrase of an encrypted file. The daemons of ' +
-        'all parties must run, and each approves the request. The file is not deleted: whoever has a copy can ' +
-        'sign alone, whatever the policy says.',
+      'Split an existing private key into shares. Accepted formats are OpenSSL (PKCS #8 or SEC 1, PEM or DER), ' +
+        'OpenSSH, 64 hex digits, an Ethereum keystore (version 3), a Solana key pair, WIF, and extended private ' +
+        'keys (xprv, zprv, tprv, vprv). The command prompts for the passphrase of an encrypted file. All daemons ' +
+        'must be running, and each party approves the request. The file is not deleted, and anyone with a copy ' +
+        'can sign alone, regardless of any policy.',
     )
     .argument('<file>', 'the private key')
     .option('--name <name>', 'a name for the key, accepted wherever a key id is')
     .addOption(
       new Option(
         '--curve <curve>',
-        'curve of the key, if the file names none; BIP-340 takes a key of secp256k1 for Taproot',
+        'curve of the key, if the file does not specify one; BIP-340 imports a secp256k1 key for Taproot',
       ).choices(CURVE_NAMES),
     )
     .addOption(
       new Option(
         '--seed',
-        'on Ed25519: the 64 hex digits are a seed (RFC 8032), as other programs keep it',
+        'for Ed25519: the 64 hex digits are a seed (RFC 8032), as most tools store it',
       ).conflicts('scalar'),
     )
     .option(
       '--scalar',
-      'on Ed25519: the 64 hex digits are the scalar, little-endian, as `backup export` writes it',
+      'for Ed25519: the 64 hex digits are a little-endian scalar, as `backup export` writes it',
     )
     .option(
       '--policy <json>',
-      'who can sign, written as in the cluster file (default: the policy of that file)',
+      'signing policy, in the format of the cluster file (default: the policy in that file)',
     )
-    .addOption(kindsOption('bytes; bitcoin on BIP-340; solana for a key pair of Solana'))
-    .addOption(networkOption('testnet if the file has a key of a test network, else mainnet'))
+    .addOption(kindsOption('bytes; bitcoin on BIP-340; solana for a Solana key pair'))
+    .addOption(networkOption('testnet for a test network key, otherwise mainnet'))
     .addOption(noteOption())
     .action(async (file: string, _options, self: Command) =>
       (await import('../actions/import.js')).importKey(file, self.optsWithGlobals(), context),

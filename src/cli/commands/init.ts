@@ -6,13 +6,13 @@ import type { CommandContext } from '../options.js';
 
 export function initCommand(context: CommandContext): Command {
   const command = new Command('init')
-    .summary('make the files of a new party, before its daemon starts for the first time')
+    .summary('initialize a new party before its daemon first starts')
     .description(
-      'Make what the party --self does not have yet: the cluster file, its TLS key with a request for its ' +
-        'certificate, its state folder, encrypted under a new passphrase, and the settings of its daemon. ' +
-        'Nothing is replaced. `serve` makes no state folder: without its keys, as when a disk is not mounted, ' +
-        'a party must not start as a new party. Without daemons, `keygen` makes the folder. A new cluster file ' +
-        'gets the fast multiplication, `ot`, unless --multiplication names `paillier`.',
+      'Create whichever of these files the party lacks: the cluster file, a TLS key and CSR, a state folder ' +
+        "encrypted with a new passphrase, and the daemon's settings. Nothing is overwritten. `serve` never " +
+        'creates a state folder, so that a party whose disk is not mounted cannot start without its keys. ' +
+        'Without daemons, `keygen` creates the folder. A new cluster file uses the faster multiplication, `ot`, ' +
+        'unless you pass --multiplication paillier.',
     )
     .option(
       '--parties <list>',

@@ -20,11 +20,10 @@ export function keygenCommand(context: CommandContext): Command {
   const command = new Command('keygen')
     .summary('make and store a key that all parties share')
     .description(
-      'Make a key with all parties of the cluster file, by default with the curve and policy of that file. ' +
-        'Without daemons, each party runs this command. ' +
-        "Each party's share is kept in its state folder, which is made if there " +
-        'is none. If an earlier key generation was cut off after every party had stored its share, that key is ' +
-        'completed instead.',
+      'Generate a key with all parties of the cluster file, using its curve and signing policy by default. ' +
+        'Without daemons, each party runs this command. Each party stores its share in its state folder, which ' +
+        'is created if needed. If an earlier key generation was interrupted after every party had stored its ' +
+        'share, that key is completed instead.',
     )
     .option('--name <name>', 'a name for the key, accepted wherever a key id is')
     .addOption(
@@ -34,7 +33,7 @@ export function keygenCommand(context: CommandContext): Command {
     )
     .option(
       '--policy <json>',
-      'who can sign, written as in the cluster file (default: the policy of that file)',
+      'signing policy, in the format of the cluster file (default: the policy in that file)',
     )
     .addOption(kindsOption('bytes; bitcoin on BIP-340'))
     .addOption(networkOption('mainnet'))

@@ -13,9 +13,9 @@ const EXAMPLES = `  $ ecdsa-mpc keys --self alice
   Key ID:        1f6c…
   Public key:    04abc123…
   Curve:         P-256
-  Policy:        Threshold(2, Leaf(alice), Leaf(bob), Leaf(charlie))
-  Epoch:         1
-  Backup:        alice-epoch-1.backup (epoch 1, made 2026-11-22T10:02:03.456Z)
+  Policy:        2 of alice, bob, charlie
+  Signs:         bytes
+  Backup:        alice-epoch-1.backup (made 2026-11-22T10:02:03.456Z)
   $ ecdsa-mpc keys --self alice --key treasury          with its addresses and descriptors`;
 
 const EXPORT_EXAMPLES = `  $ ecdsa-mpc keys export-public 1f6c --self alice --out public.pem
@@ -25,14 +25,15 @@ const EXPORT_EXAMPLES = `  $ ecdsa-mpc keys export-public 1f6c --self alice --ou
 
 export function keysCommand(context: CommandContext): Command {
   const command = new Command('keys')
-    .summary('list the stored keys, export a public key, change what a key signs, or freeze or delete a key')
+    .summary('list and manage stored keys')
     .description(
-      'List the stored keys of --self, public facts only. With --key or --derive, show one key or a derived ' +
-        'key, with its addresses on Ethereum, Bitcoin or Solana, and the descriptors from which a Bitcoin wallet watches it. Works with and without a running daemon.',
+      "List the public details of this party's keys. With --key or --derive, show one key or derived key, " +
+        'including its Ethereum, Bitcoin or Solana addresses and descriptors for a watch-only Bitcoin wallet. ' +
+        'Works with and without a running daemon.',
     )
     .addOption(keyOption())
     .option('--derive <path>', 'show the key derived at this path, such as 0/5')
-    .option('--all', 'list archived keys, too')
+    .option('--all', 'include archived keys')
     .action(async (_options, self: Command) => (await actions()).keys(self.optsWithGlobals(), context))
     .addCommand(exportCommand(context))
     .addCommand(termsCommand(context))
@@ -52,22 +53,16 @@ function exportCommand(context: CommandContext): Command {
       'Print the public key of a stored key as PEM (SubjectPublicKeyInfo), the format that OpenSSL ' +
         'reads, or in another format. Works with and without a running daemon.',
     )
-    .argument(
-      '[key]',
-      'name of the key, or the first digits of its id; may be left out where there is one key',
-    )
+    .argument('[key]', 'key name or id prefix; optional if there is only one key')
     .addOption(
       new Option(
         '--format <format>',
-        'PEM, a JSON Web Key, a set with that key, a line of OpenSSH, or the address on Solana',
+        'PEM, JSON Web Key, JSON Web Key Set, OpenSSH public key, or Solana address',
       )
         .choices(['pem', 'jwk', 'jwks', 'ssh', 'solana'])
         .default('pem'),
     )
-    .option(
-      '--out <file>',
-      'write the public key to a file that does not exist yet, instead of standard output',
-    )
+    .option('--out <file>', 'write the public key to this new file instead of standard output')
     .action(async (key: string | undefined, _options, self: Command) =>
       (await actions()).exportPublic(key, self.optsWithGlobals(), context),
     );
@@ -76,9 +71,9 @@ function exportCommand(context: CommandContext): Command {
 
 function termsCommand(context: CommandContext): Command {
   const command = withAskingOptions(new Command('terms'))
-    .summary('change the name of a key, or the kinds of content that it signs')
-    .description(`Change the name of a stored key, or the kinds of content that it signs. ${ALL_AGREE}`)
-    .argument('<key>', 'name of the key, or the first digits of its id')
+    .summary('change key attributes: the name and allowed message types')
+    .description(`Rename a key, or change the message types that it may sign. ${ALL_AGREE}`)
+    .argument('<key>', 'key name or id prefix')
     .option('--name <name>', 'the new name (default: unchanged)')
     .addOption(kindsOption('unchanged'))
     .action(async (key: string, _options, self: Command) =>
@@ -92,12 +87,13 @@ function termsCommand(context: CommandContext): Command {
 
 function freezeCommand(context: CommandContext): Command {
   const command = new Command('freeze')
-    .summary("stop this party's share of a key at once")
+    .summary('immediately stop this party from signing with a key')
     .description(
-      'Stop this party from signing with a key, also for approved and running requests. No other party has to ' +
-        'agree. The command says whether the other holders can still sign. Works with and without a running daemon.',
+      'Stop this party from signing with a key, even for requests that are already approved or running. No ' +
+        'other party has to agree. The command reports whether the other holders can still sign. Works with and ' +
+        'without a running daemon.',
     )
-    .argument('<key>', 'name of the key, or the first digits of its id')
+    .argument('<key>', 'key name or id prefix')
     .action(async (key: string, _options, self: Command) =>
       (await freezeActions()).freeze(key, self.optsWithGlobals(), context),
     );
@@ -106,14 +102,14 @@ function freezeCommand(context: CommandContext): Command {
 
 function unfreezeCommand(context: CommandContext): Command {
   const command = withAskingOptions(new Command('unfreeze'))
-    .summary('lift a freeze of a key')
+    .summary('unfreeze a key')
     .description(
-      "Lift the freeze of this party's operator, with or without a running daemon. If the operator has not frozen " +
-        "the key, or with --id, --detach or --idempotency-key, ask for the lifting of a person's freeze. That needs the daemons of more than half " +
-        'of the parties, and the people of a rule for `approvals`.',
+      "Lift a freeze set by this party's operator, with or without a running daemon. If there is none, or with " +
+        "--id, --detach or --idempotency-key, submit a request to lift an approver's freeze. That request needs " +
+        'a majority of the daemons, and the same approvals as a change of the approval policy.',
     )
-    .argument('<key>', 'name of the key, or the first digits of its id')
-    .option('--id <id>', "the id of a person's freeze as `keys` shows it, or its first digits")
+    .argument('<key>', 'key name or id prefix')
+    .option('--id <id>', "id or id prefix of an approver's freeze, as `keys` shows it")
     .action(async (key: string, _options, self: Command) =>
       (await freezeActions()).unfreeze(key, self.optsWithGlobals(), context),
     );
@@ -136,7 +132,7 @@ const STATE_COMMANDS = {
   },
   archive: {
     state: 'archived',
-    summary: 'disable a key, and leave it out of lists',
+    summary: 'disable a key and hide it from lists',
     done: '✓ Archived: the key signs nothing, and `keys --all` lists it',
   },
 } as const;
@@ -148,7 +144,7 @@ function stateCommand(verb: keyof typeof STATE_COMMANDS, context: CommandContext
   return withAskingOptions(new Command(verb))
     .summary(summary)
     .description(`${summary.charAt(0).toUpperCase()}${summary.slice(1)}. ${ALL_AGREE}`)
-    .argument('<key>', 'name of the key, or the first digits of its id')
+    .argument('<key>', 'key name or id prefix')
     .action(async (key: string, _options, self: Command) =>
       (await import('../actions/operation.js')).perform(
         'terms',
@@ -162,13 +158,14 @@ function stateCommand(verb: keyof typeof STATE_COMMANDS, context: CommandContext
 
 function deleteCommand(context: CommandContext): Command {
   const command = withAskingOptions(new Command('delete'))
-    .summary('have all parties erase their shares of a key, after a waiting period')
+    .summary('schedule a key for deletion at all parties')
     .description(
-      'Delete a key. The key stops signing at once. After the waiting period, every daemon erases its share, ' +
-        `or \`keys erase\` does; until then \`keys enable\` cancels the deletion. Backups can still be opened. ` +
+      'Delete a key. The key stops signing immediately. After the waiting period, every daemon erases its ' +
+        'share, or `keys erase` does; until then `keys enable` cancels the deletion. Backups can still be ' +
+        'decrypted. ' +
         ALL_AGREE,
     )
-    .argument('<key>', 'name of the key, or the first digits of its id')
+    .argument('<key>', 'key name or id prefix')
     .option('--days <days>', 'the waiting period, 7 to 365 days (default: 30)', daysOption(7, 365))
     .action(async (key: string, _options, self: Command) =>
       (await changeActions()).deleteKey(key, self.optsWithGlobals(), context),
@@ -178,12 +175,12 @@ function deleteCommand(context: CommandContext): Command {
 
 function forgetCommand(context: CommandContext): Command {
   return new Command('forget')
-    .summary("erase this party's share of a key that others hold now")
+    .summary("erase this party's old share after a resharing without it")
     .description(
-      'Erase the share of a key that got other holders while this party was away. Another party must show ' +
-        'the confirmation that all new holders have their shares. Both daemons must run.',
+      'Erase the old share of a key that was reshared to other holders while this party was offline. Another ' +
+        'party must prove that all new holders have their shares. Both daemons must be running.',
     )
-    .argument('<key>', 'name of the key, or the first digits of its id')
+    .argument('<key>', 'key name or id prefix')
     .action(async (key: string, _options, self: Command) =>
       (await changeActions()).forget(key, self.optsWithGlobals(), context),
     );
@@ -191,13 +188,13 @@ function forgetCommand(context: CommandContext): Command {
 
 function eraseCommand(context: CommandContext): Command {
   return new Command('erase')
-    .summary("erase this party's share of a deleted key whose waiting period is over")
+    .summary("erase this party's share of a deleted key after the waiting period")
     .description(
-      'Erase the share of a key that all parties have agreed to delete. The waiting period must be over by ' +
-        'the clock of this machine: check its date first. A daemon needs this command only if its peers do not ' +
-        'agree. Works with and without a running daemon.',
+      "Erase this party's share of a key that all parties agreed to delete. The waiting period is measured by " +
+        "this machine's clock, so check the date first. A daemon erases the share by itself unless its peers " +
+        'disagree. Works with and without a running daemon.',
     )
-    .argument('<key>', 'name of the key, or the first digits of its id')
+    .argument('<key>', 'key name or id prefix')
     .action(async (key: string, _options, self: Command) =>
       (await changeActions()).erase(key, self.optsWithGlobals(), context),
     );

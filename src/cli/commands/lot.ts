@@ -11,7 +11,7 @@ export const withLotOptions = (command: Command): Command =>
   command
     .option(
       '--all',
-      'all keys of this party, with one approval for the lot; --backup-out then names a folder',
+      `${command.name()} every key in one batch, with one approval; --backup-out is then a folder`,
     )
-    .option('--except <keys>', 'with --all: keys to leave out, separated by commas', listOption)
-    .option('--again', 'with --all: also the keys that an earlier run has done');
+    .option('--except <keys>', 'with --all: keys to skip, separated by commas', listOption)
+    .option('--again', 'with --all: include keys that an earlier run completed');

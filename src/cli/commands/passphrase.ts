@@ -16,7 +16,7 @@ export function passphraseCommand(context: CommandContext): Command {
     .description(
       'Encrypt the state folder under a new passphrase. Stop the daemon first. After a crash, repeat the command.',
     )
-    .option('--new-passphrase-file <file>', 'file with the new passphrase; by default the terminal asks');
+    .option('--new-passphrase-file <file>', 'file with the new passphrase (default: a prompt)');
   const check = subcommand('check')
     .summary('test whether a passphrase opens the state folder')
     .description('Test whether a passphrase opens the state folder. The daemon may be running.');

@@ -8,7 +8,7 @@ import { withLotOptions } from './lot.js';
 
 const EXAMPLES = `  $ ecdsa-mpc refresh --self alice --backup-to recovery-alice.pub.pem --backup-out alice-epoch-1.backup
   …
-  [alice] ✓ PVE backup verified successfully
+  [alice] ✓ Backup created and verified
   [alice] ✓ Key refresh completed - shares are now updated
   …
   $ ecdsa-mpc refresh --self bob --key 1f6c      warns if a new share has no backup
@@ -16,12 +16,13 @@ const EXAMPLES = `  $ ecdsa-mpc refresh --self alice --backup-to recovery-alice.
 
 export function refreshCommand(context: CommandContext): Command {
   const command = new Command('refresh')
-    .summary('renew the shares of one key, or of all')
+    .summary('rotate the shares of one key or all keys')
     .description(
-      'Renew the shares of a stored key. Without daemons, all parties of the key run this command. ' +
-        'The public key stays the same. Old shares are erased once every party has its new share, and backups of the old shares become ' +
-        'superseded: keep them until the new backups are verified and off the machine. After `backup setup`, or with ' +
-        '--backup-to and --backup-out, the new share is backed up before the old share is erased.',
+      'Rotate the shares of a stored key. Without daemons, all parties of the key run this command. The public ' +
+        'key stays the same. Old shares are erased once every party has its new share, and backups of the old ' +
+        'shares become superseded: keep them until the new backups are verified and off the machine. After ' +
+        '`backup setup`, or with --backup-to and --backup-out, the new share is backed up before the old share ' +
+        'is erased.',
     )
     .addOption(keyOption())
     .action(async (_options, self: Command) =>

@@ -7,8 +7,8 @@ export const reloadCommand = (context: CommandContext): Command =>
   addExamples(new Command('reload'), '  $ ecdsa-mpc reload --self alice')
     .summary('have the daemon read its configuration again')
     .description(
-      'Have the daemon read its settings, cluster file and certificates again. If it refuses them, it keeps the old ' +
-        'ones, and the command fails. With --connect-timeout, wait for a daemon that is starting.',
+      "Reload the daemon's settings, cluster file and certificates. If they are invalid, the daemon keeps the " +
+        'old ones and the command fails. With --connect-timeout, wait for a daemon that is starting.',
     )
     .action(async (_options, self: Command) =>
       (await import('../actions/reload.js')).reload(self.optsWithGlobals(), context),

@@ -26,7 +26,7 @@ const EXAMPLES = `  $ ecdsa-mpc requests --self bob
     waits for bob, since 2026-11-22T10:02:03.456Z
     - 14 characters: "first of March"
   123 more of dave: ecdsa-mpc requests --from dave --self bob
-  $ ecdsa-mpc requests 9c41…e07b --self bob          everything that the message says
+  $ ecdsa-mpc requests 9c41…e07b --self bob          the full decoded message
   $ ecdsa-mpc approve ID --self bob
   $ ecdsa-mpc requests --state waiting --self alice
   $ ecdsa-mpc requests ID --wait --format signed --out payment.signed --self alice`;
@@ -47,22 +47,20 @@ export function requestsCommand(program: Command, context: CommandContext): Comm
     .summary('list requests, show one, or wait for its result')
     .usage('[options] [id]')
     .description(
-      `List the open requests of this party and its peers, and which parties still have to approve them: ${LISTED_REQUESTS} of ` +
-        'each party, or with --from all requests of one party. With an id, show the whole request, as this party has ' +
-        'read it, or how it has ended. --wait gives the result and the exit status of the command that ' +
-        'has made the request. --timeout then ends the waiting, and not the request; --connect-timeout is how long the ' +
-        'daemon may be away. Without that flag the daemon must be up at first, and may then be away for 5 minutes.',
+      `List the open requests of this party and its peers, and who still has to approve them. Shows up to ${LISTED_REQUESTS} ` +
+        'per party, or all requests of one party with --from. With an id, show the full decoded request, or its ' +
+        'outcome. --wait returns the result and exit status of the command that submitted the request. With ' +
+        '--wait, --timeout stops waiting without cancelling the request, and --connect-timeout limits how long ' +
+        'the daemon may be unavailable. By default the daemon must be running at first, and may then be ' +
+        'unavailable for 5 minutes.',
     )
-    .argument('[id]', 'the id of a request, or its first digits', digitsOption)
-    .option('--from <name>', 'only the requests of the named party')
-    .option(
-      '--lasting',
-      'list the lasting requests of this party and its clients, also those that have ended',
-    )
-    .option('--key <key>', 'list the lasting requests for this key');
-  const stateOf = stateFilter(program, command, `list the lasting requests that are ${STATES}`);
+    .argument('[id]', 'request id, or a prefix of it', digitsOption)
+    .option('--from <name>', 'only requests from the given party')
+    .option('--lasting', 'list the durable requests of this party and its clients, including finished ones')
+    .option('--key <key>', 'list the durable requests for this key');
+  const stateOf = stateFilter(program, command, `list the durable requests that are ${STATES}`);
   command
-    .option('--wait', 'wait for the result of a lasting request, also while the daemon restarts')
+    .option('--wait', 'wait for the result of a durable request, even across daemon restarts')
     .addOption(formatOption())
     .addOption(outOption())
     .addCommand(cancelCommand(context))
@@ -86,7 +84,7 @@ function checkFlags(
   { from, wait, format, out, state }: RequestsOptions,
 ): void {
   if (state !== undefined && !/[/.]/.test(state) && !existsSync(state))
-    throw new MpcError('USAGE', `--state ${state} names no state of requests, and no folder`, {
+    throw new MpcError('USAGE', `--state ${state} is neither a request state nor a folder`, {
       hint: `${didYouMean(state, STATE_NAMES)}use one of ${STATES}; without a flag, \`requests\` lists the open requests`,
     });
   if (wait && id === undefined)
@@ -103,13 +101,13 @@ function checkFlags(
 
 function cancelCommand(context: CommandContext): Command {
   const command = new Command('cancel')
-    .summary('withdraw a request of this party')
+    .summary('cancel a request of this party')
     .description(
-      'Withdraw an open request that this party or one of its clients has made. The request ends at all parties. It is ' +
-        'too late once this party has committed to it.',
+      'Cancel an open request that this party or one of its clients submitted. It is cancelled at all parties. ' +
+        'A request cannot be cancelled once this party has committed to it.',
     )
-    .argument('<id>', 'the id of the request, or its first digits', digitsOption)
-    .option('--reason <text>', 'the reason, which the other parties see')
+    .argument('<id>', 'request id, or a prefix of it', digitsOption)
+    .option('--reason <text>', 'reason shown to the other parties')
     .action(async (id: string, _options, self: Command) =>
       (await lastingActions()).cancel(id, self.optsWithGlobals(), context),
     );
@@ -120,12 +118,12 @@ export function approveCommand(context: CommandContext): Command {
   const command = new Command('approve')
     .summary('approve a request of a peer')
     .description(
-      'Approve a request of a peer: this party then takes part in the operation. The id stands for the whole ' +
-        'content that `requests` shows: message, key, quorum, receivers and asking party. The first digits are not enough: ' +
-        'a peer can make two requests whose ids begin alike. Without an id, the ' +
-        'command shows the one request that waits for this party, and asks for a decision.',
+      "Approve a peer's request, so that this party takes part in it. The id is a hash of everything that " +
+        '`requests` shows: message, key, quorum, receivers and requester. The full id is required, because a ' +
+        'peer can create two requests with the same id prefix. Without an id, the command shows the only waiting ' +
+        'request and prompts for a decision.',
     )
-    .argument('[id]', 'the whole id of the request', requestOption)
+    .argument('[id]', 'full request id', requestOption)
     .action(async (id: string | undefined, _options, self: Command) => {
       const { approve, askToApprove } = await actions();
       const options = self.optsWithGlobals<SharedOptions>();
@@ -145,14 +143,14 @@ export function approveCommand(context: CommandContext): Command {
 
 export function rejectCommand(context: CommandContext): Command {
   const command = new Command('reject')
-    .summary('refuse requests of a peer, or take back their approval')
+    .summary("reject a peer's requests, or revoke an approval")
     .description(
-      'Refuse a request of a peer. An approved request can be refused, too, as long as this party has not ' +
-        'given out its share of the signature. The peer is told the reason, if you give one.',
+      "Reject a peer's request. You can also reject a request after approving it, until this party has sent " +
+        'its partial signature. The peer sees the reason, if you give one.',
     )
-    .argument('[id]', 'the whole id of the request', requestOption)
-    .option('--from <name>', 'all requests of the named party that wait for a decision here')
-    .option('--reason <text>', 'the reason, which the asking party sees')
+    .argument('[id]', 'full request id', requestOption)
+    .option('--from <name>', 'reject all waiting requests from the given party')
+    .option('--reason <text>', 'reason shown to the requester')
     .action(async (id: string | undefined, _options, self: Command) =>
       (await actions()).reject(id, self.optsWithGlobals(), context),
     );

@@ -8,26 +8,28 @@ import { listOption, withLotOptions } from './lot.js';
 
 const EXAMPLES = `  $ ecdsa-mpc reshare --self alice --key treasury --policy '{"threshold":2,"of":["alice","erin","frank"]}'
   …
-  [alice] ✓ Key 1f6c… is held by alice, erin, frank now (epoch 5)
+  [alice] ✓ Key treasury is held by alice, erin, frank now
   $ ecdsa-mpc reshare --self alice --key treasury --lost dave     dave has a new machine, and gets a new share
   $ ecdsa-mpc reshare --all --lost dave                           the same for all keys, with one approval
   $ ecdsa-mpc reshare --all --replace dave=erin                   erin takes the place of dave in all keys`;
 
 export function reshareCommand(context: CommandContext): Command {
   const command = new Command('reshare')
-    .summary('give one key other holders, or all')
+    .summary('change the holders or threshold of one key or all keys')
     .description(
-      'Give a stored key other holders: other parties, another policy, or a new machine in place of a lost ' +
-        'machine. The public key stays the same. Enough of the present holders must take part, and all new ' +
-        'holders. Parties that leave erase their shares. The daemons of all who take part must run, and each ' +
-        'approves the request.',
+      'Reshare a key to change its holders or signing policy, or to replace a lost machine. The public key ' +
+        'stays the same. A quorum of the current holders and all new holders must take part: their daemons must ' +
+        'be running, and each approves the request. Parties that leave erase their shares.',
     )
     .addOption(keyOption())
-    .option('--policy <json>', 'who will hold the key, as in the cluster file (default: the present policy)')
-    .option('--lost <parties>', 'parties whose shares are gone for good, separated by commas', listOption)
-    .option('--replace <old=new>', 'a holder, and the party that takes its place in the policy', listOption)
-    .option('--add <parties>', 'further holders; the threshold stays', listOption)
-    .option('--remove <parties>', 'holders that leave; the threshold stays', listOption)
+    .option(
+      '--policy <json>',
+      'new signing policy, in the format of the cluster file (default: the current policy)',
+    )
+    .option('--lost <parties>', 'parties whose shares are permanently lost, separated by commas', listOption)
+    .option('--replace <old=new>', 'replace a holder with another party in the signing policy', listOption)
+    .option('--add <parties>', 'holders to add; the threshold does not change', listOption)
+    .option('--remove <parties>', 'holders to remove; the threshold does not change', listOption)
     .action(async (_options, self: Command) =>
       (await import('../actions/reshare.js')).reshare(self.optsWithGlobals(), context),
     );

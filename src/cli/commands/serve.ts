@@ -10,17 +10,17 @@ const EXAMPLES = `  $ ecdsa-mpc serve --self alice
   …
   $ ecdsa-mpc sign --self alice --message "first of March"      asks alice's daemon, which asks the others
   $ ecdsa-mpc requests --self bob                               what waits for bob's approval
-  $ ecdsa-mpc approve ID --self bob                              the whole id, as listed`;
+  $ ecdsa-mpc approve ID --self bob                              the full id, as listed`;
 
 export function serveCommand(context: CommandContext): Command {
   const command = new Command('serve')
     .summary('run this party as a daemon')
     .description(
-      'Run this party as a daemon. The daemon keeps the links to the other parties, and takes part in the ' +
-        'requests that this party approves: by hand (`requests`, `approve`, `reject`), automatically, by a ' +
-        'program, or by the approval policy; see the settings in docs/approvals/hooks.md. The commands `sign`, ' +
-        '`refresh`, `keygen`, `keys` and `status` of this party use its daemon. SIGTERM or Ctrl-C ends the ' +
-        'daemon when running operations have ended; a second signal ends the daemon at once.',
+      'Run this party as a daemon. The daemon stays connected to its peers and takes part in approved ' +
+        'requests. Approval can be manual (`requests`, `approve`, `reject`), automatic, by an approval hook, or ' +
+        'by the approval policy; see docs/approvals/hooks.md. Commands such as `sign`, `refresh`, `keygen`, ' +
+        '`keys` and `status` go through the running daemon. On SIGTERM or Ctrl-C it finishes running operations ' +
+        'and exits; a second signal stops it immediately.',
     )
     .option('--bundle <file>', 'first install this bundle, as `certs install` does')
     .action(async (_options, self: Command) =>

@@ -15,20 +15,20 @@ const FORMATS = Object.keys({ der: true, compact: true, ethereum: true, signed: 
 export const formatOption = (): Option =>
   new Option(
     '--format <format>',
-    'DER; r and s, 64 bytes; r, s and v, 65 bytes, for Ethereum; or the signed transaction, PSBT, token or ' +
-      'certificate. A Schnorr signature has no DER, and is compact by default',
+    'output format: DER; r and s (64 bytes); r, s and v (65 bytes, for Ethereum); or the signed transaction, ' +
+      'PSBT, JWT or certificate. Schnorr signatures have no DER form, and default to compact',
   ).choices(FORMATS);
 
 export const outOption = (): Option =>
   new Option(
     '--out <file>',
-    'new file for the bytes of the signature or for the signed message, on receivers; with several ' +
-      'messages, the file names end in -1, -2, …',
+    'write the signature or signed message to this new file (receivers only); with several messages, the ' +
+      'file names end in -1, -2, …',
   );
 
 const EXAMPLES = `  $ ecdsa-mpc sign --self alice --message "first of March" --quorum alice,bob --out sig.der
   …
-  [alice] ✓ Signature created (I am the receiver) and verified
+  [alice] ✓ Signed by alice and bob
   [alice]   Signature: 3045…
   [alice]   Written to sig.der
   $ ecdsa-mpc sign --self bob --message "first of March" --quorum alice,bob      at the same time, on bob's machine
@@ -42,24 +42,23 @@ export function signCommand(context: CommandContext): Command {
   const command = new Command('sign')
     .summary('sign messages with a stored key')
     .description(
-      'Sign with a stored key. Without daemons, the parties of the quorum run this command with the same ' +
-        'key, messages, quorum and receiver. The kind says how a message is read and hashed; docs/reference/message-types.md ' +
-        'lists all kinds.',
+      'Sign with a stored key. Without daemons, the parties of the quorum run this command with the same key, ' +
+        'messages, quorum and receiver. The message type (--kind) determines how a message is decoded and ' +
+        'hashed; see docs/reference/message-types.md.',
     )
     .addOption(keyOption())
     .addOption(
-      new Option(
-        '--kind <kind>',
-        'the kind of the messages (default: the one kind that the key signs, or bytes)',
-      ).choices(KIND_NAMES),
+      new Option('--kind <kind>', "message type (default: the key's only message type, or bytes)").choices(
+        KIND_NAMES,
+      ),
     )
-    .option('--message <text>', 'the text to sign, as UTF-8; or a transaction in hex, a PSBT in base64')
+    .option('--message <text>', 'message to sign: UTF-8 text, a transaction in hex, or a PSBT in base64')
     .option(
       '--message-file <file>',
-      'the file with the message, or - for standard input; may be repeated',
+      'read the message from this file, or - for standard input; may be repeated',
       (file: string, files: readonly string[] = []) => [...files, file],
     )
-    .option('--digest <hex>', 'sign these 32 bytes as they are: kind digest')
+    .option('--digest <hex>', 'sign this raw 32-byte digest (blind signing, message type digest)')
     .option('--derive <path>', 'sign with a derived key, such as 0/5')
     .addOption(quorumOption())
     .addOption(receiverOption())

@@ -8,15 +8,15 @@ const EXAMPLES = `  $ ecdsa-mpc status --self alice
   Party:         alice, version 0.4.0, up since 2026-11-22T10:02:03.456Z
   Certificate:   until 2028-02-25
   Approval:      manual
-  Link:          bob is up, 0.4 ms, version 0.4.0, certificate until 2028-02-25
+  Peer:          bob is up, 0.4 ms, version 0.4.0, certificate until 2028-02-25
   …`;
 
 export function statusCommand(context: CommandContext): Command {
   const command = new Command('status')
-    .summary('show links, operations, keys and presignatures of this party’s daemon')
+    .summary('show daemon health, peer connections, operations and keys')
     .description(
-      "Show the state of the daemon of --self. If no daemon is up, show what the party's files say, and end " +
-        'with status 3.',
+      "Show the status of this party's daemon. If it is not running, show what the party's files contain, and " +
+        'exit with status 3.',
     )
     .action(async (_options, self: Command) =>
       (await import('../actions/status.js')).status(self.optsWithGlobals(), context),

@@ -49,7 +49,7 @@ export function callOf([version, json = '']: readonly string[]): Call {
   if ((version !== 'v1' && version !== '1') || data === undefined)
     throw usage(
       'the arguments are no call in version 1 of the protocol for plug-ins',
-      'let cosign 2.5 or later start this program, by --key mpc://NAME',
+      'let cosign 2.5 or later start this plug-in, by --key mpc://NAME',
     );
   const { initOptions, methodName: method, signMessage, verifySignature } = data;
   const { rpcOptions, messageOptions } = signMessage?.signOptions ?? verifySignature?.verifyOptions ?? {};

@@ -7,7 +7,7 @@ import { asciiJson, terminalSafe } from '../../core/untrusted.js';
 import { type Call, callOf } from './call.js';
 import { answer } from './methods.js';
 
-const HELP = `sigstore-kms-mpc lets cosign sign with a key of ecdsa-mpc. cosign starts this program:
+const HELP = `sigstore-kms-mpc lets cosign sign with a key of ecdsa-mpc. cosign starts this plug-in:
 
   ECDSA_MPC_SOCKET=state/alice/control.sock cosign sign-blob --key mpc://NAME ...
 
@@ -25,8 +25,8 @@ function whileWanted({ deadline }: Call): AbortSignal {
     if (process.ppid !== parent) wanted.abort(new MpcError('INTERRUPTED', 'cosign has ended'));
     else if (Date.now() > deadline - LAST_WORD_MILLIS)
       wanted.abort(
-        new MpcError('TIMEOUT', "cosign's time is over, and the request is not decided", {
-          hint: 'give people more time, as with `cosign --timeout 1h`',
+        new MpcError('TIMEOUT', 'cosign timed out before the request was decided', {
+          hint: 'give approvers more time, as with `cosign --timeout 1h`',
         }),
       );
   }, WATCH_MILLIS).unref();

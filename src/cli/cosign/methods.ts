@@ -38,7 +38,7 @@ export async function answer(call: Call, surroundings: Surroundings): Promise<ob
   if (!['publicKey', 'signMessage', 'verifySignature'].includes(method))
     throw usage(
       `the plug-in has no method ${quoted(method)}`,
-      'make a key with `ecdsa-mpc keygen --kinds dsse` or `--kinds text`, and sign with it',
+      'create a key with `ecdsa-mpc keygen --kinds dsse` or `--kinds text`, and sign with it',
     );
   const endpoint = endpointOf(surroundings.environment);
   const key = new Key(endpoint, await endpoint.publicKey(call.key, call.path));

@@ -169,7 +169,7 @@ function checkAmount(input: PsbtInput, { amount }: Coin, lock: Lock, count: numb
   if (amount <= 0n)
     throw refusal(
       `${which} has the value 0: its signature could be the proof of any message (BIP-322)`,
-      `leave out the input${lock.internalKey === undefined ? '; sign a message as kind bitcoin-message' : ''}`,
+      `leave out the input${lock.internalKey === undefined ? '; sign a message as type bitcoin-message' : ''}`,
     );
 }
 

@@ -72,7 +72,7 @@ export function outputsOf(
     }
     const address = addressOn(network, script);
     if (address === undefined)
-      throw refusal(`${which} has no address`, 'pay to an address: bare scripts cannot be read here');
+      throw refusal(`${which} has no address`, 'pay to an address: raw scripts cannot be decoded');
     const place = placeOf(script, output, inputs, keys);
     if (place?.branch !== undefined) add(place.branch, -amount);
     outputs.push([{ address, amount, home: place ? undefined : homeOf(script, bip32Derivation) }, place]);

@@ -85,7 +85,7 @@ export function rolesOf(entry: ListedFunction, chain: number, catalog: Partial<C
   };
   const { asset, amount, to } = entry;
   if (amount !== undefined && asset === undefined)
-    throw fault('amount', amount, 'stands without asset', 'add the asset that the amount is counted in');
+    throw fault('amount', amount, 'requires asset', 'add the asset that the amount is counted in');
   const isAttached =
     amount !== undefined &&
     ['value', 'msg.value'].includes(amount) &&

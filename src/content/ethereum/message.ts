@@ -20,7 +20,7 @@ export const ethereumMessage: Kind = {
     if (message.length === 32)
       throw refusal(
         'the message has 32 bytes: a Safe or another smart account could take it for the hash of an order',
-        'sign a longer or shorter text; sign orders as kind ethereum-typed-data',
+        'sign a longer or shorter text; sign orders as type ethereum-typed-data',
       );
     const [{ addr }, { keccak_256 }] = await Promise.all([
       import('micro-eth-signer'),

@@ -103,7 +103,7 @@ function authorizationsOf(
     } catch (error) {
       throw refusal(
         `${subject} has no valid signature`,
-        'sign it first, as kind ethereum-authorization',
+        'sign it first, as type ethereum-authorization',
         error,
       );
     }

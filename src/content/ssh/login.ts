@@ -80,7 +80,10 @@ function withoutClaim(message: Uint8Array): { readonly signed: Uint8Array; reado
   fields.end();
   // `readContent` has checked only the beginning of the claim.
   if (startsLikeToken(signed))
-    throw refusal('the login could be taken for one of kind jwt', 'let ssh ask through the ssh-agent');
+    throw refusal(
+      'the login could be mistaken for a message of type jwt',
+      'let ssh ask through the ssh-agent',
+    );
   return { signed, claim: { hostKey, signature } };
 }
 

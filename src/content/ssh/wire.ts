@@ -52,7 +52,7 @@ export const fingerprintOf = (blob: Uint8Array): string =>
 export const unreadable = (): Error =>
   refusal(
     'the message is neither a login nor an SSH signature',
-    'ask for a login, or a signature of git or ssh-keygen -Y; sign certificates as kind ssh-certificate',
+    'ask for a login, or a signature of git or ssh-keygen -Y; sign certificates as type ssh-certificate',
   );
 
 /** Takes fields off the beginning of a message. Throws `fault()` for a field that is not there. */

@@ -167,7 +167,7 @@ export function readExtensions(asn1: Asn1, list: Uint8Array): readonly ReadExten
     if (first === undefined || value?.tag !== TAGS.octets || !['', '0101ff'].includes(flags))
       throw notDer(what);
     const id = identifierOf(first, what);
-    if (seen.has(id)) throw refusal(`the extension ${id} stands twice`, 'give each extension once');
+    if (seen.has(id)) throw refusal(`the extension ${id} appears twice`, 'give each extension once');
     seen.add(id);
     const [title, read] = EXTENSIONS[id] ?? [`extension ${id}`, asOther];
     const said = read({ asn1, der: value.content, title, what: `the extension "${title}"` });

@@ -67,7 +67,7 @@ export function checkUnsigned(message: Uint8Array, subject: Subject): void {
   const file = subject === 'OCSP response' ? 'FILE.der -inform DER' : 'FILE.pem';
   throw refusal(
     `the ${subject} is signed already`,
-    `to sign its content anew, extract the content: openssl asn1parse -in ${file} -strparse ${content.byteOffset - message.byteOffset} -noout -out content.der`,
+    `to re-sign its content, extract the content: openssl asn1parse -in ${file} -strparse ${content.byteOffset - message.byteOffset} -noout -out content.der`,
   );
 }
 

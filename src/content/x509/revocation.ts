@@ -51,13 +51,13 @@ export function extensionsIn(asn1: Asn1, list: Uint8Array | undefined, readers: 
   const members = list && Cursor.of(list, 'a list of extensions');
   while (members?.isAtEnd === false) {
     if (extensions.length === MAX_EXTENSIONS)
-      throw refusal(`more than ${MAX_EXTENSIONS} extensions stand in one place`, 'use fewer extensions');
+      throw refusal(`more than ${MAX_EXTENSIONS} extensions appear in one place`, 'use fewer extensions');
     const member = members.enter(TAGS.sequence, 'an extension');
     const id = identifierOf(member.take(TAGS.identifier), member.what);
     const isCritical = member.flag(TAGS.boolean);
     const der = member.last(member.take(TAGS.octets).content);
     if (extensions.some((other) => other.id === id))
-      throw refusal(`the extension ${id.slice(0, 100)} stands twice`, 'give each extension once');
+      throw refusal(`the extension ${id.slice(0, 100)} appears twice`, 'give each extension once');
     const [name, read] = readers[id] ?? [`extension ${id}`, asOther];
     const title = isCritical ? `${name} (critical)` : name;
     const { fields, isOther = false } = read({ asn1, der, title, what: `the extension "${name}"` });

@@ -132,14 +132,14 @@ interface Refused {
 export function refusalError(party: PartyName, refusal: Refusal, request: Refused): MpcError {
   const text = legible(textOf(refusal), 2 * MAX_TEXT) || 'no reason is given';
   const isProven = refusal.type === 'person' && party === request.from;
-  return new MpcError('REJECTED', isProven ? text : `${party} does not take part: ${text}`, {
+  return new MpcError('REJECTED', isProven ? text : `${party} refused the request: ${text}`, {
     culprits: [party],
     hint: hintOf(party, refusal, request),
   });
 }
 
 function hintOf(party: PartyName, refusal: Refusal, { from, facts: { key }, messages }: Refused): string {
-  const ask = `ask those who run ${party}`;
+  const ask = `ask the operator of ${party}`;
   if (refusal.type === 'person' && party === from)
     return refusal.reason === ''
       ? `ask ${refusal.person} why`

@@ -30,7 +30,9 @@ export class Backups {
     if (asked === this.auto?.fingerprint) return;
     throw new MpcError(
       'CONFIG',
-      `the settings of this daemon do not name the recovery key SHA-256 ${asked}`,
+      this.auto === undefined
+        ? 'no recovery key is configured'
+        : `the recovery key SHA-256 ${asked} is not the configured one`,
       { hint: 'to use this recovery key for all backups, run: ecdsa-mpc backup setup FILE' },
     );
   }

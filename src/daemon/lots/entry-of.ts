@@ -13,7 +13,7 @@ export function entryOf(
   toldName: string | null = null,
 ): LotEntry {
   if (content.operation !== 'refresh' && content.operation !== 'reshare')
-    throw refused(`no lot has a request for ${content.operation}`);
+    throw refused(`a batch operation cannot contain a request for ${content.operation}`);
   const key = content.operation === 'refresh' ? content.key : content.sharing.keyId;
   const [terms, after] = [store.key(key)?.terms, operation.nameAfter(content)];
   const isKnown = terms !== undefined || after !== undefined;

@@ -60,7 +60,9 @@ export class PeerLots {
     if (lot === undefined) return undefined;
     const entry = this.#covered.get(nameOf(request.from, request.id))?.entry;
     if (entry === undefined || !isSameEntry(entry, entryOf(request, store, entry.name)))
-      throw refused(`the lot has shown another name or other holders for the key than ${store.party} finds`);
+      throw refused(
+        `the batch showed a different name or different holders for the key than ${store.party} has`,
+      );
     const by = audit.unfinished().get(lot)?.by;
     const isSeen = (by === 'user' || by === 'command') && !policyApprovals.decides(request.operation.name);
     return isSeen ? { decision: 'approved', by } : undefined;

@@ -144,8 +144,8 @@ function checkReady({ context: { self, isUp } }: Planning, { parties }: LotEntry
 const full = (): MpcError =>
   new MpcError(
     'USAGE',
-    `the lot is full: it has room for ${MAX_LOT_KEYS} keys, or fewer with very many holders`,
+    `the batch is full: it can hold ${MAX_LOT_KEYS} keys, or fewer with very many holders`,
     {
-      hint: 'run the command again for the next lot',
+      hint: 'run the command again for the next batch',
     },
   );

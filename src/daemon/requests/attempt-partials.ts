@@ -32,7 +32,7 @@ export class AttemptPartials {
     if (!isAgain) return;
     this.stored = requests.length === 1 ? context.partials.signingOf(requests[0]!.id) : undefined;
     if (this.stored === undefined)
-      throw new MpcError('DISAGREEMENT', `${context.self} has no stored share of the signature`);
+      throw new MpcError('DISAGREEMENT', `${context.self} has no stored partial signature`);
     this.#signing = this.stored;
   }
 

@@ -95,7 +95,11 @@ export const causeOf = (failure: MpcError): MpcError =>
   failure.code === 'UNDECIDED' && failure.cause instanceof MpcError ? failure.cause : failure;
 
 const usedUp = (peer: PartyName): MpcError =>
-  new MpcError('PEER_ABORTED', `${peer} has given its one share in an attempt that could not be finished`, {
-    culprits: [peer],
-    hint: 'no signature has come of that attempt: ask again',
-  });
+  new MpcError(
+    'PEER_ABORTED',
+    `${peer} has already sent its partial signature in an attempt that could not be finished`,
+    {
+      culprits: [peer],
+      hint: 'that attempt produced no signature: submit the request again',
+    },
+  );

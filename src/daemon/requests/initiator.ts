@@ -448,10 +448,6 @@ export class Initiator {
 }
 
 const cutOffAfterPartial = (): MpcError =>
-  new MpcError(
-    'UNDECIDED',
-    'the daemon ended after it had given its share of the signature, which is not stored',
-    {
-      hint: 'count the message as signed until you know that it is not',
-    },
-  );
+  new MpcError('UNDECIDED', 'the daemon stopped after sending its partial signature, which is not stored', {
+    hint: 'treat the message as signed until you know that it is not',
+  });

@@ -275,7 +275,7 @@ export class Batch implements Disposable {
 export function tooLateTo(what: 'rejection' | 'cancellation', id: string, isSigning: boolean): MpcError {
   const see = `see \`ecdsa-mpc audit show --request ${id.slice(0, 16)}\``;
   return isSigning
-    ? new MpcError('USAGE', `the ${what} is too late: this party has given out its share of the signature`, {
+    ? new MpcError('USAGE', `the ${what} is too late: this party has sent its partial signature`, {
         hint: `count the message as signed; ${see}`,
       })
     : new MpcError(

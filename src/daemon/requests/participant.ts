@@ -278,7 +278,7 @@ export class Participant implements Disposable {
     if (isForgotten || (expiry <= clock.now().getTime() && !isPastInDoubt(clock, expiry)))
       return this.#refuse(asked, {
         type: 'not-admitted',
-        reason: 'the request was made too long ago: see that your clock is right, and ask again',
+        reason: 'the request was made too long ago: check your clock, and try again',
       });
     const open = this.#requests.add(asked, isToAll);
     if (open === undefined)

@@ -74,7 +74,7 @@ export const unfinished = (failure: MpcError): MpcError =>
     : new MpcError('UNDECIDED', `the signing has begun, and could not be finished: ${failure.message}`, {
         culprits: failure.culprits,
         cause: failure,
-        hint: 'count the message as signed until you know that it is not',
+        hint: 'treat the message as signed until you know that it is not',
       });
 
 export const cancelled = (reason?: string): MpcError =>

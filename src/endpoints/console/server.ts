@@ -133,7 +133,7 @@ function appOf(options: ConsoleOptions, strangers: Strangers) {
   const signingIn = (): SignIn => {
     if (signIn !== undefined) return signIn;
     throw new MpcError('FORBIDDEN', 'this console lets nobody sign in with a passkey', {
-      hint: 'get a link: ecdsa-mpc console; or write "signIn": true under `console` in the settings',
+      hint: 'get a sign-in link: ecdsa-mpc console; or write "signIn": true under `console` in the settings',
     });
   };
   app.post('/sign-in-challenge', limit(MAX_BODY_BYTES), async (call) =>
@@ -158,7 +158,7 @@ function appOf(options: ConsoleOptions, strangers: Strangers) {
     const session = sessions.find(secretOf(call));
     if (session !== undefined) return session.holder?.person;
     throw new MpcError('FORBIDDEN', 'you are signed out', {
-      hint: signIn === undefined ? 'get a new link: ecdsa-mpc console' : 'sign in again',
+      hint: signIn === undefined ? 'get a new sign-in link: ecdsa-mpc console' : 'sign in again',
     });
   };
   app.use(async (call, next) => {

@@ -82,11 +82,13 @@ export class Sessions {
   open(secret: string): string {
     const link = this.#links.find(secret);
     if (link === undefined)
-      throw new MpcError('FORBIDDEN', 'this link has expired', { hint: 'get a new link: ecdsa-mpc console' });
+      throw new MpcError('FORBIDDEN', 'this link has expired', {
+        hint: 'get a new sign-in link: ecdsa-mpc console',
+      });
     if (link.session !== undefined) {
       this.#sessions.remove(link.session);
       throw new MpcError('FORBIDDEN', 'someone has used this link before, and is signed out now', {
-        hint: 'get a new link: ecdsa-mpc console',
+        hint: 'get a new sign-in link: ecdsa-mpc console',
       });
     }
     link.session = this.#sessions.add({}, MAX_LINKS, ({ holder }) => holder === undefined);

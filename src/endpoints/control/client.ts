@@ -177,7 +177,7 @@ const busy = (path: string): MpcError =>
   });
 
 const gone = (cause?: unknown): MpcError =>
-  new MpcError('UNREACHABLE', 'the daemon has gone before its answer was complete', {
+  new MpcError('UNREACHABLE', 'the daemon disconnected before its response was complete', {
     hint: "look at the daemon's log; `ecdsa-mpc audit show` tells what became of the request",
     cause,
   });

@@ -69,7 +69,7 @@ export function judgeConnect(path: string, { code }: NodeJS.ErrnoException): 'le
     case 'EPERM':
       throw fileError(path, { code }, 'FILE', 'run as the user that the daemon runs as');
     default:
-      throw new MpcError('FILE', `${displayPath(path)} is a socket of another kind (${code})`, {
+      throw new MpcError('FILE', `${displayPath(path)} is a socket of another type (${code})`, {
         hint: OTHER_PATH_HINT,
       });
   }

@@ -16,22 +16,22 @@ import { OWN_METHODS, READING_METHODS } from './ethereum/methods.js';
 /** `POST /v1/NAME`. Operations wait for approval and may be answered with 202. Their names are their operation ids. */
 const OPERATIONS = {
   sign: 'Sign up to 64 messages with one key',
-  keygen: 'Make a key',
-  refresh: 'Give all parties new shares of a key',
+  keygen: 'Generate a key',
+  refresh: 'Rotate the shares of a key at all parties',
 } as const;
 
 /** Generated clients name their methods by the operation ids, so an id never changes. */
 const POSTED = {
-  backup: ['createBackup', 'Back up the share of this party into the folder of its settings'],
-  status: ['getStatus', 'The state of the daemon, and of the keys of this client'],
-  keys: ['queryKeys', 'The keys of this client, or one of them'],
+  backup: ['createBackup', "Back up this party's share to the configured backup folder"],
+  status: ['getStatus', "Get the status of the daemon and of this client's keys"],
+  keys: ['queryKeys', "List this client's keys, or get one of them"],
   'public-key': ['queryPublicKey', 'The same as getPublicKey, with its parameters in the body'],
-  requests: ['listOpenRequests', 'The open requests for the keys of this client'],
+  requests: ['listOpenRequests', "List the open requests for this client's keys"],
   'lasting-requests': ['queryRequests', 'The same as listRequests, with its parameters in the body'],
-  'request-state': ['getRequestState', 'The state of a durable request, with its result or error'],
-  cancel: ['cancelRequestWithReason', 'Withdraw a request of this client, and give a reason'],
-  approve: ['approveRequest', 'Have this party take part in a request'],
-  reject: ['rejectRequest', 'Have this party take no part in a request'],
+  'request-state': ['getRequestState', 'Get the state of a durable request, with its result or error'],
+  cancel: ['cancelRequestWithReason', 'Cancel a request of this client, with a reason'],
+  approve: ['approveRequest', 'Approve a request on behalf of this party'],
+  reject: ['rejectRequest', 'Reject a request on behalf of this party'],
 } as const satisfies Partial<Record<CommandName, readonly [operationId: string, summary: string]>>;
 
 /** Orders in which a client chooses less than the user of the daemon does. */
@@ -49,8 +49,8 @@ const jwks = z.strictObject({
       kty: z.enum(['EC', 'OKP']),
       crv: z.string(),
       x: z.string(),
-      y: z.string().optional().describe('only with the kty EC'),
-      kid: z.string().describe('the thumbprint of RFC 7638, with SHA-256'),
+      y: z.string().optional().describe('present only if kty is EC'),
+      kid: z.string().describe('SHA-256 thumbprint (RFC 7638)'),
       alg: z.string(),
       use: z.literal('sig'),
     }),
@@ -80,11 +80,11 @@ const parameter = (
 });
 
 const state = { type: 'string', enum: REQUEST_STATES };
-const requestId = parameter('id', 'path', 'id of the request, from the first answer');
+const requestId = parameter('id', 'path', 'request id, from the initial response');
 const idempotencyKey = parameter(
   'Idempotency-Key',
   'header',
-  'the same key with the same content is the same request; with other content the status is 409',
+  'makes retries safe: the same key and content return the same request; different content returns 409',
   schemaOf(idempotencyKeyField),
 );
 
@@ -107,12 +107,12 @@ const FAILURE = {
 
 const named = (name: string): object => ({ $ref: `#/components/schemas/${name}` });
 const waiting = {
-  description: 'the request is open or detached, and lasts: get its result at /v1/requests/ID',
+  description: 'the request is durable, and still open or detached: get its result at /v1/requests/ID',
   ...json(named('Accepted')),
 };
 const failed = {
   description:
-    'an error; `request` and `state` tell that it has ended that request, or that it is too late to cancel it; with UNDECIDED and no `state`, the request may go on',
+    'an error. If `request` and `state` are present, that request has failed or can no longer be cancelled. With UNDECIDED and no `state`, the request may still complete',
   ...json(named('Failure')),
 };
 
@@ -145,22 +145,22 @@ const rpcAnswer = {
 
 const ethereum = {
   operationId: 'callEthereum',
-  summary: 'JSON-RPC for the tools of Ethereum: one call, or a batch',
+  summary: 'Ethereum JSON-RPC: one call, or a batch',
   security: [{ bearer: [] }, { basic: [] }],
   parameters: [
-    parameter('chain', 'path', 'id of the chain; 1 is Ethereum', { type: 'integer', minimum: 1 }),
-    parameter('key', 'query', 'only the keys of these names or ids, with commas between them'),
+    parameter('chain', 'path', 'chain id; 1 is Ethereum', { type: 'integer', minimum: 1 }),
+    parameter('key', 'query', 'use only these key names or ids, separated by commas'),
     parameter(
       'path',
       'query',
-      'the derived keys at these paths, such as 0/5 or 7/*, with commas between them',
+      'use the derived keys at these paths, such as 0/5 or 7/*, separated by commas',
     ),
     parameter(
       'wait',
       'query',
-      'how long a call waits for people before it gets the error -32005, such as 30s',
+      'how long a call waits for approval before it returns error -32005, such as 30s',
     ),
-    parameter('signed', 'query', 'the result of eth_signTransaction: hex, or the object {raw, tx}', {
+    parameter('signed', 'query', 'result format of eth_signTransaction: hex, or the object {raw, tx}', {
       type: 'string',
       enum: ['hex', 'object'],
     }),
@@ -168,7 +168,7 @@ const ethereum = {
   requestBody: body(oneOrBatch(rpcCall)),
   responses: {
     200: { description: 'the result or the error of each call', ...json(oneOrBatch(rpcAnswer)) },
-    204: { description: 'no call has an id, and none was carried out' },
+    204: { description: 'no call has an id, so none was executed' },
     default: failed,
   },
 };
@@ -199,7 +199,7 @@ export function openApi(version: string): object {
       '/v1/requests/{id}': {
         get: {
           operationId: 'getRequest',
-          summary: 'The result of a lasting request',
+          summary: 'Get the result of a durable request',
           parameters: [
             requestId,
             parameter('wait', 'query', 'how long to wait, up to a minute: 30, 30s, 500ms or 1m'),
@@ -208,7 +208,7 @@ export function openApi(version: string): object {
         },
         delete: {
           operationId: 'cancelRequest',
-          summary: 'Withdraw a request; the status is 409 when that is too late',
+          summary: 'Cancel a request; returns 409 if it is too late',
           parameters: [requestId],
           responses: { 200: answer(schemaOf(COMMANDS.cancel.result)), default: failed },
         },
@@ -217,15 +217,15 @@ export function openApi(version: string): object {
         ...posted['/v1/keys'],
         get: {
           operationId: 'listKeys',
-          summary: 'The keys of this client, at most 100 in one answer',
-          parameters: [parameter('after', 'query', 'id of the last key of the answer before')],
+          summary: "List this client's keys, at most 100 per page",
+          parameters: [parameter('after', 'query', 'id of the last key on the previous page')],
           responses: { 200: answer(schemaOf(COMMANDS.keys.result)), default: failed },
         },
       },
       '/v1/keys/{key}': {
         get: {
           operationId: 'getPublicKey',
-          summary: 'A public key, in the formats that other programs read',
+          summary: 'Get a public key in standard formats',
           parameters: [
             parameter('key', 'path', 'name or id of the key'),
             parameter('path', 'query', 'path of a derived key, such as 0/5'),
@@ -236,7 +236,7 @@ export function openApi(version: string): object {
       '/v1/keys/{key}/jwks': {
         get: {
           operationId: 'getJwks',
-          summary: 'A public key as a JSON Web Key Set; anybody may fetch those that `api.publicJwks` names',
+          summary: 'Get a public key as a JSON Web Key Set; keys in `api.publicJwks` need no authentication',
           security: [{}, { bearer: [] }],
           parameters: [
             parameter('key', 'path', 'name or id of the key'),
@@ -248,7 +248,7 @@ export function openApi(version: string): object {
       '/v1/messages': {
         post: {
           operationId: 'announceMessage',
-          summary: 'Announce the message whose digest an AWS client will ask to have signed',
+          summary: 'Register a message before an AWS client requests a signature of its digest',
           requestBody: body(schemaOf(announcement, 'input')),
           responses: {
             200: answer({
@@ -263,7 +263,7 @@ export function openApi(version: string): object {
       '/v1/openapi.json': {
         get: {
           operationId: 'getOpenApi',
-          summary: 'This description',
+          summary: 'Get this OpenAPI document',
           security: [],
           responses: { 200: answer({ type: 'object' }), default: failed },
         },
@@ -272,11 +272,11 @@ export function openApi(version: string): object {
         ...posted['/v1/requests'],
         get: {
           operationId: 'listRequests',
-          summary: 'The lasting requests of this client, the oldest first, at most 100 in one answer',
+          summary: "List this client's durable requests, oldest first, at most 100 per page",
           parameters: [
             parameter('state', 'query', 'only requests in this state', state),
-            parameter('key', 'query', 'only requests for the key of this name or id'),
-            parameter('after', 'query', 'id of the last request of the answer before'),
+            parameter('key', 'query', 'only requests for this key name or id'),
+            parameter('after', 'query', 'id of the last request on the previous page'),
           ],
           responses: { 200: answer(schemaOf(COMMANDS['lasting-requests'].result)), default: failed },
         },
@@ -293,7 +293,7 @@ export function openApi(version: string): object {
         basic: {
           type: 'http',
           scheme: 'basic',
-          description: 'any user, and the secret access key as password',
+          description: 'any user name, with the secret access key as the password',
         },
       },
     },

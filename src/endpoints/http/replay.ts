@@ -172,5 +172,5 @@ const carriedOut = (): AuthenticationError =>
   new AuthenticationError(
     'InvalidSignatureException',
     'the request may have been carried out before',
-    'sign the request anew, and see that the clocks of both machines agree',
+    'sign the request again, and check that the clocks of both machines agree',
   );

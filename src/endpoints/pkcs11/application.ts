@@ -46,7 +46,7 @@ export class Application {
 
   openSession(flags: number): Answer {
     if (this.#sessions.size >= MAX_SESSIONS)
-      throw new CallError(CKR.SESSION_COUNT, `a program wants more than ${MAX_SESSIONS} sessions`);
+      throw new CallError(CKR.SESSION_COUNT, `an application wants more than ${MAX_SESSIONS} sessions`);
     this.#lastHandle += 1;
     // Some libraries open every session for writing. Nothing can be written all the same.
     this.#sessions.set(this.#lastHandle, { isReadWrite: (flags & CKF.RW_SESSION) !== 0 });
@@ -201,7 +201,10 @@ export class Application {
   #key(handle: number): ListedKey {
     const key = this.token.key(handle);
     if (key !== undefined) return key;
-    throw new CallError(CKR.KEY_HANDLE_INVALID, 'a program names a key that is unknown here, or is disabled');
+    throw new CallError(
+      CKR.KEY_HANDLE_INVALID,
+      'an application names a key that is unknown here, or is disabled',
+    );
   }
 
   #session(handle: number): Session {

@@ -119,7 +119,7 @@ const refusalOf = (call: number): CallError =>
     ? new CallError(CKR.FUNCTION_NOT_SUPPORTED)
     : new CallError(
         CKR.TOKEN_WRITE_PROTECTED,
-        `${CHANGES[call]} is refused: a program can only ask for signatures; see docs/integrations/pkcs11.md`,
+        `${CHANGES[call]} is refused: an application can only ask for signatures; see docs/integrations/pkcs11.md`,
       );
 
 /** Hears why a call has failed. `cause` is an error that no program's input explains. */

@@ -53,7 +53,7 @@ export function readCertificates(places: readonly string[], skip: (why: string) 
         if (raw.length > MAX_CERTIFICATE_BYTES) throw new RangeError('the certificate is too long');
         found.set(fingerprint256, { from: Date.parse(validFrom), certificate: partsOf(raw) });
       } catch {
-        skip(`${displayPath(path)} holds something else than certificates in PEM or DER of up to 64 KiB`);
+        skip(`${displayPath(path)} contains something other than certificates in PEM or DER of up to 64 KiB`);
       }
   }
   return [...found.values()].sort((a, b) => b.from - a.from).map(({ certificate }) => certificate);

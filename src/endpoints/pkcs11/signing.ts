@@ -39,13 +39,14 @@ export class Signing {
     if (!this.#isDigest && mechanism !== CKM.ECDSA_SHA256)
       throw new CallError(
         CKR.MECHANISM_INVALID,
-        `a program asks for the mechanism 0x${mechanism.toString(16)}: have it sign by ECDSA with SHA-256 (CKM_ECDSA_SHA256)`,
+        `an application asks for the mechanism 0x${mechanism.toString(16)}: have it sign by ECDSA with SHA-256 (CKM_ECDSA_SHA256)`,
       );
     if (this.#isDigest && !signsDigests(key))
       throw new CallError(
         CKR.MECHANISM_INVALID,
-        `a program offers only a digest (CKM_ECDSA), which approvers cannot read, and the key ${nameOf(key)} does not sign the ` +
-          'kind digest: have the program send the whole message (CKM_ECDSA_SHA256); see docs/integrations/overview.md',
+        `an application offers only a digest (CKM_ECDSA), which approvers cannot read, and the key ${nameOf(key)} does not ` +
+          'sign the message type digest: have the application send the whole message (CKM_ECDSA_SHA256); see ' +
+          'docs/integrations/overview.md',
       );
   }
 
@@ -76,14 +77,14 @@ export class Signing {
     if (DIGEST_SIZES.includes(data.length)) return { digest: data.subarray(0, 32) };
     throw new CallError(
       CKR.DATA_LEN_RANGE,
-      `CKM_ECDSA signs a digest of 32, 48 or 64 bytes, and a program has sent ${data.length}`,
+      `CKM_ECDSA signs a digest of 32, 48 or 64 bytes, but an application has sent ${data.length}`,
     );
   }
 
   /** Ends the request, if there is one. */
   withdraw(): void {
     this.#withdrawn.abort(
-      new MpcError('INTERRUPTED', 'the PKCS#11 program has gone, or has closed its session'),
+      new MpcError('INTERRUPTED', 'the PKCS#11 application has disconnected or closed its session'),
     );
   }
 }

@@ -35,7 +35,7 @@ export function checkNoPayment(store: Keystore, sharing: Sharing, items: readonl
   if (items.some(namesKey))
     throw new MpcError(
       'DISAGREEMENT',
-      `the bytes could be a payment on Solana, and ${store.party} has recovered the key ${key} without its kinds`,
+      `the bytes could be a payment on Solana, and ${store.party} has recovered the key ${key} without its message types`,
       {
         hint: `say what the key signs: ecdsa-mpc keys terms ${key.slice(0, 8)} --kinds solana, or --kinds bytes`,
       },

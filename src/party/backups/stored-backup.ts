@@ -154,7 +154,7 @@ function checkUseful(keystore: Keystore, { keyId, epoch, shid }: Sharing): void 
   if (inForce === undefined) return;
   throw new MpcError(
     'BACKUP',
-    `the backup is of epoch ${epoch}, which a refresh has made void: ${folder} holds a share of epoch ${inForce.sharing.epoch}`,
+    `the backup is of epoch ${epoch}, which a refresh has superseded: ${folder} holds a share of epoch ${inForce.sharing.epoch}`,
     { hint: 'nothing has to be recovered, and nothing was changed' },
   );
 }

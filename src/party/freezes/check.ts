@@ -20,7 +20,7 @@ export function checkUnfrozen(
   const who = [...(freezes.byOperator(key) === undefined ? [] : ['its operator']), ...people].join(' and ');
   const hint =
     people.length > 0
-      ? `ask ${people.join(' and ')} why; people must approve the lifting: ecdsa-mpc keys unfreeze ${name}`
+      ? `ask ${people.join(' and ')} why; unfreezing needs approval: ecdsa-mpc keys unfreeze ${name}`
       : `ask at another party, or have the operator of ${store.party} lift the freeze: ecdsa-mpc keys unfreeze ${name}`;
   throw new MpcError(code, `the key ${name} is frozen at ${store.party} by ${who}`, { hint });
 }

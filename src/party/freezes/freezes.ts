@@ -163,8 +163,8 @@ export class Freezes {
     const own = all.filter(({ freeze }) => freeze.person === person);
     if (own.filter(({ freeze }) => freeze.key === key).length >= MOST.onKey)
       return `${person} has frozen this key ${MOST.onKey} times already`;
-    if (own.length >= MOST.ofPerson) return `${MOST.ofPerson} freezes of ${person} stand already`;
-    return all.length >= MOST.inAll ? `${MOST.inAll} freezes of people stand already` : undefined;
+    if (own.length >= MOST.ofPerson) return `${MOST.ofPerson} freezes by ${person} are already active`;
+    return all.length >= MOST.inAll ? `${MOST.inAll} freezes by approvers are already active` : undefined;
   }
 
   /** Sets the operator's freeze, or lifts it if `since` is undefined. */

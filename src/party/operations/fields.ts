@@ -70,7 +70,7 @@ export const anyPartiesField = z
 export const partiesField = anyPartiesField.min(1);
 
 /** A kind of content. */
-export const kindField = z.string().refine(isKindName, 'is not a kind of content');
+export const kindField = z.string().refine(isKindName, 'is not a message type');
 
 export const kindsField = z.array(kindField).min(1).max(16);
 

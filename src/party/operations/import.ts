@@ -108,9 +108,13 @@ export const importKey: OrderedOperation<
     if (fingerprintOf === undefined) throw needsDaemon(store.party, 'import a key');
     const curve = curveByName(name);
     if (name === 'Ed25519' && asked.isScalar !== true)
-      throw new MpcError('USAGE', 'the order does not say that its private key is a scalar, and no seed', {
-        hint: 'give the scalar with "isScalar": true, or let `ecdsa-mpc import` read the seed',
-      });
+      throw new MpcError(
+        'USAGE',
+        'the call does not confirm that its private key is a scalar rather than a seed',
+        {
+          hint: 'give the scalar with "isScalar": true, or let `ecdsa-mpc import` read the seed',
+        },
+      );
     const x = privateKey.toBigint();
     if (x === 0n || x >= curve.q)
       throw new MpcError('USAGE', `the private key is not valid on ${name}`, { hint: 'name its curve' });

@@ -63,14 +63,14 @@ const shared = {
   nameAfter: (): undefined => undefined,
 
   requestOf(): never {
-    throw new MpcError('BUG', 'a lot is made of the requests for its keys, and not of an order alone');
+    throw new MpcError('BUG', 'a batch operation must be built from the requests for its keys');
   },
 
   participants({ operation, entries }: LotRequest, { cluster, store }: KeyHolder): Participants {
     const isSound =
       entries.every(({ resharing }) => (resharing === null) === (operation === 'refresh-all')) &&
       new Set(entries.map(({ key }) => toHex(key))).size === entries.length;
-    if (!isSound) throw refused('the lot names a key twice, or has keys of another operation');
+    if (!isSound) throw refused('the batch names a key twice, or has keys of another operation');
     const parties = [...new Set(entries.flatMap((entry) => entry.parties))].toSorted();
     const strangers = parties.filter((name) => !partiesOf(cluster).includes(name));
     if (strangers.length > 0)
@@ -86,7 +86,7 @@ const shared = {
 
   run: gated(
     'in the request for each key',
-    (): Promise<never> => Promise.reject(refused('a lot has no session of its own')),
+    (): Promise<never> => Promise.reject(refused('a batch operation has no session of its own')),
   ),
 } as const;
 

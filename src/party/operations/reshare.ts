@@ -163,7 +163,7 @@ export const reshare: OrderedOperation<
         throw refused(`${store.party} has no share of epoch ${sharing.epoch} of ${printId(keyId)}`);
       if (added.length > 0 && !isWithin(terms, stored.terms))
         throw refused(
-          `${store.party} has other terms for the key: ${textOf(stored.terms)}; give the key to its present holders alone, then change its terms`,
+          `${store.party} has different attributes for the key: ${textOf(stored.terms)}; reshare the key to its current holders only, then change its attributes`,
         );
     }
     const other = otherNetwork(stored, sharing);

@@ -183,16 +183,16 @@ const orderedItem = ({ message, path }: z.output<typeof itemOrder>, kind: KindNa
 });
 
 const unnamedKind = (kinds: readonly string[], likely: KindName | undefined): MpcError =>
-  new MpcError('USAGE', `the key signs several kinds: ${kinds.join(', ')}`, {
-    hint: `name the kind of the message with --kind${likely === undefined ? '' : `; it looks like ${likely}`}`,
+  new MpcError('USAGE', `the key signs several message types: ${kinds.join(', ')}`, {
+    hint: `specify the message type with --kind${likely === undefined ? '' : `; it looks like ${likely}`}`,
   });
 
 function otherKinds(kind: KindName, kinds: readonly string[], curve: string): MpcError {
   const curves: readonly string[] = curvesOf(KINDS[kind]);
   return new MpcError('USAGE', `the key does not sign ${kind}, only ${kinds.join(', ')}`, {
     hint: curves.includes(curve)
-      ? 'name one of these kinds with --kind, use another key, or change what this key signs: `ecdsa-mpc keys terms`'
-      : `no key on ${curve} signs ${kind}: give a whole message of a kind that the key signs, or use a key on ${curves.join(' or ')}`,
+      ? 'choose one of these message types with --kind, use another key, or change what this key signs: `ecdsa-mpc keys terms`'
+      : `no key on ${curve} signs ${kind}: give a whole message of a type that the key signs, or use a key on ${curves.join(' or ')}`,
   });
 }
 

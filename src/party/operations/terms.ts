@@ -78,9 +78,9 @@ export async function agreeOnNumber(run: Run, proposed: number, limit: number): 
   if (proposed > limit)
     throw new MpcError(
       'DISAGREEMENT',
-      `change ${proposed} of the terms is too early by the clock of ${run.self}`,
+      `change ${proposed} of the key attributes is too early by the clock of ${run.self}`,
       {
-        hint: 'see that all clocks are right, and ask again',
+        hint: 'check the clocks of all parties, and try again',
       },
     );
   const answers = await run.broadcast(numberRound, { number: proposed });
@@ -151,7 +151,7 @@ function checkTermsKnown(store: KeyHolder['store'], { keyId }: StoredKey): void 
   if (lossesOf(store).stageOf(printId(keyId)) !== 'unknown') return;
   throw new MpcError(
     'USAGE',
-    `${store.party} has recovered the key ${printId(keyId)}, and does not know its name and kinds yet`,
+    `${store.party} has recovered the key ${printId(keyId)}, and does not know its name and message types yet`,
     {
       hint: 'run the command at another party, or give both to `ecdsa-mpc keys terms`: --name and --kinds',
     },
@@ -194,7 +194,7 @@ export function holdersOf(
   checkParties(cluster, sharing);
   const own = numberOf(stored.terms, clock);
   if (number < own || (number === own && !isMade(stored.terms)))
-    throw refused(`${store.party} has newer terms for the key ${printId(key)}: ask at ${store.party}`);
+    throw refused(`${store.party} has newer attributes for the key ${printId(key)}: ask at ${store.party}`);
   const { parties, curve, policy } = sharing;
   return { parties, curve, policy, sharing, hasSetup: true };
 }

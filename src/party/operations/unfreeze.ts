@@ -70,7 +70,7 @@ export const unfreeze: OrderedOperation<
     const { store, policyApprovals } = party;
     const stored = chooseKey(store, key);
     const { person, id } = chooseFreeze(store, stored, digits);
-    if (policyApprovals === undefined) throw needsDaemon(store.party, 'lift the freeze of a person');
+    if (policyApprovals === undefined) throw needsDaemon(store.party, "lift an approver's freeze");
     const parties = reachableMajority(party, party.isUp ?? (() => true));
     return { operation: 'unfreeze', ...askedBy(party), parties, key: stored.keyId, person, id };
   },
@@ -126,13 +126,14 @@ function chooseFreeze(store: Keystore, stored: StoredKey, digits = ''): FreezeNa
     .byPeople(printId(stored.keyId))
     .map(({ freeze }) => freeze);
   if (all.length === 0)
-    throw new MpcError('USAGE', `no freeze of a person stands on the key ${name} at ${store.party}`, {
-      hint: 'see who has frozen the key, and ask at a party where the freeze stands: ecdsa-mpc keys',
+    throw new MpcError('USAGE', `no approver has frozen the key ${name} at ${store.party}`, {
+      hint: 'see who has frozen the key, and ask at a party where the freeze is active: ecdsa-mpc keys',
     });
   const [first, ...more] = all.filter(({ id }) => id.startsWith(digits.toLowerCase()));
   // Two people have the same id only if one has copied it. Their freezes are lifted one after the other.
   if (first !== undefined && more.every(({ id }) => id === first.id)) return first;
-  const what = first === undefined ? 'no freeze of that id stands' : 'several freezes of people stand';
+  const what =
+    first === undefined ? 'no freeze with that id is active' : 'several freezes by approvers are active';
   throw new MpcError('USAGE', `${what} on the key ${name}`, {
     hint: `name one with --id: ${all.map(({ id, person }) => `${id} (${person})`).join(', ')}`,
   });

@@ -75,7 +75,7 @@ async function signPrepared(
   if (info !== undefined) return await signWith(context, info.sharing, presignatures, asked);
   for (const presignature of presignatures) presignature[Symbol.dispose]();
   throw new MpcError('USAGE', `the presignature is of a share of the key ${printId(keyId)} that is gone`, {
-    hint: 'sign with another presignature: a refresh makes earlier ones void',
+    hint: 'sign with another presignature: a refresh invalidates earlier ones',
   });
 }
 

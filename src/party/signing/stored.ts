@@ -19,10 +19,10 @@ export async function signStored(
 ): Promise<SignOutcome> {
   const { key: keyId, quorum, receivers } = asked;
   if (listOf(stored.quorum) !== listOf(quorum) || listOf(stored.receivers) !== listOf(receivers))
-    throw refused('the stored share of the signature is for another quorum or other receivers');
+    throw refused('the stored partial signature is for another quorum or other receivers');
   const digests = messages.flatMap((reading) => reading.digests);
   if (digests.map(({ digest }) => toHex(digest)).join() !== stored.digests.map(toHex).join())
-    throw refused('the stored share of the signature is for other digests');
+    throw refused('the stored partial signature is for other digests');
   const { sharing } = inForce(keys.store.key(keyId)!);
   const again = scheme.again(sharing, messages, stored);
   const terms = { ...signingTerms(asked), ...again.terms };

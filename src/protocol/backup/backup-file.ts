@@ -254,7 +254,7 @@ function decodeFields(bytes: Uint8Array): z.output<FileSchema> {
   if (version > FORMAT_VERSION)
     throw new MpcError(
       'BACKUP',
-      `the backup was written by a newer version of ecdsa-mpc: its format is ${version}, this program reads ${FORMAT_VERSION}`,
+      `the backup was written by a newer version of ecdsa-mpc: its format is ${version}, this version reads ${FORMAT_VERSION}`,
       { hint: 'install the newest version of ecdsa-mpc; the file is not damaged, and nothing was changed' },
     );
   const kind = kindSchema.safeParse([curve, scheme]);

@@ -134,7 +134,7 @@ export function recoverShare(
     'BACKUP',
     'the backup does not open to the share that it claims: it is damaged or forged',
     {
-      hint: 'use another copy or an older backup; `ecdsa-mpc backup verify` finds a sound one without the key',
+      hint: 'use another copy or an older backup; `ecdsa-mpc backup verify` finds a valid one without the key',
     },
   );
 }

@@ -205,12 +205,12 @@ export class OtSetup implements MultiplicationSetup {
 const voidError = (peer: PartyName, failure: MpcError | undefined): MpcError =>
   new MpcError(
     'PROTOCOL',
-    `${peer} broke the protocol: the check of its oblivious transfers fails, which makes the set-up void`,
+    `${peer} broke the protocol: the check of its oblivious transfers fails, which invalidates the pairwise setup`,
     {
       culprits: [peer],
       hint: failure
-        ? `the set-up stays void; repair the disk and refresh the key, since erasing it failed: ${failure.message}`
-        : 'find out what happened on that machine before you use the key again; its next use makes a new set-up',
+        ? `the pairwise setup remains invalid; repair the disk and refresh the key, since erasing it failed: ${failure.message}`
+        : 'find out what happened on that machine before you use the key again; its next use runs a new pairwise setup',
       cause: failure,
     },
   );
@@ -228,7 +228,7 @@ function restore(curve: Curve, { bytes }: Secret): OtSetup {
     return new OtSetup(curve, new Map(names.map((name, at) => [name, keys(at)])));
   } catch (cause) {
     if (!(cause instanceof UndecodableError)) throw cause;
-    throw new MpcError('FILE', 'a stored set-up of oblivious transfers is damaged', { cause });
+    throw new MpcError('FILE', 'a stored pairwise setup of oblivious transfers is damaged', { cause });
   }
 }
 

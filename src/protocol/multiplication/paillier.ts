@@ -233,7 +233,7 @@ function restore(curve: Curve, level: SecurityLevel, saved: Secret): PaillierSet
     return new PaillierSetup(curve, level, Secret.own(saved.bytes.slice(0, keyBytes)), parameters);
   } catch (cause) {
     if (!(cause instanceof UndecodableError)) throw cause;
-    throw new MpcError('FILE', 'a stored Paillier set-up is damaged', { cause });
+    throw new MpcError('FILE', 'a stored Paillier setup is damaged', { cause });
   }
 }
 

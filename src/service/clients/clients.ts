@@ -254,5 +254,5 @@ export type Order = z.output<typeof orderSchema>;
 export const forbidden = (
   { name }: Client,
   what: string,
-  hint = "a client's rights are given by `ecdsa-mpc clients add`, where the daemon runs",
+  hint = "client permissions are set with `ecdsa-mpc clients add`, on the daemon's machine",
 ): MpcError => new MpcError('FORBIDDEN', `the client ${name} may not ${what}`, { hint });

@@ -36,15 +36,15 @@ export async function identifyKind(
   throw (
     (meant && refusals.get(meant)) ??
     refusal(
-      `the message is of no kind that the key signs: ${[...refusals].map(([kind, error]) => `as ${kind}, ${error.message}`).join('; ')}`,
-      'correct the message, or use a key that signs its kind',
+      `the message matches no type that the key signs: ${[...refusals].map(([kind, error]) => `as ${kind}, ${error.message}`).join('; ')}`,
+      'correct the message, or use a key that signs its message type',
     )
   );
 }
 
 const inOtherForm = (kind: KindName): MpcError =>
   refusal(
-    `the message is one of kind ${kind} in another form than the one that is signed, such as PEM or with a line end`,
+    `the message has the type ${kind} but is not in the exact form that is signed: it may be PEM, or end in a newline`,
     'send exactly the bytes whose SHA-256 is to be signed',
   );
 

@@ -113,7 +113,7 @@ function granted<R extends Right>(right: R | typeof NEVER, client: Client, name:
     throw forbidden(
       client,
       name,
-      'only the user of the daemon can use this command; no client can be given this right',
+      'only the operator can use this command; no client can be given this permission',
     );
   if (right.needs === 'nothing' || client.may.includes(right.needs)) return right;
   throw forbidden(client, name);
@@ -136,7 +136,7 @@ export const checkRight = (client: Client, operation: OperationName): void =>
  */
 export function checkNaming(client: Client, { keyId, terms }: ListedKey): void {
   checkRight(client, 'keygen');
-  const hint = 'the user of the daemon can name the key: ecdsa-mpc keys terms KEY --name NAME';
+  const hint = 'the operator can name the key: ecdsa-mpc keys terms KEY --name NAME';
   if (!hasMade(client, keyId)) throw forbidden(client, 'name a key that it has not made', hint);
   if (terms.name !== null) throw forbidden(client, `give the key ${terms.name} another name`, hint);
 }
@@ -170,7 +170,7 @@ function signing(view: ClientView, asked: Order): Order {
   const items = asked.items?.map(({ kind = kinds.length === 1 ? kinds[0]! : 'bytes', ...item }) => {
     if (kinds.includes(kind)) return { ...item, kind };
     const others =
-      kinds.length === 0 ? ', nor any other kind that the key signs' : `, only ${kinds.join(', ')}`;
+      kinds.length === 0 ? ', nor any other message type that the key signs' : `, only ${kinds.join(', ')}`;
     throw forbidden(view.client, `have ${printable(kind, 40)} signed with this key${others}`);
   });
   return { ...asked, key: printId(key.keyId), items };

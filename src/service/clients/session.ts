@@ -227,8 +227,8 @@ export class ClientSession {
     if (announced !== undefined) return announced;
     if (kindsOf(this.client, key).includes('digest'))
       return { item: { kind: 'digest', message: base64(digest) }, index: 0 };
-    throw new MpcError('FORBIDDEN', 'approvers could not read what this digest is of', {
-      hint: 'send the message to /v1/messages first, or use a key and a client that allow the kind digest',
+    throw new MpcError('FORBIDDEN', 'approvers could not see the message behind this digest', {
+      hint: 'send the message to /v1/messages first, or use a key and a client that allow the message type digest',
     });
   }
 

@@ -75,7 +75,7 @@ export class Accounts {
       throw forbidden(
         session.client,
         `have ${kind} signed with ${address}`,
-        `both the key and the client need the kind ${kind}: see \`ecdsa-mpc keys\` and \`ecdsa-mpc clients list\``,
+        `both the key and the client need the message type ${kind}: see \`ecdsa-mpc keys\` and \`ecdsa-mpc clients list\``,
       );
     throw new MpcError('FORBIDDEN', `${address} is no account of the client ${session.client.name}`, {
       hint: 'eth_accounts lists its accounts; for a derived key add its path to the URL, such as ?path=0/5',
@@ -129,7 +129,7 @@ export function keysOf(session: ClientSession, wanted: readonly string[] = []): 
     throw forbidden(
       session.client,
       'have anything signed for Ethereum',
-      `the client and one of its keys need one of the kinds ${KINDS.join(', ')}`,
+      `the client and one of its keys need one of the message types ${KINDS.join(', ')}`,
     );
   if (wanted.length === 0) return all;
   return [...new Set(wanted)].map((name) => {

@@ -317,7 +317,7 @@ export function failureOf(
   nodeError?: string,
 ): { code: ErrorCode; message: string; hint: string } | undefined {
   const but = `the transaction ${hash} is signed, but`;
-  const hint = `the transaction stays valid until the account has used the nonce ${nonce}: give that nonce when you order it again, and higher fees to replace a pending transaction`;
+  const hint = `the transaction stays valid until the account has used the nonce ${nonce}: give that nonce when you submit it again, and higher fees to replace a pending transaction`;
   if (state === 'refused')
     return { code: 'UNREACHABLE', message: `${but} the node refuses it: ${nodeError}`, hint };
   if (state === 'withdrawn')

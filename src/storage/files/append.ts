@@ -107,7 +107,7 @@ export function* readLines(path: string, maxBytes: number): Generator<Line> {
 
 const syncData = promisify(fs.fdatasync);
 
-const HINT = 'make room, see that this user may write there, and start again';
+const HINT = 'free up disk space, check that this user may write there, and start again';
 
 /** Where the next file is written before it takes the place of the one at `path`. */
 const nextOf = (path: string): string => `${path}.next`;
@@ -285,7 +285,7 @@ export class AppendedFile implements Disposable {
 
   #refusal(reason: string): MpcError {
     return new MpcError('FILE', `${displayPath(this.path)} ${reason}`, {
-      hint: 'put the file back if it was moved, see that no other program touches it and that there is room, and start again',
+      hint: 'put the file back if it was moved, check that no other process changes it and that the disk has space, and start again',
     });
   }
 

@@ -92,7 +92,7 @@ export const sizeOf = (path: string): number =>
  * new length of the file. Throws `FILE`.
  */
 export const appendLines = (path: string, lines: string): number =>
-  withFile(path, 'make room, and see that this user may write there', () => {
+  withFile(path, 'free up disk space, and check that this user may write there', () => {
     const { O_RDWR, O_APPEND, O_CREAT, O_NOFOLLOW } = fs.constants;
     const { handle, size } = openPlain(path, O_RDWR | O_APPEND | O_CREAT | O_NOFOLLOW);
     try {

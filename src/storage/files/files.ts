@@ -32,7 +32,7 @@ const REASONS: Readonly<Record<string, string>> = {
   EEXIST: 'exists already',
   ENOSPC: 'does not fit: the disk is full',
   ELOOP: 'is a symbolic link',
-  EFBIG: 'is too large for a file of its kind',
+  EFBIG: 'is too large for this type of file',
   EROFS: 'lies on a read-only disk',
 };
 
@@ -231,7 +231,7 @@ export function renameToFree(from: string, to: string): void {
   fs.rmSync(from);
 }
 
-export const WRITE_HINT = 'make room and see that this user may write there';
+export const WRITE_HINT = 'free up disk space, and check that this user may write there';
 const NEW_FILE_HINT = 'move the file away or name another file';
 
 /** Writes a temporary file beside `path`, which `place` renames. */

@@ -109,7 +109,7 @@ export function filterOf(written: WrittenFilter, now: Date): Filter {
       'person',
       (person) => NAME.test(person),
       'not the name of a person',
-      'list the people: ecdsa-mpc approvals show',
+      'list the approvers: ecdsa-mpc approvals show',
     ),
     payee: checked(
       'payee',

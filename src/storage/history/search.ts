@@ -22,8 +22,9 @@ export interface SearchOptions {
 }
 
 const NO_FACTS =
-  'some requests were not searched by payee, because the audit log lacks their facts: ' +
-  'a daemon records facts only with "audit": {"facts": true} in its settings, and at most 4 KiB of them for one request';
+  'some requests were not searched by payee, because the audit log lacks their decoded fields: a daemon ' +
+  'records these only with "audit": {"facts": true} in its settings, and at most 4 KiB of them for one ' +
+  'request';
 
 const LF = 10;
 const TIME_BYTES = 24;

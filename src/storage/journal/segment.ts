@@ -19,8 +19,9 @@ import {
 } from './format.js';
 
 const DAMAGE_HINT =
-  'nothing was changed, and no key is affected: put the file back as it was; or stop the daemon and move all files ' +
-  'journal-* to another folder: the daemon then forgets its lasting requests, results, idempotency keys and kept messages';
+  'nothing was changed, and no key is affected: put the file back as it was; or stop the daemon and move ' +
+  'all files journal-* to another folder: the daemon then forgets its durable requests, results, ' +
+  'idempotency keys and kept messages';
 
 /** So many bytes are read at once. */
 const WINDOW_BYTES = 64 * 1024;

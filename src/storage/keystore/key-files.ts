@@ -40,7 +40,8 @@ const isEmpty = ({ sharings, departure }: ListedManifest): boolean =>
 
 /** What a user can do about a file. Set-ups alone can be made again. */
 export function hintFor(file: string): string {
-  if (isSetupFile(file)) return 'nothing was changed: delete this file, and a new set-up will be made';
+  if (isSetupFile(file))
+    return 'nothing was changed: delete this file, and a new pairwise setup will be created';
   if (!isKeyFile(file)) return RESTORE_HINT;
   const id = file.slice(0, file.indexOf('.'));
   return `nothing was changed, and other keys are not affected: stop the daemon, move all files ${id}.* out of the folder, and recover the share from a backup`;

@@ -340,7 +340,7 @@ export class Keystore implements Disposable {
   addSetup(keyId: Uint8Array, shid: Uint8Array, setup: NewSetup): void {
     const { manifest, info } = this.#sharing(keyId, shid);
     const { id } = setup.info;
-    if (info.setups.some((each) => equalBytes(each.id, id))) throw this.#storedAlready('set-up', id);
+    if (info.setups.some((each) => equalBytes(each.id, id))) throw this.#storedAlready('pairwise setup', id);
     using content = this.#setupContent(info, setup);
     const setups = [setup.info, ...info.setups];
     const file = setupFile(keyId, shid, id);
@@ -352,7 +352,7 @@ export class Keystore implements Disposable {
   loadSetup(keyId: Uint8Array, shid: Uint8Array, id: Uint8Array): StoredSetup {
     const { info } = this.#sharing(keyId, shid);
     const setup = info.setups.find((each) => equalBytes(each.id, id));
-    if (setup === undefined) throw this.#unknown('set-up', id);
+    if (setup === undefined) throw this.#unknown('pairwise setup', id);
     const file = setupFile(keyId, shid, id);
     using content = this.#files.readSecret(keyId, file);
     const peers = setup.parties.filter((name) => name !== this.party);
@@ -372,7 +372,7 @@ export class Keystore implements Disposable {
   keepSetup(keyId: Uint8Array, shid: Uint8Array, id: Uint8Array): void {
     const { manifest, info } = this.#sharing(keyId, shid);
     const index = info.setups.findIndex((each) => equalBytes(each.id, id));
-    if (index < 0) throw this.#unknown('set-up', id);
+    if (index < 0) throw this.#unknown('pairwise setup', id);
     const served = info.setups[index]!.parties.filter((name) => name !== this.party);
     const isObsolete = (each: SetupInfo, age: number): boolean =>
       age > index && each.parties.some((name) => served.includes(name));

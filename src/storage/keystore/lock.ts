@@ -257,7 +257,7 @@ export async function takeLock(folder: string, silentMillis = SILENT_MILLIS): Pr
     }
   } catch (error) {
     if (error instanceof MpcError) throw error;
-    throw fileError(folder, error, 'FILE', 'make room and see that this user may write there');
+    throw fileError(folder, error, 'FILE', 'free up disk space, and check that this user may write there');
   }
   invariant(false, 'the lock cannot be taken');
 }

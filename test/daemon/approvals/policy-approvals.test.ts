@@ -58,9 +58,9 @@ test('what no rule allows is refused, first of all by the daemon of whoever asks
   const { message } = await failure(askFor(daemons, sharing).signed);
   assert.match(
     message,
-    /^alice does not take part: denied by the approval policy: closest rule "two people": the kind bytes is not text$/,
+    /^alice refused the request: denied by the approval policy: closest rule "two people": the message type bytes is not text$/,
   );
-  assert.match(reasonAt(daemons, 'alice'), /the kind bytes is not text/);
+  assert.match(reasonAt(daemons, 'alice'), /the message type bytes is not text/);
 });
 
 test('a person who rejects a request ends it everywhere, also after others have approved it', async () => {
@@ -195,7 +195,7 @@ test('the operator rejects what waits for people, and cannot approve it in their
     message: 'the approval policy says who approves this request',
   });
   waiting.reject(id, 'not today');
-  assert.equal((await failure(signed)).message, 'alice does not take part: not today');
+  assert.equal((await failure(signed)).message, 'alice refused the request: not today');
   assert.deepEqual(context.policyApprovals.waiting, []);
 });
 

@@ -35,7 +35,7 @@ const decide = (...at: [party: keyof typeof CONSOLES, person: keyof typeof PEOPL
 test('without a file everything is refused; the first one is installed at each party', async () => {
   await assert.rejects(daemons.request('alice', 'keygen', {}), {
     code: 'REJECTED',
-    message: 'alice does not take part: alice has no approval policy',
+    message: 'alice refused the request: alice has no approval policy',
   });
   for (const self of PARTIES)
     await daemons.order(self, 'install-approvals', { text: policyWith(KEYS, TWO_PEOPLE, CHANGES) });
@@ -44,16 +44,13 @@ test('without a file everything is refused; the first one is installed at each p
 
 test('a waiting `sign` names the people, and how many of them are still needed', async () => {
   const signing = daemons.command('alice', 'sign', '--message', 'who', '--quorum', 'alice,bob');
-  await signing.prints(/Waiting for people: ".*" waits for 2 more.*: ann, bea, cleo\n/);
+  await signing.prints(/Waiting for approvers: ".*" waits for 2 more.*: ann, bea, cleo\n/);
   const short = /Request (\w{16}) /.exec(signing.stdout())![1]!;
   assert.match((await daemons.run('bob', 'approvals', 'explain', short)).stdout, /^waiting\n/);
   for (const self of ['alice', 'bob'])
-    assert.match(
-      (await daemons.run(self, 'requests')).stdout,
-      /waits for people to approve at the consoles, since/,
-    );
+    assert.match((await daemons.run(self, 'requests')).stdout, /waits for approvers at the consoles, since/);
   await decide('alice', 'ann');
-  await signing.prints(/waits for 1 more.*: bea, cleo; waits for an approval at another console/);
+  await signing.prints(/waits for 1 more.*: bea, cleo; waits for an approval at a console other/);
   await decide('bob', 'cleo');
   assert.equal((await signing.ended).status, 0);
   await daemons.atRest();
@@ -116,7 +113,7 @@ test('`history` shows what people saw, and a daemon makes a lost history anew', 
   await daemons.kill('bob');
   rmSync(folder, { recursive: true });
   await daemons.start('bob');
-  assert.match((await daemons.run('bob', 'history', id)).stdout, /What people saw:.*first of March/s);
+  assert.match((await daemons.run('bob', 'history', id)).stdout, /What approvers saw:.*first of March/s);
   await daemons.stop('bob');
   assert.equal(written().split(id).length, 2);
 });

@@ -344,7 +344,7 @@ for (const at of ['alice', 'bob'])
       const why =
         moment === 'done'
           ? 'the request is done, or this party has committed to it'
-          : 'this party has given out its share of the signature';
+          : 'this party has sent its partial signature';
       assert.equal(error.message, `the rejection is too late: ${why}`);
       await end;
       assert.deepEqual([alice.faults, bob.faults], [[], []]);

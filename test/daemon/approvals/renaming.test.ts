@@ -66,7 +66,7 @@ test('one person cannot rename a key past its rule, and explain and the audit lo
   const withoutBea = records.filter((record) => record.event !== 'approval' || record.person !== 'bea');
   assert.match(
     faultsIn(withoutBea),
-    /without the approvals that its rule needs; "side": needs the people of a rule for approvals/,
+    /without the approvals that its rule needs; "side": also needs the approvers of a rule for approvals/,
   );
   assert.match(faultsIn(withoutBea), /names bea as an approver of \w+, without an approval/);
   // A log of an earlier version does not say which names a request has changed.
@@ -115,7 +115,10 @@ test('a false name in a resharing gets past no holder, and renames the key nowhe
   for (const self of PARTIES) daemons.at(self).context.policyApprovals.install(policyWith(wide, TREASURY));
   await reshare(['alice', 'bob']);
   await until(() => nameAt('charlie') === undefined, 'charlie has left');
-  assert.match((await failure(reshare(PARTIES))).message, /bob has other terms for the key: treasury/);
+  assert.match(
+    (await failure(reshare(PARTIES))).message,
+    /bob has different attributes for the key: treasury/,
+  );
   assert.deepEqual([nameAt('bob'), nameAt('charlie')], ['treasury', undefined]);
 });
 

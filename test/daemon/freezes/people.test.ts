@@ -106,12 +106,12 @@ test('"auto" lifts no freeze: people do, in every approval mode', async () => {
 
 test('a lifting needs more than half of the parties, and names one freeze', async () => {
   const { key, first: alice, freeze } = await start('alice');
-  assert.throws(() => askToLift(alice), { code: 'USAGE', message: /^no freeze of a person stands/ });
+  assert.throws(() => askToLift(alice), { code: 'USAGE', message: /^no approver has frozen/ });
   giveFreeze(alice, freeze);
   assert.throws(() => askToLift(alice), { code: 'UNREACHABLE', message: /no majority/ });
   giveFreeze(alice, freezeAt(alice, 'bea', key));
   assert.throws(() => askToLift(alice), { message: /^several freezes/, hint: new RegExp(freeze.id) });
-  assert.throws(() => askToLift(alice, 'x'), { message: /^no freeze of that id/ });
+  assert.throws(() => askToLift(alice, 'x'), { message: /^no freeze with that id/ });
   const asked = unfreeze.requestOf({ id: freeze.id.slice(0, 12) }, { ...alice.context, isUp: () => true });
   assert.equal(asked.person, 'ann');
   assert.throws(() => unfreeze.participants({ ...asked, parties: ['alice'] }, alice.context), /no majority/);
@@ -191,10 +191,10 @@ test('a person has a bounded number of freezes, and a lifting makes room', async
     while (freezes.size < size) freezes.add({ freeze: elsewhere(person), since: new Date().toISOString() });
   };
   fill('ann', MOST.ofPerson);
-  assert.match(freezes.whyFull(elsewhere('ann'))!, /^256 freezes of ann/);
+  assert.match(freezes.whyFull(elsewhere('ann'))!, /^256 freezes by ann/);
   assert.equal(freezes.whyFull(elsewhere('bea')), undefined);
   fill('cleo', MOST.inAll);
-  assert.match(freezes.whyFull(elsewhere('bea'))!, /^2048 freezes of people/);
+  assert.match(freezes.whyFull(elsewhere('bea'))!, /^2048 freezes by approvers are/);
   const liftings = Array<Lifting>(MAX_KEPT_APPROVALS).fill(freezes.proofs[0]!);
   assert.equal(latestOf(liftings).length, MAX_KEPT_APPROVALS / 2);
 });

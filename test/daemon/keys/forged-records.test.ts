@@ -248,7 +248,7 @@ test('new holders get no terms that allow more than those of a present one', asy
     refusalOf(holders, ({ terms }) => ({ terms: { ...terms, ...change } }), order);
   const set = (change: object): void =>
     holders.at('alice').keystore.changeTerms(keyId, { ...holders.key('alice')!.terms, ...change });
-  const other = /^alice has other terms for the key/;
+  const other = /^alice has different attributes for the key/;
   assert.match(withTerms({ name: 'rehearsal' }), other);
   assert.match(withTerms({ kinds: ['bytes', 'digest'] }), other);
   set({ state: 'disabled' });
@@ -282,7 +282,7 @@ test('a change of terms is refused that is older than the terms, or mixes kinds 
   assert.throws(check({ ...honest, kinds: ['bytes', 'text'] }), /must not sign/);
   for (const number of [1, 2]) {
     keystore.changeTerms(honest.key, { ...holders.key('alice')!.terms, number });
-    assert.throws(check(honest), /alice has newer terms/);
+    assert.throws(check(honest), /alice has newer attributes/);
   }
 });
 

@@ -199,11 +199,11 @@ test('a party that waits for the terms of a key gives the other holders no defau
   const requester = { ...context, client: undefined };
   const change = (order: OrderOf<'terms'>) => operationOf('terms').requestOf({ key, ...order }, requester);
   for (const order of [{ state: 'disabled' as const }, { name: 'other' }, { kinds: ['ethereum' as const] }])
-    assert.throws(() => change(order), /does not know its name and kinds yet/);
+    assert.throws(() => change(order), /does not know its name and message types yet/);
 
   await daemon.ask(operationOf('delete').requestOf({ key, days: 7 }, requester), nobody());
   assert.deepEqual([termsAt('alice').state, isBack('alice')], ['pending-deletion', false]);
-  assert.throws(() => change({ state: 'enabled' }), /does not know its name and kinds yet/);
+  assert.throws(() => change({ state: 'enabled' }), /does not know its name and message types yet/);
   await daemon.ask(change({ name: 'treasury', kinds: ['ethereum'], state: 'enabled' }), nobody());
   assert.deepEqual(
     [termsAt('alice'), lossesOf(context.store).stageOf(key)],

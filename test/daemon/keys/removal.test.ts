@@ -46,7 +46,7 @@ for (const self of HONEST)
       ['disabled', 'enabled'],
     );
     const { message } = await failure(holders.order('charlie', 'terms', { state: 'enabled' }));
-    assert.match(message, /alice has newer terms for the key \w+: ask at alice/);
+    assert.match(message, /alice has newer attributes for the key \w+: ask at alice/);
     await holders.order('alice', 'terms', { state: 'enabled' });
     await holders.assertSigns();
     await assertAgreement(holders.daemons);
@@ -71,7 +71,7 @@ test('the number of the terms, pushed to its limit at one party, holds nothing u
     number,
   });
   const { message } = await failure(holders.run('bob', withNumber(highestNumber(clock.now()) + 1)));
-  assert.match(message, /of the terms is too early by the clock of /);
+  assert.match(message, /of the key attributes is too early by the clock of /);
   // After a failure the next request of bob has to wait.
   clock.pass(1000);
   await changeHalf(holders, withNumber(highestNumber(clock.now())));

@@ -108,7 +108,7 @@ test('a party that has lost everything joins again, without a backup', async () 
   rmSync(daemons.homes.folderOf('dave'), { recursive: true });
   await daemons.start('dave');
   const { message } = await failure(daemons.at('alice').daemon.ask(refreshContent(sharing), nobody()));
-  assert.match(message, /dave does not take part: dave has no key/);
+  assert.match(message, /dave refused the request: dave has no key/);
   const then = await reshare(daemons, 'alice', { lost: ['dave'] });
   assert.deepEqual(held(daemons, sharing, HOLDERS), ['alice 1', 'bob 1', 'charlie 1', 'dave 1']);
   assertSigned(sharing, await ask(daemons, 'dave', then, { quorum: ['alice', 'charlie', 'dave'] }));

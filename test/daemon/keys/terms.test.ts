@@ -95,7 +95,7 @@ test('a change that was approved earlier does not undo a later one', async (cont
   const { mock: posted } = context.mock.method(bob.context, 'post');
   begin();
   await until(() => posted.callCount() > 1, 'two answers of bob');
-  assert.match(JSON.stringify(posted.calls[1]!.arguments), /bob has newer terms for the key/);
+  assert.match(JSON.stringify(posted.calls[1]!.arguments), /bob has newer attributes for the key/);
   assert.deepEqual(bob.keystore.key(sharing.keyId)!.terms.kinds, ['text']);
 });
 

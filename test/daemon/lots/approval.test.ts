@@ -135,7 +135,10 @@ test('a request must be what its lot has shown', async () => {
     const content = reshare();
     const lot = await openLot(bob, 'reshare-all', [content], forge);
     await until(() => lot.own.isApproved, 'the approval');
-    assert.match((await failure(bob.daemon.ask(content, nobody()))).message, /another name or other holders/);
+    assert.match(
+      (await failure(bob.daemon.ask(content, nobody()))).message,
+      /batch showed a different name or different holders/,
+    );
     await lot.end();
   }
   assert.deepEqual(epochsAt(holders.at('dave')), {});

@@ -87,7 +87,7 @@ test('a new machine gets all its keys by one command, and one approval of each o
     resultIn(await daemons.run('alice', 'reshare', '--all', '--replace=dave=dave', '--json')).done,
     0,
   );
-  assert.match((await daemons.run('bob', 'history')).stdout, new RegExp(`in the lot ${id.slice(0, 16)}`));
+  assert.match((await daemons.run('bob', 'history')).stdout, new RegExp(`in the batch ${id.slice(0, 16)}`));
 
   const message = 'with the new share';
   const items = [{ message: new TextEncoder().encode(message) }];

@@ -41,7 +41,7 @@ test('a lasting request goes on after a restart under its id, and its result is 
   const { items } = await pair.stateOf(id, { messages: true });
   assert.deepEqual(items, [{ kind: 'bytes', message: 'cGF5', path: undefined }]);
   pair.ahead = 7 * DAY;
-  await assert.rejects(pair.stateOf(id), { code: 'USAGE', message: /no lasting request/ });
+  await assert.rejects(pair.stateOf(id), { code: 'USAGE', message: /not a durable request/ });
   await assertAgreement(pair.daemons);
 });
 
@@ -314,8 +314,8 @@ test('each owner may store as much as stays free, and room comes back when ends 
       assert.throws(() => catalogue.checkQuota(owner, 10), { code: 'UNREACHABLE', message: full });
       return entries;
     };
-    const first = fill('shop', most, /the client has too many lasting requests/);
-    fill(undefined, most / 2, /the operator has too many lasting requests/);
+    const first = fill('shop', most, /the client has too many open durable requests/);
+    fill(undefined, most / 2, /the operator has too many open durable requests/);
     for (const entry of first) catalogue.set({ ...entry, state: 'done', until: now + DAY });
     fill('shop', 1, /too many results/);
     now += DAY;
@@ -323,7 +323,7 @@ test('each owner may store as much as stays free, and room comes back when ends 
       [catalogue.get(first[0]!.id), catalogue.named(first[0]!.name!), [...catalogue.after()].length],
       [undefined, undefined, 3],
     );
-    fill('shop', 2, /too many lasting requests/);
+    fill('shop', 2, /too many open durable requests/);
   }
 });
 

@@ -176,7 +176,7 @@ test('a request ends when no quorum is left, and not before', async () => {
   bob.waiting.reject(id, 'not here');
   await until(() => alice.daemon.initiator.find(id)?.peers.join() === 'charlie', 'another proposal');
   charlie.waiting.reject(id, 'nor here');
-  assert.equal((await asked).message, 'charlie does not take part: nor here');
+  assert.equal((await asked).message, 'charlie refused the request: nor here');
   assert.equal(read(daemons, 'alice', 'failed')[0]?.state, 'rejected');
 });
 

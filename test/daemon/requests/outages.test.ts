@@ -461,7 +461,7 @@ test('a long reason reaches the initiator cut off', async () => {
   const reason = 'x'.repeat(1000);
   await daemons.start('bob', { approval: async () => ({ decision: 'rejected', by: 'command', reason }) });
   const { message } = await failure(daemons.at('alice').daemon.ask(signContent(sharing), nobody()));
-  assert.match(message, /^bob does not take part: x{290}/);
+  assert.match(message, /^bob refused the request: x{290}/);
   assert.ok(message.length < 400);
 });
 

@@ -58,7 +58,7 @@ test('when a party rejects a request, another one is asked, and is the first cho
 test('when the user has named the quorum, nobody else is asked, and the error names those who could sign', async () => {
   const daemons = await withBob(rejecting);
   const { hint } = await failure(signers(daemons, ['alice', 'bob']));
-  assert.equal(hint, 'ask those who run bob, or sign without bob: --quorum alice,charlie');
+  assert.equal(hint, 'ask the operator of bob, or sign without bob: --quorum alice,charlie');
   assert.equal(askedAt(daemons, 'charlie'), 0);
 });
 

@@ -38,7 +38,7 @@ for (const why of ['it may have been signed and forgotten', 'it has expired at t
     const { n } = audit.head;
     const { code, message } = await failure(alice.daemon.ask(madeAt(sharing, made), nobody()));
     assert.equal(code, 'REJECTED');
-    assert.match(message, /the request was made too long ago: see that your clock is right/);
+    assert.match(message, /the request was made too long ago: check your clock/);
     assert.equal(audit.head.n, n);
     const old = await alice.daemon.ask(madeAt(sharing, made + HOUR), nobody());
     assert.equal(old.signatures?.length, 1);

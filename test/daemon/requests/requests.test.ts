@@ -82,7 +82,7 @@ describe('signatures', () => {
     });
     const error = await failure(ask(daemons, 'alice', sharing));
     assert.equal(error.code, 'REJECTED');
-    assert.match(error.message, /^bob does not take part: not on a Sunday$/);
+    assert.match(error.message, /^bob refused the request: not on a Sunday$/);
     assert.deepEqual(error.culprits, ['bob']);
     await assertAgreement(daemons);
   });

@@ -229,7 +229,7 @@ onKeys(
       [{ receivers: ['bob'] }, /another quorum or other receivers/],
       [{ items }, /other digests/],
       // As in a journal that is older than the audit log.
-      [{ isGiven: false }, /no stored share/],
+      [{ isGiven: false }, /no stored partial/],
     ] as const) {
       table.put(payment.id, { ...entry, ...changed });
       assert.match(await refusalOf(payments, payment, { again: true }), why);
@@ -368,7 +368,7 @@ onKeys('a receiver that comes back from an old image leaves the initiator undeci
   const payment = await cutOff(payments, 'bob', 'alice', 'bob');
   restore();
   await payments.start('bob');
-  await assertFails(payments, payment, 'undecided', /bob has no stored share/);
+  await assertFails(payments, payment, 'undecided', /bob has no stored partial/);
   assert.equal(payments.sharesOf('alice').size, 1);
 });
 

@@ -503,7 +503,10 @@ for (const what of ['a request', 'presignatures'] as const)
     await daemons.start('alice', { presignatures: what === 'presignatures' ? 1 : 0 });
     void ask(daemons, 'alice', sharing).catch(() => {});
     await until(() => warnings.length > 0, 'a warning at bob');
-    assert.match(warnings[0]!, /^alice broke the protocol: .* makes the set-up void: find out what happened/);
+    assert.match(
+      warnings[0]!,
+      /^alice broke the protocol: .* invalidates the pairwise setup: find out what happened/,
+    );
     assert.deepEqual(daemons.at('bob').faults, []);
   });
 

@@ -92,7 +92,7 @@ test('a request says first what is grave about it', { skip: NO_BROWSER }, async 
     key: 'treasury',
     items: [{ kind: 'ethereum', message }],
   });
-  await page.locator('.content > :first-child').filter({ hasText: 'Grave: a new contract' }).waitFor();
+  await page.locator('.content > :first-child').filter({ hasText: 'High risk: a new contract' }).waitFor();
   await daemons.approve(['bob']);
   await signed;
   assert.deepEqual(faults, []);

@@ -174,7 +174,7 @@ test('a person is added with a fingerprint, suspended, and removed', { skip: NO_
   const cleo = await Approver.arrive('cleo', faults);
   await cleo.open((await daemons.order('alice', 'console', {})).link);
   await cleo.makePasskey();
-  await cleo.page.getByText('Only a person who has signed in can propose changes').waitFor();
+  await cleo.page.getByText('Only a signed-in approver can propose changes').waitFor();
   await cleo.open((await daemons.order('bob', 'console', {})).link);
   await cleo.confirmPasskey();
   await cleo.page.context().close();

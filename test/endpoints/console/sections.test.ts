@@ -98,7 +98,7 @@ test('a proposal changes nothing until people approve it, and the logs name who 
 
 test('only a person who has signed in and is not suspended can propose, and only where people decide', async () => {
   const { alice, call, propose } = await start();
-  await assert.rejects(propose(undefined, payee(1)), forbidden(/^only a person who has signed in/));
+  await assert.rejects(propose(undefined, payee(1)), forbidden(/^only a signed-in approver/));
   await assert.rejects(call('POST /proposals', undefined, payee(1)), forbidden(/signed in/));
   await assert.rejects(
     call('POST /proposals/lifting', undefined, { key: 'a', id: 'b' }),
@@ -109,7 +109,7 @@ test('only a person who has signed in and is not suspended can propose, and only
   alice.context.statements.prohibitions.suspend('bea', true);
   await assert.rejects(
     propose('ann', payee(1)),
-    forbidden(/^no rule lets people approve .* only 1 can be given/),
+    forbidden(/^no rule lets approvers accept .* only 1 can be given/),
   );
   alice.context.policyApprovals.isInForce = false;
   await assert.rejects(propose('ann', payee(1)), forbidden(/does not decide at alice/));

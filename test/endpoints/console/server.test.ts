@@ -105,7 +105,7 @@ test('nobody signs in with a passkey unless the settings say so', async () => {
 
 test('a body with a field twice is refused', async () => {
   const { status, body } = await ask('/session', { method: 'POST', body: '{"link":"a","link":"b"}' });
-  assert.deepEqual([status, JSON.parse(body).message], [400, 'the body: the field link stands twice']);
+  assert.deepEqual([status, JSON.parse(body).message], [400, 'the body: the field link appears twice']);
 });
 
 test('a link opens one session, which ends when the link is used again', async () => {

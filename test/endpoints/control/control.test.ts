@@ -365,7 +365,7 @@ test('the reason why a connection fails tells a dead daemon from one that cannot
   assert.throws(() => judge('EACCES'), { code: 'FILE', message: /may not be accessed by this user/ });
   assert.throws(() => judge('EPROTOTYPE'), {
     code: 'FILE',
-    message: /a socket of another kind \(EPROTOTYPE\)/,
+    message: /a socket of another type \(EPROTOTYPE\)/,
   });
   assert.throws(() => checkPlace('/x\0y'), { code: 'FILE' });
 });
@@ -376,7 +376,7 @@ test('a daemon that dies before its answer is complete is an error', async () =>
   const events: object[] = [];
   await assert.rejects(askFor(path, 'die', { emit: (event) => events.push(event) }), {
     code: 'UNREACHABLE',
-    message: /gone before its answer was complete/,
+    message: /disconnected before its response was complete/,
     hint: /log.*audit show/,
   });
   await other.ended;

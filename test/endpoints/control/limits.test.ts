@@ -83,7 +83,7 @@ test('a request that is no JSON, not UTF-8 or too long is refused', async () => 
   const cases: readonly (readonly [text: string | Uint8Array, message: RegExp])[] = [
     ['{"do":\n', /^the request is not JSON$/],
     ['\n', /^the request is not JSON$/],
-    ['{"do":"keys","do":"sign"}\n', /^the request: the field do stands twice$/],
+    ['{"do":"keys","do":"sign"}\n', /^the request: the field do appears twice$/],
     [Uint8Array.of(0x22, 0xff, 0x22, 0x0a), /^the request is not UTF-8$/],
     [`"${'a'.repeat(99)}"\n`, /^the request has more than 100 bytes$/],
     ['a'.repeat(4_000_000), /^the request has more than 100 bytes$/],

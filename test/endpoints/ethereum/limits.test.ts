@@ -38,7 +38,7 @@ test('a client neither joins, sees nor withdraws the request of another one', as
   const own = endpoint.call('personal_sign', ['hello', from], { at });
   const [id] = await endpoint.open(1);
   for (const command of ['request-state', 'cancel'])
-    await assert.rejects(pair.sessionOf(client).run(command, { id }), /no lasting request of that id/);
+    await assert.rejects(pair.sessionOf(client).run(command, { id }), /no durable request with that id/);
   const other = endpoint.call('personal_sign', ['hello', from], { at, client });
   endpoint.decide((await endpoint.open(2))[1], REJECTED);
   endpoint.decide(id);

@@ -109,7 +109,7 @@ test('a backup is refused when it is void, another party’s, of other parties, 
   using older = key.share(0);
   using sibling = key.share(1);
   for (const share of [older, sibling])
-    refuses(() => recover(keystore, share), 'BACKUP', /which a refresh has made void/);
+    refuses(() => recover(keystore, share), 'BACKUP', /which a refresh has superseded/);
 
   using newer = key.share(2);
   const subject = subjectOf(newer);

@@ -111,7 +111,7 @@ const UNCHECKED = z.array(
 const VOID = {
   code: 'PROTOCOL',
   culprits: ['alice'],
-  message: /^alice broke the protocol: .* makes the set-up void$/,
+  message: /^alice broke the protocol: .* invalidates the pairwise setup$/,
 };
 
 for (const name of ['P-256', 'secp256k1'] as const) {

@@ -195,7 +195,7 @@ test('peers are told what concerns them, and of a failure here only its kind', (
   const said = (error: MpcError) => abortFrame('test', error).reason;
   assert.equal(said(new MpcError('PROTOCOL', 'bob cheats')), 'bob cheats');
   assert.equal(said(new MpcError('FILE', '/home/alice/share is locked')), 'a file cannot be read or written');
-  assert.equal(said(new MpcError('BUG', 'x is undefined')), 'a bug in this program');
+  assert.equal(said(new MpcError('BUG', 'x is undefined')), 'a bug in ecdsa-mpc');
   const long = abortFrame('test', new MpcError('PROTOCOL', `${'y'.repeat(2000)}`, { culprits: ['bob'] }));
   assert.equal(long.reason.length, 500);
   assert.deepEqual(decodeFrame(encodeFrame(long)), long);

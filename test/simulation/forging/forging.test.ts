@@ -140,7 +140,7 @@ describe('the liar finds', () => {
     ({ mock }) =>
       mock.method(reshare, 'participants', (...[asked, party]: Parameters<typeof participants>) => {
         const { name, state } = party.store.key(asked.sharing.keyId)?.terms ?? asked.terms;
-        if (name !== asked.terms.name || state !== asked.terms.state) throw refused('other terms');
+        if (name !== asked.terms.name || state !== asked.terms.state) throw refused('different attributes');
         return participants(asked, party);
       }),
   );

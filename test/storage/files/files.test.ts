@@ -128,7 +128,7 @@ test('a file is read up to a bound, also one without a size or an end', () => {
   writeFileSync(path, new Uint8Array(MAX_FILE_BYTES + 1));
   assert.throws(() => readBytes(path), {
     code: 'FILE',
-    message: `${path} is too large for a file of its kind`,
+    message: `${path} is too large for this type of file`,
   });
   assert.throws(() => readBytes('/dev/zero'), { code: 'FILE', message: /too large/ });
   assert.equal(readBytes('/dev/null').length, 0);

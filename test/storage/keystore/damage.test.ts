@@ -279,7 +279,9 @@ test('a damaged set-up leaves the rest in use, and can be erased', async () => {
         try {
           keystore.loadSetup(keyId, sharing.shid, id)[Symbol.dispose]();
         } catch (error) {
-          assert.ok(error instanceof MpcError && /delete this file, and a new set-up/.test(error.hint!));
+          assert.ok(
+            error instanceof MpcError && /delete this file, and a new pairwise setup/.test(error.hint!),
+          );
           keystore.eraseSetup(keyId, sharing.shid, id);
           refused += 1;
         }

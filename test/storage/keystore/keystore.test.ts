@@ -168,7 +168,10 @@ test('a set-up that is kept takes the place of the older ones that cover a pair 
   keystore.eraseSetup(new Uint8Array(16), shid, newest);
   assert.deepEqual(ids(), [withCharlie]);
   assert.equal(readdirSync(folder).filter((name) => name.endsWith('.setup')).length, 1);
-  assert.throws(() => keystore.loadSetup(keyId, shid, newest), { code: 'FILE', message: /holds no set-up/ });
+  assert.throws(() => keystore.loadSetup(keyId, shid, newest), {
+    code: 'FILE',
+    message: /holds no pairwise setup/,
+  });
   assert.throws(() => keystore.keepSetup(keyId, shid, newest), { code: 'FILE' });
 });
 

@@ -10,4 +10,4 @@ export const side = (operation: string, more: Rule = {}): Rule => ({
   approvals: 1,
   ...more,
 });
-export const NEEDS = 'needs the people of a rule for approvals, too: the key takes or gives up the name';
+export const NEEDS = 'also needs the approvers of a rule for approvals: the key takes or gives up the name';

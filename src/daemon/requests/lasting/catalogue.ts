@@ -63,9 +63,9 @@ const LIMITS: Limits = {
 const unused = (): Limits => ({ open: { count: 0, bytes: 0 }, kept: { count: 0, bytes: 0 } });
 
 const FULL = {
-  open: ['lasting requests that have not ended', 'ask again when some have ended, or cancel some'],
+  open: ['open durable requests', 'ask again when some have ended, or cancel some'],
   kept: [
-    'results of lasting requests',
+    'results of durable requests',
     'ask again when old results have expired, or shorten keepResults in the settings and reload',
   ],
 } as const;

@@ -381,13 +381,13 @@ const failedEnd = (
 });
 
 const afterPartial = ({ message }: MpcError): MpcError =>
-  new MpcError('UNDECIDED', `this party has given out its share of the signature, and then ${message}`, {
-    hint: 'count the message as signed until you know that it is not',
+  new MpcError('UNDECIDED', `this party has sent its partial signature, and then ${message}`, {
+    hint: 'treat the message as signed until you know that it is not',
   });
 
 function notCancelled(state: RequestState | undefined): MpcError {
   if (state === undefined)
-    return new MpcError('USAGE', 'this party has made no open or lasting request of that id', {
+    return new MpcError('USAGE', 'this party has no open or durable request with that id', {
       hint: 'cancel a request at the party that has made it; any other party can reject it',
     });
   if (state === 'waiting' || state === 'running')

@@ -76,7 +76,7 @@ export function proposerOf({ service, person }: Pick<Asked, 'service' | 'person'
   if (policy === undefined || !policyApprovals.decides('approvals'))
     throw forbidden(`the approval policy does not decide at ${self}`, askOperator);
   if (person === undefined)
-    throw forbidden('only a person who has signed in can propose changes', 'sign in with your passkey');
+    throw forbidden('only a signed-in approver can propose changes', 'sign in with your passkey');
   const known = policy.people.get(person);
   if (known === undefined || statements.suspended.has(person))
     throw forbidden(`${person} is suspended or removed`, askOperator);
@@ -89,7 +89,7 @@ export function proposerOf({ service, person }: Pick<Asked, 'service' | 'person'
   });
   if (verdict.is !== 'wait' || verdict.until !== 'approved')
     throw forbidden(
-      `no rule lets people approve a change that ${self} asks for: ${whyNot(verdict.judgement)}`,
+      `no rule lets approvers accept a change proposed by ${self}: ${whyNot(verdict.judgement)}`,
       'ask an operator',
     );
   if (known.asks.includes(self)) return { person, policy };
@@ -121,7 +121,7 @@ function edited(
         .find((each) => each.fingerprint === edit.fingerprint);
       if (found === undefined)
         throw new MpcError('USAGE', `${context.self} knows no new passkey with that fingerprint`, {
-          hint: 'let the person make a passkey at one console, and confirm it at another',
+          hint: 'have the approver create a passkey at one console, and confirm it at another',
         });
       return edits.addPerson(text, { ...edit, name: found.person, passkeys: [found.passkey] });
     }

@@ -79,7 +79,7 @@ export async function suspend({
   if (suspended.has(person)) throw refused(`${person} is suspended`, askOperator);
   // Else one stolen passkey could lock out all who might suspend it, or reject its changes.
   if (suspect !== person && suspended.size > 0 && !leavesEnough(policy, new Set([...suspended, suspect])))
-    throw refused('somebody else is suspended, and too few would be left', askOperator);
+    throw refused('another approver is suspended, and too few would be left', askOperator);
   if (!statements.prohibitions.describe(suspect).suspendedBy.includes(self))
     statements.prohibitions.suspend(suspect, true, [], `${person} has asked for it with a passkey`);
   await context.synced();

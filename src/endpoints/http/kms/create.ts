@@ -68,7 +68,7 @@ function checkSupported({ KeyUsage, Origin = 'AWS_KMS', Policy, ...members }: Ke
   if (KeyUsage !== KEY_USAGE) throw unsupported(`the keys here only sign: give the KeyUsage ${KEY_USAGE}`);
   if (Origin !== 'AWS_KMS') throw unsupported('the parties make each key themselves: leave Origin out');
   if (Policy)
-    throw unsupported('the rights of clients and the approval rules decide who uses a key: leave Policy out');
+    throw unsupported('client permissions and the approval rules decide who uses a key: leave Policy out');
   for (const name of ['MultiRegion', 'CustomKeyStoreId', 'XksKeyId', 'DryRun'] as const)
     if (members[name]) throw unsupported(`CreateKey takes no ${name} here: leave it out`);
 }
@@ -84,7 +84,7 @@ function kindsFor({ name, kinds, limitsMade }: Client, curve: CurveName): KindNa
   for (const kind of kinds) if (canSignAll([...chosen, kind], curve)) chosen.push(kind);
   if (chosen.length > 0) return chosen;
   throw unsupported(
-    `a key on ${curve} signs none of the kinds of the client ${name} (${kinds.join(', ')}): give another KeySpec`,
+    `a key on ${curve} signs none of the message types of the client ${name} (${kinds.join(', ')}): give another KeySpec`,
   );
 }
 
