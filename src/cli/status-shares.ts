@@ -17,6 +17,7 @@ export function shareLines(status: Status): Line[] {
     ...(moreStaleShares === undefined ? [] : [['Stale share', `and ${moreStaleShares} more`] as const]),
     ...differentAttributes.map(({ message, hint }): Line => ['Attributes', `${message}: ${hint}`]),
     ...(status.outboxProblems ?? []).map((text): Line => ['Outbox', text]),
+    ...(status.notifications?.problem ? [['Webhook', status.notifications.problem] as const] : []),
     ...recovery.map((text): Line => ['Recovery', text]),
     ...(refresh === undefined ? [] : [refreshText(refresh), ...refresh.problems]).map(
       (text): Line => ['Refresh', text],

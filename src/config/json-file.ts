@@ -87,9 +87,10 @@ function valueIn(text: string, shown: string): unknown {
     const message = String(error instanceof Error ? error.message : error).replace(/\s+/g, ' ');
     const position = /at position (\d+)/.exec(message)?.[1];
     const line = position === undefined ? undefined : text.slice(0, Number(position)).split('\n').length;
+    // V8 quotes the text around some errors, and a URL may be a secret.
+    const reason = text.includes('://') ? message.replace(/(, )?(\.{3})?".*/, '') : message;
     throw new MpcError('CONFIG', `${shown}${line === undefined ? '' : `:${line}`}: not valid JSON`, {
-      hint: `correct the syntax (${jsonSlip(text) ?? message})`,
-      cause: error,
+      hint: `correct the syntax (${jsonSlip(text) ?? reason})`,
     });
   }
 }

@@ -22,6 +22,7 @@ import {
   sshAgentSchema,
 } from './endpoint-settings.js';
 import { type FileWords, parseFields, parseJson, rule, within } from './json-file.js';
+import { eventsField, notificationsSchema, refuseInlineUrl } from './notification-settings.js';
 import { GRAVE } from './operations.js';
 import {
   durationField,
@@ -143,7 +144,13 @@ export const settingsSchema = (folder: string) =>
       .optional()
       .describe(
         'a program that gets each request that begins to wait for people here, as JSON on its standard input: ' +
-          '`["/path/of/a/program", "argument", …]`; see docs/approvals/hooks.md',
+          '`["/path/of/a/program", "argument", …]`; see docs/approvals/notifications.md',
+      ),
+    notifyEvents: eventsField.describe('the events for which `notify` runs; by default only `waiting`'),
+    notifications: notificationsSchema(folder)
+      .optional()
+      .describe(
+        'a Slack or Mattermost webhook. `notifications setup` writes this setting; see docs/approvals/notifications.md',
       ),
     requestTimeout: durationField
       .prefault('24h')
@@ -277,7 +284,7 @@ const minuteWarnings = (json: Record<string, unknown>): string[] =>
   });
 
 /** One setting, for a command that needs no other. Other fields may be invalid, and programs may be missing. */
-export const loadSetting = <F extends 'control' | 'backup' | 'approval'>(
+export const loadSetting = <F extends 'control' | 'backup' | 'approval' | 'notifications'>(
   source: SettingsSource,
   field: F,
 ): Settings[F] => loadSettings(source, field)[field];
@@ -297,6 +304,7 @@ function checkRecoveryKey(path: string): void {
 /** Parses the JSON of the file at `path`. */
 function settingsOf(json: unknown, path: string, stateFolder: string) {
   const [shown, folder] = [displayPath(path), dirname(path)];
+  refuseInlineUrl(json, shown);
   const plain = settingsSchema(folder);
   const schema = isCommanded(json) ? plain.extend({ approval: commandSchema(folder) }) : plain;
   const words: FileWords = {

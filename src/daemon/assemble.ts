@@ -52,6 +52,8 @@ export interface DaemonParts
   readonly approval: (policyApprovals: PolicyApprovals) => Approval;
   /** The time-out of one operation. */
   readonly operationMillis: number;
+  /** Called before each record. */
+  readonly recording?: ((event: AuditEvent) => void) | undefined;
   /** Called after each record. */
   readonly recorded?: (() => void) | undefined;
   /** Called with the duration of each operation. */
@@ -79,6 +81,7 @@ export function assemble(parts: DaemonParts): Assembled {
   const synced = (): Promise<void> => recorder.synced();
   const partials = new StoredPartials({ self, journal: parts.journal, audit, synced, clock });
   const record = (event: AuditEvent): void => {
+    parts.recording?.(event);
     recorder.record(event);
     if (assembled !== undefined) rememberDecision(event, assembled.context, assembled.daemon);
     partials.recorded(event);

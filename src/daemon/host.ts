@@ -20,8 +20,7 @@ import type { Journal } from '../storage/journal/journal.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
 import { approvalOf } from './approvals/approval.js';
 import type { Approval } from './approvals/approval-request.js';
-import { ManualApprovals } from './approvals/manual-approvals.js';
-import { Notifier } from './approvals/notify.js';
+import { ManualApprovals, type WaitListener } from './approvals/manual-approvals.js';
 import type { PolicyApprovals } from './approvals/policy-approvals.js';
 import { type Assembled, assemble, type DaemonParts, type Peers } from './assemble.js';
 import type { Daemon } from './daemon.js';
@@ -35,7 +34,11 @@ import { Renewal } from './renewal.js';
 const CLOCK_MILLIS = 500;
 
 export interface HostOptions
-  extends Pick<DaemonParts, 'self' | 'version' | 'logger' | 'emit' | 'operationMillis' | 'took' | 'clock'> {
+  extends Pick<
+    DaemonParts,
+    'self' | 'version' | 'logger' | 'emit' | 'operationMillis' | 'took' | 'clock' | 'recording'
+  > {
+  readonly waits: WaitListener;
   readonly settings: Settings;
   readonly store: Keystore;
   readonly audit: AuditLog;
@@ -55,7 +58,6 @@ export class Host implements Disposable {
   readonly renewal: Renewal;
   readonly history: HistoryWriter;
   readonly #options: HostOptions;
-  readonly #notifier: Notifier;
   readonly #clockTimer: NodeJS.Timeout;
   #settings: Settings;
   #approval!: Approval;
@@ -65,13 +67,7 @@ export class Host implements Disposable {
     this.#options = options;
     audit.clock = options.clock;
     this.#settings = settings;
-    this.#notifier = new Notifier(settings.notify, {
-      failed: (reason) => logger.warn({ reason }, 'the program of `notify`'),
-      signal: end.signal,
-    });
-    this.waiting = new ManualApprovals(
-      (request, over) => this.#notifier.program && this.#notifier.tell(request, over.signal),
-    );
+    this.waiting = new ManualApprovals(options.waits);
     this.history = new HistoryWriter({
       folder: store.folder,
       durable: async () => {
@@ -143,7 +139,6 @@ export class Host implements Disposable {
       this.context.record({ event: 'settings', ...recorded });
     this.#settings = settings;
     this.#useApproval(this.context.policyApprovals);
-    this.#notifier.program = settings.notify;
     this.context.settings = settings;
     this.context.backups = backups;
     this.daemon.backups.start();
@@ -192,7 +187,7 @@ export class Host implements Disposable {
   }
 }
 
-function nameOfKey(store: Keystore, key: string): string | undefined {
+export function nameOfKey(store: Pick<Keystore, 'list'>, key: string): string | undefined {
   try {
     return store.list([fromHex(key)!])[0]?.terms.name ?? undefined;
   } catch {

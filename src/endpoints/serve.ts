@@ -33,6 +33,8 @@ import { Sessions } from './console/sessions.js';
 import { checkSameEndpoints, type Endpoint, type EndpointContext, openEndpoints } from './endpoints.js';
 import { type Expiries, offeredExpiries, ServerCertificates } from './expiries.js';
 import { type Measured, Metrics } from './metrics.js';
+import { Notifications } from './notifications/notifications.js';
+import type { Receiver } from './notifications/receiver.js';
 import { postEnds } from './webhooks/post-ends.js';
 import type { Webhooks } from './webhooks/webhooks.js';
 
@@ -73,6 +75,7 @@ export interface ServiceControl {
 export async function serve(options: ServeOptions): Promise<void> {
   const { cluster, store, self, version } = options;
   checkClusterUnalterable(cluster, self);
+  using receiver = await Notifications.receiverOf(options.settings);
   const clock = new SteadyClock(systemClock);
   using journal = Journal.open({
     folder: growingFolderOnDisk(store.folder),
@@ -99,7 +102,7 @@ export async function serve(options: ServeOptions): Promise<void> {
   await withParty({ ...options, connectTimeoutMillis: 0, signal: end.signal }, async (party) => {
     const server = new Server(options, { audit, journal, party, end, clock });
     try {
-      await server.run();
+      await server.run(receiver);
     } finally {
       end.abort(new MpcError('INTERRUPTED', `the daemon of ${self} has stopped`));
       await server.close();
@@ -120,6 +123,7 @@ class Server implements ServiceControl {
   readonly #since = systemClock.now();
   readonly #servers = new ServerCertificates();
   #webhooks: Webhooks | undefined;
+  #notifications: Notifications | undefined;
   #clients: Clients | undefined;
   #schedule: RefreshSchedule | undefined;
   #reloaded: Promise<unknown> = Promise.resolve();
@@ -139,6 +143,8 @@ class Server implements ServiceControl {
         options.emit(event);
       },
       took: (operation, millis) => this.#metrics.took(operation, millis),
+      waits: (request, over) => this.#notifications?.waits(request, over),
+      recording: (record) => this.#notifications?.recording(record),
       renewed: () => {
         for (const endpoint of this.#endpoints) endpoint.renew?.();
       },
@@ -150,9 +156,10 @@ class Server implements ServiceControl {
   }
 
   /** Serves until the user ends the daemon and all running operations have ended, or their time is over. */
-  async run(): Promise<void> {
+  async run(receiver: Receiver | undefined): Promise<void> {
     const { self, settings, version, logger, signal, becomeService } = this.#options;
     const { daemon, context } = this.#host;
+    this.#notifications = new Notifications(this.#host, logger, receiver);
     const endpointContext = this.#endpointContext();
     this.#webhooks = postEnds(endpointContext.service, logger);
     this.#schedule = scheduleOf(endpointContext.service, (reason) =>
@@ -213,6 +220,7 @@ class Server implements ServiceControl {
     await Promise.all(this.#endpoints.map((endpoint) => endpoint.close()));
     await this.#host.history.close();
     this.#clients?.[Symbol.dispose]();
+    this.#notifications?.[Symbol.dispose]();
     this.#servers[Symbol.dispose]();
     this.#metrics[Symbol.dispose]();
     this.#host[Symbol.dispose]();
@@ -252,7 +260,12 @@ class Server implements ServiceControl {
     checkClusterUnalterable(cluster, this.#options.self);
     checkSameEndpoints(this.#host.settings, settings);
     const changes = this.#endpoints.map((endpoint) => endpoint.reread?.());
-    await this.#host.reload(cluster, settings);
+    const receiver = await Notifications.receiverOf(settings);
+    await this.#host.reload(cluster, settings).catch((error: unknown) => {
+      receiver?.[Symbol.dispose]();
+      throw error;
+    });
+    this.#notifications?.use(receiver);
     for (const putInForce of changes) putInForce?.();
     this.#schedule?.start();
     for (const reason of settings.warnings ?? []) this.#options.logger.warn({ reason }, 'settings');
@@ -266,7 +279,7 @@ class Server implements ServiceControl {
 
   #status(): Status {
     const { daemon, context, settings } = this.#host;
-    return describeStatus({
+    const status = describeStatus({
       context,
       daemon,
       party: this.#party,
@@ -275,6 +288,7 @@ class Server implements ServiceControl {
       approval: settings.approval.by,
       schedule: this.#schedule,
     });
+    return { ...status, notifications: settings.notifications && { problem: this.#notifications?.problem } };
   }
 
   #expiries(): Expiries {

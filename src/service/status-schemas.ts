@@ -124,6 +124,8 @@ export const status = z.strictObject({
   ...sharesStatus,
   /** The first Ethereum accounts whose transactions are stuck, and why. Missing when there are none, and for clients. */
   outboxProblems: z.array(z.string()).optional(),
+  /** Why the last post to the chat webhook failed, if it did. Missing without a webhook, and for clients. */
+  notifications: z.strictObject({ problem: z.string().optional() }).optional(),
   /** The backups, as the parties report them. */
   backups: z.strictObject({
     keys: z.int(),

@@ -16,7 +16,7 @@ import { operationOf } from '../../party/operations/table.js';
 import type { Approval, ApprovalRequest, Decision } from './approval-request.js';
 import type { ManualApprovals } from './manual-approvals.js';
 import type { PolicyApprovals } from './policy-approvals.js';
-import { type Environment, runProgram, type Surroundings } from './program.js';
+import { type Environment, inputOf, runProgram, type Surroundings } from './program.js';
 
 /** How many commands run at once for one peer. The rest of its requests wait, and hold up nobody else's. */
 const MAX_COMMANDS = 4;
@@ -122,7 +122,7 @@ async function decideByCommand(
   });
   throwIfAborted(surroundings.signal);
   try {
-    const { status, killedBy, late, line } = await runProgram(command, request, surroundings);
+    const { status, killedBy, late, line } = await runProgram(command, inputOf(request), surroundings);
     throwIfAborted(surroundings.signal);
     if (late)
       return decided(

@@ -1,6 +1,6 @@
 /**
- * Tells people that a request waits for them, by the program that `notify` of the settings names. It gets the request as one
- * line of JSON on its standard input, as a program that decides does. A failure holds up nothing. Of a request that has
+ * Runs the `notify` script. It gets the fields of an event, and a waiting request as an approval hook does, in one
+ * line of JSON on its standard input. A failure holds up nothing. Of a request that has
  * stopped waiting before its turn, nobody is told.
  */
 import type { UserProgram } from '../../config/settings.js';
@@ -8,7 +8,7 @@ import { Semaphore } from '../../core/condition.js';
 import { asMpcError } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
 import type { ApprovalRequest } from './approval-request.js';
-import { runProgram } from './program.js';
+import { inputOf, runProgram } from './program.js';
 
 /** How many run at a time. The others wait: a request waits longer. */
 const MAX_RUNNING = 4;
@@ -39,11 +39,11 @@ export class Notifier {
   }
 
   /** Runs the program, if there is one. Returns at once. `over` is aborted when the request has stopped waiting. */
-  tell(request: ApprovalRequest, over?: AbortSignal): void {
+  tell(request: ApprovalRequest | undefined, over?: AbortSignal, fields?: () => object): void {
     if (this.program === undefined) return;
     const { failed, limits = LIMITS } = this.#options;
     const queued = this.#queued;
-    const bytes = request.messages.reduce((sum, { message }) => sum + message.length, 0);
+    const bytes = (request?.messages ?? []).reduce((sum, { message }) => sum + message.length, 0);
     if (queued.count >= limits.count || queued.bytes + bytes > limits.bytes) {
       if (!this.#isBehind)
         failed('the program is too slow: it is not told of further requests until it has caught up');
@@ -52,19 +52,20 @@ export class Notifier {
     }
     queued.count += 1;
     queued.bytes += bytes;
-    void this.#run(this.program, request, over).finally(() => {
+    const input = (): object => ({ ...fields?.(), ...(request && inputOf(request)) });
+    void this.#run(this.program, input, over).finally(() => {
       queued.count -= 1;
       queued.bytes -= bytes;
       if (queued.count === 0) this.#isBehind = false;
     });
   }
 
-  async #run(program: UserProgram, request: ApprovalRequest, over: AbortSignal | undefined): Promise<void> {
+  async #run(program: UserProgram, input: () => object, over: AbortSignal | undefined): Promise<void> {
     const { failed, signal } = this.#options;
     using place = await this.#places.enter(over ?? signal).catch(() => undefined);
     if (place === undefined || signal.aborted) return;
     try {
-      const { status, late, killedBy, line } = await runProgram(program, request, { signal });
+      const { status, late, killedBy, line } = await runProgram(program, input(), { signal });
       if (status === 0 || signal.aborted) return;
       const how = late ? 'took too long' : `ended with ${killedBy ?? `status ${status}`}`;
       failed(`the program ${how}${line && `: ${printable(line)}`}`);

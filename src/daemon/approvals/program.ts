@@ -45,12 +45,12 @@ export interface Ended {
 }
 
 /**
- * Gives `request` to the program, and waits for its end. Kills it when `signal` is aborted. Throws `FILE` when it cannot be
+ * Gives `input` to the program, and waits for its end. Kills it when `signal` is aborted. Throws `FILE` when it cannot be
  * started, or when other users can change it.
  */
 export async function runProgram(
   user: UserProgram,
-  request: ApprovalRequest,
+  input: object,
   { environment = process.env, signal }: Surroundings,
 ): Promise<Ended> {
   // Other users may have changed it since the settings were read.
@@ -62,7 +62,7 @@ export async function runProgram(
   child.stdout?.on('data', (chunk: Uint8Array) => output.push(chunk)).on('error', () => {});
   child.stderr?.on('data', (chunk: Uint8Array) => errors.push(chunk)).on('error', () => {});
   // It may end without reading its input.
-  child.stdin?.on('error', () => {}).end(inputOf(request));
+  child.stdin?.on('error', () => {}).end(`${asciiJson(input)}\n`);
   let late = false;
   const timer = setTimeout(() => {
     late = true;
@@ -88,10 +88,10 @@ function started(spawnChild: () => ChildProcess): ChildProcess {
   }
 }
 
-function inputOf(request: ApprovalRequest): string {
+export function inputOf(request: ApprovalRequest): object {
   const { operation, messages } = request;
   const short = operation === 'sign' ? messageFields(messages) : {};
-  return `${asciiJson({ ...request, grave: graveIn(messages), messages: messages.map(describeMessage), ...short })}\n`;
+  return { ...request, grave: graveIn(messages), messages: messages.map(describeMessage), ...short };
 }
 
 /** Waits for the end of a program and of its output, and kills what it has left running. */

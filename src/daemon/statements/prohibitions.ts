@@ -82,6 +82,8 @@ interface Listeners {
 export class Prohibitions {
   /** The approvers whose approvals do not count. */
   readonly suspended = new Set<string>();
+  /** Called when the operator of a peer has frozen a key. The audit log has no record of that. */
+  frozenByPeer: (key: string, peer: PartyName) => void = () => {};
   readonly #context: StatementsContext;
   readonly #listeners: Listeners;
   readonly #table: Table<Entry>;
@@ -290,6 +292,7 @@ export class Prohibitions {
       keys.freezer.freeze(subject, clock.now());
     }
     this.#store(entry, { number, prohibition });
+    if (type === 'operator-freeze' && author !== self) this.frozenByPeer(subject, author);
     if (type === 'suspension' && holds(entry))
       record({ event: 'suspension', person: subject, by: author, suspended: true });
     return true;

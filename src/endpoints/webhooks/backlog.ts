@@ -1,4 +1,4 @@
-/** The requests whose ends are still to be posted to one webhook, and when. */
+/** The ids of the messages that are still to be posted to one webhook, and when. */
 
 /** The pauses between attempts: 1 s, 2 s, 4 s, and so on up to an hour. */
 const PAUSES: readonly number[] = Array.from({ length: 13 }, (_, step) =>
@@ -15,6 +15,10 @@ export class Backlog {
 
   add(id: string): void {
     this.#steps[0]!.set(id, Number.NEGATIVE_INFINITY);
+  }
+
+  delete(id: string): void {
+    for (const step of this.#steps) step.delete(id);
   }
 
   /** Plans another attempt. The pause grows with the `age` of the end, in milliseconds, so a restart does not shorten it. */

@@ -1,5 +1,5 @@
 /**
- * Posts one message to a webhook, signed as Standard Webhooks prescribes (https://www.standardwebhooks.com, scheme `v1`). No
+ * Posts one message to a webhook. With a secret, it is signed as Standard Webhooks prescribes (https://www.standardwebhooks.com, scheme `v1`). No
  * redirection is followed.
  */
 import { createHmac } from 'node:crypto';
@@ -21,20 +21,21 @@ export interface Message {
 
 /** Resolves with the status of the answer, or with the reason why there is none. The reason quotes nothing of the URL. */
 export function post(
-  { url, secret, ca }: Webhook,
+  { url, secret, ca }: Omit<Webhook, 'secret'> & Partial<Webhook>,
   { id, body }: Message,
   clock: Clock,
   signal: AbortSignal,
 ): Promise<number | string> {
   const timestamp = Math.floor(clock.now().getTime() / 1000);
-  const signature = createHmac('sha256', secret.bytes).update(`${id}.${timestamp}.${body}`).digest('base64');
+  const signature =
+    secret && createHmac('sha256', secret.bytes).update(`${id}.${timestamp}.${body}`).digest('base64');
   const headers = {
     'content-type': 'application/json',
     'content-length': Buffer.byteLength(body),
     'user-agent': 'ecdsa-mpc',
     'webhook-id': id,
     'webhook-timestamp': timestamp,
-    'webhook-signature': `v1,${signature}`,
+    ...(signature && { 'webhook-signature': `v1,${signature}` }),
   };
   return new Promise((resolve) => {
     let outcome: number | string | undefined;

@@ -45,7 +45,7 @@ export function newWebhook(text: string | undefined, ca: string | undefined): We
   };
 }
 
-function checkedUrl(text: string): URL {
+export function checkedUrl(text: string): URL {
   const refused = (what: string, hint: string): MpcError =>
     new MpcError('USAGE', `the webhook ${what}`, { hint });
   const url = URL.canParse(text) ? new URL(text) : undefined;
@@ -62,7 +62,7 @@ function checkedUrl(text: string): URL {
 }
 
 /** Only the certificates of a text in PEM: a private key beside them is not stored. */
-function certificatesIn(pem: string): string {
+export function certificatesIn(pem: string): string {
   const blocks = pem.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g) ?? [pem];
   try {
     return blocks.map((block) => new X509Certificate(block).toString()).join('');

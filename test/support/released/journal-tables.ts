@@ -8,6 +8,7 @@ import { endedSchema, openSchema } from '#src/daemon/requests/lasting/store.js';
 import { entrySchema, givenUpSchema } from '#src/daemon/requests/stored-partials.js';
 import { relayedRejection } from '#src/daemon/statements/decisions.js';
 import { entrySchema as prohibitionEntry } from '#src/daemon/statements/prohibitions.js';
+import { storedNotification } from '#src/endpoints/notifications/notifications.js';
 import { labelsSchema } from '#src/service/clients/key-labels.js';
 import { storedSchema } from '#src/service/ethereum/transaction-store.js';
 import { transactionField } from '#src/storage/audit/fields.js';
@@ -27,5 +28,6 @@ export const JOURNAL_TABLES: Readonly<Record<string, z.ZodType>> = {
   replacements: storedGroupSchema,
   'shares of signatures': entrySchema,
   'signed seconds': z.null(),
+  notifications: storedNotification,
   webhooks: z.null(),
 };

@@ -1,0 +1,112 @@
+/** `ecdsa-mpc notifications`: sets and tests the webhook. Its URL is never an argument, and is never printed. */
+import { randomUUID } from 'node:crypto';
+import { dirname, resolve } from 'node:path';
+import { setAt } from '../../approvals/json-edits.js';
+import { looksLikeUrl, type NotificationSettings } from '../../config/notification-settings.js';
+import { loadSetting, loadSettings, SETTINGS_FILE } from '../../config/settings.js';
+import { systemClock } from '../../core/clock.js';
+import { asMpcError, MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
+import { isDaemonUp, runCommand } from '../../endpoints/control/client.js';
+import { bodyOf } from '../../endpoints/notifications/message.js';
+import { Receiver } from '../../endpoints/notifications/receiver.js';
+import {
+  displayPath,
+  MAX_FILE_BYTES,
+  putInPlace,
+  readBounded,
+  readText,
+  SECRET,
+} from '../../storage/files/files.js';
+import type { CommandContext, SharedOptions } from '../options.js';
+import { requireSelf } from '../party-command.js';
+import { settingsSource } from '../party-files.js';
+import { terminalPrompt } from '../prompt.js';
+import { editSettings } from '../settings-file.js';
+import { printJson, printLine } from '../ui.js';
+
+/** Reads the URL from `file`, or with `-` from the terminal or standard input. */
+export async function askForWebhook(file: string, signal: AbortSignal, ca?: string): Promise<Receiver> {
+  if (looksLikeUrl(file))
+    throw new MpcError('USAGE', 'the webhook URL is a secret, and other users can see arguments', {
+      hint: 'name a file that contains the URL, or give - to enter it',
+    });
+  if (file !== '-') return new Receiver(readText(file), displayPath(file), ca);
+  using typed = await terminalPrompt(signal)?.('Webhook URL');
+  return new Receiver(
+    new TextDecoder().decode(typed?.bytes ?? readBounded(0, MAX_FILE_BYTES)),
+    'the input',
+    ca,
+  );
+}
+
+/** Stores the webhook beside the settings file at `path`, and names it there. Parties may keep their settings in one folder. */
+export function saveWebhook(
+  { url, ca }: Receiver,
+  path: string,
+  self: PartyName,
+  events?: NotificationSettings['events'],
+): void {
+  const save = (name: string, contents: string | Uint8Array): string => {
+    putInPlace(resolve(dirname(path), name), contents, SECRET);
+    return name;
+  };
+  const setting = {
+    urlFile: save(`webhook-${self}.url`, url.bytes),
+    ...(ca === null ? {} : { ca: save(`webhook-${self}-ca.pem`, ca) }),
+    ...(events && { events }),
+  };
+  editSettings(path, (text) => setAt(text, ['notifications'], setting));
+}
+
+async function postTest(receiver: Receiver, party: PartyName, signal: AbortSignal): Promise<void> {
+  const body = bodyOf({ event: 'test', party, time: systemClock.now().toISOString() });
+  const failure = await receiver.post({ id: randomUUID(), body }, systemClock, signal);
+  throwIfAborted(signal);
+  if (failure !== undefined)
+    throw new MpcError('CONFIG', `the webhook did not accept the test message: ${failure}`, {
+      hint: 'check the URL and the firewall; for a private CA, run `ecdsa-mpc notifications setup --ca FILE`',
+    });
+}
+
+export async function setup(
+  file: string | undefined,
+  options: SharedOptions & { readonly ca?: string },
+  { signal }: CommandContext,
+): Promise<void> {
+  const self = requireSelf(options);
+  const source = settingsSource(options, self);
+  const { path = resolve(source.stateFolder, SETTINGS_FILE), control, notifications } = loadSettings(source);
+  using receiver = await askForWebhook(file ?? '-', signal, options.ca);
+  await postTest(receiver, self, signal);
+  saveWebhook(receiver, path, self, notifications?.events);
+  const reloaded = await isDaemonUp(control);
+  try {
+    if (reloaded) await runCommand({ socket: control, signal }, 'reload', {});
+    if (reloaded && !(await runCommand({ socket: control, signal }, 'status', {})).notifications)
+      throw new MpcError('CONFIG', 'it reads another settings file', {
+        hint: 'name that file with --settings',
+      });
+  } catch (cause) {
+    const { code, message, hint } = asMpcError(cause);
+    throw new MpcError(code, `the webhook is saved, but the daemon does not use it: ${message}`, {
+      hint,
+      cause,
+    });
+  }
+  if (options.json)
+    return printJson({ event: 'result', party: self, command: 'notifications setup', reloaded });
+  printLine(
+    `✓ Test message delivered. ${self} posts notifications ${reloaded ? 'from now on' : 'once its daemon starts'}`,
+  );
+}
+
+export async function test(options: SharedOptions, { signal }: CommandContext): Promise<void> {
+  const self = requireSelf(options);
+  const settings = loadSetting(settingsSource(options, self), 'notifications');
+  if (settings === undefined)
+    throw new MpcError('CONFIG', `${self} has no webhook`, { hint: 'run: ecdsa-mpc notifications setup' });
+  using receiver = Receiver.read(settings);
+  await postTest(receiver, self, signal);
+  if (options.json) printJson({ event: 'result', party: self, command: 'notifications test' });
+  else printLine('✓ Test message delivered');
+}

@@ -1,0 +1,48 @@
+/** The settings for notifications. The URL of a chat webhook is a secret, so it has a file of its own, and no error quotes it. */
+import { z } from 'zod';
+import { MpcError } from '../core/errors.js';
+import { type Output, pathField } from './setting-fields.js';
+
+export const EVENTS = ['waiting', 'rejected', 'denied', 'frozen', 'suspended', 'backup-failed'] as const;
+export type NotificationEvent = (typeof EVENTS)[number];
+
+export const eventsField = z.array(z.enum(EVENTS)).optional();
+
+export const notificationsSchema = (folder: string) =>
+  z.strictObject({
+    urlFile: pathField(folder).describe('the file with the URL of the webhook, mode 0600'),
+    events: eventsField.describe(
+      `the events to post; by default all: ${EVENTS.map((name) => `\`${name}\``).join(', ')}`,
+    ),
+    ca: pathField(folder)
+      .optional()
+      .describe('the CA certificates to trust for the webhook, PEM; by default those of Node.js'),
+  });
+export type NotificationSettings = Output<typeof notificationsSchema>;
+
+/** Whether a URL, even one without its scheme, was given in place of a file name. */
+export const looksLikeUrl = (text: string): boolean =>
+  /:\/\/|\w\.[a-z]+(:\d+)?\/(services|hooks)\/\w{8}/i.test(text);
+
+const hasUrl = (value: unknown, depth = 3): boolean =>
+  typeof value === 'string'
+    ? looksLikeUrl(value)
+    : depth > 0 &&
+      Object.entries(value ?? {})
+        .flat()
+        .some((each) => hasUrl(each, depth - 1));
+
+/** Throws `CONFIG` for a URL that the error of a later check would quote. The arguments of a script may have one. */
+export function refuseInlineUrl(json: unknown, shown: string): void {
+  const { notifications, notifyEvents, notify } = Object(json) as Record<string, unknown>;
+  const fields = { notifications, notifyEvents, notify: Array.isArray(notify) ? notify[0] : notify };
+  for (const [field, value] of Object.entries(fields))
+    if (hasUrl(value))
+      throw new MpcError(
+        'CONFIG',
+        `${shown}: ${field} contains a URL, which is a secret and needs its own file`,
+        {
+          hint: 'remove the field, and run: ecdsa-mpc notifications setup',
+        },
+      );
+}

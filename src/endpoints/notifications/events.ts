@@ -1,0 +1,93 @@
+/** Finds the events of a daemon that people should hear of. Both the webhook and the `notify` script get them from here. */
+import type { NotificationEvent } from '../../config/notification-settings.js';
+import { type ApprovalRequest, graveIn } from '../../daemon/approvals/approval-request.js';
+import { type Host, nameOfKey } from '../../daemon/host.js';
+import { findRequest } from '../../service/open-requests.js';
+import type { AuditEvent } from '../../storage/audit/record.js';
+import type { Notification } from './message.js';
+
+export type Source = Pick<Host, 'context' | 'daemon' | 'settings'>;
+export type Details = Omit<Notification, 'party' | 'time' | 'link'> & { readonly event: NotificationEvent };
+
+const PAGES: Readonly<Record<NotificationEvent, string>> = {
+  waiting: 'requests',
+  rejected: 'history',
+  denied: 'history',
+  frozen: 'keys',
+  suspended: 'people',
+  'backup-failed': 'keys',
+};
+
+export function notificationOf({ context, settings }: Source, details: Details, at: number): Notification {
+  const { self, store, policyApprovals } = context;
+  const { event, id, key } = details;
+  const consoles = policyApprovals.file.policy?.consoles;
+  const origin = consoles?.get(self) ?? settings.console?.origin ?? consoles?.values().next().value;
+  return {
+    party: self,
+    time: new Date(at).toISOString(),
+    ...details,
+    keyName: (key && nameOfKey(store, key)) ?? details.keyName,
+    link: origin && `${origin}/#/${PAGES[event]}${id === undefined ? '' : `/${id}`}`,
+  };
+}
+
+/** The request may have left memory, or the audit log may not have it yet. */
+function aboutRequest({ context, daemon }: Source, id: string): Omit<Details, 'event'> {
+  const open = findRequest(daemon, context.self, id);
+  const { from, client, operation, key, keyName } = context.audit.unfinished().get(id)?.request ?? {};
+  const { facts, messages = [] } = open?.valid ?? {};
+  const summary = messages.length === 1 ? messages[0]!.summary : facts?.summary;
+  return { id, from, client, operation, summary, grave: graveIn(messages), note: facts?.note, key, keyName };
+}
+
+export function waitingEvent(source: Source, request: ApprovalRequest): Details {
+  const { self, policyApprovals } = source.context;
+  const { id, from, client, operation, key } = request;
+  const details = { event: 'waiting', ...aboutRequest(source, id), from, client, operation, key } as const;
+  return policyApprovals.decides(operation)
+    ? { ...details, approvers: policyApprovals.judge(request).people }
+    : { ...details, approvers: [], operator: self };
+}
+
+/** The event of a record that is about to be written. One rejection may cause several records. */
+export function eventOf(source: Source, record: AuditEvent): Details | undefined {
+  const { self } = source.context;
+  switch (record.event) {
+    case 'freeze':
+      return {
+        event: 'frozen',
+        key: record.key,
+        approver: record.person,
+        operator: record.person ? undefined : self,
+      };
+    case 'suspension':
+      if (!record.suspended || record.lifting !== undefined) return undefined;
+      return { event: 'suspended', approver: record.person, operator: record.by, reason: record.reason };
+    case 'rejection': {
+      const { id, from, client, operation, key, person, reason } = record;
+      return { event: 'rejected', id, from, client, operation, key, approver: person, reason };
+    }
+    case 'approval':
+      if (record.decision === 'approved') return undefined;
+      return {
+        event: 'rejected',
+        ...aboutRequest(source, record.id),
+        approver: record.person,
+        reason: record.reason,
+      };
+    case 'decided': {
+      // A failed check, as at a party without a share, is nobody's decision.
+      if (record.decision === 'approved' || record.by === 'rule') return undefined;
+      const details = { ...aboutRequest(source, record.id), reason: record.reason };
+      return record.by === 'user'
+        ? { event: 'rejected', ...details, operator: self }
+        : { event: 'denied', ...details };
+    }
+    case 'failed':
+      if (record.state !== 'rejected') return undefined;
+      return { event: 'rejected', ...aboutRequest(source, record.id), reason: record.reason };
+    default:
+      return undefined;
+  }
+}

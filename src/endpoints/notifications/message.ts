@@ -1,0 +1,85 @@
+/** The fields of a notification, and its text for Slack and Mattermost. */
+import type { NotificationEvent } from '../../config/notification-settings.js';
+import type { PartyName } from '../../core/errors.js';
+import { printable } from '../../core/untrusted.js';
+
+/** No field may have a name that a chat server obeys, such as `channel`, `type`, `username` or `attachments`. */
+export interface Notification {
+  readonly event: NotificationEvent | 'test';
+  readonly party: PartyName;
+  readonly time: string;
+  readonly id?: string | undefined;
+  readonly from?: PartyName | undefined;
+  readonly client?: string | undefined;
+  readonly operation?: string | undefined;
+  readonly summary?: string | undefined;
+  readonly grave?: readonly string[] | undefined;
+  readonly note?: string | undefined;
+  readonly key?: string | undefined;
+  readonly keyName?: string | undefined;
+  /** Who can approve a waiting request. */
+  readonly approvers?: readonly string[] | undefined;
+  /** Who has rejected or frozen, or is suspended. */
+  readonly approver?: string | undefined;
+  /** The party whose operator has acted, or must decide. */
+  readonly operator?: PartyName | undefined;
+  readonly reason?: string | undefined;
+  /** In place of the details: so many events did not fit into the queue. */
+  readonly omitted?: number | undefined;
+  /** From the configuration only. */
+  readonly link?: string | undefined;
+}
+
+/** The characters of mentions, channels, entities, links, URL schemes and code. A colon between digits is part of a time. */
+const MARKUP = /[<>&@#~[\]`]|(?<!\d):(?! )|:(?![ \d])/g;
+/** A word with an inner dot, in any of the forms that domain names accept. */
+const INNER_DOT = /[.\u3002\uff0e\uff61](?=[^\s.,;)("'])/gu;
+const DECIMAL = /^[("']?[\d,]+\.\d+%?[.,:;)"']*$/;
+
+/**
+ * `text` as a code span, in which neither server formats anything. That is not enough: both expand `<!here>` inside code, and
+ * Slack links domains there. So markup characters become their full-width forms, and `example.com` becomes `example[.]com`.
+ */
+export function literal(text: string): string {
+  const safe = printable(text, 500)
+    .replace(MARKUP, (character) => String.fromCharCode(character.charCodeAt(0) + 0xfee0))
+    .replace(/\S+/g, (word) => (DECIMAL.test(word) ? word : word.replace(INNER_DOT, '[.]')));
+  return `\`${safe.replace(/\\$/, '\uff3c') || ' '}\``;
+}
+
+const HEADINGS: Readonly<Record<Notification['event'], string>> = {
+  waiting: 'Approval needed',
+  rejected: 'Request rejected',
+  denied: 'Request denied automatically',
+  frozen: 'Key frozen',
+  suspended: 'Approver suspended',
+  'backup-failed': 'Backup failed',
+  test: 'Test notification',
+};
+
+export function chatText(notification: Notification): string {
+  const { event, party, id, from, client, approvers, approver, operator, omitted } = notification;
+  const line = (label: string, value: string | undefined): string | undefined =>
+    value && `${label}: ${literal(value)}`;
+  const actor = operator ? `the operator of ${operator}` : approver;
+  const lines = [
+    `${HEADINGS[event]} at ${literal(party)}`,
+    omitted && `${omitted} more of these events occurred, too many to list.`,
+    line('Request', notification.summary ?? notification.operation),
+    line('High risk', notification.grave?.join(', ')),
+    line('Key', notification.keyName ?? notification.key),
+    line('Requested by', client ? `${client} at ${from}` : from),
+    line("Requester's note (unverified)", notification.note),
+    event === 'suspended' && line('Approver', approver),
+    approvers
+      ? line('Can approve', actor ?? (approvers.join(', ') || 'nobody at present'))
+      : line('By', actor),
+    line('Reason', notification.reason),
+    line('ID', id?.slice(0, 16)),
+    notification.link,
+  ];
+  return lines.filter(Boolean).join('\n');
+}
+
+export const bodyOf = (notification: Notification): string =>
+  JSON.stringify({ text: chatText(notification), ...notification });

@@ -1,0 +1,102 @@
+/** The undelivered notifications of one event. Each event has its own queue, so that a burst of requests cannot delay a freeze. */
+import { type Clock, pause } from '../../core/clock.js';
+import { Backlog } from '../webhooks/backlog.js';
+
+export const MAX_QUEUED = 50;
+export const GIVE_UP_MILLIS = 24 * 3_600_000;
+/** Slack accepts about one message a second. */
+const PAUSE_MILLIS = 1_000;
+
+export interface Queued {
+  readonly id: string;
+  /** When the event occurred, milliseconds since 1970. */
+  readonly at: number;
+  readonly body: () => string;
+  /** Called when the message is delivered, given up, or left to a summary. */
+  readonly done: () => void;
+}
+
+export interface QueueOptions {
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+  /** Resolves with whether the message needs no further attempt. Never rejects. */
+  readonly send: (message: Queued) => Promise<boolean>;
+  /** The message that stands for so many others. */
+  readonly summary: (omitted: number) => Queued;
+}
+
+export class Queue {
+  readonly #options: QueueOptions;
+  readonly #messages = new Map<string, Queued>();
+  readonly #backlog = new Backlog();
+  #omitted = 0;
+  #isRunning = false;
+  #timer: Disposable | undefined;
+
+  constructor(options: QueueOptions) {
+    this.#options = options;
+    options.signal.addEventListener('abort', () => this.#timer?.[Symbol.dispose](), { once: true });
+  }
+
+  get size(): number {
+    return this.#messages.size;
+  }
+
+  /** After an overflow, messages are only counted until those before them have had their turn. Returns whether this one is queued. */
+  add(message: Queued): boolean {
+    if (this.size >= MAX_QUEUED || this.#omitted > 0) {
+      this.#omitted += 1;
+      message.done();
+      return false;
+    }
+    this.#messages.set(message.id, message);
+    this.retry([message.id]);
+    return true;
+  }
+
+  delete(id: string): void {
+    this.#backlog.delete(id);
+    if (this.#messages.delete(id)) this.retry([]);
+  }
+
+  /** Makes messages due at once. */
+  retry(ids: Iterable<string> = this.#messages.keys()): void {
+    for (const id of ids) {
+      this.#backlog.delete(id);
+      this.#backlog.add(id);
+    }
+    // It rejects when the daemon ends.
+    if (!this.#isRunning) this.#run().catch(() => {});
+  }
+
+  async #run(): Promise<void> {
+    const { clock, signal, send } = this.#options;
+    this.#isRunning = true;
+    this.#timer?.[Symbol.dispose]();
+    // The caller is in the middle of a change.
+    await pause(clock, 0, signal);
+    for (let message = this.#next(); message !== undefined; message = this.#next()) {
+      const isDone = await send(message);
+      signal.throwIfAborted();
+      const age = clock.now().getTime() - message.at;
+      if (isDone || age >= GIVE_UP_MILLIS) {
+        this.delete(message.id);
+        message.done();
+      } else if (this.#messages.has(message.id)) this.#backlog.repeat(message.id, age, clock.millis());
+      await pause(clock, PAUSE_MILLIS, signal);
+    }
+    this.#isRunning = false;
+    const millis = Math.ceil(this.#backlog.due - clock.millis());
+    if (Number.isFinite(millis)) this.#timer = clock.after(millis, () => this.retry([]));
+  }
+
+  #next(): Queued | undefined {
+    const id = this.#backlog.take(this.#options.clock.millis());
+    if (id !== undefined) return this.#messages.get(id);
+    if (this.#omitted === 0 || this.size >= MAX_QUEUED) return undefined;
+    const summary = this.#options.summary(this.#omitted);
+    this.#omitted = 0;
+    this.#messages.set(summary.id, summary);
+    return summary;
+  }
+}

@@ -1,0 +1,46 @@
+/** The chat webhook that gets notifications. Nothing here reveals a part of its URL. */
+import type { NotificationSettings } from '../../config/notification-settings.js';
+import { Secret } from '../../core/bytes.js';
+import type { Clock } from '../../core/clock.js';
+import { asMpcError, MpcError } from '../../core/errors.js';
+import { certificatesIn, checkedUrl } from '../../service/clients/webhook.js';
+import { displayPath, readPem, readText } from '../../storage/files/files.js';
+import { checkPrivateFile } from '../../storage/files/private.js';
+import { type Message, post } from '../webhooks/post.js';
+
+export class Receiver implements Disposable {
+  readonly url: Secret;
+  readonly ca: string | null;
+
+  /** `source` names where `text` is from. Throws `CONFIG` or `FILE`. */
+  constructor(text: string, source: string, caFile?: string) {
+    try {
+      this.ca = caFile === undefined ? null : certificatesIn(readPem(caFile));
+      // The parser of URLs would join several lines.
+      this.url = Secret.own(new TextEncoder().encode(checkedUrl(/^\s*(\S+)\s*$/.exec(text)?.[1] ?? '').href));
+    } catch (error) {
+      const { code, message } = asMpcError(error);
+      if (code !== 'USAGE') throw error;
+      throw new MpcError('CONFIG', `${source}: ${message}`, {
+        hint: 'give only the URL of an incoming webhook, with https and without a password',
+      });
+    }
+  }
+
+  static read({ urlFile, ca }: NotificationSettings): Receiver {
+    checkPrivateFile(urlFile, 'store the URL again: ecdsa-mpc notifications setup');
+    return new Receiver(readText(urlFile), displayPath(urlFile), ca);
+  }
+
+  /** Resolves with the reason of a failure, if there is one. */
+  async post(message: Message, clock: Clock, signal: AbortSignal): Promise<string | undefined> {
+    const url = new TextDecoder().decode(this.url.bytes);
+    const outcome = await post({ url, ca: this.ca }, message, clock, signal);
+    if (typeof outcome === 'string') return outcome;
+    return outcome >= 200 && outcome < 300 ? undefined : `status ${outcome}`;
+  }
+
+  [Symbol.dispose](): void {
+    this.url[Symbol.dispose]();
+  }
+}
