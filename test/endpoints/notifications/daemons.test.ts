@@ -1,0 +1,189 @@
+// Two daemons post to a webhook on this machine.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { generateKeyPairSync } from 'node:crypto';
+import { once } from 'node:events';
+import { chmodSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { json } from 'node:stream/consumers';
+import { after, before, test } from 'node:test';
+import type { Notification } from '#src/endpoints/notifications/message.js';
+import { Team } from '../../support/approvals/team.js';
+import { PAYEE } from '../../support/corpus/ethereum.js';
+import { reuseProcesses } from '../../support/processes/reused-processes.js';
+import { until } from '../../support/until.js';
+
+reuseProcesses();
+
+type Post = Notification & { readonly text: string };
+const TOKEN = 'Xq7zTOKENzq9';
+const posts: Post[] = [];
+let answer: number | 'never' = 200;
+let hanging = 0;
+const server = createServer(async (request, response) => {
+  const post = (await json(request)) as Post;
+  assert.equal(request.url, `/hooks/${TOKEN}`);
+  if (answer === 200) posts.push(post);
+  if (answer === 'never') hanging += 1;
+  else response.writeHead(answer).end(request.url);
+});
+let team: Team;
+let url: string;
+
+const at = (file: string): string => join(team.daemons.cwd, file);
+const settingsOf = (self: string): object => JSON.parse(readFileSync(at(`state/${self}/settings.json`), 'utf8'));
+const all = (party: string, event: string): Post[] => posts.filter((post) => post.party === party && post.event === event);
+const posted = (party: string, event: string, index = 0): Promise<Post> =>
+  until(() => all(party, event)[index], `${party} posts ${event}`);
+
+async function run(self: string, status: number, ...args: string[]): Promise<string> {
+  const ended = await team.daemons.run(self, ...args);
+  const output = ended.stdout + ended.stderr;
+  assert.equal(ended.status, status, output);
+  assert.doesNotMatch(output, /Xq7z|zq9/);
+  return output;
+}
+
+async function configure(self: string, fields: object): Promise<void> {
+  team.daemons.configure(self, { ...settingsOf(self), ...fields });
+  await run(self, 0, 'reload');
+}
+
+async function decide(id: string, person: string, reason?: string): Promise<void> {
+  const { hash } = await team.daemons.order('alice', 'approval-policy', {});
+  const decision = reason ? 'rejected' : 'approved';
+  const decided = { person, decision, until: Date.now() + 3_600_000, policy: hash!, ...(reason && { reason }) } as const;
+  const approval = team.people.get(person)!.approve(id, decided, { origin: team.origins.alice });
+  await team.daemons.order('alice', 'give-approval', { id, approval });
+}
+
+before(async () => {
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/hooks/${TOKEN}`;
+  team = await Team.start();
+  writeFileSync(at('url'), `${url}\r\n`);
+  writeFileSync(at('script'), '#!/bin/sh\ncat >> told\n', { mode: 0o700 });
+  await configure('alice', { notify: [at('script')] });
+  await configure('bob', { notify: [at('script')], notifyEvents: ['frozen'] });
+});
+after(async () => {
+  server.closeAllConnections();
+  server.close();
+  await team.daemons.stopAll();
+});
+
+test('setup takes the URL from a file, and stores it only if the webhook works', async () => {
+  assert.match(await run('alice', 2, 'notifications', 'setup', url), /is a secret/);
+  for (const text of [`${url}\n${url}`, url.replace('http', 'ftp'), url.replace('//', '//ann:pw@'), '']) {
+    writeFileSync(at('bad'), text);
+    assert.match(await run('alice', 2, 'notifications', 'setup', 'bad'), /bad: the webhook/);
+  }
+  answer = 404;
+  assert.match(await run('alice', 2, 'notifications', 'setup', 'url'), /status 404/);
+  assert.match(await run('alice', 2, 'notifications', 'test'), /has no webhook/);
+  answer = 200;
+  for (const self of ['alice', 'bob']) await run(self, 0, 'notifications', 'setup', 'url');
+  await run('alice', 0, 'notifications', 'test');
+  assert.equal(all('alice', 'test').length, 2);
+});
+
+test('no error in the settings quotes the URL, and its file must be private', async () => {
+  const settings = settingsOf('alice');
+  for (const text of [
+    ...[url, [url], { url }, { urlFile: url }].map((notifications) => JSON.stringify({ notifications })),
+    ...[url, [url], { url }].map((notify) => JSON.stringify({ notify })),
+    `{"notify": ["${url}", x]}`,
+  ]) {
+    writeFileSync(at('state/alice/settings.json'), text);
+    assert.match(await run('alice', 2, 'reload'), /contains a URL|not valid JSON/);
+  }
+  team.daemons.configure('alice', settings);
+  chmodSync(at('state/alice/webhook-alice.url'), 0o644);
+  assert.match(await run('alice', 2, 'reload'), /webhook-alice.url/);
+  chmodSync(at('state/alice/webhook-alice.url'), 0o600);
+});
+
+test('a waiting payment has its key, approvers and link, and its rejection is posted once', async () => {
+  const paid = team.pay(1_500_000n, PAYEE, '<!channel> see example.com');
+  const { id = '' } = await posted('alice', 'waiting');
+  for (const party of ['alice', 'bob'] as const) {
+    const { keyName, approvers, link, text } = await posted(party, 'waiting');
+    assert.deepEqual([keyName, approvers, link], ['treasury', ['ann', 'ben'], `${team.origins[party]}/#/requests/${id}`]);
+    assert.match(text, /1\.5 USDC.*treasury.*＜!channel＞ see example\[\.\]com.*ann, ben/s);
+  }
+  await decide(id, 'ann', 'wrong amount');
+  assert.equal(await paid, 'REJECTED');
+  for (const party of ['alice', 'bob'])
+    assert.match((await posted(party, 'rejected')).text, /USDC.*treasury.*By: `ann`\nReason: `wrong amount`/s);
+  await run('alice', 10, 'keys', 'delete', '--key=treasury');
+  assert.equal((await posted('alice', 'denied')).operation, 'delete');
+});
+
+test('a restart repeats nothing, and a request that a suspension sends back to waiting is announced', async () => {
+  const output = await run('alice', 0, 'sign', '--kind=text', '--message=hello', '--detach');
+  const [id] = /[0-9a-f]{64}/.exec(output)!;
+  await Promise.all(['alice', 'bob'].map((party) => posted(party, 'waiting', 1)));
+  await team.daemons.status('bob');
+  await team.daemons.stop('bob');
+  await decide(id, 'ann');
+  await run('alice', 0, 'approvals', 'suspend', 'ann');
+  const again = await posted('alice', 'waiting', 2);
+  assert.deepEqual([again.id, again.approvers?.[0]], [id, 'ben']);
+  await team.daemons.startAll();
+  for (const party of ['alice', 'bob'])
+    assert.match((await posted(party, 'suspended')).text, /Approver: `ann`\nBy: `the operator of alice`/);
+  await team.daemons.waiting('bob');
+  await run('alice', 0, 'sign', '--kind=text', '--message=later', '--detach');
+  assert.notEqual((await posted('bob', 'waiting', 2)).id, id);
+  await posted('alice', 'waiting', 3);
+});
+
+test('a hanging or failing receiver delays no freeze and no shutdown, is reported, and gets the message later', async () => {
+  answer = 'never';
+  await run('alice', 0, 'keys', 'freeze', '--key=treasury');
+  await until(() => hanging === 2, 'both parties post the freeze');
+  const { status, stdout, stderr } = await team.daemons.stop('alice');
+  assert.equal(status, 0);
+  assert.doesNotMatch(stdout + stderr, /Xq7z|zq9|no answer in time/);
+  answer = 500;
+  server.closeAllConnections();
+  await team.daemons.startAll();
+  await until(async () => (await team.daemons.status('alice')).notifications?.problem, 'the post has failed');
+  assert.match(await run('alice', 0, 'status'), /Webhook: .*status 500/);
+  answer = 200;
+  for (const party of ['alice', 'bob']) {
+    await run(party, 0, 'reload');
+    assert.match((await posted(party, 'frozen')).text, /treasury.*the operator of alice/s);
+  }
+});
+
+test('a failed backup is posted', async () => {
+  const { publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+  writeFileSync(at('safe.pem'), publicKey.export({ type: 'spki', format: 'pem' }));
+  await configure('bob', { backup: { to: at('safe.pem'), folder: at('gone') } });
+  assert.match((await posted('bob', 'backup-failed')).reason!, /gone/);
+});
+
+test('the script gets the new fields, and only the events that it asks for', () => {
+  const told = (self: string) =>
+    readFileSync(at(`state/${self}/told`), 'utf8').trim().split('\n').map((line) => JSON.parse(line));
+  assert.deepEqual(new Set(told('alice').map(({ event }) => event)), new Set(['waiting']));
+  const { text, keyName, link, chatText } = told('alice').find(({ text }) => text === 'hello');
+  const post = all('alice', 'waiting')[1]!;
+  assert.deepEqual([text, keyName, link, chatText], ['hello', 'treasury', post.link, post.text]);
+  assert.deepEqual(told('bob').map(({ event }) => event), ['frozen']);
+});
+
+test('nothing was posted twice, and only its own file has the URL', async () => {
+  for (const { stdout, stderr } of await team.daemons.stopAll()) assert.ok(!(stdout + stderr).includes(TOKEN));
+  for (const party of ['alice', 'bob'])
+    for (const event of ['rejected', 'suspended', 'frozen']) assert.equal(all(party, event).length, 1, event);
+  assert.equal(all('alice', 'denied').length, 1);
+  const files = readdirSync(at('state/alice'), { recursive: true }).map((name) => at(`state/alice/${name}`));
+  assert.deepEqual(
+    files.filter((file) => statSync(file).isFile() && readFileSync(file).includes(TOKEN)),
+    [at('state/alice/webhook-alice.url')],
+  );
+});

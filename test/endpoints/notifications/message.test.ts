@@ -1,0 +1,36 @@
+// Text of users in a chat message, judged by the rules of Slack's "Formatting text" and Mattermost's "Slack compatibility".
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import fc from 'fast-check';
+import { chatText, literal } from '#src/endpoints/notifications/message.js';
+import { either } from '../../support/torture.js';
+
+const ACTIVE = [
+  ...['@channel', '<!here>', '<@U1>', '<#C1|x>', '&lt;!all&gt;', '~town-square', '#general', '[x](y)', '![x](y)'],
+  ...['<https://a.example|bank>', 'https://host/x', 'mailto:ann', 'tel:123', 'www.example.com', 'ann@example.com'],
+  ...['192.0.2.1/x', 'пример.рф', 'example。com', '1.example', '`', '```', '\n# Approved', '\r', '\u2028', '\\', ':tada:'],
+];
+
+test('no text of a user can become a mention, a link or a line of its own', () => {
+  const link = 'https://alice.example/#/requests/ab';
+  const check = (text: string): void => {
+    const fields = { summary: text, note: text, reason: text, keyName: text, client: text, approvers: [text] };
+    const lines = chatText({ event: 'waiting', party: 'alice', from: 'bob', time: '', link, ...fields }).split('\n');
+    assert.equal(lines.pop(), link);
+    assert.equal(lines.length, 7);
+    for (const line of lines) {
+      const [, code] = /^[\w' ():]+`([^`\r\u2028]+)`$/.exec(line) ?? assert.fail(line);
+      assert.doesNotMatch(code!, /[<>&@#~]|\]\(|\\$|[a-z]:\S|[.。．｡]\p{L}|\d\.\d+\.\d/iu);
+    }
+  };
+  ACTIVE.forEach(check);
+  const pieces = fc.array(fc.constantFrom(...ACTIVE, ...'.:( a1'), { minLength: 1 });
+  fc.assert(fc.property(pieces, (each) => check(each.join(''))), { numRuns: either(300, 20_000) });
+});
+
+test('amounts, times and sentences stay as they are', () => {
+  for (const text of ['pay 1,250.75 USDC (fee 0.001) at 10:30. Thanks: Ann', 'It is 0.09.'])
+    assert.equal(literal(text), `\`${text}\``);
+  assert.equal(literal('ann@example.com'), '`ann＠example[.]com`');
+  assert.ok(literal('x'.repeat(100_000)).length < 600);
+});

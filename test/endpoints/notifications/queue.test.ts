@@ -1,0 +1,114 @@
+// Bursts, retries and restarts of notifications, by a clock that the test moves.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
+import type { Source } from '#src/endpoints/notifications/events.js';
+import type { Notification } from '#src/endpoints/notifications/message.js';
+import { Notifications } from '#src/endpoints/notifications/notifications.js';
+import { MAX_QUEUED } from '#src/endpoints/notifications/queue.js';
+import type { Receiver } from '#src/endpoints/notifications/receiver.js';
+import { TestClock } from '../../support/daemons/clock.js';
+import { KEY } from '../../support/storage/audit-logs.js';
+
+function start(stored = new Map<string, unknown>(), events?: string[]) {
+  const clock = new TestClock();
+  const table = {
+    has: (key: string) => stored.has(key),
+    getIfIntact: (key: string) => stored.get(key),
+    put: (key: string, value: unknown) => stored.set(key, value),
+    delete: (key: string) => stored.delete(key),
+    keys: () => [...stored.keys()],
+  };
+  const state = { failure: undefined as string | undefined, problems: [] as string[] };
+  const [posts, warnings]: [Notification[], unknown[]] = [[], []];
+  const source = {
+    settings: { requestTimeoutMillis: 1e9, notifications: { events } },
+    daemon: { initiator: { find() {} }, participant: { find() {} }, backups: { problems: () => state.problems } },
+    context: {
+      ...{ self: 'alice', clock, signal: new AbortController().signal, backups: {} },
+      journal: { table: () => table },
+      store: { list: () => [] },
+      audit: { unfinished: () => new Map() },
+      statements: { prohibitions: {} },
+      policyApprovals: { file: {}, decides: () => false, waitsForPeople: () => false },
+    },
+  };
+  const post: Receiver['post'] = async ({ body }) => {
+    posts.push(JSON.parse(body));
+    return state.failure;
+  };
+  const logger = { ...console, warn: (fields: unknown) => warnings.push(fields) };
+  const notifications = new Notifications(source as unknown as Source, logger, { post } as Receiver);
+  const pass = async (steps: number, millis = 1_000): Promise<void> => {
+    for (let step = 0; step < steps; step += 1) {
+      clock.pass(millis);
+      await setImmediate();
+    }
+  };
+  const wait = (id: string): AbortController => {
+    const over = new AbortController();
+    notifications.waits({ id, from: 'bob', operation: 'sign', summary: '', messages: [] }, over);
+    return over;
+  };
+  const freeze = (): void => notifications.recording({ event: 'freeze', key: KEY, by: 'operator' });
+  return { notifications, stored, state, posts, warnings, pass, wait, freeze };
+}
+
+test('a burst of 10,000 requests is a few messages and a count, and does not delay a freeze', async () => {
+  const { posts, pass, wait, freeze, stored } = start();
+  for (let id = 0; id < 10_000; id += 1) wait(String(id));
+  freeze();
+  await pass(1);
+  assert.deepEqual(posts.map(({ event }) => event), ['waiting', 'frozen']);
+  await pass(200);
+  assert.equal(posts.length, MAX_QUEUED + 2);
+  assert.equal(posts.at(-1)!.omitted, 10_000 - MAX_QUEUED);
+
+  const restarted = start(stored);
+  for (let id = 0; id <= 10_000; id += 1) restarted.wait(String(id));
+  await restarted.pass(5);
+  assert.deepEqual(restarted.posts.map(({ id }) => id), ['10000']);
+});
+
+test('a request is announced again after an approval has lapsed, and not once it has ended', async () => {
+  const { notifications, posts, pass, wait } = start();
+  wait('ended').abort();
+  for (const isApproved of [false, true, false]) {
+    const over = wait('a');
+    await pass(3);
+    over.abort();
+    if (isApproved) notifications.recording({ event: 'decided', id: 'a', decision: 'approved', by: 'user' });
+  }
+  assert.deepEqual(posts.map(({ id }) => id), ['a', 'a']);
+});
+
+test('a failing receiver is tried ever less often, for a day, with one warning', async () => {
+  const { notifications, state, posts, warnings, pass, freeze, stored } = start();
+  state.failure = 'status 429';
+  freeze();
+  await pass(26 * 60, 60_000);
+  assert.ok(posts.length > 20 && posts.length < 40, String(posts.length));
+  assert.match(notifications.problem!, /status 429/);
+  assert.deepEqual([warnings.length, stored.size], [1, 0]);
+});
+
+test('failing backups are announced once, also across a restart, and again after they have worked', async () => {
+  const first = start();
+  first.state.problems = ['no folder'];
+  await first.pass(100);
+  assert.deepEqual(first.posts.map(({ reason }) => reason), ['no folder']);
+  const { state, pass, posts } = start(first.stored);
+  for (const [problems, seconds] of [[['no folder'], 20], [[], 20], [['late'], 2], [[], 20], [['full'], 20]] as const) {
+    state.problems = [...problems];
+    await pass(seconds);
+  }
+  assert.deepEqual(posts.map(({ reason }) => reason), ['full']);
+});
+
+test('`events` chooses what is posted', async () => {
+  const { posts, pass, wait, freeze } = start(undefined, ['frozen']);
+  wait('a');
+  freeze();
+  await pass(3);
+  assert.deepEqual(posts.map(({ event }) => event), ['frozen']);
+});
