@@ -67,6 +67,10 @@ groups:
       - alert: BackupsFailing
         expr: ecdsa_mpc_backup_problems > 0
         for: 15m
+      # The chat webhook does not accept notifications. `ecdsa-mpc status` says why.
+      - alert: NotificationsFailing
+        expr: ecdsa_mpc_notifications_failing > 0
+        for: 15m
       # The disk of the state folder confirms no writes. Peers sign without this party if they can.
       - alert: DiskStalled
         expr: ecdsa_mpc_disk_stalled > 0

@@ -5,6 +5,7 @@ import { countOf } from '../content/kind.js';
 import { transactionLines } from '../core/sent-transaction.js';
 import { folded, printable, quoted } from '../core/untrusted.js';
 import type { Entry } from '../storage/history/entry.js';
+import type { Comparison } from '../storage/history/merged-entry.js';
 import {
   actionText,
   type Facts,
@@ -13,6 +14,7 @@ import {
   type Message,
   namedValues,
   payeesOf,
+  statesText,
 } from '../storage/history/words.js';
 import { askerOf } from './ui.js';
 
@@ -65,6 +67,19 @@ function decisionsText({ people = [], rule, rules, lot }: Entry): string {
     .join('; ');
 }
 
+/** What the logs of a merged request do not agree on. */
+const comparisonLines = ({
+  states = {},
+  disagreements,
+  missingLogs,
+}: Entry & Partial<Comparison>): string[] =>
+  [
+    disagreements?.includes('state') && `! the logs disagree: ${statesText(states)}`,
+    disagreements?.includes('amount') &&
+      "! the logs disagree on an amount or asset: compare each party's history",
+    missingLogs && `! no record from ${missingLogs.join(', ')}`,
+  ].flatMap((text) => (text ? indented(text) : []));
+
 /** A request in a list. `payee` was searched for, in lower case. */
 export function listedLines(entry: Entry, payee?: string): string[] {
   const { time, id, state, operation, key, keyName = key, messages = [], note, code, reason } = entry;
@@ -82,6 +97,7 @@ export function listedLines(entry: Entry, payee?: string): string[] {
   ];
   return [
     `${time.slice(0, 19)}Z  ${id.slice(0, 16)}  ${state}  ${what}, asked by ${askerOf(entry)}`,
+    ...comparisonLines(entry),
     ...details.flatMap((text) => (text ? indented(text) : [])),
   ];
 }
@@ -125,6 +141,7 @@ export function wholeLines(entry: Entry): string[] {
   ];
   return [
     entry.id,
+    ...comparisonLines(entry),
     ...fields.flatMap(([name, value]) => (value ? indented(`${`${name}:`.padEnd(12)}${value}`) : [])),
     ...messages.flatMap(({ kind, bytes, hash, path, facts = {}, grave, calls = [] }) => [
       kind === 'lot'

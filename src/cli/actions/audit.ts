@@ -39,24 +39,32 @@ function logFiles(files: readonly string[], options: SharedOptions): readonly st
   return auditFiles(partyFolder(options, self));
 }
 
+/** Verifies logs, with the signatures of their approvers. */
+export const verifyFiles: typeof verifyLogs = (paths, options) => {
+  const peopleChecker = (): PeopleChecker => {
+    const approvals = new RecordedApprovals();
+    return { faultOf: (record) => approvals.faultOf(record) ?? faultOfGateRecords(record) };
+  };
+  // The command runs beside the daemon. By default the heap grows to four times its live data.
+  setFlagsFromString('--heap-growing-percent=50');
+  return verifyLogs(paths, { ...options, peopleChecker });
+};
+
+export const placeOf = ({ file, line }: Fault): string =>
+  file === undefined ? '' : `${displayPath(file)}${line === undefined ? '' : `, line ${line}`}: `;
+
 export async function verify(
   files: readonly string[],
   options: VerifyOptions,
   { signal }: CommandContext,
 ): Promise<void> {
   const { contains: heads, lost } = options;
-  const peopleChecker = (): PeopleChecker => {
-    const approvals = new RecordedApprovals();
-    return { faultOf: (record) => approvals.faultOf(record) ?? faultOfGateRecords(record) };
-  };
   const paths = logFiles(files, options);
   if (paths.length === 0)
     throw new MpcError('FILE', 'the state folder has no audit log', {
       hint: 'a daemon begins the log at its first start; if one has run here, find out who has removed the log',
     });
-  // The command runs beside the daemon. By default the heap grows to four times its live data.
-  setFlagsFromString('--heap-growing-percent=50');
-  const verdict = await verifyLogs(paths, { heads, lost, signal, peopleChecker });
+  const verdict = await verifyFiles(paths, { heads, lost, signal });
   if (options.json) printJson({ event: 'audit-verify', ...verdict });
   else tellVerdict(verdict);
   const { faults, missing } = verdict;
@@ -80,8 +88,6 @@ function tellVerdict({ logs, faults, missing, signatures, policyDifferences = []
     printLine(displayPath(log.file));
     for (const [name, value] of factsOf(log)) printLine(`  ${`${name}:`.padEnd(12)} ${value}`);
   }
-  const placeOf = ({ file, line }: Fault): string =>
-    file === undefined ? '' : `${displayPath(file)}${line === undefined ? '' : `, line ${line}`}: `;
   for (const fault of faults) printLine(`✗ ${placeOf(fault)}${fault.fault}`);
   for (const { party, what } of missing) printLine(`! Missing in the log of ${party}: ${what}`);
   if (signatures !== undefined) {

@@ -6,9 +6,11 @@ import { didYouMean } from '../../core/similar.js';
 import { asciiJson, terminalSafe } from '../../core/untrusted.js';
 import { auditFiles } from '../../storage/audit/log.js';
 import { displayPath, exists } from '../../storage/files/files.js';
-import { CSV_HEAD, csvRows } from '../../storage/history/csv.js';
+import { CSV_HEAD, csvRows, MERGED_CSV_HEAD } from '../../storage/history/csv.js';
 import { END_STATES, type Entry } from '../../storage/history/entry.js';
-import { filterOf, type WrittenFilter } from '../../storage/history/filter.js';
+import { type Filter, filterOf, type WrittenFilter } from '../../storage/history/filter.js';
+import { Ledger } from '../../storage/history/ledger.js';
+import { firstRecord } from '../../storage/history/log-set.js';
 import { historyFolder } from '../../storage/history/months.js';
 import { search } from '../../storage/history/search.js';
 import { listedLines, wholeLines } from '../history-text.js';
@@ -19,6 +21,7 @@ import { printToStandardError } from '../standard-error.js';
 
 interface HistoryOptions extends SharedOptions, Omit<WrittenFilter, 'id' | 'state'> {
   readonly limit?: number;
+  readonly merge?: readonly string[];
   readonly csv?: boolean;
 }
 
@@ -62,18 +65,54 @@ export async function history(
   if (json && csv)
     throw new MpcError('USAGE', '--json and --csv exclude each other', { hint: 'leave out one of them' });
   const filter = filterOf({ id, since, until, key, person, payee, state }, new Date());
-  const folder = folderOf(options);
-  const found = search(filter, { folder, signal, warn: tell });
+  if (options.merge === undefined) {
+    const folder = folderOf(options);
+    await print(
+      filter,
+      { folder, find: (wanted, warn) => search(wanted, { folder, signal, warn }) },
+      options,
+      signal,
+    );
+    const [log = ''] = auditFiles(folder).slice(-1);
+    const party = (await firstRecord(log).catch(() => {}))?.party ?? displayPath(folder);
+    return tell(
+      `this is the history of ${party} only, and may be partial: --merge combines the logs of all parties`,
+    );
+  }
+  // A misspelled state would be taken for a folder, and filter nothing.
+  if (options.state !== undefined) folderOf(options);
+  using ledger = new Ledger();
+  const { readLedger } = await import('../history-merge.js');
+  (await readLedger(ledger, options.merge, options.config, signal)).forEach(tell);
+  await print(filter, { find: (wanted, warn) => ledger.search(wanted, { signal, warn }) }, options, signal);
+}
+
+interface Source {
+  /** The state folder, unless logs are merged. */
+  readonly folder?: string;
+  readonly find: (filter: Filter, warn: (warning: string) => void) => AsyncIterable<Entry>;
+}
+
+const csvHead = ({ merge }: HistoryOptions): string => (merge ? MERGED_CSV_HEAD : CSV_HEAD);
+
+async function print(
+  filter: Filter,
+  { folder, find }: Source,
+  options: HistoryOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  const { json, csv } = options;
+  const found = find(filter, tell);
   if (filter.id !== undefined) {
     const entry = await onlyOne(found, filter.id);
     if (entry !== undefined) return await showOne(entry, folder, options, signal);
-    const isFiltered = [since, until, key, person, payee, state].some((each) => each !== undefined);
-    const all = search({ id: filter.id }, { folder, signal, warn: () => {} });
+    const isFiltered = Object.values(filter).filter(Boolean).length > 1;
+    const all = find({ id: filter.id }, () => {});
     throw notFound(filter.id, isFiltered ? await onlyOne(all, filter.id) : undefined);
   }
   const { limit = json || csv ? Number.POSITIVE_INFINITY : LISTED_ENDS } = options;
   const format = csv ? csvRows : json ? jsonOf : (entry: Entry) => textOf(listedLines(entry, filter.payee));
-  if (csv) await write(CSV_HEAD);
+  if (csv) await write(csvHead(options));
   let count = 0;
   for await (const entry of found) {
     throwIfAborted(signal);
@@ -109,18 +148,21 @@ function notFound(id: string, hidden: Entry | undefined): MpcError {
       },
     );
   return new MpcError('USAGE', `the history has no request ${id}`, {
-    hint: 'a request comes into the history when it ends; list the open requests: ecdsa-mpc requests',
+    hint: 'a request comes into the history of the parties that it has reached, when it ends; list the open requests: ecdsa-mpc requests',
   });
 }
 
 async function showOne(
   entry: Entry,
-  folder: string,
+  folder: string | undefined,
   options: HistoryOptions,
   signal: AbortSignal,
 ): Promise<void> {
-  if (options.csv) return await write(CSV_HEAD + csvRows(entry));
-  const kept = entry.people === undefined ? undefined : await keptOf(entry.id, folder, options, signal);
+  if (options.csv) return await write(csvHead(options) + csvRows(entry));
+  const kept =
+    entry.people === undefined || folder === undefined
+      ? undefined
+      : await keptOf(entry.id, folder, options, signal);
   if (options.json) return await write(jsonOf({ ...entry, kept }));
   await write(textOf(wholeLines(entry)));
   if (kept === undefined) return;

@@ -29,10 +29,12 @@ import {
   warnOfSameFileSystem,
   writeBackupSettings,
 } from './backup-settings.js';
+import { askForWebhook, saveWebhook } from './notifications.js';
 
 interface InitOptions extends SharedOptions {
   readonly parties?: string;
   readonly threshold?: string;
+  readonly webhookFile?: string;
   readonly backupTo?: string;
 }
 
@@ -63,6 +65,8 @@ export async function init(options: InitOptions, context: CommandContext): Promi
   checkFolder(nearestExisting(folder));
   const backups =
     options.backupTo === undefined ? undefined : await planBackups(options.backupTo, options, cluster, self);
+  using webhook =
+    options.webhookFile === undefined ? undefined : await askForWebhook(options.webhookFile, context.signal);
   const beforeOpen = async (): Promise<void> => {
     if (text !== undefined) {
       writeNewFile(cluster.path, text, PUBLIC);
@@ -79,6 +83,8 @@ export async function init(options: InitOptions, context: CommandContext): Promi
     tell(`every share will be backed up to the recovery key SHA-256 ${backups.recipient}`);
     warnOfSameFileSystem(backups);
   }
+  if (webhook !== undefined)
+    made(saveWebhook(webhook, options.settings ?? join(folder, SETTINGS_FILE), self));
   if (options.json) return printJson({ event: 'init', party: self, files });
   const threshold = thresholdOf(cluster.policy);
   if (threshold !== undefined) tell(toleranceText(threshold, leaves(cluster.policy).length));

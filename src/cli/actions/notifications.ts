@@ -39,13 +39,13 @@ export async function askForWebhook(file: string, signal: AbortSignal, ca?: stri
   );
 }
 
-/** Stores the webhook beside the settings file at `path`, and names it there. Parties may keep their settings in one folder. */
+/** Stores the webhook beside the settings file at `path`, and names it there. Returns the file with the URL. */
 export function saveWebhook(
   { url, ca }: Receiver,
   path: string,
   self: PartyName,
   events?: NotificationSettings['events'],
-): void {
+): string {
   const save = (name: string, contents: string | Uint8Array): string => {
     putInPlace(resolve(dirname(path), name), contents, SECRET);
     return name;
@@ -56,6 +56,7 @@ export function saveWebhook(
     ...(events && { events }),
   };
   editSettings(path, (text) => setAt(text, ['notifications'], setting));
+  return resolve(dirname(path), setting.urlFile);
 }
 
 async function postTest(receiver: Receiver, party: PartyName, signal: AbortSignal): Promise<void> {

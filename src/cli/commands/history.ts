@@ -11,7 +11,8 @@ const EXAMPLES = `  $ ecdsa-mpc history --self bob --key treasury --since 7d
     approved by ann, bea; rule payments
   $ ecdsa-mpc history 9ab2e058 --self bob          details, and what approvers saw
   $ ecdsa-mpc history --self bob --state rejected --person ann --json
-  $ ecdsa-mpc history --self bob --since 2026-11 --until 2026-11 --csv > november.csv`;
+  $ ecdsa-mpc history --self bob --since 2026-11 --until 2026-11 --csv > november.csv
+  $ ecdsa-mpc history --merge logs/alice logs/bob logs/charlie --csv > ledger.csv`;
 
 function limitOption(text: string): number {
   if (text === 'all') return Number.POSITIVE_INFINITY;
@@ -57,6 +58,10 @@ export function historyCommand(context: CommandContext, program: Command): Comma
       '--limit <count>',
       `maximum number of requests, or "all" (default: ${LISTED_ENDS} as text, and all as JSON or CSV)`,
       limitOption,
+    )
+    .option(
+      '--merge <logs...>',
+      'verify and combine the audit logs of several parties, given as files or folders; one party may not know all requests',
     )
     .option('--csv', 'print CSV for a spreadsheet, with a row for each message')
     .action(async (id: string | undefined, _options, self: Command) => {

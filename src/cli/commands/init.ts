@@ -27,6 +27,10 @@ export function initCommand(context: CommandContext): Command {
       '--backup-to <file>',
       'back up every share to this PEM public recovery key or JSON list of trustees, as `backup setup` does',
     )
+    .option(
+      '--webhook-file <file>',
+      'post notifications to the Slack or Mattermost webhook whose URL is in this file; - asks for it',
+    )
     .action(async (_options, self: Command) =>
       (await import('../actions/init.js')).init(self.optsWithGlobals(), context),
     );

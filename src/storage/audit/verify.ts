@@ -71,6 +71,8 @@ export interface VerifyOptions {
   /** By party, until when its records are known to be lost, ISO 8601. They are not missing. */
   readonly lost?: ReadonlyMap<PartyName, string> | undefined;
   readonly signal?: AbortSignal | undefined;
+  /** Gets each record as it is read. It may be trusted only if the verdict has no faults. */
+  readonly visit?: (record: AuditRecord, party: PartyName, file: string) => void;
   /** Logs below this size are compared in memory as a whole. */
   readonly smallBytes?: number;
 }
@@ -81,7 +83,7 @@ export const MAX_FAULTS = 1000;
 /** Verifies the files at `paths`, those of each party from old to new. Throws `FILE` for one that cannot be read. */
 export async function verifyLogs(
   paths: readonly string[],
-  { heads = [], lost = new Map(), signal, peopleChecker, smallBytes }: VerifyOptions = {},
+  { heads = [], lost = new Map(), signal, peopleChecker, smallBytes, visit }: VerifyOptions = {},
 ): Promise<Verdict> {
   const agreement = paths.length > 1 ? new Agreement() : undefined;
   const policies = new PolicyHistory();
@@ -97,8 +99,10 @@ export async function verifyLogs(
   const unchecked = new Set<FileReader>();
   for (const [step, { index, lines }] of plan.files.entries()) {
     const log = new FileReader(paths[index]!, unseen, agreement, policies, checkerOf);
-    for await (const line of readLog(paths[index]!, log.chain, signal))
+    for await (const line of readLog(paths[index]!, log.chain, signal)) {
       if ((line.number > lines && line.unfinishedBytes === undefined) || !log.read(line)) break;
+      if (line.record && log.chain.party) visit?.(line.record, log.chain.party, paths[index]!);
+    }
     log.finish();
     logs[index] = log;
     ends.set(log.chain.head?.hash, log);

@@ -1,5 +1,7 @@
 /** The history as CSV (RFC 4180), with a row for each message or inner call. A spreadsheet neither computes nor rounds any cell. */
 import type { Entry } from './entry.js';
+import type { Comparison } from './merged-entry.js';
+import { statesText } from './words.js';
 
 type Message = NonNullable<Entry['messages']>[number];
 
@@ -123,6 +125,11 @@ const COLUMNS: Readonly<Record<string, (row: Row) => string>> = {
 
 export const CSV_HEAD = `${Object.keys(COLUMNS).join(',')}\r\n`;
 
+export const MERGED_CSV_HEAD = CSV_HEAD.replace('\r', ',states,disagreements,missingLogs\r');
+
+const comparisonCells = ({ states, disagreements, missingLogs }: Partial<Comparison>): string =>
+  states ? `,${[statesText(states), disagreements, missingLogs].map(textCell).join(',')}` : '';
+
 const CELLS = Object.values(COLUMNS);
 
 const rowsOf = (entry: Entry, message: Message | undefined, at: number): Row[] =>
@@ -130,8 +137,8 @@ const rowsOf = (entry: Entry, message: Message | undefined, at: number): Row[] =
     { entry, message, at, call: undefined, facts: message?.facts, grave: message?.grave },
   ];
 
-export const csvRows = (entry: Entry): string =>
+export const csvRows = (entry: Entry & Partial<Comparison>): string =>
   (entry.messages?.length ? entry.messages : [undefined])
     .flatMap((message, at) => rowsOf(entry, message, at))
-    .map((row) => `${CELLS.map((cell) => cell(row)).join(',')}\r\n`)
+    .map((row) => `${CELLS.map((cell) => cell(row)).join(',')}${comparisonCells(entry)}\r\n`)
     .join('');

@@ -49,13 +49,9 @@ export async function* search(filter: Filter, options: SearchOptions): AsyncGene
   const { key, payee } = filter;
   const name = key === undefined || isKeyId(key) ? undefined : key;
   const named = name === undefined ? undefined : await lastNamed(name, source);
-  if (name !== undefined && named === undefined)
-    return warn(`no request in the history names a key ${name}: check the name, or give the id of the key`);
+  const isMatch = matcherOf(filter, named, warn);
+  if (isMatch === undefined) return;
   const keyId = named === undefined ? key : named.key;
-  const isOfKey = (line: Line): boolean =>
-    key === undefined ||
-    line.keyName === key ||
-    (keyId !== undefined && line.key?.startsWith(keyId) === true);
   const needles = (): Needles =>
     [
       filter.id && [field('id', filter.id)],
@@ -68,11 +64,34 @@ export async function* search(filter: Filter, options: SearchOptions): AsyncGene
         ),
     ].filter((group) => typeof group === 'object');
   // A request that is done is never made again.
-  for await (const line of linesWith(needles, filter, filter.state !== 'done', source)) {
-    if (!isOfKey(line) || !matches(line, filter)) continue;
-    if (payee === undefined || line.payees?.includes(payee)) yield entryOf(line);
-    else if (line.lacksFacts && !line.hasAllPayees) warn(NO_FACTS);
-  }
+  for await (const line of linesWith(needles, filter, filter.state !== 'done', source))
+    if (isMatch(line)) yield entryOf(line);
+}
+
+/** Whether a line matches the filter. `named` is the key that last had the name in the filter: without one, nothing can match. */
+export function matcherOf(
+  filter: Filter,
+  named: Pick<Line, 'key'> | undefined,
+  warn: SearchOptions['warn'],
+): ((line: Omit<Line, 'n'>) => boolean) | undefined {
+  const { key, payee } = filter;
+  if (key !== undefined && !isKeyId(key) && named === undefined)
+    return void warn(
+      `no request in the history names a key ${key}: check the name, or give the id of the key`,
+    );
+  const keyId = named === undefined ? key : named.key;
+  let isWarned = false;
+  return (line) => {
+    const isOfKey =
+      key === undefined || line.keyName === key || (keyId !== undefined && line.key?.startsWith(keyId));
+    if (!isOfKey || !matches(line, filter)) return false;
+    if (payee === undefined || line.payees?.includes(payee)) return true;
+    if (line.lacksFacts && !line.hasAllPayees && !isWarned) {
+      warn(NO_FACTS);
+      isWarned = true;
+    }
+    return false;
+  };
 }
 
 /** The newest line of a key with this name. A search by name also finds what that key did under other names. */
@@ -89,7 +108,7 @@ async function lastNamed(name: string, source: SearchOptions): Promise<Line | un
 const isWithin = (time: string, { since = time, until = time }: Filter): boolean =>
   since <= time && time <= until;
 
-const matches = (line: Line, filter: Filter): boolean =>
+const matches = (line: Entry, filter: Filter): boolean =>
   isWithin(line.time, filter) &&
   line.id.startsWith(filter.id ?? '') &&
   line.state === (filter.state ?? line.state) &&

@@ -27,6 +27,11 @@ export const namedValues = (facts: Facts): (readonly [name: string, value: strin
       : [[name, name === 'amount' && isAll(facts) ? 'all' : valueText(value)] as const],
   );
 
+export const statesText = (states: Readonly<Record<string, string>>): string =>
+  Object.entries(states)
+    .map(([party, state]) => `${state} at ${party}`)
+    .join(', ');
+
 export const payeesOf = ({ to }: Facts = {}): string[] => (Array.isArray(to) ? to.map(String) : []);
 
 /** The first {@link LISTED} of `all`. Those that were searched for come first. */

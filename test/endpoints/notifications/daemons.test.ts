@@ -3,7 +3,7 @@ import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
 import { once } from 'node:events';
-import { chmodSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
@@ -33,8 +33,10 @@ let team: Team;
 let url: string;
 
 const at = (file: string): string => join(team.daemons.cwd, file);
-const settingsOf = (self: string): object => JSON.parse(readFileSync(at(`state/${self}/settings.json`), 'utf8'));
-const all = (party: string, event: string): Post[] => posts.filter((post) => post.party === party && post.event === event);
+const settingsOf = (self: string): object =>
+  JSON.parse(readFileSync(at(`state/${self}/settings.json`), 'utf8'));
+const all = (party: string, event: string): Post[] =>
+  posts.filter((post) => post.party === party && post.event === event);
 const posted = (party: string, event: string, index = 0): Promise<Post> =>
   until(() => all(party, event)[index], `${party} posts ${event}`);
 
@@ -54,7 +56,13 @@ async function configure(self: string, fields: object): Promise<void> {
 async function decide(id: string, person: string, reason?: string): Promise<void> {
   const { hash } = await team.daemons.order('alice', 'approval-policy', {});
   const decision = reason ? 'rejected' : 'approved';
-  const decided = { person, decision, until: Date.now() + 3_600_000, policy: hash!, ...(reason && { reason }) } as const;
+  const decided = {
+    person,
+    decision,
+    until: Date.now() + 3_600_000,
+    policy: hash!,
+    ...(reason && { reason }),
+  } as const;
   const approval = team.people.get(person)!.approve(id, decided, { origin: team.origins.alice });
   await team.daemons.order('alice', 'give-approval', { id, approval });
 }
@@ -89,6 +97,13 @@ test('setup takes the URL from a file, and stores it only if the webhook works',
   assert.equal(all('alice', 'test').length, 2);
 });
 
+test('init sets the webhook of a new party', async () => {
+  mkdirSync(at('new'), { mode: 0o700 });
+  await run('dave', 0, 'init', '--config=new/cluster.json', '--webhook-file=url');
+  await run('dave', 0, 'notifications', 'test', '--config=new/cluster.json');
+  assert.equal(all('dave', 'test').length, 1);
+});
+
 test('no error in the settings quotes the URL, and its file must be private', async () => {
   const settings = settingsOf('alice');
   for (const text of [
@@ -110,14 +125,20 @@ test('a waiting payment has its key, approvers and link, and its rejection is po
   const { id = '' } = await posted('alice', 'waiting');
   for (const party of ['alice', 'bob'] as const) {
     const { keyName, approvers, link, text } = await posted(party, 'waiting');
-    assert.deepEqual([keyName, approvers, link], ['treasury', ['ann', 'ben'], `${team.origins[party]}/#/requests/${id}`]);
+    assert.deepEqual(
+      [keyName, approvers, link],
+      ['treasury', ['ann', 'ben'], `${team.origins[party]}/#/requests/${id}`],
+    );
     assert.match(text, /1\.5 USDC.*treasury.*＜!channel＞ see example\[\.\]com.*ann, ben/s);
   }
   await decide(id, 'ann', 'wrong amount');
   assert.equal(await paid, 'REJECTED');
   for (const party of ['alice', 'bob'])
-    assert.match((await posted(party, 'rejected')).text, /USDC.*treasury.*By: `ann`\nReason: `wrong amount`/s);
-  await run('alice', 10, 'keys', 'delete', '--key=treasury');
+    assert.match(
+      (await posted(party, 'rejected')).text,
+      /USDC.*treasury.*By: `ann`\nReason: `wrong amount`/s,
+    );
+  await run('alice', 4, 'keys', 'delete', '--key=treasury');
   assert.equal((await posted('alice', 'denied')).operation, 'delete');
 });
 
@@ -168,16 +189,23 @@ test('a failed backup is posted', async () => {
 
 test('the script gets the new fields, and only the events that it asks for', () => {
   const told = (self: string) =>
-    readFileSync(at(`state/${self}/told`), 'utf8').trim().split('\n').map((line) => JSON.parse(line));
+    readFileSync(at(`state/${self}/told`), 'utf8')
+      .trim()
+      .split('\n')
+      .map((line) => JSON.parse(line));
   assert.deepEqual(new Set(told('alice').map(({ event }) => event)), new Set(['waiting']));
   const { text, keyName, link, chatText } = told('alice').find(({ text }) => text === 'hello');
   const post = all('alice', 'waiting')[1]!;
   assert.deepEqual([text, keyName, link, chatText], ['hello', 'treasury', post.link, post.text]);
-  assert.deepEqual(told('bob').map(({ event }) => event), ['frozen']);
+  assert.deepEqual(
+    told('bob').map(({ event }) => event),
+    ['frozen'],
+  );
 });
 
 test('nothing was posted twice, and only its own file has the URL', async () => {
-  for (const { stdout, stderr } of await team.daemons.stopAll()) assert.ok(!(stdout + stderr).includes(TOKEN));
+  for (const { stdout, stderr } of await team.daemons.stopAll())
+    assert.ok(!(stdout + stderr).includes(TOKEN));
   for (const party of ['alice', 'bob'])
     for (const event of ['rejected', 'suspended', 'frozen']) assert.equal(all(party, event).length, 1, event);
   assert.equal(all('alice', 'denied').length, 1);

@@ -6,16 +6,59 @@ import { chatText, literal } from '#src/endpoints/notifications/message.js';
 import { either } from '../../support/torture.js';
 
 const ACTIVE = [
-  ...['@channel', '<!here>', '<@U1>', '<#C1|x>', '&lt;!all&gt;', '~town-square', '#general', '[x](y)', '![x](y)'],
-  ...['<https://a.example|bank>', 'https://host/x', 'mailto:ann', 'tel:123', 'www.example.com', 'ann@example.com'],
-  ...['192.0.2.1/x', 'пример.рф', 'example。com', '1.example', '`', '```', '\n# Approved', '\r', '\u2028', '\\', ':tada:'],
+  ...[
+    '@channel',
+    '<!here>',
+    '<@U1>',
+    '<#C1|x>',
+    '&lt;!all&gt;',
+    '~town-square',
+    '#general',
+    '[x](y)',
+    '![x](y)',
+  ],
+  ...[
+    '<https://a.example|bank>',
+    'https://host/x',
+    'mailto:ann',
+    'tel:123',
+    'www.example.com',
+    'ann@example.com',
+  ],
+  ...[
+    '192.0.2.1/x',
+    'пример.рф',
+    'example。com',
+    '1.example',
+    '`',
+    '```',
+    '\n# Approved',
+    '\r',
+    '\u2028',
+    '\\',
+    ':tada:',
+  ],
 ];
 
 test('no text of a user can become a mention, a link or a line of its own', () => {
   const link = 'https://alice.example/#/requests/ab';
   const check = (text: string): void => {
-    const fields = { summary: text, note: text, reason: text, keyName: text, client: text, approvers: [text] };
-    const lines = chatText({ event: 'waiting', party: 'alice', from: 'bob', time: '', link, ...fields }).split('\n');
+    const fields = {
+      summary: text,
+      note: text,
+      reason: text,
+      keyName: text,
+      client: text,
+      approvers: [text],
+    };
+    const lines = chatText({
+      event: 'waiting',
+      party: 'alice',
+      from: 'bob',
+      time: '',
+      link,
+      ...fields,
+    }).split('\n');
     assert.equal(lines.pop(), link);
     assert.equal(lines.length, 7);
     for (const line of lines) {
@@ -25,7 +68,10 @@ test('no text of a user can become a mention, a link or a line of its own', () =
   };
   ACTIVE.forEach(check);
   const pieces = fc.array(fc.constantFrom(...ACTIVE, ...'.:( a1'), { minLength: 1 });
-  fc.assert(fc.property(pieces, (each) => check(each.join(''))), { numRuns: either(300, 20_000) });
+  fc.assert(
+    fc.property(pieces, (each) => check(each.join(''))),
+    { numRuns: either(300, 20_000) },
+  );
 });
 
 test('amounts, times and sentences stay as they are', () => {

@@ -23,7 +23,11 @@ function start(stored = new Map<string, unknown>(), events?: string[]) {
   const [posts, warnings]: [Notification[], unknown[]] = [[], []];
   const source = {
     settings: { requestTimeoutMillis: 1e9, notifications: { events } },
-    daemon: { initiator: { find() {} }, participant: { find() {} }, backups: { problems: () => state.problems } },
+    daemon: {
+      initiator: { find() {} },
+      participant: { find() {} },
+      backups: { problems: () => state.problems },
+    },
     context: {
       ...{ self: 'alice', clock, signal: new AbortController().signal, backups: {} },
       journal: { table: () => table },
@@ -59,7 +63,10 @@ test('a burst of 10,000 requests is a few messages and a count, and does not del
   for (let id = 0; id < 10_000; id += 1) wait(String(id));
   freeze();
   await pass(1);
-  assert.deepEqual(posts.map(({ event }) => event), ['waiting', 'frozen']);
+  assert.deepEqual(
+    posts.map(({ event }) => event),
+    ['waiting', 'frozen'],
+  );
   await pass(200);
   assert.equal(posts.length, MAX_QUEUED + 2);
   assert.equal(posts.at(-1)!.omitted, 10_000 - MAX_QUEUED);
@@ -67,7 +74,10 @@ test('a burst of 10,000 requests is a few messages and a count, and does not del
   const restarted = start(stored);
   for (let id = 0; id <= 10_000; id += 1) restarted.wait(String(id));
   await restarted.pass(5);
-  assert.deepEqual(restarted.posts.map(({ id }) => id), ['10000']);
+  assert.deepEqual(
+    restarted.posts.map(({ id }) => id),
+    ['10000'],
+  );
 });
 
 test('a request is announced again after an approval has lapsed, and not once it has ended', async () => {
@@ -79,7 +89,10 @@ test('a request is announced again after an approval has lapsed, and not once it
     over.abort();
     if (isApproved) notifications.recording({ event: 'decided', id: 'a', decision: 'approved', by: 'user' });
   }
-  assert.deepEqual(posts.map(({ id }) => id), ['a', 'a']);
+  assert.deepEqual(
+    posts.map(({ id }) => id),
+    ['a', 'a'],
+  );
 });
 
 test('a failing receiver is tried ever less often, for a day, with one warning', async () => {
@@ -96,13 +109,25 @@ test('failing backups are announced once, also across a restart, and again after
   const first = start();
   first.state.problems = ['no folder'];
   await first.pass(100);
-  assert.deepEqual(first.posts.map(({ reason }) => reason), ['no folder']);
+  assert.deepEqual(
+    first.posts.map(({ reason }) => reason),
+    ['no folder'],
+  );
   const { state, pass, posts } = start(first.stored);
-  for (const [problems, seconds] of [[['no folder'], 20], [[], 20], [['late'], 2], [[], 20], [['full'], 20]] as const) {
+  for (const [problems, seconds] of [
+    [['no folder'], 20],
+    [[], 20],
+    [['late'], 2],
+    [[], 20],
+    [['full'], 20],
+  ] as const) {
     state.problems = [...problems];
     await pass(seconds);
   }
-  assert.deepEqual(posts.map(({ reason }) => reason), ['full']);
+  assert.deepEqual(
+    posts.map(({ reason }) => reason),
+    ['full'],
+  );
 });
 
 test('`events` chooses what is posted', async () => {
@@ -110,5 +135,8 @@ test('`events` chooses what is posted', async () => {
   wait('a');
   freeze();
   await pass(3);
-  assert.deepEqual(posts.map(({ event }) => event), ['frozen']);
+  assert.deepEqual(
+    posts.map(({ event }) => event),
+    ['frozen'],
+  );
 });

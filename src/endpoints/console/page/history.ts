@@ -51,7 +51,7 @@ export const HISTORY: Page<Found | Story> = {
     return [
       head(
         'History',
-        `Requests that have ended at ${visit.state.status.party}.`,
+        `Requests that have ended at ${visit.state.status.party}. This history may be partial: other parties can sign without this one. An operator can combine all logs with “ecdsa-mpc history --merge”.`,
         button('Download CSV', 'csv'),
       ),
       form(visit),

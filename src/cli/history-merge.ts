@@ -1,0 +1,52 @@
+/** `history --merge`: verifies the logs of several parties, and reads them into a ledger. */
+import { loadCluster, partiesOf } from '../config/cluster.js';
+import { MpcError, type PartyName } from '../core/errors.js';
+import type { Ledger } from '../storage/history/ledger.js';
+import { ClusterCheck, logFilesOf } from '../storage/history/log-set.js';
+import { placeOf, verifyFiles } from './actions/audit.js';
+
+/** Returns sentences that say what the ledger covers. Throws `FILE` for logs that are invalid, or of several clusters. */
+export async function readLedger(
+  ledger: Ledger,
+  given: readonly string[],
+  config: string,
+  signal: AbortSignal,
+): Promise<string[]> {
+  const { paths, heads } = await logFilesOf(given);
+  const cluster = new ClusterCheck();
+  const { logs, faults, missing } = await verifyFiles(paths, {
+    heads,
+    signal,
+    visit(record, party, file) {
+      cluster.take(file, record);
+      ledger.take(party, record);
+    },
+  });
+  cluster.check();
+  if (faults[0] !== undefined)
+    throw new MpcError('FILE', `the audit logs do not verify: ${placeOf(faults[0])}${faults[0].fault}`, {
+      hint: 'keep the files as they are, and list all problems: ecdsa-mpc audit verify FILE...',
+    });
+  ledger.finish();
+  const parties = [...new Set(logs.flatMap(({ party }) => party ?? []))].sort();
+  const absent = [...new Set([...ledger.parties, ...configuredParties(config)])].filter(
+    (party) => !parties.includes(party),
+  );
+  return [
+    `this history is merged from the verified logs of ${parties.join(', ')}`,
+    ...(absent.length > 0 ? [`it may be partial: the logs of ${absent.sort().join(', ')} are missing`] : []),
+    ...missing.map(({ party, what }) => `missing in the log of ${party}: ${what}`),
+    ...(ledger.hasCommandSignatures
+      ? ['signatures made without daemons are not listed; see `ecdsa-mpc audit show`']
+      : []),
+  ];
+}
+
+/** An auditor may have only the logs. */
+function configuredParties(config: string): readonly PartyName[] {
+  try {
+    return partiesOf(loadCluster(config));
+  } catch {
+    return [];
+  }
+}

@@ -1,0 +1,97 @@
+/** The history of a whole team. It takes the records of several parties while they are verified, and sorts them on disk: by request, then by time. */
+import { setImmediate } from 'node:timers/promises';
+import { type PartyName, throwIfAborted } from '../../core/errors.js';
+import { jsonOf } from '../../core/json.js';
+import { asciiJson } from '../../core/untrusted.js';
+import type { AuditRecord } from '../audit/record.js';
+import { Sorter } from '../files/sorter.js';
+import { Ends, type NewLine } from './ends.js';
+import { type Entry, entryOf } from './entry.js';
+import type { Filter } from './filter.js';
+import { mergedLine, type Report } from './merged-entry.js';
+import { matcherOf, type SearchOptions } from './search.js';
+
+const valueIn = <T>(text: string): T => jsonOf(text.slice(text.indexOf('{')), 'the ledger', 'FILE') as T;
+
+export class Ledger implements Disposable {
+  /** All parties that the logs name. */
+  readonly parties = new Set<PartyName>();
+  /** Whether a command has signed without daemons, and so without a request. */
+  hasCommandSignatures = false;
+  /** Of each party also its open requests, with the record by which it has passed the gate. */
+  readonly #logs = new Map<PartyName, { ends: Ends; open: Map<string, AuditRecord | undefined> }>();
+  readonly #reports = new Sorter();
+  readonly #lastNamed = new Map<string, Pick<NewLine, 'key' | 'time'>>();
+  #count = 0;
+
+  take(party: PartyName, record: AuditRecord): void {
+    const log = this.#logs.get(party) ?? { ends: new Ends(), open: new Map() };
+    this.#logs.set(party, log);
+    const { event } = record;
+    if (event === 'holders') for (const holder of record.holders) this.parties.add(holder);
+    if (event === 'command' && record.digests) this.hasCommandSignatures = true;
+    if (event === 'transaction') this.#add(record.request, { party, transaction: record.transaction });
+    if (event === 'requested' || event === 'carried') log.open.set(record.id, log.open.get(record.id));
+    if (
+      event === 'signing' ||
+      event === 'committed' ||
+      (event === 'carried' && (record.signing || record.committed))
+    )
+      log.open.set(record.id, log.open.get(record.id) ?? record);
+    const line = log.ends.take(record);
+    if (line === undefined) return;
+    const { id, from, quorum = [], key, keyName, time } = line;
+    log.open.delete(id);
+    this.#add(id, { party, line });
+    for (const name of [from, ...quorum]) this.parties.add(name);
+    const named = this.#lastNamed.get(keyName ?? '');
+    if (keyName && (named?.key === undefined || (key && time >= named.time)))
+      this.#lastNamed.set(keyName, { key, time });
+  }
+
+  /** Call this after the last record. A log that ends after a partial signature cannot rule out the signature. */
+  finish(): void {
+    for (const [party, { open }] of this.#logs)
+      for (const [id, gate] of open) {
+        const reason = `the log of ${party} ends while the request is running`;
+        if (gate === undefined) this.#add(id, { party });
+        else this.take(party, { ...gate, event: 'undecided', id, reason });
+      }
+  }
+
+  /** The requests that match the filter after merging, the newest first. */
+  async *search(filter: Filter, { signal, warn }: Omit<SearchOptions, 'folder'>): AsyncGenerator<Entry> {
+    const matches = matcherOf(filter, this.#lastNamed.get(filter.key ?? ''), warn);
+    if (matches === undefined) return;
+    using found = new Sorter();
+    let count = 0;
+    for (const reports of this.#byRequest()) {
+      if (++count % 1_000 === 0) await setImmediate();
+      throwIfAborted(signal);
+      const line = mergedLine(reports);
+      if (line && matches(line))
+        found.add(`${line.time} ${line.id} ${asciiJson(entryOf({ ...line, n: 0 }))}`);
+    }
+    for (const text of found.descending()) yield valueIn(text);
+  }
+
+  [Symbol.dispose](): void {
+    this.#reports[Symbol.dispose]();
+  }
+
+  #add(id: string, report: Report): void {
+    this.#reports.add(`${id} ${String(this.#count++).padStart(12, '0')} ${asciiJson(report)}`);
+  }
+
+  *#byRequest(): Generator<readonly Report[]> {
+    const reports: Report[] = [];
+    let current: string | undefined;
+    for (const text of this.#reports.descending()) {
+      const [id] = text.split(' ', 1);
+      if (id !== current) yield reports.splice(0);
+      current = id;
+      reports.push(valueIn(text));
+    }
+    yield reports;
+  }
+}
