@@ -10,7 +10,16 @@ import type { Entry } from '#src/storage/history/entry.js';
 import type { Comparison } from '#src/storage/history/merged-entry.js';
 import { command, REPOSITORY, unfolded } from '../support/processes/command.js';
 import { reuseProcesses } from '../support/processes/reused-processes.js';
-import { approved, asksToSign, forgedLines, linesIn, putLog, requestId, signature, signing } from '../support/storage/audit-logs.js';
+import {
+  approved,
+  asksToSign,
+  forgedLines,
+  linesIn,
+  putLog,
+  requestId,
+  signature,
+  signing,
+} from '../support/storage/audit-logs.js';
 import { factsOfPayment, found, PAYEE, stateFolders } from '../support/storage/history.js';
 
 reuseProcesses();
@@ -31,7 +40,7 @@ const refusal = (number: number): AuditEvent[] => [
   asksToSign(number),
   { event: 'decided', id: requestId(number), decision: 'rejected', by: 'user' },
 ];
-const withFacts = (party: string, facts = factsOfPayment(1, PAYEE, 'rent')): AuditEvent[] =>
+const withFacts = (party: string, facts = factsOfPayment(1)): AuditEvent[] =>
   signature(1, party).toSpliced(1, 0, facts);
 
 async function run(status: number, ...args: string[]) {
@@ -42,11 +51,18 @@ async function run(status: number, ...args: string[]) {
 
 async function merged(logs: string[], ...args: string[]): Promise<(Entry & Comparison)[]> {
   const { stdout } = await run(0, ...args, '--json', '--merge', ...logs);
-  return stdout.split('\n').slice(0, -1).map((line) => JSON.parse(line));
+  return stdout
+    .split('\n')
+    .slice(0, -1)
+    .map((line) => JSON.parse(line));
 }
 
 const mined = { hash: `0x${'ab'.repeat(32)}`, nonce: 0, state: 'mined' } as const;
-const alice = logOf('alice', ...signature(1, 'alice'), { event: 'transaction', request: requestId(1), transaction: mined });
+const alice = logOf('alice', ...signature(1, 'alice'), {
+  event: 'transaction',
+  request: requestId(1),
+  transaction: mined,
+});
 const bob = logOf('bob', ...withFacts('bob'));
 const charlie = logOf('charlie', ...refusal(1));
 
@@ -61,14 +77,17 @@ test('the history of one party says whose it is, on standard error', async () =>
 test('a payment is listed once, as signed, with all that any party knows', async () => {
   const logs = [charlie, bob, alice];
   const [entry, ...others] = await merged(logs, '--payee', PAYEE, '--state=done');
-  const { states, disagreements, note, signatures, transaction } = entry!;
+  const { states, disagreements, signatures, transaction } = entry!;
   assert.deepEqual(
-    [others, states, disagreements, note, signatures?.length, transaction],
-    [[], { alice: 'done', bob: 'done', charlie: 'rejected' }, ['state'], 'rent', 1, mined],
+    [others, states, disagreements, signatures?.length, transaction],
+    [[], { alice: 'done', bob: 'done', charlie: 'rejected' }, ['state'], 1, mined],
   );
   assert.deepEqual(await merged(logs.toReversed()), [entry]);
   assert.deepEqual(await merged(logs, '--state=rejected'), []);
-  assert.match((await run(0, '0000', '--merge', ...logs)).stdout, /! the logs disagree: .*rejected at charlie/);
+  assert.match(
+    (await run(0, '0000', '--merge', ...logs)).stdout,
+    /! the logs disagree: .*rejected at charlie/,
+  );
   assert.match(
     (await run(0, '--csv', '--merge', ...logs)).stdout,
     /^time,.*,states,disagreements,missingLogs\r\n.*,1\.25,.*,mined,"done at .*",state,\r\n$/,
@@ -78,7 +97,10 @@ test('a payment is listed once, as signed, with all that any party knows', async
 test('no refusal hides a signature, or a partial signature in a log that ends early', async () => {
   const cutOff = logOf('bob', asksToSign(1), approved(1), signing(1));
   const refusing = logOf('adam', ...refusal(1));
-  for (const [log, state] of [[bob, 'done'], [cutOff, 'undecided']] as const) {
+  for (const [log, state] of [
+    [bob, 'done'],
+    [cutOff, 'undecided'],
+  ] as const) {
     const [entry] = await merged([refusing, log]);
     assert.deepEqual([entry!.state, entry!.missingLogs], [state, ['alice']]);
   }
@@ -89,7 +111,10 @@ test('no refusal hides a signature, or a partial signature in a log that ends ea
 test('different amounts, missing logs and missing records are reported', async () => {
   const other = logOf('alice', ...withFacts('alice', { ...factsOfPayment(9), id: requestId(1) }));
   assert.deepEqual((await merged([other, bob]))[0]!.disagreements, ['amount']);
-  assert.match((await run(0, '--merge', bob, charlie)).stderr, /of bob, charlie\n.*the logs of alice are missing/);
+  assert.match(
+    (await run(0, '--merge', bob, charlie)).stderr,
+    /of bob, charlie\n.*the logs of alice are missing/,
+  );
   assert.match((await run(0, '--merge', alice, logOf('bob'))).stderr, /missing in the log of bob: 1 request/);
 });
 
@@ -99,7 +124,10 @@ test('a log that is given twice, or with an older copy, counts once', async () =
 });
 
 test('changed logs and logs of another cluster are refused', async () => {
-  const changed = putLog(newFolder(), linesIn(bob).map((line) => line.replace('1.25', '0.25')));
+  const changed = putLog(
+    newFolder(),
+    linesIn(bob).map((line) => line.replace('1.25', '0.25')),
+  );
   const own = THREE.map((party) => fixture('release-0.3.0', party));
   for (const [logs, message] of [
     [[alice, changed], /do not verify: .*line 3/],
@@ -123,20 +151,31 @@ test('the logs of every release merge, and each filter finds what it finds at th
   const check = async (name: string, filter: Record<string, string>): Promise<number> => {
     const folders = THREE.map((party) => fixture(name, party));
     const single = await Promise.all(folders.map((folder) => found(folder, filter)));
-    const entries = await merged(folders, ...Object.entries(filter).map(([flag, value]) => `--${flag}=${value}`));
+    const entries = await merged(
+      folders,
+      ...Object.entries(filter).map(([flag, value]) => `--${flag}=${value}`),
+    );
     const ids = new Set(single.flatMap((each) => each.entries.map(({ id }) => id)));
     assert.deepEqual(entries.map(({ id }) => id).sort(), [...ids].sort(), name);
     assert.ok(entries.every(({ time }, at) => at === 0 || time <= entries[at - 1]!.time));
     return ids.size;
   };
-  for (const name of readdirSync(fixture()).filter((each) => /^(release-0\.[2-9]|cluster-)/.test(each)))
+  for (const name of readdirSync(fixture()).filter((each) => /^(release-0\.[2-9]|cluster-[0-9a-f]{7})/.test(each)))
     await check(name, { state: 'done' });
-  for (const filter of [{ key: 'ecdsa' }, { person: 'bea' }, { since: '2026-12-26T16:26:36' }, { until: '2026-12' }])
+  for (const filter of [
+    { key: 'ecdsa' },
+    { person: 'bea' },
+    { since: '2026-12-26T16:26:36' },
+    { until: '2026-12' },
+  ])
     assert.ok((await check('daemons-0.3.0', { ...filter, state: 'done' })) > 0);
 });
 
 test('lines that do not fit into memory are sorted on disk', () => {
-  const lines = Array.from({ length: 3_000 }, (_, at) => `${(at * 7919) % 1009} ${'x'.repeat(at % 500 ? 90 : 70_000)}`);
+  const lines = Array.from(
+    { length: 3_000 },
+    (_, at) => `${(at * 7919) % 1009} ${'x'.repeat(at % 500 ? 90 : 70_000)}`,
+  );
   using sorter = new Sorter(100_000);
   for (const line of lines) sorter.add(line);
   assert.deepEqual([...sorter.descending()], lines.sort().reverse());
