@@ -1,7 +1,7 @@
 /** The fields of a notification, and its text for Slack and Mattermost. */
 import type { NotificationEvent } from '../../config/notification-settings.js';
 import type { PartyName } from '../../core/errors.js';
-import { printable } from '../../core/untrusted.js';
+import { isolated, legible } from '../../core/untrusted.js';
 
 /** No field may have a name that a chat server obeys, such as `channel`, `type`, `username` or `attachments`. */
 export interface Notification {
@@ -32,7 +32,7 @@ export interface Notification {
 
 /** The characters of mentions, channels, entities, links, URL schemes and code. A colon between digits is part of a time. */
 const MARKUP = /[<>&@#~[\]`]|(?<!\d):(?! )|:(?![ \d])/g;
-/** A word with an inner dot, in any of the forms that domain names accept. */
+/** A dot inside a word, in any of the forms that domain names accept. */
 const INNER_DOT = /[.\u3002\uff0e\uff61](?=[^\s.,;)("'])/gu;
 const DECIMAL = /^[("']?[\d,]+\.\d+%?[.,:;)"']*$/;
 
@@ -41,10 +41,10 @@ const DECIMAL = /^[("']?[\d,]+\.\d+%?[.,:;)"']*$/;
  * Slack links domains there. So markup characters become their full-width forms, and `example.com` becomes `example[.]com`.
  */
 export function literal(text: string): string {
-  const safe = printable(text, 500)
+  const safe = legible(text, 500)
     .replace(MARKUP, (character) => String.fromCharCode(character.charCodeAt(0) + 0xfee0))
     .replace(/\S+/g, (word) => (DECIMAL.test(word) ? word : word.replace(INNER_DOT, '[.]')));
-  return `\`${safe.replace(/\\$/, '\uff3c') || ' '}\``;
+  return `\`${isolated(safe).replace(/\\$/, '\uff3c') || ' '}\``;
 }
 
 const HEADINGS: Readonly<Record<Notification['event'], string>> = {
