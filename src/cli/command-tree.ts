@@ -56,6 +56,7 @@ const SHARED_FLAGS: Readonly<Record<string, readonly string[]>> = {
   'approvals suspend': OF_DAEMON,
   contracts: ALWAYS,
   console: OF_DAEMON,
+  notifications: OF_DAEMON,
   clients: OF_DAEMON,
   backup: OF_KEYS,
   'backup keygen': ALWAYS,

@@ -35,6 +35,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   },
   'Access commands': {
     approvals: 'say which people must approve what',
+    notifications: 'post requests and incidents to Slack or Mattermost',
     clients: 'choose which programs may use the daemon',
     contracts: 'list contracts, so that their calls can be read',
   },
@@ -54,14 +55,13 @@ const ENDING = `Options:
   --verbose        print all details: whole ids, epochs, and every step
   -V, --version    print the version
   -h, --help       show the help of any command
-
 More: ecdsa-mpc help COMMAND | options | examples | environment | exit-status
 `;
 
 function programHelp(program: Command): string {
   const listed = Object.values(GROUPS).flatMap(Object.keys);
   const unlisted = program.commands.filter((command) => !listed.includes(command.name()));
-  const row = (name: string, words: string): string => `  ${name.padEnd(12)}${words}`;
+  const row = (name: string, words: string): string => `  ${name.padEnd(15)}${words}`;
   const groups = Object.entries(GROUPS).map(([title, commands]) =>
     [`${title}:`, ...Object.entries(commands).map(([name, words]) => row(name, words))].join('\n'),
   );

@@ -20,6 +20,7 @@ import { importCommand } from './commands/import.js';
 import { initCommand } from './commands/init.js';
 import { keygenCommand } from './commands/keygen.js';
 import { keysCommand } from './commands/keys.js';
+import { notificationsCommand } from './commands/notifications.js';
 import { passphraseCommand } from './commands/passphrase.js';
 import { refreshCommand } from './commands/refresh.js';
 import { reloadCommand } from './commands/reload.js';
@@ -67,6 +68,7 @@ export function buildProgram(context: CommandContext): Command {
     approveCommand(context),
     rejectCommand(context),
     approvalsCommand(context),
+    notificationsCommand(context),
     contractsCommand(),
     consoleCommand(context),
     clientsCommand(context),

@@ -137,7 +137,7 @@ export const settingsSchema = (folder: string) =>
       .array(z.enum(GRAVE))
       .default([])
       .describe(
-        `what \`"auto"\` and programs may approve, too, in the place of a person: bare digests, whose messages nobody can read, [grave readings](../approvals/hooks.md#grave-readings), what changes who has a key, and a whole [lot](../operate/resharing.md#all-keys-at-once) in one call; any of ${GRAVE.map((name) => `\`${name}\``).join(', ')}`,
+        `what \`"auto"\` and programs may approve, too, in the place of a person: bare digests, whose messages nobody can read, [grave readings](../approvals/hooks.md#high-risk-messages), what changes who has a key, and a whole [lot](../operate/resharing.md#all-keys-at-once) in one call; any of ${GRAVE.map((name) => `\`${name}\``).join(', ')}`,
       ),
     notify: programField
       .transform((command) => programOf(command, folder, NOTIFY_MILLIS))

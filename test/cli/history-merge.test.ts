@@ -160,7 +160,9 @@ test('the logs of every release merge, and each filter finds what it finds at th
     assert.ok(entries.every(({ time }, at) => at === 0 || time <= entries[at - 1]!.time));
     return ids.size;
   };
-  for (const name of readdirSync(fixture()).filter((each) => /^(release-0\.[2-9]|cluster-[0-9a-f]{7})/.test(each)))
+  for (const name of readdirSync(fixture()).filter((each) =>
+    /^(release-0\.[2-9]|cluster-[0-9a-f]{7})/.test(each),
+  ))
     await check(name, { state: 'done' });
   for (const filter of [
     { key: 'ecdsa' },

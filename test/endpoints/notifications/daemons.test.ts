@@ -138,7 +138,7 @@ test('a waiting payment has its key, approvers and link, and its rejection is po
       (await posted(party, 'rejected')).text,
       /USDC.*treasury.*By: `ann`\nReason: `wrong amount`/s,
     );
-  await run('alice', 4, 'keys', 'delete', '--key=treasury');
+  await run('alice', 4, 'keys', 'delete', 'treasury');
   assert.equal((await posted('alice', 'denied')).operation, 'delete');
 });
 
@@ -163,7 +163,7 @@ test('a restart repeats nothing, and a request that a suspension sends back to w
 
 test('a hanging or failing receiver delays no freeze and no shutdown, is reported, and gets the message later', async () => {
   answer = 'never';
-  await run('alice', 0, 'keys', 'freeze', '--key=treasury');
+  await run('alice', 0, 'keys', 'freeze', 'treasury');
   await until(() => hanging === 2, 'both parties post the freeze');
   const { status, stdout, stderr } = await team.daemons.stop('alice');
   assert.equal(status, 0);

@@ -75,7 +75,11 @@ test('no text of a user can become a mention, a link or a line of its own', () =
 });
 
 test('amounts, times and sentences stay as they are', () => {
-  for (const text of ['pay 1,250.75 USDC (fee 0.001) at 10:30. Thanks: Ann', 'It is 0.09.', 'Bob’s Müller GmbH 請求書'])
+  for (const text of [
+    'pay 1,250.75 USDC (fee 0.001) at 10:30. Thanks: Ann',
+    'It is 0.09.',
+    'Bob’s Müller GmbH 請求書',
+  ])
     assert.equal(literal(text), `\`${text}\``);
   assert.equal(literal('ann@example.com'), '`ann＠example[.]com`');
   assert.ok(literal('x'.repeat(100_000)).length < 600);

@@ -33,7 +33,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a search by payee hides that facts are missing',
     file: 'storage/history/search',
-    edits: [['else if (line.lacksFacts && !line.hasAllPayees)', 'else if (false)']],
+    edits: [['line.lacksFacts && !line.hasAllPayees', 'false']],
     test: 'storage/history/search',
     named: 'a search by payee says when facts are missing',
   },
@@ -51,4 +51,10 @@ export const mutants: readonly Mutant[] = [
     test: 'daemon/history/decided',
     named: 'only the newest rejected messages are remembered',
   },
+  {
+name: 'the ledger takes invalid logs', file: 'cli/history-merge', edits: [['faults[0] !== undefined', 'false']], test: 'cli/history-merge', named: 'changed logs' },
+  {
+name: 'the ledger takes logs of another cluster', file: 'cli/history-merge', edits: [['cluster.check();', '']], test: 'cli/history-merge', named: 'changed logs' },
+  {
+name: 'a refusal hides a signature in the ledger', file: 'storage/history/merged-entry', edits: [['2 * weightOf(line)', '0']], test: 'cli/history-merge', named: 'no refusal hides' },
 ];

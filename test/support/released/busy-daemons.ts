@@ -220,7 +220,10 @@ export async function recordBusyDaemons(daemons: DaemonProcesses, folder: string
   writeFileSync(at('safe.key'), safe.privateKey.export({ type: 'pkcs8', format: 'pem' }), { mode: 0o600 });
   writeFileSync(at('safe.pem'), safe.publicKey.export({ type: 'spki', format: 'pem' }));
   const api = `127.0.0.1:${await freePort()}`;
-  daemons.configure('alice', { ...SETTINGS, api: { address: api } });
+  // The API is no chat server, so notifications stay in the journal.
+  writeFileSync(at('webhook.url'), `https://${api}/hook`, { mode: 0o600 });
+  const notifications = { urlFile: at('webhook.url') };
+  daemons.configure('alice', { ...SETTINGS, api: { address: api }, notifications });
   daemons.configure('charlie', { ...SETTINGS, backup: { to: at('safe.pem') } });
   for (const self of PARTIES)
     daemons.install(self, fileURLToPath(import.meta.resolve('./dying-launcher.js')));
