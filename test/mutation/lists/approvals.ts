@@ -192,7 +192,17 @@ export const mutants: readonly Mutant[] = [
     named: 'does not take part in any more',
   },
   {
-name: 'a note becomes a mention in the chat', file: 'endpoints/notifications/message', edits: [['+ 0xfee0', '']], test: 'endpoints/notifications/message', named: 'no text of a user' },
+    name: 'a note becomes a mention in the chat',
+    file: 'endpoints/notifications/message',
+    edits: [['+ 0xfee0', '']],
+    test: 'endpoints/notifications/message',
+    named: 'no text of a user',
+  },
   {
-name: 'a domain becomes a link in the chat', file: 'endpoints/notifications/message', edits: [['DECIMAL.test(word)', 'true']], test: 'endpoints/notifications/message', named: 'no text of a user' },
+    name: 'a domain becomes a link in the chat',
+    file: 'endpoints/notifications/message',
+    edits: [['DECIMAL.test(word)', 'true']],
+    test: 'endpoints/notifications/message',
+    named: 'no text of a user',
+  },
 ];

@@ -52,9 +52,24 @@ export const mutants: readonly Mutant[] = [
     named: 'only the newest rejected messages are remembered',
   },
   {
-name: 'the ledger takes invalid logs', file: 'cli/history-merge', edits: [['faults[0] !== undefined', 'false']], test: 'cli/history-merge', named: 'changed logs' },
+    name: 'the ledger takes invalid logs',
+    file: 'cli/history-merge',
+    edits: [['faults[0] !== undefined', 'false']],
+    test: 'cli/history-merge',
+    named: 'changed logs',
+  },
   {
-name: 'the ledger takes logs of another cluster', file: 'cli/history-merge', edits: [['cluster.check();', '']], test: 'cli/history-merge', named: 'changed logs' },
+    name: 'the ledger takes logs of another cluster',
+    file: 'cli/history-merge',
+    edits: [['cluster.check();', '']],
+    test: 'cli/history-merge',
+    named: 'changed logs',
+  },
   {
-name: 'a refusal hides a signature in the ledger', file: 'storage/history/merged-entry', edits: [['2 * weightOf(line)', '0']], test: 'cli/history-merge', named: 'no refusal hides' },
+    name: 'a refusal hides a signature in the ledger',
+    file: 'storage/history/merged-entry',
+    edits: [['2 * weightOf(line)', '0']],
+    test: 'cli/history-merge',
+    named: 'no refusal hides',
+  },
 ];
