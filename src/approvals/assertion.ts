@@ -175,6 +175,12 @@ function readClientData(person: string, bytes: Uint8Array): JsonObject {
   }
 }
 
+/** Whether an assertion names this domain. Does not check its signature. */
+export const isForDomain = ({ authenticatorData }: Assertion, rpId: string): boolean =>
+  Buffer.from(authenticatorData, 'base64url')
+    .subarray(0, 32)
+    .equals(sha256(new TextEncoder().encode(rpId)));
+
 /** WebAuthn §6.1: hash of the rpId (32 bytes), flags, counter (4), and what extensions say. */
 function checkAuthenticatorData(person: string, data: Uint8Array, rpId: string): void {
   const flags = data[32] ?? 0;

@@ -88,6 +88,18 @@ const SECTIONS = {
       phrases: () => [`at ${word(origin)}`],
     })),
   ),
+  next: ofItems('moves', ({ next }) =>
+    (next ? [next] : []).map(({ rpId, consoles }) => ({
+      key: rpId,
+      title: `the planned move of the consoles to ${word(rpId)}`,
+      value: [...consoles],
+      phrases: () =>
+        Array.from(
+          consoles,
+          ([party, origin]) => `new passkeys can be enrolled with ${party} at ${word(origin)}`,
+        ),
+    })),
+  ),
   rules: ofItems('rules', (policy) =>
     policy.rules.map((rule) => ({
       key: rule.name,

@@ -11,7 +11,7 @@ import { memoized } from '../core/memoized.js';
 import { ANY, BASIC_FUNCTIONS } from './call-conditions.js';
 import { expand, itemsOf, meansOwn } from './comparisons.js';
 import { CONTENT_ROWS, type ConditionName } from './conditions.js';
-import type { ApprovalPolicy, Passkey, Rule } from './policy.js';
+import type { ApprovalPolicy, Passkey, Rule, Site } from './policy.js';
 
 /** The people whose approvals count for a rule, each once. */
 export const approversOf = ({ of }: Pick<Rule, 'of'>, policy: ApprovalPolicy): readonly string[] =>
@@ -34,6 +34,7 @@ export function* faultsOf(policy: ApprovalPolicy): Generator<Fault> {
   // First, because other checks expand the lists.
   yield* sizeFaults(policy);
   yield* consoleFaults(policy);
+  if (policy.next !== undefined) yield* consoleFaults(policy.next, 'next.');
   yield* passkeyFaults(policy);
   yield* nameFaults(policy);
   yield* catalogFaults(policy);
@@ -75,12 +76,15 @@ function* sizeFaults({ rules, lists, groups }: ApprovalPolicy): Generator<Fault>
     };
 }
 
-function* consoleFaults({ rpId, consoles }: ApprovalPolicy): Generator<Fault> {
+function* consoleFaults({ rpId, consoles }: Site, prefix = ''): Generator<Fault> {
   if (rpId !== 'localhost' && !/^([a-z0-9]([a-z0-9-]*[a-z0-9])?\.)+[a-z]([a-z0-9-]*[a-z0-9])?$/.test(rpId))
-    yield { what: `rpId ${show(rpId)} is not a domain`, hint: 'write "localhost" or, say, "example.com"' };
+    yield {
+      what: `${prefix}rpId ${show(rpId)} is not a domain`,
+      hint: 'write "localhost" or, say, "example.com"',
+    };
   const seen = new Map<string, string>();
   for (const [party, origin] of consoles) {
-    const field = `consoles.${party}`;
+    const field = `${prefix}consoles.${party}`;
     if (!isOriginOf(rpId, origin))
       yield {
         what: `${field} ${show(origin)} is not the address of a page on ${rpId}`,
@@ -97,7 +101,7 @@ function* consoleFaults({ rpId, consoles }: ApprovalPolicy): Generator<Fault> {
 }
 
 /** Whether browsers send `text` as the origin of pages that can use passkeys of `rpId`. */
-function isOriginOf(rpId: string, text: string): boolean {
+export function isOriginOf(rpId: string, text: string): boolean {
   if (!URL.canParse(text)) return false;
   const { origin, hostname, protocol } = new URL(text);
   return (

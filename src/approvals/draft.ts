@@ -88,7 +88,7 @@ export function withPasskeys(draft: string, passkeys: readonly NewPasskey[]): st
 const fileOf = (file: object): string => `${textOf(file, '  ')}\n`;
 
 /** The longest domain that all `hosts` are in. */
-function commonDomain(hosts: readonly string[]): string {
+export function commonDomain(hosts: readonly string[]): string {
   const [first = [], ...others] = hosts.map((host) => host.split('.').reverse());
   const different = first.findIndex((label, index) => others.some((labels) => labels[index] !== label));
   return (different < 0 ? first : first.slice(0, different)).toReversed().join('.');

@@ -25,7 +25,7 @@ export type Base = 'in force' | 'draft';
 
 export type Edit<Change> = (text: string, change: Change, base?: Base) => string;
 
-const refusal = (message: string, hint: string): MpcError => new MpcError('USAGE', message, { hint });
+export const refusal = (message: string, hint: string): MpcError => new MpcError('USAGE', message, { hint });
 
 function listing(what: string, names: Iterable<string>): string {
   const text = [...names].join(', ');
@@ -33,7 +33,7 @@ function listing(what: string, names: Iterable<string>): string {
 }
 
 /** An edit that sets `previous`, and checks its result. */
-const edit =
+export const edit =
   <Change>(apply: (policy: ApprovalPolicy, change: Change) => string): Edit<Change> =>
   (text, change, base = 'in force') => {
     const before = parseAcceptedPolicy(text, 'the approval policy');
@@ -306,7 +306,7 @@ export const removeContract: Edit<EntryName> = edit((policy, named) => {
 
 // Parties
 
-function checkParty({ consoles }: ApprovalPolicy, party: PartyName): void {
+export function checkParty({ consoles }: ApprovalPolicy, party: PartyName): void {
   if (!consoles.has(party))
     throw refusal(`there is no party ${show(party)}`, listing('parties', consoles.keys()));
 }

@@ -31,6 +31,7 @@ const words: FileWords = {
     const [field, , part, passkey] = path;
     if (field === undefined) return Object.keys(approvalPolicySchema.shape);
     if (field === 'people') return Object.keys((passkey === undefined ? personSchema : passkeySchema).shape);
+    if (field === 'next') return ['rpId', 'consoles'];
     if (field === 'lists') return Object.keys(namedItemSchema.shape);
     if (field === 'tests') return Object.keys((part === undefined ? testSchema : testRequestSchema).shape);
     if (part === 'arguments') return Object.keys(rangeSchema.shape);
@@ -67,6 +68,7 @@ export function parseAcceptedPolicy(content: string, shown: string): ApprovalPol
     previous: file.previous,
     rpId: file.rpId,
     consoles: new Map(Object.entries(file.consoles)),
+    next: file.next && { rpId: file.next.rpId, consoles: new Map(Object.entries(file.next.consoles)) },
     people: new Map(Object.entries(file.people)),
     groups: new Map(Object.entries(file.groups)),
     lists: textsIn(file.lists),

@@ -12,7 +12,7 @@ import { hash } from '../core/transcript.js';
 import { checkedJson } from '../storage/files/checked-json.js';
 import { jsonIn, newerVersion } from '../storage/files/files.js';
 import type { SecretFolder } from '../storage/files/folder.js';
-import { checkPersonalApproval } from './assertion.js';
+import { checkPersonalApproval, isForDomain } from './assertion.js';
 import { keyOf } from './checks.js';
 import { firstUse, passkeyField, personField } from './people-fields.js';
 import type { ApprovalPolicy, Passkey } from './policy.js';
@@ -104,11 +104,12 @@ export class People {
     this.#suspensions = file?.suspensions ?? [];
   }
 
-  /** New passkeys that no approval policy names yet. */
-  enrolments(): readonly Enrolment[] {
+  /** New passkeys that no approval policy names yet: all, or those of one domain. */
+  enrolments(rpId?: string): readonly Enrolment[] {
     const all = new Map<string, Enrolment>();
     for (const [party, uses] of this.#uses)
-      for (const { person, passkey } of uses) {
+      for (const { person, passkey, proof } of uses) {
+        if (rpId !== undefined && !isForDomain(proof, rpId)) continue;
         const fingerprint = enrolmentId(person, passkey);
         const seenAt = all.get(fingerprint)?.seenAt ?? [];
         all.set(fingerprint, { person, passkey, fingerprint, seenAt: [...seenAt, party] });
@@ -133,7 +134,8 @@ export class People {
     if (keyOf(passkey) === undefined)
       throw new MpcError('FORBIDDEN', `the new passkey of ${person} has no valid public key`);
     const people = new Map([[person, { passkeys: [passkey], asks: [] }]]);
-    const console = checkPersonalApproval({ ...policy, people }, fingerprint, proof);
+    const site = policy.next && !isForDomain(proof, policy.rpId) ? policy.next : policy;
+    const console = checkPersonalApproval({ ...policy, ...site, people }, fingerprint, proof);
     if (console !== party)
       throw new MpcError('FORBIDDEN', `${person} has used the new passkey at ${console}, not at ${party}`);
     const kept = [...before, use].slice(-MAX_USES);

@@ -135,6 +135,12 @@ export const approvalPolicySchema = z.strictObject({
     'domain shared by all consoles, or `localhost`. Passkeys are bound to it, so changing it invalidates all of them',
   ),
   consoles: z.record(partyName, text).describe('public URL of each party’s console'),
+  next: z
+    .strictObject({ rpId: text, consoles: z.record(partyName, text) })
+    .optional()
+    .describe(
+      '`rpId` and `consoles` to which the consoles are moving. Approvers can enrol there, but not approve',
+    ),
   people: z.record(personName, personSchema).describe('approvers, by name'),
   groups: z
     .record(personName, z.array(personName).max(1000))
@@ -163,6 +169,9 @@ export type Rule = Readonly<z.output<typeof ruleSchema>>;
 /** An example of a request, with the decision that the rules must come to. */
 export type PolicyTest = Readonly<z.output<typeof testSchema>>;
 
+/** A domain of passkeys with its consoles. */
+export type Site = Pick<ApprovalPolicy, 'rpId' | 'consoles'>;
+
 /** A read and checked file. */
 export interface ApprovalPolicy extends Catalog {
   /** The file, byte for byte. */
@@ -174,6 +183,8 @@ export interface ApprovalPolicy extends Catalog {
   readonly rpId: string;
   /** The origin of each console by its party. */
   readonly consoles: ReadonlyMap<PartyName, string>;
+  /** See move.ts. */
+  readonly next?: Site | undefined;
   readonly people: ReadonlyMap<string, Person>;
   readonly groups: ReadonlyMap<string, readonly string[]>;
   readonly lists: ReadonlyMap<string, readonly string[]>;

@@ -211,6 +211,11 @@ export const settingsSchema = (folder: string) =>
     console: consoleSchema(folder)
       .optional()
       .describe('where the console is served, the web page on which people see and approve requests'),
+    formerConsole: consoleSchema(folder)
+      .optional()
+      .describe(
+        'a second address of the console, which keeps working while the consoles move; `console setup` writes it',
+      ),
     sshAgent: sshAgentSchema(folder)
       .optional()
       .describe(

@@ -14,7 +14,7 @@ import type { Outcome } from '../party/operations/operation.js';
 import { operationOf, type Request } from '../party/operations/table.js';
 import { isTransient } from '../storage/files/files.js';
 import type { Approval } from './approvals/approval-request.js';
-import { ApprovalExchange } from './approvals/exchange.js';
+import { ApprovalExchange, type ExchangeOptions } from './approvals/exchange.js';
 import { unlessFileFails } from './approvals/policy-file.js';
 import { ClockReports } from './clock-reports.js';
 import type { DaemonContext } from './context.js';
@@ -40,8 +40,7 @@ export interface DaemonOptions {
   readonly context: DaemonContext;
   readonly approval: Approval;
   readonly version: string;
-  /** Origin of this party's console, if it has one. */
-  readonly console?: string | undefined;
+  readonly console?: ExchangeOptions['console'];
   readonly logger: TransportLogger;
   readonly reachFolder?: KeeperOptions['reach'];
   /** Told of an error that ends the daemon: what cannot be recorded must not be done. */

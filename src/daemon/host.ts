@@ -2,6 +2,7 @@
 
 import { setImmediate } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
+import { reportedOrigin } from '../approvals/own-console.js';
 import { type ClusterConfig, clusterParty, partiesOf } from '../config/cluster.js';
 import type { Settings } from '../config/settings.js';
 import { fromHex, randomBytes } from '../core/bytes.js';
@@ -98,7 +99,7 @@ export class Host implements Disposable {
         // After a set-up, the party looks for the safe primes of the next one.
         if (tellsOfShares(event)) party.prepareSetups(1);
       },
-      console: settings.console?.origin,
+      console: (policy) => reportedOrigin(settings, options.self, policy),
       signal: end.signal,
       random: randomBytes,
     }));

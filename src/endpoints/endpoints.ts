@@ -1,15 +1,12 @@
 /** The endpoints of a daemon: one for each field of the settings that names a place to listen. */
 
-import { createSecureContext } from 'node:tls';
+import { consoleIdentity } from '../approvals/own-console.js';
 import type { ConsoleAddress, MonitorAddress, Settings } from '../config/settings.js';
-import { MpcError } from '../core/errors.js';
 import { needsRestart } from '../daemon/host.js';
 import type { TransportLogger } from '../network/log.js';
 import { Announcements, ClientRequests } from '../service/clients/requests.js';
 import type { Status } from '../service/schemas.js';
 import type { Service } from '../service/service.js';
-import { displayPath, readPem } from '../storage/files/files.js';
-import { checkPrivateFile } from '../storage/files/private.js';
 import type { Sessions } from './console/sessions.js';
 import { recordSocket } from './control/location.js';
 import { handleOrder, isEmergency, mayWait } from './control/orders.js';
@@ -46,7 +43,7 @@ export interface Endpoint {
 }
 
 /** In the order in which they open. */
-const NAMES = ['control', 'monitor', 'sshAgent', 'pkcs11', 'api', 'console'] as const;
+const NAMES = ['control', 'monitor', 'sshAgent', 'pkcs11', 'api', 'console', 'formerConsole'] as const;
 type EndpointName = (typeof NAMES)[number];
 type Places = { readonly [N in EndpointName]: NonNullable<Settings[N]> };
 
@@ -119,24 +116,31 @@ const LISTEN: {
     return { renew: () => server.renew(identity()), close: () => server.close() };
   },
 
-  async console(address, { service, sessions, logger }) {
-    const { serveConsole } = await import('./console/server.js');
-    let identity = consoleIdentity(address);
-    const failed = failedAt('console', logger);
-    const server = await serveConsole({ address, identity, sessions, service, failed });
-    return {
-      reread() {
-        const next = consoleIdentity(address);
-        return () => {
-          identity = next;
-          if (next) server.renew(next);
-        };
-      },
-      expiries: () => ({ [`console:${service.context.self}`]: Math.min(...endsIn(identity?.cert ?? '')) }),
-      close: () => server.close(),
-    };
-  },
+  console: (address, context) => listenConsole('console', address, context),
+  formerConsole: (address, context) => listenConsole('formerConsole', address, context),
 };
+
+async function listenConsole(
+  setting: EndpointName,
+  address: ConsoleAddress,
+  { service, sessions, logger }: EndpointContext,
+): Promise<Endpoint> {
+  const { serveConsole } = await import('./console/server.js');
+  let identity = consoleIdentity(address);
+  const failed = failedAt('console', logger);
+  const server = await serveConsole({ setting, address, identity, sessions, service, failed });
+  return {
+    reread() {
+      const next = consoleIdentity(address);
+      return () => {
+        identity = next;
+        if (next) server.renew(next);
+      };
+    },
+    expiries: () => ({ [`${setting}:${service.context.self}`]: Math.min(...endsIn(identity?.cert ?? '')) }),
+    close: () => server.close(),
+  };
+}
 
 /** Opens the endpoints that the settings name, one after the other. The caller closes each. Throws `PORT` or `FILE`. */
 export async function* openEndpoints(settings: Settings, context: EndpointContext): AsyncGenerator<Endpoint> {
@@ -168,23 +172,6 @@ const failedAt =
   (endpoint: EndpointName, logger: TransportLogger) =>
   ({ message, stack }: Error): void =>
     logger.error({ reason: message, detail: stack }, endpoint);
-
-/** Certificate and key of the console, if it has some. Throws `FILE` when TLS cannot use them, or others can read the key. */
-function consoleIdentity({ tls }: ConsoleAddress): TlsIdentity | undefined {
-  if (tls === undefined) return undefined;
-  checkPrivateFile(tls.key, 'name another key as `console.key`');
-  const identity = { cert: readPem(tls.cert), key: readPem(tls.key) };
-  try {
-    createSecureContext(identity);
-  } catch (cause) {
-    const what = `${displayPath(tls.cert)} and ${displayPath(tls.key)} are not a certificate and its key`;
-    throw new MpcError('FILE', what, {
-      hint: 'correct `console.cert` and `console.key` in the settings',
-      cause,
-    });
-  }
-  return identity;
-}
 
 const tokenOf = ({ token }: MonitorAddress): TokenHash | undefined =>
   token === undefined ? undefined : readToken(token);

@@ -1,6 +1,7 @@
 /** `serve`: one party as a daemon with all its endpoints, from the opening of its audit log to its end. */
 
 import { setImmediate } from 'node:timers/promises';
+import { consoleMismatch } from '../approvals/own-console.js';
 import { loadIdentity } from '../certificates/identity.js';
 import { type ClusterConfig, checkClusterUnalterable } from '../config/cluster.js';
 import type { Settings } from '../config/settings.js';
@@ -29,6 +30,7 @@ import { growingFolderOnDisk } from '../storage/files/growing-folder.js';
 import { Journal } from '../storage/journal/journal.js';
 import type { Keystore } from '../storage/keystore/keystore.js';
 import { capacityOf } from './capacity.js';
+import { consoleLink } from './console/invitations.js';
 import { Sessions } from './console/sessions.js';
 import { checkSameEndpoints, type Endpoint, type EndpointContext, openEndpoints } from './endpoints.js';
 import { type Expiries, offeredExpiries, ServerCertificates } from './expiries.js';
@@ -170,6 +172,8 @@ class Server implements ServiceControl {
     this.#party.prepareSetups(1);
     becomeService(this);
     for (const reason of settings.warnings ?? []) logger.warn({ reason }, 'settings');
+    const mismatch = settings.console && consoleMismatch(settings, self, context.policyApprovals.file.policy);
+    if (mismatch) logger.warn({ reason: mismatch.message, detail: mismatch.hint }, 'console');
     const { control, monitor, api } = settings;
     context.emit({
       event: 'serving',
@@ -230,7 +234,6 @@ class Server implements ServiceControl {
     const { self, settings, store, version, logger, signal } = this.#options;
     const { daemon, context, waiting, renewal } = this.#host;
     const sessions = new Sessions(systemClock, randomBytes);
-    const origin = settings.console?.origin;
     this.#clients = new Clients(store);
     const service = new Service({
       context,
@@ -243,7 +246,7 @@ class Server implements ServiceControl {
         return this.#status();
       },
       reload: () => this.#reloadInTurn().then(() => this.#host.settings.warnings),
-      consoleLink: origin === undefined ? undefined : () => `${origin}/#${sessions.link()}`,
+      consoleLink: settings.console && ((invited) => consoleLink(settings, context, sessions, invited)),
     });
     return {
       ...{ service, version, logger, sessions },

@@ -9,6 +9,16 @@ import { requestIdField as id } from './lasting-schemas.js';
 const party = z.string();
 const parties = z.array(party);
 const time = z.iso.datetime();
+const enrolments = z.array(
+  z.strictObject({
+    person: z.string(),
+    passkey: passkeyField,
+    fingerprint: z.string(),
+    /** The party at whose console the passkey was made, and the parties at which it was used since. */
+    offeredAt: party,
+    confirmedAt: parties,
+  }),
+);
 
 export const APPROVAL_COMMANDS = {
   /** The approval policy in force, and what is known of that of the peers. */
@@ -46,16 +56,9 @@ export const APPROVAL_COMMANDS = {
       /** `hash` is missing where the peer has no file, or has not told it. */
       peers: z.array(z.strictObject({ peer: party, hash: z.string().optional() })),
       /** New passkeys that no approval policy names yet. */
-      enrolments: z.array(
-        z.strictObject({
-          person: z.string(),
-          passkey: passkeyField,
-          fingerprint: z.string(),
-          /** The party at whose console the passkey was made, and the parties at which it was used since. */
-          offeredAt: party,
-          confirmedAt: parties,
-        }),
-      ),
+      enrolments,
+      /** The same for the domain to which the consoles are moving. */
+      nextEnrolments: enrolments.optional(),
     }),
   },
   /** What the approval policy says of an open request. */

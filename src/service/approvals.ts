@@ -24,6 +24,16 @@ export function describeApprovalPolicy({
 }: Target): CommandResult<'approval-policy'> {
   const { file, people } = policyApprovals;
   const { policy } = file;
+  const enrolmentsFor = (rpId: string | undefined): CommandResult<'approval-policy'>['enrolments'] =>
+    people
+      .enrolments(rpId)
+      .map(({ person, passkey, fingerprint, seenAt: [offeredAt, ...confirmedAt] }) => ({
+        person,
+        passkey,
+        fingerprint,
+        offeredAt: offeredAt!,
+        confirmedAt,
+      }));
   return {
     event: 'approval-policy',
     party: self,
@@ -43,15 +53,8 @@ export function describeApprovalPolicy({
     peers: partiesOf(cluster)
       .filter((name) => name !== self)
       .map((peer) => ({ peer, hash: daemon.exchange.greetingOf(peer)?.policy ?? undefined })),
-    enrolments: people
-      .enrolments()
-      .map(({ person, passkey, fingerprint, seenAt: [offeredAt, ...confirmedAt] }) => ({
-        person,
-        passkey,
-        fingerprint,
-        offeredAt: offeredAt!,
-        confirmedAt,
-      })),
+    enrolments: enrolmentsFor(policy?.rpId),
+    nextEnrolments: policy?.next && enrolmentsFor(policy.next.rpId),
   };
 }
 

@@ -109,12 +109,12 @@ const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
     await daemon.deletions.erase(stored, 'operator', signal, isAbandoned);
     return { event: 'erased', party: self, keyId: printId(stored.keyId) };
   },
-  console({ context: { self }, consoleLink }) {
+  console({ context: { self }, consoleLink }, { person }) {
     if (consoleLink === undefined)
       throw new MpcError('USAGE', 'this daemon serves no console', {
         hint: 'give it an address, `console` in its settings, and restart it',
       });
-    return { event: 'console', party: self, link: consoleLink() };
+    return { event: 'console', party: self, link: consoleLink(person) };
   },
   clients: ({ context: { self }, clients }) => ({
     event: 'clients',

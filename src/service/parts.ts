@@ -17,7 +17,7 @@ export interface ServiceParts {
   readonly clients: Clients;
   readonly status: () => Promise<Status>;
   /** Makes a link that opens the console once. Missing where there is no console. */
-  readonly consoleLink?: (() => string) | undefined;
+  readonly consoleLink?: ((invited?: string) => string) | undefined;
   /** Has the daemon read its files again, and returns warnings. Rejects when they are not valid. Missing where there are no files. */
   readonly reload?: (() => Promise<string[] | undefined>) | undefined;
 }

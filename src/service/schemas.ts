@@ -4,6 +4,7 @@
  */
 
 import { z } from 'zod';
+import { personField } from '../approvals/people-fields.js';
 import { markSchema } from '../content/mark-schema.js';
 import { backupField } from '../party/backups/backup-field.js';
 import { keyField } from '../party/operations/fields.js';
@@ -180,9 +181,9 @@ export const COMMANDS = {
   ...LASTING_COMMANDS,
   ...WAITING_COMMANDS,
   ...historyCommands(id, messageDescription),
-  /** A link that opens the console once. */
+  /** A link that opens the console once, or that invites `person` to enrol a passkey. */
   console: {
-    order: nothing,
+    order: z.strictObject({ person: personField.optional() }),
     result: z.strictObject({ event: z.literal('console'), party, link: z.string() }),
   },
   /** Programs that may use the daemon over the network. */

@@ -135,6 +135,13 @@ const SECTIONS = {
       },
     ),
   ),
+  next: fc.option(
+    fc.record({
+      rpId: one('a.org', 'b.org'),
+      consoles: fc.record({ alice: one('https://a.org', 'https://b.org') }),
+    }),
+    { nil: undefined },
+  ),
   wallets: several(withAny({ descriptor: one('wsh(a)', 'wsh(b)') }, { name: title })),
   rules: several(
     withAny({ name: title }, ruleFields).map((rule) => ({ operation: 'sign', approvals: 3, ...rule })),
@@ -172,6 +179,7 @@ function unchecked(sections: object): {
     policy: {
       ...file,
       ...maps,
+      next: file.next && { ...file.next, consoles: map(file.next.consoles) },
       text,
       hash: '',
       lists: textsIn(file.lists),

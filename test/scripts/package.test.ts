@@ -107,12 +107,14 @@ if (TORTURE)
     const installed = '/usr/local/lib/node_modules/ecdsa-mpc';
     const script = `
     cd ${folder}
-    echo 127.0.0.1 mpc-a.example.org >>/etc/hosts
+    echo 127.0.0.1 alice.mpc.example.org >>/etc/hosts
     ${documented('sudo npm').replace('-iu ecdsa-mpc\n', '')}
-    ${asUser(documented('ecdsa-mpc init'))}
+    ${asUser('openssl req -x509 -newkey rsa:2048 -nodes -keyout web.key -out web.pem -subj /CN=alice -addext subjectAltName=DNS:alice.mpc.example.org')}
+    ${asUser(documented('ecdsa-mpc backup keygen'))}
+    ${asUser(`${documented('ecdsa-mpc init').trimEnd()} --console-listen 127.0.0.1:9443`)}
     ${asUser('ecdsa-mpc certs')}
     export SYSTEMD_OFFLINE=1
-    ${documented('sudo bash').replace('bob', 'alice')}
+    ${documented('sudo bash')}
     [ ! -e /var/lib/ecdsa-mpc/passphrase ]
     systemd-analyze verify /etc/systemd/system/multi-user.target.wants/ecdsa-mpc@alice.service
 

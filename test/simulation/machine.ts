@@ -289,7 +289,7 @@ export class Machine {
     const { daemon, context } = assemble({
       ...{ self, store, audit, journal, recorder, clock },
       folder: this.#folder(isAlive),
-      console: deployment?.console,
+      console: () => deployment?.console,
       settings: deployment?.settings ?? {
         presignatures,
         requestTimeoutMillis: REQUEST_MILLIS,

@@ -3,6 +3,7 @@
 import { checkChosen, passkeysOf } from '../../approvals/adoption.js';
 import { changesOf, newWarnings, readingOfChange } from '../../approvals/changes.js';
 import * as edits from '../../approvals/edits.js';
+import { cancelMove, finishMove, startMove } from '../../approvals/move.js';
 import { parseAcceptedPolicy } from '../../approvals/parse.js';
 import { APPROVALS_FILE } from '../../approvals/policy.js';
 import { loadCluster, partiesOf } from '../../config/cluster.js';
@@ -20,6 +21,7 @@ import { requireSelf } from '../party-command.js';
 import { printJson, printLine } from '../ui.js';
 import { propose } from './approvals-change.js';
 import { inStateFolder, type Known, knownAtDaemon, newDraft, usualDraft } from './approvals-drafts.js';
+import { reportedConsoles } from './approvals-settings.js';
 
 export interface EditOptions extends SharedOptions {
   /** A draft to change in the place of the policy in force. */
@@ -98,7 +100,7 @@ export const addPerson = (name: string, options: PersonOptions, context: Command
     return edits.addPerson(text, { name, passkeys, groups, asks }, 'draft');
   });
 
-function notEnrolled(name: string, { hash, enrolments }: Known, isKnown: boolean): MpcError {
+function notEnrolled(name: string, { hash, enrolments, nextEnrolments }: Known, isKnown: boolean): MpcError {
   const usage = (message: string, hint: string): MpcError => new MpcError('USAGE', message, { hint });
   if (hash === undefined)
     return usage(
@@ -111,11 +113,16 @@ function notEnrolled(name: string, { hash, enrolments }: Known, isKnown: boolean
       `${name} has used the new passkey only at the console of ${begun.offeredAt}`,
       `let ${name} confirm the passkey at the console of another party`,
     );
+  if (nextEnrolments?.some(({ person }) => person === name))
+    return usage(
+      `the new passkey of ${name} works only after the consoles have moved`,
+      'run `ecdsa-mpc approvals move-consoles --finish` first',
+    );
   return usage(
     isKnown
       ? `${name} is in the approval policy already, and has no new passkey`
       : `${show(name)} has not enrolled`,
-    'have the approver create a passkey at one console, and confirm it at another; `ecdsa-mpc console` prints a sign-in link',
+    'have the approver create a passkey at one console, and confirm it at another; `ecdsa-mpc console --invite NAME` prints an invitation',
   );
 }
 
@@ -138,4 +145,27 @@ export const addParty = (
         hint: 'name the address that browsers show, for example --console http://localhost:9004',
       },
     );
+  });
+
+export const moveConsoles = (
+  addresses: readonly string[],
+  options: PersonOptions & { readonly finish?: boolean; readonly cancel?: boolean },
+  context: CommandContext,
+): Promise<void> =>
+  change(options, context, async (text, known) => {
+    const { finish, cancel, passkey: chosen = [] } = options;
+    const urls = new Map(addresses.map((each) => each.split('=', 2) as [string, string]));
+    const isValid = [...urls.values()].filter(Boolean).length === addresses.length;
+    if (!isValid || [finish, cancel, urls.size].filter(Boolean).length !== 1)
+      throw new MpcError('USAGE', 'give one PARTY=URL for each console, or --finish, or --cancel', {
+        hint: 'write for example alice=https://alice.mpc.example.org:9443',
+      });
+    if (!known?.people.length)
+      throw new MpcError('USAGE', 'there are no approvers yet, so no move is needed', {
+        hint: 'run `ecdsa-mpc console setup URL` at each party, restart, and run `ecdsa-mpc approvals setup`',
+      });
+    if (!finish) return cancel ? cancelMove(text, undefined, 'draft') : startMove(text, urls, 'draft');
+    const passkeys = known.people.flatMap(({ name }) => passkeysOf(name, known.nextEnrolments ?? [], chosen));
+    checkChosen(chosen, passkeys);
+    return finishMove(text, { passkeys, served: await reportedConsoles(options, context) }, 'draft');
   });

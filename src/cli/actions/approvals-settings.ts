@@ -1,10 +1,11 @@
-/** The two settings that `approvals setup` changes, so that nobody needs an editor. The rest of the file stays as it is. */
+/** The settings that `approvals setup` checks and changes. */
 
 import { setAt } from '../../approvals/json-edits.js';
-import { partiesOf } from '../../config/cluster.js';
-import { SETTINGS_FILE, usualConsole } from '../../config/settings.js';
-import { asMpcError, MpcError } from '../../core/errors.js';
-import { displayPath } from '../../storage/files/files.js';
+import { checkConsole, consoleAt, consoleMismatch } from '../../approvals/own-console.js';
+import type { ApprovalPolicy } from '../../approvals/policy.js';
+import { loadCluster, partiesOf } from '../../config/cluster.js';
+import { SETTINGS_FILE } from '../../config/settings.js';
+import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { askDaemon } from '../daemon.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { requireSelf } from '../party-command.js';
@@ -12,26 +13,50 @@ import { readFiles } from '../party-files.js';
 import { editSettings } from '../settings-file.js';
 import { inStateFolder } from './approvals-drafts.js';
 
-/** Sets one field of the settings. Returns the name of the file, for people. */
-function writeSetting(options: SharedOptions, field: string, value: unknown): string {
-  const { path } = readFiles(options, requireSelf(options)).settings;
-  const file = path ?? inStateFolder(options, SETTINGS_FILE);
-  editSettings(file, (text) => setAt(text, [field], value));
-  return displayPath(file);
+/** The console address that each connected party reports, or `undefined` if it has none that works. */
+export async function reportedConsoles(
+  options: SharedOptions,
+  context: CommandContext,
+): Promise<ReadonlyMap<PartyName, string | undefined>> {
+  const { party, links } = await askDaemon('status', {}, options, context);
+  const consoles = new Map<PartyName, string | undefined>();
+  // A peer reports its version and its console in one message.
+  for (const peer of partiesOf(loadCluster(options.config)))
+    if (peer === party || links.some((link) => link.peer === peer && link.version !== undefined))
+      consoles.set(peer, (await askDaemon('offered-approvals', { peer }, options, context)).console);
+  return consoles;
 }
 
-/** Throws `USAGE` unless the daemon serves a console. A daemon opens its endpoints only when it starts. */
-export async function requireConsole(options: SharedOptions, context: CommandContext): Promise<void> {
+/** Throws unless passkeys can work at this party's console, and under `policy` if there is one with approvers. */
+export async function requireConsole(
+  options: SharedOptions,
+  context: CommandContext,
+  policy?: ApprovalPolicy,
+): Promise<void> {
   const self = requireSelf(options);
-  if ((await askDaemon('offered-approvals', { peer: self }, options, context)).console !== undefined) return;
-  const { cluster, settings } = readFiles(options, self);
-  const { address } = usualConsole(partiesOf(cluster), self);
-  const file = settings.console
-    ? 'the settings'
-    : writeSetting(options, 'console', { address, signIn: true });
-  throw new MpcError('USAGE', `the daemon of ${self} serves no console where approvers could enrol`, {
-    hint: `a console is in ${file} now: restart the daemon, and run this command again`,
-  });
+  if (policy?.consoles.has(self) === false) return;
+  const { settings } = readFiles(options, self);
+  const served = (await askDaemon('offered-approvals', { peer: self }, options, context)).console;
+  // The daemon may read a settings file that this command was not given.
+  if (!settings.console && served !== undefined && served === (policy?.consoles.get(self) ?? served)) return;
+  const mismatch = consoleMismatch(settings, self, policy);
+  if (mismatch !== undefined) throw mismatch;
+  const own = consoleAt(settings, self, policy) ?? settings.console;
+  if (own !== undefined) checkConsole(self, own);
+  if (
+    own === undefined ||
+    served === undefined ||
+    ![own.origin, policy?.next?.consoles.get(self)].includes(served)
+  )
+    throw new MpcError(
+      'USAGE',
+      `the daemon of ${self} serves no console${own ? ` at ${own.origin} yet` : ''}`,
+      {
+        hint: `${own ? '' : 'run `ecdsa-mpc console setup URL`, '}restart the daemon, and run this command again`,
+      },
+    );
+  if (policy && !own.signIn && policy.rpId !== 'localhost')
+    process.stderr.write(`warning: approvers cannot sign in at ${own.origin}: set console.signIn to true\n`);
 }
 
 /** Has the daemon decide by its approval policy, now and after a restart. Throws `CONFIG` when that fails. */
@@ -42,7 +67,8 @@ export async function letPolicyDecide(options: SharedOptions, context: CommandCo
   if (await decides()) return;
   let why = 'the daemon reads another settings file';
   try {
-    writeSetting(options, 'approval', 'policy');
+    const file = readFiles(options, self).settings.path ?? inStateFolder(options, SETTINGS_FILE);
+    editSettings(file, (text) => setAt(text, ['approval'], 'policy'));
     await askDaemon('reload', {}, options, context);
     if (await decides()) return;
   } catch (error) {

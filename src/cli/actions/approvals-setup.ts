@@ -1,13 +1,14 @@
 /**
  * `ecdsa-mpc approvals setup`: brings a cluster from no approval policy to one with people, by one command at each party.
  *
- * 1. Each party installs a policy that allows nothing, under which people can enrol.
+ * 1. Each party checks the addresses of all consoles, and installs a policy that allows nothing, under which people can enrol.
  * 2. The party whose operator names the people waits for their passkeys, writes the policy, and offers it to the others.
  * 3. Each operator reads the policy, compares its hash with the other operators, and installs it at the own party.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { checkChosen, fingerprintsIn, type Offer, passkeysOf, sortOffers } from '../../approvals/adoption.js';
+import { passkeyDomain, unusableConsole } from '../../approvals/console-addresses.js';
 import { enrolmentDraft } from '../../approvals/draft.js';
 import { addPerson } from '../../approvals/edits.js';
 import { personName } from '../../approvals/fields.js';
@@ -31,7 +32,7 @@ import { requireSelf } from '../party-command.js';
 import { printJson } from '../ui.js';
 import { soundFile } from './approvals-check.js';
 import { type Known, newDraft, usualDraft } from './approvals-drafts.js';
-import { letPolicyDecide, requireConsole } from './approvals-settings.js';
+import { letPolicyDecide, reportedConsoles, requireConsole } from './approvals-settings.js';
 
 export interface SetupOptions extends SharedOptions {
   readonly file?: string;
@@ -54,6 +55,8 @@ class Setup {
   readonly #self: PartyName;
   readonly #began = performance.now();
   readonly #told = new Set<string>();
+  /** Whether the policy in force has the consoles' addresses, and passkeys can work there. */
+  #isSettled = false;
 
   constructor(
     private readonly names: readonly string[],
@@ -81,7 +84,12 @@ class Setup {
       throw new MpcError('USAGE', `${this.#self} already has an approval policy with approvers`, {
         hint: 'change it by approval: ecdsa-mpc approvals add-person NAME, or ecdsa-mpc approvals propose FILE',
       });
-    const { approval } = await this.#ask('status', {});
+    await requireConsole(this.options, this.context, policy);
+    const { approval, approvalPolicy } = await this.#ask('status', {});
+    for (const party of approvalPolicy.consolesElsewhere)
+      this.#tell(
+        `warning: nobody can approve at ${party}: the approval policy does not name the address of its console`,
+      );
     if (approval !== 'policy' || this.options.hash !== undefined) await this.#agree(policy);
     return policy;
   }
@@ -92,11 +100,17 @@ class Setup {
     const file = options.file ?? (exists(usual) ? usual : undefined);
     const draft = file === undefined ? undefined : soundFile(file);
     const isAuthor = names.length > 0 || options.file !== undefined || (draft?.people.size ?? 0) > 0;
-    if (isAuthor) this.#checkNames(draft ?? parseAcceptedPolicy(newDraft(options, known), APPROVALS_FILE));
+    // The addresses are checked later, with better errors.
+    if (isAuthor)
+      this.#checkNames(
+        draft ?? parseAcceptedPolicy(newDraft(options, { ...known, consoles: {} }), APPROVALS_FILE),
+      );
     if (file !== undefined)
       this.#tell(`${isAuthor ? 'taking' : 'not taking'} the draft ${displayPath(file)}`);
-    if (known.hash === undefined) await requireConsole(options, this.context);
+    if (known.hash === undefined || this.#self in known.consoles) await requireConsole(options, this.context);
     const policy = isAuthor ? await this.#write(draft) : await this.#awaitOffer();
+    passkeyDomain(policy.consoles);
+    await requireConsole(options, this.context, policy);
     try {
       if (isAuthor) await this.#ask('offer-approvals', { text: policy.text });
       const { hash, rules } = await this.#withoutPeople();
@@ -144,11 +158,11 @@ class Setup {
     const { passkey: chosen = [], group: groups } = options;
     const names = this.names.filter((name) => !draft?.people.has(name));
     const known = await this.#until(async (now) => {
-      if (now.hash === undefined) return undefined;
+      if (!this.#isSettled) return undefined;
       const missing = names.filter((name) => passkeysOf(name, now.enrolments, chosen).length === 0);
       for (const name of missing)
         if (!now.enrolments.some(({ person }) => person === name))
-          await this.#tellLink(`${name} makes a passkey here`);
+          await this.#invite(name, `${name} makes a passkey here`);
       if (missing.length === 0) return now;
       return this.#tellOnce(`waiting for ${missing.join(', ')}`);
     });
@@ -207,10 +221,15 @@ class Setup {
     const { signal } = this.context;
     for (;;) {
       const known = await this.#withoutPeople();
-      if (known.hash === undefined && (await this.#openEnrolment(known))) continue;
+      if (!this.#isSettled && (await this.#settleAddresses(known))) continue;
       for (const { person, offeredAt, confirmedAt } of known.enrolments)
-        if (offeredAt !== this.#self && confirmedAt.length === 0)
-          await this.#tellLink(`${person} has made a passkey at ${offeredAt}, and can confirm it here`);
+        if (
+          this.#isSettled &&
+          this.#self in known.consoles &&
+          offeredAt !== this.#self &&
+          confirmedAt.length === 0
+        )
+          await this.#invite(person, `${person} has made a passkey at ${offeredAt}, and can confirm it here`);
       const found = await look(known);
       if (found !== undefined) return found;
       for (const { peer, hash } of known.peers)
@@ -223,21 +242,48 @@ class Setup {
     }
   }
 
-  /** Installs the policy under which people enrol, unless a peer is further, or has not named its console. */
-  async #openEnrolment({ consoles, peers }: Known): Promise<boolean> {
-    const missing = partiesOf(loadCluster(this.options.config)).filter(
-      (party) => consoles[party] === undefined,
+  /**
+   * Checks the addresses that the parties report, and installs the policy under which approvers enrol there, unless a peer is
+   * further. Returns whether it has installed one. Throws `CONFIG` if passkeys cannot work.
+   */
+  async #settleAddresses({ hash, rpId, consoles: named, rules, peers }: Known): Promise<boolean> {
+    const reported = await reportedConsoles(this.options, this.context);
+    const others = peers.flatMap((peer) =>
+      peer.hash === undefined || peer.hash === hash ? [] : [peer.hash],
     );
-    if (missing.length > 0) {
-      this.#tellOnce(`waiting for ${missing.join(', ')}: not connected, or without a console`);
+    const consoles = new Map<PartyName, string>();
+    const parties = hash === undefined ? partiesOf(loadCluster(this.options.config)) : Object.keys(named);
+    for (const party of parties) {
+      const origin = reported.has(party) ? reported.get(party) : named[party];
+      if (origin !== undefined) consoles.set(party, origin);
+      else if (reported.has(party) && others.length === 0)
+        throw unusableConsole(
+          `${party} serves no console, or its certificate is not valid for its address`,
+          `run this command at ${party} for details`,
+        );
+      else this.#tellOnce(`waiting for ${party}: not connected, or without a console`);
+    }
+    if (consoles.size < parties.length) return false;
+    passkeyDomain(consoles);
+    const moved = parties.find((party) => consoles.get(party) !== named[party]);
+    if (hash !== undefined && moved === undefined) {
+      for (const [party, origin] of consoles) this.#tellFolded(`console of ${party}: ${origin}`);
+      this.#tellFolded(`passkeys will be bound to ${rpId}`);
+      if (rpId === 'localhost')
+        this.#tell(
+          'note: phones cannot reach localhost. For phones, stop here and run `ecdsa-mpc console setup URL` at each party',
+        );
+      this.#isSettled = true;
       return false;
     }
-    const { text, hash } = readApprovalPolicy(
-      enrolmentDraft(new Map(Object.entries(consoles))),
-      'the consoles',
-    );
-    if (peers.some((peer) => (peer.hash ?? hash) !== hash)) return false;
-    await this.#ask('install-approvals', { text });
+    if (rules.length > 0)
+      throw unusableConsole(
+        `the console of ${moved} is not at ${named[moved!]}, as the installed approval policy says`,
+        'correct `rpId` and `consoles` in a copy of it, and run `ecdsa-mpc approvals install FILE` at each party',
+      );
+    const policy = readApprovalPolicy(enrolmentDraft(consoles), 'the consoles');
+    if (others.some((other) => other !== policy.hash)) return false;
+    await this.#ask('install-approvals', { text: policy.text });
     return true;
   }
 
@@ -287,10 +333,10 @@ class Setup {
     this.#told.add(line);
   }
 
-  async #tellLink(words: string): Promise<void> {
+  async #invite(person: string, words: string): Promise<void> {
     if (this.#told.has(words)) return;
     this.#told.add(words);
-    this.#tell(`${words}: ${(await this.#ask('console', {})).link}`);
+    this.#tell(`${words}: ${(await this.#ask('console', { person })).link}`);
   }
 }
 
@@ -298,6 +344,7 @@ class Setup {
 function* listsOf({
   people,
   consoles,
+  next,
   lists,
   names,
   tokens,
@@ -308,6 +355,7 @@ function* listsOf({
   for (const [person, { asks }] of people)
     if (asks.length > 0) yield `${person} cannot approve the requests of ${asks.join(', ')}`;
   for (const [party, origin] of consoles) yield `console of ${party}: ${origin}`;
+  for (const [party, origin] of next?.consoles ?? []) yield `next console of ${party}: ${origin}`;
   for (const [list, items] of lists)
     for (const item of items)
       yield `in @${list}: ${visible(item)} ${names.get(plainAddress(item) ?? '') ?? ''}`.trimEnd();

@@ -17,7 +17,7 @@ import { isPartyName, leaves, type Policy } from '../../crypto/access/policy.js'
 import { displayPath, exists, PUBLIC, SECRET, writeNewFile } from '../../storage/files/files.js';
 import { checkPrivateFolder } from '../../storage/files/private.js';
 import { isStateFolder } from '../../storage/keystore/keystore.js';
-import type { CommandContext, SharedOptions } from '../options.js';
+import type { CommandContext } from '../options.js';
 import { requireSelf } from '../party-command.js';
 import { stateFolder } from '../party-files.js';
 import { withStore } from '../store.js';
@@ -29,9 +29,11 @@ import {
   warnOfSameFileSystem,
   writeBackupSettings,
 } from './backup-settings.js';
+import { type ConsoleOptions, planConsole, writeConsole } from './console-settings.js';
 import { askForWebhook, saveWebhook } from './notifications.js';
 
-interface InitOptions extends SharedOptions {
+interface InitOptions extends ConsoleOptions {
+  readonly console?: string;
   readonly parties?: string;
   readonly threshold?: string;
   readonly webhookFile?: string;
@@ -67,6 +69,8 @@ export async function init(options: InitOptions, context: CommandContext): Promi
     options.backupTo === undefined ? undefined : await planBackups(options.backupTo, options, cluster, self);
   using webhook =
     options.webhookFile === undefined ? undefined : await askForWebhook(options.webhookFile, context.signal);
+  const consoleFlag = options.console ?? options.consoleCert ?? options.consoleKey ?? options.consoleListen;
+  const webConsole = consoleFlag === undefined ? undefined : planConsole(options.console, options, cluster);
   const beforeOpen = async (): Promise<void> => {
     if (text !== undefined) {
       writeNewFile(cluster.path, text, PUBLIC);
@@ -78,6 +82,7 @@ export async function init(options: InitOptions, context: CommandContext): Promi
   files.push(folder);
   // The daemon reads the file of --settings, and none in the state folder.
   if (options.settings === undefined) makeSettings(folder, cluster, self, made);
+  if (webConsole !== undefined) writeConsole(options, webConsole);
   if (backups !== undefined) {
     writeBackupSettings(backups, made);
     tell(`every share will be backed up to the recovery key SHA-256 ${backups.recipient}`);

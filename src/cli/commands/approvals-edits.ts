@@ -230,5 +230,27 @@ function partyCommands(context: CommandContext): Command[] {
   return [add, remove];
 }
 
+function moveCommands(context: CommandContext): Command[] {
+  const move = editing(
+    'move-consoles',
+    'move the consoles to new addresses, such as from localhost to a domain',
+    'Move the consoles in two approved changes. First name the new addresses. Each operator then runs `console setup`, and each ' +
+      'approver enrols there with `console --invite`. The present addresses and passkeys work until --finish replaces them.',
+  )
+    .argument('[addresses...]', 'the new address of each console, as PARTY=URL')
+    .option(
+      '--finish',
+      'switch to the new addresses and passkeys; refused while an approver or a party is not ready',
+    )
+    .option('--cancel', 'give up the move')
+    .addOption(passkeyOption())
+    .action(async (addresses: string[], _own, self: Command) =>
+      (await actions()).moveConsoles(addresses.flatMap(wordsIn), self.optsWithGlobals(), context),
+    );
+  return [move];
+}
+
 export const editCommands = (context: CommandContext): Command[] =>
-  [peopleCommands, payeeCommands, tokenCommands, partyCommands].flatMap((commands) => commands(context));
+  [peopleCommands, payeeCommands, tokenCommands, partyCommands, moveCommands].flatMap((commands) =>
+    commands(context),
+  );

@@ -4,6 +4,35 @@ import { Command } from 'commander';
 import { addExamples } from '../help.js';
 import type { CommandContext } from '../options.js';
 
+function setupCommand(): Command {
+  const command = new Command('setup')
+    .summary('set the address of this party’s console')
+    .description(
+      'Check that passkeys can work at this address, and write it into the settings. Restart the daemon afterwards. If the ' +
+        'approval policy names the present address, the daemon serves both, so that nobody is locked out.',
+    )
+    .argument('[url]', 'the address that approvers open (default: localhost)')
+    .action(async (url: string | undefined, _options, self: Command) =>
+      (await import('../actions/console-settings.js')).setup(url, self.optsWithGlobals()),
+    );
+  return addExamples(
+    withConsoleOptions(command),
+    '  $ ecdsa-mpc console setup https://alice.mpc.example.org:9443 --console-cert web.pem --console-key web.key',
+  );
+}
+
+export const withConsoleOptions = (command: Command): Command =>
+  command
+    .option(
+      '--console-cert <file>',
+      'the console’s PEM certificate chain, which browsers must trust; omit it behind a proxy',
+    )
+    .option('--console-key <file>', 'the private key of that certificate, mode 0600')
+    .option(
+      '--console-listen <address>',
+      'HOST:PORT to listen on (default: with a certificate, 0.0.0.0 and the port of the URL; otherwise loopback)',
+    );
+
 export function consoleCommand(context: CommandContext): Command {
   const command = new Command('console')
     .summary('print a sign-in link for this party’s web console')
@@ -12,6 +41,11 @@ export function consoleCommand(context: CommandContext): Command {
         "has it can see the daemon's status and requests, but approving or rejecting requires a passkey. The " +
         '`console` setting defines the address.',
     )
+    .option(
+      '--invite <name>',
+      'print an invitation instead, with which this approver enrols one passkey within 24 hours',
+    )
+    .addCommand(setupCommand())
     .action(async (_options, self: Command) =>
       (await import('../actions/console.js')).link(self.optsWithGlobals(), context),
     );

@@ -3,6 +3,7 @@
 import { Command } from 'commander';
 import { addExamples } from '../help.js';
 import type { CommandContext } from '../options.js';
+import { withConsoleOptions } from './console.js';
 
 export function initCommand(context: CommandContext): Command {
   const command = new Command('init')
@@ -31,11 +32,15 @@ export function initCommand(context: CommandContext): Command {
       '--webhook-file <file>',
       'post notifications to the Slack or Mattermost webhook whose URL is in this file; - asks for it',
     )
+    .option(
+      '--console <url>',
+      'the address at which approvers open the console (default: localhost, which phones cannot reach)',
+    )
     .action(async (_options, self: Command) =>
       (await import('../actions/init.js')).init(self.optsWithGlobals(), context),
     );
   return addExamples(
-    command,
+    withConsoleOptions(command),
     `  $ ecdsa-mpc init --self alice --parties alice=mpc-a.example.org:8001,bob=mpc-b.example.org:8001
   new passphrase for the stored keys:
   the same again:

@@ -4,6 +4,7 @@
  */
 
 import type { FirstUse } from '../../approvals/people.js';
+import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex, toHex } from '../../core/bytes.js';
 import { UndecodableError } from '../../core/codec.js';
@@ -37,7 +38,8 @@ export interface ExchangeOptions {
   >;
   /** What this daemon tells of itself. */
   readonly version: string;
-  readonly console?: string | undefined;
+  /** The origin of this party's console under a policy. */
+  readonly console?: ((policy: ApprovalPolicy | undefined) => string | undefined) | undefined;
   readonly logger: TransportLogger;
   /** Called when `isBehind(peer)` has become false while this party's policy has stayed the same. */
   readonly caughtUp: (peer: PartyName) => void;
@@ -73,7 +75,9 @@ export class ApprovalExchange {
   /** Origin of the console of `party`, as that party tells. */
   consoleOf(party: PartyName): string | undefined {
     const { context, console: own } = this.#options;
-    return party === context.self ? own : this.greetingOf(party)?.console;
+    return party === context.self
+      ? own?.(context.policyApprovals.file.policy)
+      : this.greetingOf(party)?.console;
   }
 
   /** Peers that have told of another approval policy than this party has, or of none. */
@@ -103,12 +107,12 @@ export class ApprovalExchange {
 
   /** Parties whose consoles have another address than the approval policy says: no approval that is given there counts. */
   consolesElsewhere(): readonly PartyName[] {
-    const { context, console: own } = this.#options;
-    const { policy } = context.policyApprovals.file;
-    const told = Array.from(this.#greetings, ([peer, greeting]) => [peer, greeting.console] as const);
-    return [[context.self, own] as const, ...told]
-      .filter(([party, origin]) => policy && origin !== undefined && policy.consoles.get(party) !== origin)
-      .map(([party]) => party);
+    const { self, policyApprovals } = this.#options.context;
+    const { policy } = policyApprovals.file;
+    return [self, ...this.#greetings.keys()].filter((party) => {
+      const origin = this.consoleOf(party);
+      return policy && origin && ![policy, policy.next].some((site) => site?.consoles.get(party) === origin);
+    });
   }
 
   linkUp(peer: PartyName): void {
@@ -141,8 +145,8 @@ export class ApprovalExchange {
     this.#greetings.set(peer, { version, policy, console: told.console ?? undefined });
     if (wasBehind && !this.isBehind(peer)) this.#options.caughtUp(peer);
     await this.#inTurn(peer, () => {
-      // Without a file the peer could not check enrolments.
-      if (isNews && before !== undefined && before.policy === undefined) this.#tellEnrolments(peer);
+      // A peer can check an enrolment only under the policy that it names.
+      if (isNews && before !== undefined) this.#tellEnrolments(peer, policy);
       this.offers.send(peer);
       if (policy !== policyApprovals.file.policy?.hash) this.#bringTogether(peer, policy, isNews);
     });
@@ -167,18 +171,19 @@ export class ApprovalExchange {
 
   /** Tells `peer` of this daemon. */
   #greet(peer: PartyName): void {
-    const { context, version, console: origin } = this.#options;
+    const { context, version } = this.#options;
     const { file } = context.policyApprovals;
     context.post(peer, 'greeting', {
       version,
       policy: file.policy === undefined ? null : fromHex(file.policy.hash)!,
-      console: origin ?? null,
+      console: this.consoleOf(context.self) ?? null,
     });
   }
 
-  #tellEnrolments(peer: PartyName): void {
+  #tellEnrolments(peer: PartyName, policy?: string): void {
     const { post, policyApprovals } = this.#options.context;
-    for (const use of policyApprovals.people.usesHere) post(peer, 'enrolment', use);
+    for (const use of policyApprovals.people.usesHere)
+      if (policy === undefined || use.proof.policy === policy) post(peer, 'enrolment', use);
   }
 
   #peersUp(): readonly PartyName[] {

@@ -71,7 +71,7 @@ export const freezableKeys = (context: DaemonContext): { keys: (FreezeChallenge 
     .map((key) => ({ name: nameOf(key), ...freezeChallengeFor(context, { key: toHex(key.keyId) }) })),
 });
 
-function policyOf({ file: { policy } }: DaemonContext['policyApprovals']): ApprovalPolicy {
+export function policyOf({ file: { policy } }: DaemonContext['policyApprovals']): ApprovalPolicy {
   if (policy !== undefined) return policy;
   throw new MpcError('USAGE', 'there is no approval policy yet', {
     hint: 'begin with: ecdsa-mpc approvals setup',

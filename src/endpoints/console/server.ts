@@ -25,6 +25,7 @@ import { HttpServer, type TlsIdentity } from '../http/http-server.js';
 import { challengeFor, freezableKeys, freezeChallengeFor } from './challenge.js';
 import { DOCUMENT, ICON } from './document.js';
 import { shownJson } from './escapes.js';
+import { followInvitation } from './invitations.js';
 import { News } from './news.js';
 import { SECTIONS } from './sections/all.js';
 import { Download } from './sections/section.js';
@@ -48,6 +49,8 @@ const querySchema = z.strictObject({
 const DECISIONS = ['give-approval', 'give-freeze', 'enrol'] as const;
 
 export interface ConsoleOptions {
+  /** The field of the settings that has the address. */
+  readonly setting: string;
   readonly address: ConsoleAddress;
   readonly identity?: TlsIdentity | undefined;
   readonly sessions: Sessions;
@@ -59,7 +62,7 @@ export interface ConsoleOptions {
 /** Throws `PORT` when the address cannot be listened on. */
 export function serveConsole(options: ConsoleOptions): Promise<HttpServer> {
   const strangers = new Strangers({ most: MAX_STRANGERS, millis: STRANGER_MILLIS });
-  return HttpServer.listen({ ...options, app: appOf(options, strangers), setting: 'console', strangers });
+  return HttpServer.listen({ ...options, app: appOf(options, strangers), strangers });
 }
 
 type Call = Context<{ Bindings: HttpBindings }>;
@@ -129,7 +132,13 @@ function appOf(options: ConsoleOptions, strangers: Strangers) {
     const { link } = await orderIn(call);
     return answer(call, { session: sessions.open(String(link)) });
   });
-  app.get('/sign-in', (call) => answer(call, { signIn: signIn !== undefined }));
+  app.post('/invitation', limit(MAX_BODY_BYTES), async (call) =>
+    answer(call, followInvitation(service, sessions, await orderIn(call))),
+  );
+  app.get('/sign-in', (call) => {
+    const named = service.context.policyApprovals.file.policy?.consoles.get(service.context.self);
+    return answer(call, { signIn: signIn !== undefined, elsewhere: named === origin ? undefined : named });
+  });
   const signingIn = (): SignIn => {
     if (signIn !== undefined) return signIn;
     throw new MpcError('FORBIDDEN', 'this console lets nobody sign in with a passkey', {

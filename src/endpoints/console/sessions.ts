@@ -11,6 +11,7 @@ import type { Clock } from '../../core/clock.js';
 import { MpcError } from '../../core/errors.js';
 
 const LINK_MILLIS = 10 * 60_000;
+const INVITATION_MILLIS = 24 * 60 * 60_000;
 const SESSION_MILLIS = 12 * 60 * 60_000;
 /** The most links, and the most sessions that links have opened. */
 const MAX_LINKS = 256;
@@ -26,6 +27,13 @@ export interface Holder {
 /** A session that a link has opened has no holder. */
 export interface Session {
   readonly holder?: Holder;
+}
+
+/** Permission to enrol one passkey under one name. It opens no session. */
+export interface Invitation {
+  readonly person: string;
+  /** The fingerprint of the passkey that has used it up. */
+  used?: string;
 }
 
 /** Secrets that are valid for some time. Kept by their hashes, so that the time of a look-up tells nothing. */
@@ -67,10 +75,24 @@ export class Sessions {
   /** With the session that each link has opened. */
   readonly #links: Tokens<{ session?: string }>;
   readonly #sessions: Tokens<Session>;
+  readonly #invitations: Tokens<Invitation>;
 
   constructor(clock: Clock, random: Random) {
     this.#links = new Tokens(clock, random, LINK_MILLIS);
     this.#sessions = new Tokens(clock, random, SESSION_MILLIS);
+    this.#invitations = new Tokens(clock, random, INVITATION_MILLIS);
+  }
+
+  /** The secret of a new invitation. */
+  invite(person: string): string {
+    return this.#invitations.add({ person }, MAX_LINKS);
+  }
+
+  /** Throws `FORBIDDEN` for an unknown secret. */
+  invitation(secret: string): Invitation {
+    const found = this.#invitations.find(secret);
+    if (found !== undefined) return found;
+    throw new MpcError('FORBIDDEN', 'this invitation has expired', { hint: 'ask an operator for a new one' });
   }
 
   /** The secret of a new link. */

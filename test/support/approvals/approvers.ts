@@ -57,6 +57,15 @@ export class Approver {
     await this.page.getByRole('heading', { name: 'Requests' }).waitFor();
   }
 
+  /** Opens an invitation, and takes its step. Returns the fingerprint that the page shows. */
+  async accept(invitation: string, step: 'Create' | 'Confirm'): Promise<string> {
+    const { page, name } = this;
+    await page.goto(invitation);
+    await page.getByRole('heading', { name: `Welcome, ${name}` }).waitFor();
+    await page.getByRole('button', { name: `${step} passkey` }).click();
+    return (await page.locator('.address').textContent())!;
+  }
+
   /** Goes to a page of the console that is open. */
   async goTo(title: PageTitle): Promise<void> {
     await goTo(this.page, title);

@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs';
 import { after } from 'node:test';
 import { type Browser, type BrowserContext, chromium, type Page } from 'playwright-core';
+import { WEB_DOMAIN, WEB_KEY_HASH } from '../network/web-certificate.js';
 
 const CHROMIUM = ['/usr/bin/chromium', '/usr/bin/chromium-browser', '/usr/bin/google-chrome'].find(
   existsSync,
@@ -20,8 +21,14 @@ after(async () => (await browser)?.close());
 export async function newBrowser(width = 1280): Promise<BrowserContext> {
   browser ??= chromium.launch({
     executablePath: CHROMIUM!,
-    // Otherwise Chromium has the processor emulate a graphics card.
-    args: ['--disable-gpu', '--disable-software-rasterizer'],
+    args: [
+      `--host-resolver-rules=MAP *.${WEB_DOMAIN} 127.0.0.1`,
+      `--ignore-certificate-errors-spki-list=${WEB_KEY_HASH}`,
+      '--no-proxy-server',
+      // Otherwise Chromium has the processor emulate a graphics card.
+      '--disable-gpu',
+      '--disable-software-rasterizer',
+    ],
     // Chromium refuses to run as root with its sandbox.
     chromiumSandbox: process.getuid?.() !== 0,
   });

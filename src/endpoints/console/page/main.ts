@@ -5,6 +5,7 @@ import { notice } from './components.js';
 import { told, whatIsWrong } from './dialogue.js';
 import { element, type Part, update } from './elements.js';
 import { frame, SIGN_OUT, waitingOf } from './frame.js';
+import { showInvitation } from './invitation.js';
 import { announce, forgetRequests, news, tell } from './news.js';
 import type { Page, Visit } from './page.js';
 import { PAGES } from './pages.js';
@@ -114,9 +115,12 @@ root.addEventListener('submit', (event) => {
 
 const isLink = (hash: string): boolean => hash.length > 1 && !hash.startsWith('#/');
 
+const invitationIn = (hash: string): string | undefined => /^#\/invitation\/([\w-]+)/.exec(hash)?.[1];
+const invitation = invitationIn(location.hash);
+
 addEventListener('hashchange', () => {
   // A link that is opened where the console is already changes nothing but the fragment.
-  if (isLink(location.hash)) return location.reload();
+  if (isLink(location.hash) || invitation || invitationIn(location.hash)) return location.reload();
   place.left.abort();
   place = placeOf(location.hash);
   forgetRequests();
@@ -193,4 +197,4 @@ async function start(): Promise<never> {
   }
 }
 
-await start();
+await (invitation === undefined ? start() : showInvitation(root, invitation));

@@ -28,7 +28,7 @@ const textOf = (bytes: ArrayBuffer): string =>
     .replaceAll('=', '');
 
 /** Has a person sign with one of `passkeys`, whose names are given. */
-async function sign<C extends Pick<Challenge, 'challenge' | 'rpId'>>(
+export async function sign<C extends Pick<Challenge, 'challenge' | 'rpId'>>(
   { challenge, rpId, ...signed }: C,
   passkeys: ReadonlyMap<string, string>,
 ) {
@@ -143,9 +143,14 @@ async function askWho(people: People): Promise<People[number]> {
 /** Makes a passkey for a person, and offers it to all parties. */
 export async function enrol(person: string, { rpId, people }: ConsoleState['approvals']): Promise<void> {
   const own = people.find(({ name }) => name === person)?.passkeys ?? [];
+  await useFirst({ person, passkey: await createPasskey(person, rpId!, own) });
+}
+
+/** Has the device create a passkey, unless it holds one of `own`. */
+export async function createPasskey(person: string, rpId: string, own: readonly Passkey[]): Promise<Passkey> {
   const credential = (await navigator.credentials.create({
     publicKey: {
-      rp: { id: rpId!, name: 'ecdsa-mpc' },
+      rp: { id: rpId, name: 'ecdsa-mpc' },
       user: { id: crypto.getRandomValues(new Uint8Array(16)), name: person, displayName: person },
       // Who made it is of no interest: the first use is what counts.
       challenge: crypto.getRandomValues(new Uint8Array(32)),
@@ -155,12 +160,11 @@ export async function enrol(person: string, { rpId, people }: ConsoleState['appr
     },
   })) as PublicKeyCredential;
   const response = credential.response as AuthenticatorAttestationResponse;
-  const passkey = {
+  return {
     id: credential.id,
     algorithm: response.getPublicKeyAlgorithm() as Passkey['algorithm'],
     key: textOf(response.getPublicKey()!),
   };
-  await useFirst({ person, passkey });
 }
 
 /** Has a person use a new passkey at this console for the first time. It may have been made at that of another party. */

@@ -7,12 +7,16 @@ import { brand } from './frame.js';
 import { freezeAs, signInAs } from './passkeys.js';
 
 const COMMAND = 'ecdsa-mpc console';
+/** Where the browser remembers the approver's name. */
+export const LAST_NAME = 'name';
 
 /** Fills `root`, and returns once a person has signed in. `why` says what has ended the last session. */
 export async function askToSignIn(root: HTMLElement, why: string | undefined): Promise<void> {
-  const { signIn } = await ask<{ signIn: boolean }>('/sign-in').catch(() => ({ signIn: false }));
+  const { signIn, elsewhere } =
+    (await ask<{ signIn: boolean; elsewhere?: string }>('/sign-in').catch(() => {})) ?? {};
   const title = signIn ? 'Sign in' : 'Signed out';
   const name = element('input', {
+    value: localStorage.getItem(LAST_NAME) ?? '',
     required: '',
     maxlength: '100',
     autocomplete: 'username',
@@ -37,11 +41,7 @@ export async function askToSignIn(root: HTMLElement, why: string | undefined): P
     element('div', { class: 'buttons' }, submit, freeze),
   );
   const link = signIn
-    ? [
-        'No passkey yet? Ask an operator for a link. The command ',
-        element('code', {}, COMMAND),
-        ' prints one.',
-      ]
+    ? 'No passkey yet? Ask an operator for an invitation.'
     : ['Run ', element('code', {}, COMMAND), ' on the daemon’s machine, and open the link that it prints.'];
   document.title = `${title} – ecdsa-mpc`;
   root.replaceChildren(
@@ -54,6 +54,13 @@ export async function askToSignIn(root: HTMLElement, why: string | undefined): P
         { class: 'card' },
         element('h1', {}, title),
         why === undefined ? undefined : notice('caution', why),
+        elsewhere &&
+          notice(
+            'caution',
+            'Approvals count only at ',
+            element('a', { href: `${elsewhere}/${location.hash}` }, elsewhere),
+            '.',
+          ),
         signIn ? form : undefined,
         element('p', { class: signIn ? 'quiet small' : undefined }, link),
       ),
@@ -66,6 +73,7 @@ export async function askToSignIn(root: HTMLElement, why: string | undefined): P
       fault.textContent = '';
       try {
         await signInAs(name.value);
+        localStorage.setItem(LAST_NAME, name.value);
         resolve();
       } catch (error) {
         fault.textContent =

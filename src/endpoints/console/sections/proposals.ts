@@ -109,7 +109,7 @@ export function proposerOf({ service, person }: Pick<Asked, 'service' | 'person'
 }
 
 function edited(
-  { text }: ApprovalPolicy,
+  { text, rpId }: ApprovalPolicy,
   edit: PolicyEdit,
   context: DaemonContext,
   remarks: string[],
@@ -117,7 +117,7 @@ function edited(
   switch (edit.edit) {
     case 'add-person': {
       const found = context.policyApprovals.people
-        .enrolments()
+        .enrolments(rpId)
         .find((each) => each.fingerprint === edit.fingerprint);
       if (found === undefined)
         throw new MpcError('USAGE', `${context.self} knows no new passkey with that fingerprint`, {

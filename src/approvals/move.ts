@@ -1,0 +1,73 @@
+/**
+ * Moves the consoles to other addresses in two policy changes. The first names the addresses in `next`, where approvers can then
+ * enrol passkeys and do nothing else. The second replaces all addresses and passkeys at once. So approvals count at exactly one
+ * address of each party at any time, and today's passkeys approve both changes.
+ */
+import type { PartyName } from '../core/errors.js';
+import { isOriginOf } from './checks.js';
+import { consoleOrigin, passkeyDomain } from './console-addresses.js';
+import type { NewPasskey } from './draft.js';
+import { checkParty, type Edit, edit, refusal } from './edits.js';
+import { removeAt, setAt } from './json-edits.js';
+import type { ApprovalPolicy, Site } from './policy.js';
+
+const START = 'ecdsa-mpc approvals move-consoles PARTY=URL…';
+
+/** A party that is not named keeps its address. */
+export const startMove: Edit<ReadonlyMap<PartyName, string>> = edit((policy, urls) => {
+  const consoles = new Map(policy.consoles);
+  for (const [party, url] of urls) {
+    checkParty(policy, party);
+    consoles.set(party, consoleOrigin(party, url));
+  }
+  const domain = passkeyDomain(consoles);
+  const keepsDomain = [...consoles.values()].every((origin) => isOriginOf(policy.rpId, origin));
+  const next = { rpId: keepsDomain ? policy.rpId : domain, consoles: Object.fromEntries(consoles) };
+  return setAt(policy.text, ['next'], next);
+});
+
+function nextOf({ next }: ApprovalPolicy): Site {
+  if (next !== undefined) return next;
+  throw refusal('no move of the consoles has been started', `start one: ${START}`);
+}
+
+export const cancelMove: Edit<undefined> = edit((policy) => {
+  nextOf(policy);
+  return removeAt(policy.text, ['next']);
+});
+
+export interface Readiness {
+  /** The passkeys that were confirmed at the new addresses. */
+  readonly passkeys: readonly NewPasskey[];
+  /** The address that each party reports. It can only hold the move back. */
+  readonly served: ReadonlyMap<PartyName, string | undefined>;
+}
+
+/** Refuses while the move would lock out an approver or a console. */
+export const finishMove: Edit<Readiness> = edit((policy, { passkeys, served }) => {
+  const { rpId, consoles } = nextOf(policy);
+  let text = setAt(removeAt(policy.text, ['next']), ['rpId'], rpId);
+  for (const party of policy.consoles.keys()) {
+    const origin = consoles.get(party);
+    if (origin === undefined)
+      throw refusal(`the move has no address for ${party}`, `name all parties: ${START}`);
+    if (served.get(party) !== origin)
+      throw refusal(
+        `${party} is offline, or does not serve ${origin} yet`,
+        `at ${party}, run \`ecdsa-mpc console setup ${origin}\` and restart the daemon`,
+      );
+    text = setAt(text, ['consoles', party], origin);
+  }
+  if (rpId === policy.rpId) return text;
+  const missing: string[] = [];
+  for (const name of policy.people.keys()) {
+    const own = passkeys.flatMap(({ person, passkey }) => (person === name ? [passkey] : []));
+    if (own.length === 0) missing.push(name);
+    text = setAt(text, ['people', name, 'passkeys'], own);
+  }
+  if (missing.length === 0) return text;
+  throw refusal(
+    `${missing.join(', ')} would be locked out: no passkey for ${rpId} has been confirmed at two consoles`,
+    `run \`ecdsa-mpc console --invite ${missing[0]}\` at two parties, or remove an approver who has left`,
+  );
+});

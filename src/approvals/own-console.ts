@@ -1,0 +1,85 @@
+/** Compares this party's console settings with what browsers and the approval policy need. */
+import { X509Certificate } from 'node:crypto';
+import { createSecureContext } from 'node:tls';
+import type { ConsoleAddress, Settings } from '../config/settings.js';
+import { MpcError, type PartyName } from '../core/errors.js';
+import { displayPath, readPem } from '../storage/files/files.js';
+import { checkPrivateFile } from '../storage/files/private.js';
+import { consoleOrigin, unusableConsole } from './console-addresses.js';
+import type { ApprovalPolicy, Site } from './policy.js';
+
+type Consoles = Pick<Settings, 'console' | 'formerConsole'>;
+
+/** The console of the settings that has the address which `site` names for this party. */
+export const consoleAt = (
+  settings: Consoles,
+  self: PartyName,
+  site: Site | undefined,
+): ConsoleAddress | undefined =>
+  [settings.console, settings.formerConsole].find((each) => each && each.origin === site?.consoles.get(self));
+
+/** Certificate and key of the console, if it has some. Throws `FILE` when TLS cannot use them, or others can read the key. */
+export function consoleIdentity({ tls }: ConsoleAddress): { cert: string; key: string } | undefined {
+  if (tls === undefined) return undefined;
+  checkPrivateFile(tls.key, 'name another key as `console.key`');
+  const identity = { cert: readPem(tls.cert), key: readPem(tls.key) };
+  try {
+    createSecureContext(identity);
+  } catch (cause) {
+    const what = `${displayPath(tls.cert)} and ${displayPath(tls.key)} are not a certificate and its key`;
+    throw new MpcError('FILE', what, {
+      hint: 'correct `console.cert` and `console.key` in the settings',
+      cause,
+    });
+  }
+  return identity;
+}
+
+/** Throws `CONFIG` or `FILE` if browsers would refuse the console's address or certificate. Whom they trust is not known here. */
+export function checkConsole(self: PartyName, address: ConsoleAddress): void {
+  const { hostname, protocol } = new URL(consoleOrigin(self, address.origin));
+  if (address.tls === undefined) return;
+  const certificate = new X509Certificate(consoleIdentity(address)!.cert);
+  const refused = (why: string): MpcError =>
+    unusableConsole(
+      `the console certificate ${displayPath(address.tls!.cert)} ${why}`,
+      `use an https address, and a valid certificate with ${hostname} as a subject alternative name`,
+    );
+  if (protocol !== 'https:') throw refused(`is set for the plain HTTP address ${address.origin}`);
+  if (certificate.checkHost(hostname, { subject: 'never', partialWildcards: false }) === undefined)
+    throw refused(`does not cover ${hostname}`);
+  if (Date.now() < Date.parse(certificate.validFrom) || Date.now() > Date.parse(certificate.validTo))
+    throw refused(`is valid only from ${certificate.validFrom} to ${certificate.validTo}`);
+}
+
+/** Why nobody can approve at this party, if the policy names an address that the settings lack. */
+export function consoleMismatch(
+  settings: Consoles,
+  self: PartyName,
+  policy: Site | undefined,
+): MpcError | undefined {
+  const named = policy?.consoles.get(self);
+  if (named === undefined || consoleAt(settings, self, policy)) return undefined;
+  return unusableConsole(
+    `${self} serves ${settings.console?.origin ?? 'no console'}, but the approval policy expects ${named} (passkey domain ${policy!.rpId})`,
+    `run \`ecdsa-mpc console setup ${named}\` and restart the daemon; to change the address, use \`ecdsa-mpc approvals move-consoles\``,
+  );
+}
+
+/** The address that a daemon reports to its peers. While they settle on addresses, it reports none that browsers would refuse. */
+export function reportedOrigin(
+  settings: Consoles,
+  self: PartyName,
+  policy: ApprovalPolicy | undefined,
+): string | undefined {
+  const next = consoleAt(settings, self, policy?.next);
+  const current = policy?.people.size ? (consoleAt(settings, self, policy) ?? settings.console) : undefined;
+  const fresh = next ?? (current ? undefined : settings.console);
+  try {
+    if (fresh?.tls) checkConsole(self, fresh);
+    return (fresh ?? current)?.origin;
+  } catch (error) {
+    if (!(error instanceof MpcError)) throw error;
+    return current === fresh ? undefined : current?.origin;
+  }
+}

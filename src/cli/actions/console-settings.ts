@@ -1,0 +1,89 @@
+/** `ecdsa-mpc console setup`, and the same flags of `init`. */
+import { resolve } from 'node:path';
+import { consoleOrigin } from '../../approvals/console-addresses.js';
+import { removeAt, setAt } from '../../approvals/json-edits.js';
+import { checkConsole, consoleAt } from '../../approvals/own-console.js';
+import { parseAcceptedPolicy } from '../../approvals/parse.js';
+import { APPROVALS_FILE } from '../../approvals/policy.js';
+import { type ClusterConfig, partiesOf } from '../../config/cluster.js';
+import { consoleSchema } from '../../config/endpoint-settings.js';
+import { type ConsoleAddress, SETTINGS_FILE, usualConsole } from '../../config/settings.js';
+import { MpcError } from '../../core/errors.js';
+import { exists, readText } from '../../storage/files/files.js';
+import type { SharedOptions } from '../options.js';
+import { requireSelf } from '../party-command.js';
+import { readFiles } from '../party-files.js';
+import { editSettings } from '../settings-file.js';
+import { printJson, printLine } from '../ui.js';
+import { inStateFolder } from './approvals-drafts.js';
+
+export interface ConsoleOptions extends SharedOptions {
+  readonly consoleCert?: string;
+  readonly consoleKey?: string;
+  readonly consoleListen?: string;
+}
+
+/** The console that the flags describe. Writes nothing. Throws `USAGE`, `CONFIG` or `FILE` if it could not work. */
+export function planConsole(
+  url: string | undefined,
+  options: ConsoleOptions,
+  cluster: ClusterConfig,
+): ConsoleAddress {
+  const self = requireSelf(options);
+  const { consoleCert: cert, consoleKey: key, consoleListen } = options;
+  const usual = usualConsole(partiesOf(cluster), self);
+  const origin = url === undefined ? undefined : consoleOrigin(self, url);
+  const { protocol, hostname, port } = new URL(origin ?? usual.origin);
+  const direct = `${hostname === 'localhost' ? '127.0.0.1' : '0.0.0.0'}:${port || (cert ? 443 : 80)}`;
+  const address = consoleListen ?? (cert || protocol === 'http:' ? direct : usual.address);
+  const { data, error } = consoleSchema(resolve()).safeParse({ address, origin, cert, key, signIn: true });
+  if (error !== undefined)
+    throw new MpcError('USAGE', `the console at ${JSON.stringify(address)} ${error.issues[0]!.message}`, {
+      hint: 'check --console-cert, --console-key and --console-listen',
+    });
+  checkConsole(self, data);
+  if (data.port < 1024)
+    process.stderr.write(
+      `warning: port ${data.port} needs a privilege that the systemd unit does not grant: use one such as 9443\n`,
+    );
+  return data;
+}
+
+const fieldsOf = ({ address, origin, signIn, tls }: ConsoleAddress): object => ({
+  address,
+  origin,
+  signIn,
+  ...tls,
+});
+
+export function writeConsole(options: SharedOptions, planned: ConsoleAddress, former?: ConsoleAddress): void {
+  editSettings(options.settings ?? inStateFolder(options, SETTINGS_FILE), (before) => {
+    const text = setAt(before, ['console'], fieldsOf(planned));
+    if (former !== undefined) return setAt(text, ['formerConsole'], fieldsOf(former));
+    return 'formerConsole' in JSON.parse(text) ? removeAt(text, ['formerConsole']) : text;
+  });
+  if (options.json) return;
+  const proxy = planned.origin.startsWith('https:') && !planned.tls ? ' for your HTTPS proxy' : '';
+  printLine(`the console will be at ${planned.origin}, listening on ${planned.address}${proxy}`);
+}
+
+export function setup(url: string | undefined, options: ConsoleOptions): void {
+  const self = requireSelf(options);
+  const { cluster, settings } = readFiles(options, self);
+  const planned = planConsole(url, options, cluster);
+  const file = inStateFolder(options, APPROVALS_FILE);
+  const policy = exists(file) ? parseAcceptedPolicy(readText(file), file) : undefined;
+  const inUse = policy?.people.size ? consoleAt(settings, self, policy) : undefined;
+  const former = inUse?.origin === planned.origin ? undefined : inUse;
+  if (former?.port === planned.port)
+    throw new MpcError('USAGE', `approvers still need port ${former.port} for ${former.origin}`, {
+      hint: 'choose another port in the URL, or with --console-listen',
+    });
+  writeConsole(options, planned, former);
+  const event = { event: 'console-setup', party: self, origin: planned.origin, former: former?.origin };
+  if (options.json) printJson(event);
+  else
+    printLine(
+      `${former ? `${former.origin} keeps working until \`approvals move-consoles --finish\`; ` : ''}restart the daemon now`,
+    );
+}
