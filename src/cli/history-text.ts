@@ -3,7 +3,7 @@
 import { graveLines } from '../content/grave-words.js';
 import { countOf } from '../content/kind.js';
 import { transactionLines } from '../core/sent-transaction.js';
-import { folded, printable, quoted } from '../core/untrusted.js';
+import { folded, legible, printable, quotedText } from '../core/untrusted.js';
 import type { Entry } from '../storage/history/entry.js';
 import type { Comparison } from '../storage/history/merged-entry.js';
 import {
@@ -90,10 +90,10 @@ export function listedLines(entry: Entry, payee?: string): string[] {
     grave.size > 0 && printable(`risk flags: ${[...grave].join(', ')}`),
     ...firstOf(messages, (each) => pays(each, payee)).flatMap((each) => messageTexts(each, payee)),
     messages.length > LISTED && `and ${messages.length - LISTED} more messages`,
-    note !== undefined && `requester's note: ${quoted(note)}`,
+    note !== undefined && `requester's note: ${quotedText(note)}`,
     decisionsText(entry),
     ...(entry.transaction ? transactionLines(entry.transaction) : []),
-    reason !== undefined && `${code}: ${printable(reason)}`,
+    reason !== undefined && `${code}: ${legible(reason)}`,
   ];
   return [
     `${time.slice(0, 19)}Z  ${id.slice(0, 16)}  ${state}  ${what}, asked by ${askerOf(entry)}`,
@@ -115,7 +115,7 @@ export function wholeLines(entry: Entry): string[] {
   const { key, keyName, code, reason, people = [], note, messages = [], signatures = [] } = entry;
   const fields: readonly (readonly [name: string, value: string | undefined])[] = [
     ['State', entry.unneeded ? `${entry.state}, without this party` : entry.state],
-    ['Reason', code && (reason === undefined ? code : `${code}: ${printable(reason, WHOLE)}`)],
+    ['Reason', code && (reason === undefined ? code : `${code}: ${legible(reason, WHOLE)}`)],
     ...(entry.transaction ? transactionLines(entry.transaction) : []).map(
       (line) => ['Sending', line] as const,
     ),
@@ -124,7 +124,7 @@ export function wholeLines(entry: Entry): string[] {
     ['Asked by', askerOf(entry)],
     ['Asked at', entry.since],
     ['Ended at', entry.time],
-    ['Note', note && `${quoted(note, WHOLE)} (from the requester, unverified)`],
+    ['Note', note && `${quotedText(note, WHOLE)} (from the requester, unverified)`],
     ['Quorum', entry.quorum?.join(', ')],
     ['Receivers', entry.receivers?.join(', ')],
     ['Batch', entry.lot],
@@ -135,7 +135,7 @@ export function wholeLines(entry: Entry): string[] {
       ({ person, decision, time, reason: why }) =>
         [
           'Person',
-          `${person} ${decision} at ${time}${why === undefined ? '' : `: ${quoted(why, WHOLE)}`}`,
+          `${person} ${decision} at ${time}${why === undefined ? '' : `: ${quotedText(why, WHOLE)}`}`,
         ] as const,
     ),
   ];

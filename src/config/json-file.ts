@@ -29,7 +29,7 @@ export const rule = (error: string, hint: string) => ({ error, params: { hint } 
 /** A value of the file as text, shortened. */
 export function show(value: unknown): string {
   const text = jsonOf(value);
-  return text.length > 60 ? `${text.slice(0, 57)}…` : text;
+  return text.length > 60 ? `${text.slice(0, 57).replace(/\p{Cs}$/u, '')}…` : text;
 }
 
 /** A value as JSON. JSON.parse reads deeper nesting than JSON.stringify can write. */

@@ -9,7 +9,7 @@ import { whenAborted } from '../core/abort-signal.js';
 import { randomBytes } from '../core/bytes.js';
 import { systemClock } from '../core/clock.js';
 import { asMpcError, MpcError } from '../core/errors.js';
-import { printable } from '../core/untrusted.js';
+import { legible } from '../core/untrusted.js';
 import { withHint } from '../core/with-hint.js';
 import { cutOff } from '../daemon/assemble.js';
 import { Host, type HostOptions, recordedSettings } from '../daemon/host.js';
@@ -276,7 +276,7 @@ class Server implements ServiceControl {
 
   #tellReloaded(error?: MpcError): void {
     const { settings, context } = this.#host;
-    const reason = error && printable(withHint(error));
+    const reason = error && legible(withHint(error));
     context.emit({ event: 'reloaded', party: context.self, approval: settings.approval.by, reason });
   }
 

@@ -124,7 +124,7 @@ test('show: the records, in lines or as JSON, of all or of one request', async (
   const lines = linesIn(stateOf('bob'));
   assert.equal(out.length, lines.length);
   const { time } = JSON.parse(lines[7]!);
-  const reason = 'reason="it\\u{2019}s \\u{201c}time\\u{201d}"';
+  const reason = 'reason="it’s “time”"';
   assert.equal(out[7], `8 ${time} decided id=${requestId(2)} decision=approved by=user ${reason}`);
   const json = await ends(run('show', '--json', '--state', stateOf('bob')), 0);
   const parsed = (each: readonly string[]) => each.map((line) => JSON.parse(line));
@@ -141,7 +141,7 @@ test('show: a note and facts stay text, and cannot pass for other fields', async
   const { out } = await ends(run('show', 'facts.log'), 0);
   assert.equal(
     out[1]!.split(`${id} `)[1],
-    'note="a \\"b\\"\\n\\u{430}" 1.to=0x35,0x66 1.amount=0.5 2.subject="x to=0x77\\u{202e}"',
+    'note="a \\"b\\"\\u{a}\u0430" 1.to=0x35,0x66 1.amount=0.5 2.subject="x to=0x77\\u{202e}"',
   );
 });
 

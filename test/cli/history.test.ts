@@ -57,7 +57,7 @@ test('text has the newest 20 requests, and says that there are more', async () =
   assert.deepEqual(stdout.split('\n').slice(0, 7), [
     '2026-06-02T10:00:00Z  9ab2e05800000000  rejected  sign with treasury, asked by alice (client shop)',
     `  transfer of 401.25 ETH to ${OTHER_PAYEE}`,
-    `  requester's note: "=cmd|'x'\\u{1b}[2J\\u{a}M\\u{e4}rz"`,
+    `  requester's note: "=cmd|'x'\\u{1b}[2J\\u{a}März"`,
     '  rejected by ann',
     '  REJECTED: ann has rejected the request',
     '2026-05-01T10:00:00Z  0000000000000000  done  sign with treasury, asked by alice',

@@ -5,6 +5,7 @@ import { faultOfGateRecords } from '../../approvals/gate-records.js';
 import { RecordedApprovals } from '../../approvals/recorded-approvals.js';
 import { MpcError } from '../../core/errors.js';
 import { severalRequests } from '../../core/several-requests.js';
+import { printable, withLetters } from '../../core/untrusted.js';
 import { Chain, readLog } from '../../storage/audit/chain.js';
 import { auditFiles } from '../../storage/audit/log.js';
 import type { AuditEventOf, AuditRecord } from '../../storage/audit/record.js';
@@ -215,10 +216,14 @@ const LONG: ReadonlySet<string> = new Set([
 /** Fields with free text. */
 const TEXTS: ReadonlySet<string> = new Set(['reason', 'note', 'rules']);
 
+/** JSON in which no escape ends with a letter that would join the next word. */
+const textOf = (value: unknown): string =>
+  JSON.stringify(value).replace(/\\\\|\\n(?=[^ -~])/g, (found) => (found === '\\n' ? '\\u{a}' : found));
+
 /** A fact that cannot be mistaken for further fields. */
 const PLAIN = /^[\w.:*@/-]+$/;
 const factText = (value: unknown): string =>
-  PLAIN.test(String(value)) ? String(value) : JSON.stringify(value);
+  PLAIN.test(String(value)) ? String(value) : printable(JSON.stringify(value), Number.POSITIVE_INFINITY);
 
 /** Values by their names, such as `to=0x12…` and `arguments.receiver=0x34…`. */
 const valuesText = (values: object, prefix: string): string[] =>
@@ -247,7 +252,7 @@ function lineOf(record: AuditRecord): string {
     .flatMap(([name, value]) =>
       record.event === 'facts' && name === 'facts'
         ? factsText(record)
-        : `${name}=${TEXTS.has(name) || name === 'transaction' ? JSON.stringify(value) : String(value)}`,
+        : `${name}=${TEXTS.has(name) || name === 'transaction' ? withLetters(textOf(value)) : String(value)}`,
     );
   return [n, time, event, ...told].join(' ');
 }

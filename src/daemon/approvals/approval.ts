@@ -11,7 +11,7 @@ import { GRAVE_READING_NAMES, graveOf } from '../../content/grave.js';
 import { Semaphore } from '../../core/condition.js';
 import { formatDuration } from '../../core/duration.js';
 import { invariant, MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
-import { printable } from '../../core/untrusted.js';
+import { legible } from '../../core/untrusted.js';
 import { operationOf } from '../../party/operations/table.js';
 import type { Approval, ApprovalRequest, Decision } from './approval-request.js';
 import type { ManualApprovals } from './manual-approvals.js';
@@ -118,7 +118,7 @@ async function decideByCommand(
   const decided = (decision: Decision['decision'], reason: string): Decision => ({
     decision,
     by: 'command',
-    reason: reason === '' ? undefined : printable(reason, MAX_REASON),
+    reason: reason === '' ? undefined : legible(reason, MAX_REASON),
   });
   throwIfAborted(surroundings.signal);
   try {

@@ -6,7 +6,7 @@
 import type { UserProgram } from '../../config/settings.js';
 import { Semaphore } from '../../core/condition.js';
 import { asMpcError } from '../../core/errors.js';
-import { printable } from '../../core/untrusted.js';
+import { legible } from '../../core/untrusted.js';
 import type { ApprovalRequest } from './approval-request.js';
 import { inputOf, runProgram } from './program.js';
 
@@ -68,7 +68,7 @@ export class Notifier {
       const { status, late, killedBy, line } = await runProgram(program, input(), { signal });
       if (status === 0 || signal.aborted) return;
       const how = late ? 'took too long' : `ended with ${killedBy ?? `status ${status}`}`;
-      failed(`the program ${how}${line && `: ${printable(line)}`}`);
+      failed(`the program ${how}${line && `: ${legible(line)}`}`);
     } catch (cause) {
       if (!signal.aborted) failed(`the program cannot be run: ${asMpcError(cause).message}`);
     }

@@ -1,7 +1,8 @@
 /** Which of the open requests stand on a page of the console. Askers take turns, so that nobody can hide the requests of another. */
-import { printable } from '../../core/untrusted.js';
+
 import type { AnyRequest } from '../../daemon/requests/validate-request.js';
 import type { ListedRequest } from '../../service/open-requests.js';
+import { searchForm } from './escapes.js';
 
 export const PAGE_SIZE = 20;
 
@@ -36,14 +37,8 @@ export function pageOf(
   view: View,
   isForMe: (listed: ListedRequest) => boolean = () => false,
 ): Page {
-  // Readers spell out accented letters.
-  const wanted = [view.find, printable(view.find, Number.POSITIVE_INFINITY)].map((each) =>
-    each.toLowerCase(),
-  );
-  const isFound = (listed: ListedRequest): boolean => {
-    const text = textOf(listed).toLowerCase();
-    return wanted.some((each) => text.includes(each));
-  };
+  const wanted = searchForm(view.find);
+  const isFound = (listed: ListedRequest): boolean => searchForm(textOf(listed)).includes(wanted);
   // A link names its request by the whole id. Requests that quote that id must not push it off the page.
   const linked = all.find(({ request }) => request.id === view.find);
   const found = linked ? [linked] : view.find === '' ? all : all.filter(isFound);

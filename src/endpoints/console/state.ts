@@ -5,7 +5,7 @@ import { OPERATION_NAMES } from '../../config/operations.js';
 import { graveWords } from '../../content/grave-words.js';
 import { type Mark, summaryMarks } from '../../content/marks.js';
 import { asMpcError } from '../../core/errors.js';
-import { asciiJson, printable, visible } from '../../core/untrusted.js';
+import { legible, legibleLines } from '../../core/untrusted.js';
 import { approvalRequest } from '../../daemon/requests/validate-request.js';
 import { operationOf } from '../../party/operations/table.js';
 import { describeApprovalPolicy, explain } from '../../service/approvals.js';
@@ -15,7 +15,7 @@ import type { CommandResult, RequestDescription, Status } from '../../service/sc
 import type { Service } from '../../service/service.js';
 import type { AuditRecord } from '../../storage/audit/record.js';
 import type { Awaited } from './awaited.js';
-import { hasOwnEscapes } from './escapes.js';
+import { hasOwnEscapes, shownJson } from './escapes.js';
 import { withLotTitle } from './lot-title.js';
 import { pageOf, type View } from './paging.js';
 import { type Progress, progressOf } from './progress.js';
@@ -99,7 +99,7 @@ export class Snapshot {
       records: context.audit.newest.map(withoutText),
       words: WORDS,
     };
-    this.#common = pieceOf(asciiJson(common).slice(1, -1));
+    this.#common = pieceOf(shownJson(common).slice(1, -1));
   }
 
   /** The {@link ConsoleState} of a window. `change` is a number that tells it from other states, and is never 0. */
@@ -119,7 +119,7 @@ export class Snapshot {
       waitingForMe: this.#requests.filter(isForMe).length,
     };
     const requests = shown.map((listed) => this.#pieceOf(listed));
-    const ownJson = asciiJson(own).slice(1, -1);
+    const ownJson = shownJson(own).slice(1, -1);
     const { hash } = pieceOf([ownJson, this.#common.hash, ...requests.map((each) => each.hash)].join());
     return {
       change: Number.parseInt(hash.slice(0, 12), 16) + 1,
@@ -128,7 +128,7 @@ export class Snapshot {
   }
 
   #pieceOf(listed: ListedRequest): Piece {
-    const piece = this.#shown.get(listed) ?? pieceOf(asciiJson(show(this.#service, listed)));
+    const piece = this.#shown.get(listed) ?? pieceOf(shownJson(show(this.#service, listed)));
     this.#shown.set(listed, piece);
     return piece;
   }
@@ -145,10 +145,10 @@ function show(service: Service, listed: ListedRequest): ShownRequest {
     ...described,
     contents: described.contents.map((summary) => withLotTitle(described.operation, summary, first?.title)),
     marks: described.cut && first?.gist ? [] : summaryMarks(first?.summary, first?.marks),
-    note: note && visible(note),
+    note: note && legibleLines(note),
     earlierRejections: described.earlierRejections?.map((each) => ({
       ...each,
-      reason: each.reason && printable(each.reason, Number.POSITIVE_INFINITY),
+      reason: each.reason && legible(each.reason, Number.POSITIVE_INFINITY),
     })),
     kind: first?.kind,
     isSpelt: listed.valid?.messages.some((each) => hasOwnEscapes(each)) ?? false,

@@ -1,4 +1,5 @@
 /** The history as CSV (RFC 4180), with a row for each message or inner call. A spreadsheet neither computes nor rounds any cell. */
+import { withLetters } from '../../core/untrusted.js';
 import type { Entry } from './entry.js';
 import type { Comparison } from './merged-entry.js';
 import { statesText } from './words.js';
@@ -26,14 +27,12 @@ const VALUE =
   /^[\s\d.,:/%$€£()e+-]+(?:[ap]m)?$|^\s*(?:true|false)\s*$|^[\s\d.,/-]*(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*[\s\d.,/-]*$/i;
 /** A number that a spreadsheet keeps and shows whole: 15 digits at most, and 11 before the point. */
 const EXACT = /^(?=[\d.]{1,16}$)(?:0|[1-9]\d{0,10})(?:\.\d+)?$/;
-/** Characters that steer a terminal, or hide or reverse text. */
-const HIDDEN = /[^\P{Cc}\t\r\n]|[\p{Cf}\p{Cs}\u2028\u2029]/gu;
 
 /** A value as a text. An apostrophe tells a spreadsheet to leave the text as it is. */
 export function textCell(value: unknown): string {
   const text = (Array.isArray(value) ? value.join(' ') : String(value ?? '')).replace(
-    HIDDEN,
-    (hidden) => `\\u{${hidden.codePointAt(0)!.toString(16)}}`,
+    /[^\t\r\n]+/g,
+    withLetters,
   );
   const start = FORMULA.test(text) || VALUE.test(text) ? "'" : '';
   const marked = start + text.replace(INNER_FORMULA, "'");

@@ -161,7 +161,7 @@ test('a command decides by its exit status, and its first line is the reason', a
     ['echo; echo "  too much "; echo more; exit 1', rejected('too much')],
     ['echo on errors >&2; exit 1', rejected('on errors')],
     ['echo errors >&2; echo output; exit 1', rejected('output')],
-    ['printf "\\033[2Jno\\303\\274\\tend"; exit 1', rejected('\\u{1b}[2Jno\\u{fc}\\u{9}end')],
+    ['printf "\\033[2Jno\\303\\274\\tend"; exit 1', rejected('\\u{1b}[2Jnoü\\u{9}end')],
     ['head -c 5000000 /dev/zero | tr "\\0" x; exit 1', rejected(`${'x'.repeat(197)}...`)],
     ['head -c 5000000 /dev/zero >&2; exit 0', { ...APPROVED, reason: '\\u{0*4096}' }],
   ];
