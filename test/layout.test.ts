@@ -69,7 +69,6 @@ const RESERVED: readonly (readonly [module: RegExp, ...owners: string[]])[] = [
   [/^prom-client$/, 'endpoints/metrics.ts'],
   [/^(viem|ethers|bitcoinjs-lib)/, 'library'],
   [/^(hono|@hono)(\/.*)?$/, 'endpoints/http', 'endpoints/console'],
-  [/^@smithy\//, 'endpoints/http'],
 ];
 
 /** Words that only some folders or files may hold; no owner: nobody. */

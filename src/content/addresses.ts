@@ -1,9 +1,13 @@
 /** How wallets and block explorers name a key: addresses on Ethereum and Bitcoin, and extended public keys. */
 
+import { onDemand } from '../core/on-demand.js';
 import type { Point } from '../crypto/curve/curve.js';
 import type { ExtendedKey, Path } from '../crypto/curve/derivation.js';
 import { type NetworkName, networkOf } from './networks.js';
+import { loadBip32, loadBtcSigner, loadEthSigner } from './packages.js';
 import { isSolanaAddress } from './solana/address.js';
+
+const loadTaproot = onDemand('chains', () => import('./bitcoin/taproot.js'));
 
 export interface Addresses {
   /** `0x` and 40 hex digits, whose case is a checksum (EIP-55). A key on BIP-340 has none. */
@@ -15,13 +19,13 @@ export interface Addresses {
 /** The addresses of a public key; `undefined` on other curves than secp256k1 and BIP-340. */
 export async function addressesOf(publicKey: Point, network?: NetworkName): Promise<Addresses | undefined> {
   if (publicKey.curve.name === 'BIP-340') {
-    const { Address } = await import('@scure/btc-signer');
-    const { outputKeyOf, xOnly } = await import('./bitcoin/taproot.js');
+    const { Address } = await loadBtcSigner();
+    const { outputKeyOf, xOnly } = await loadTaproot();
     const pubkey = outputKeyOf(xOnly(publicKey.toBytes()));
     return { bitcoin: Address(networkOf({ network }).prefixes).encode({ type: 'tr', pubkey }) };
   }
   if (publicKey.curve.name !== 'secp256k1') return undefined;
-  const [{ addr }, { p2wpkh }] = await Promise.all([import('micro-eth-signer'), import('@scure/btc-signer')]);
+  const [{ addr }, { p2wpkh }] = await Promise.all([loadEthSigner(), loadBtcSigner()]);
   const bytes = publicKey.toBytes();
   return {
     ethereum: addr.fromPublicKey(bytes),
@@ -51,7 +55,7 @@ export async function extendedPublicKeysOf(
 ): Promise<ExtendedPublicKeys | undefined> {
   const { name } = root.publicKey.curve;
   if (name !== 'secp256k1' && name !== 'BIP-340') return undefined;
-  const { HDKey } = await import('@scure/bip32');
+  const { HDKey } = await loadBip32();
   const [publicKey, chainCode] = [root.publicKey.toBytes(), root.chainCode];
   const forms = networkOf({ network });
   const [xpub, zpub] = [forms.xpub, forms.zpub].map((versions) =>

@@ -1,7 +1,12 @@
 /** Output descriptors (BIP-380, BIP-382, BIP-386, BIP-389), from which a Bitcoin wallet watches a key and writes PSBTs for it. */
+
 import { toHex } from '../core/bytes.js';
+import { onDemand } from '../core/on-demand.js';
 import type { Path } from '../crypto/curve/derivation.js';
 import { publicKeyOf, type SigningKey, sha256 } from './kind.js';
+import { loadRipemd } from './packages.js';
+
+const loadTaproot = onDemand('chains', () => import('./bitcoin/taproot.js'));
 
 /** All are native SegWit, or Taproot on BIP-340, and end with their checksum. A key without a chain code has only `address`. */
 export interface Descriptors {
@@ -33,7 +38,7 @@ export async function watchedKeyOf(
   path: Path,
   xpub: string | undefined,
 ): Promise<WatchedKey> {
-  const { ripemd160 } = await import('@noble/hashes/legacy.js');
+  const { ripemd160 } = await loadRipemd();
   const fingerprint = toHex(ripemd160(sha256(publicKeyOf({ key }))).subarray(0, 4));
   const origin = `[${[fingerprint, ...path].join('/')}]`;
   const keyExpression = xpub && `${origin}${xpub}`;
@@ -50,7 +55,7 @@ export async function watchedKeyOf(
   };
   if (key.curve !== 'BIP-340')
     return { fingerprint, descriptors: descriptorsOf('wpkh', publicKey), keyExpression };
-  const { outputKeyOf, xOnly } = await import('./bitcoin/taproot.js');
+  const { outputKeyOf, xOnly } = await loadTaproot();
   const internalKey = xOnly(publicKey);
   return {
     fingerprint,

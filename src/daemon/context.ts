@@ -1,5 +1,6 @@
 /** What a daemon consists of. Each of its classes is given the part of it that it uses. */
 
+import type { z } from 'zod';
 import type { ClusterConfig } from '../config/cluster.js';
 import type { Settings } from '../config/settings.js';
 import type { Random } from '../core/bytes.js';
@@ -10,8 +11,8 @@ import type { EventSink } from '../party/events.js';
 import type { KeyRing } from '../party/key-ring.js';
 import type { KeyKind, SessionContext } from '../party/session.js';
 import type { Compute } from '../protocol/session/run.js';
-import type { Journal } from '../storage/journal/journal.js';
-import type { Keystore } from '../storage/keystore/keystore.js';
+import type { Journal, Table } from '../storage/journal/journal.js';
+import type { Keystore, PublicStore } from '../storage/keystore/keystore.js';
 import type { PolicyApprovals } from './approvals/policy-approvals.js';
 import type { ControlBody, Subject } from './control-messages.js';
 import type { DiskWatch } from './disk-watch.js';
@@ -70,3 +71,27 @@ export interface DaemonContext extends Recording {
   readonly clock: Clock;
   readonly random: Random;
 }
+
+/** What endpoints get: nothing that leads to a key share, a pairwise setup, a presignature or a key of the state folder. */
+export interface PublicContext
+  extends Pick<
+      DaemonContext,
+      keyof Recording | 'self' | 'cluster' | 'settings' | 'disks' | 'isUp' | 'backups' | 'kept'
+    >,
+    Pick<
+      DaemonContext,
+      'earlierRejections' | 'policyApprovals' | 'statements' | 'emit' | 'signal' | 'clock' | 'random'
+    > {
+  readonly store: PublicStore;
+  readonly journal: {
+    readonly table: <S extends z.ZodType>(name: EndpointTable, schema: S) => Table<z.output<S>>;
+  };
+}
+
+type EndpointTable =
+  | 'signed seconds'
+  | 'webhooks'
+  | 'notifications'
+  | 'key labels'
+  | 'ethereum transactions'
+  | 'ethereum outcomes';

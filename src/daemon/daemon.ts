@@ -4,6 +4,7 @@
  */
 
 import { partiesOf } from '../config/cluster.js';
+import { preloadFor } from '../content/packages.js';
 import { toHex } from '../core/bytes.js';
 import { UndecodableError } from '../core/codec.js';
 import { asMpcError, type ErrorCode, MpcError, type PartyName } from '../core/errors.js';
@@ -164,6 +165,8 @@ export class Daemon implements Disposable {
   keyChanged(keyId: Uint8Array): void {
     const { pool, store, statements } = this.#options.context;
     pool.keyChanged(keyId, store.key(keyId));
+    // A failure is reported when the module is used.
+    preloadFor(store.list([keyId])).catch(() => {});
     this.coverage.changed(keyId);
     this.backups.changed(keyId);
     this.epochs.changed(keyId);
@@ -366,7 +369,7 @@ export class Daemon implements Disposable {
     if (what !== undefined) this.#options.logger.warn({ peer: from, reason: withHint(error) }, what);
   }
 
-  /** Decoders are loaded at their first use. Node.js never retries a failed import, so only a restart brings the decoder back. */
+  /** A new key may need decoders that were not loaded at the start. Node.js never retries a failed import, so only a restart brings the decoder back. */
   #endIfModuleFailed({ code, message, cause }: MpcError): void {
     if (code === 'BUG' && (isTransient(cause) || /MODULE_NOT_FOUND$/.test(Object(cause).code)))
       this.#options.fatal(

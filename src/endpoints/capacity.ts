@@ -6,7 +6,7 @@ import type { Usage } from '../core/usage.js';
 import { freezesOf, MOST } from '../party/freezes/freezes.js';
 import { MAX_CUT_OFF } from '../party/operations/refresh.js';
 import { MAX_CLIENTS, MAX_MADE } from '../service/clients/clients-file.js';
-import type { ServiceParts } from '../service/parts.js';
+import type { PublicParts } from '../service/parts.js';
 import { descriptorUsage, folderUsage } from '../storage/files/usage.js';
 import { SEALED_MAX_BYTES } from '../storage/keystore/sealed.js';
 
@@ -28,7 +28,7 @@ export async function capacityOf({
   context,
   daemon,
   clients,
-}: Pick<ServiceParts, 'context' | 'daemon' | 'clients'>): Promise<Capacity> {
+}: Pick<PublicParts, 'context' | 'daemon' | 'clients'>): Promise<Capacity> {
   const { store, policyApprovals, backups } = context;
   const rules = policyApprovals.file.policy?.rules ?? [];
   const capacity: Capacity = {

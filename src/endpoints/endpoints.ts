@@ -27,7 +27,8 @@ export interface EndpointContext {
   readonly identity: () => TlsIdentity;
   /** The sessions of the console. */
   readonly sessions: Sessions;
-  readonly metrics: Metrics;
+  /** Only with `monitor` in the settings. */
+  readonly metrics: Metrics | undefined;
   readonly status: () => Status;
   readonly isStopping: () => boolean;
 }
@@ -73,8 +74,8 @@ const LISTEN: {
           health(status(), isStopping(), service.context.disks.isStalled(service.context.self)),
         '/metrics': async () => ({
           status: 200,
-          contentType: metrics.contentType,
-          body: await metrics.text(),
+          contentType: metrics!.contentType,
+          body: await metrics!.text(),
         }),
       },
       failed: failedAt('monitor', logger),
@@ -107,7 +108,7 @@ const LISTEN: {
       context: { service, requests: new ClientRequests(clock), announcements: new Announcements(clock) },
       version,
       log: (access) => {
-        metrics.answered(access.status);
+        metrics?.answered(access.status);
         logger.debug(access, 'api');
       },
       failed: failedAt('api', logger),

@@ -5,10 +5,12 @@ import { consoleMismatch } from '../approvals/own-console.js';
 import { loadIdentity } from '../certificates/identity.js';
 import { type ClusterConfig, checkClusterUnalterable } from '../config/cluster.js';
 import type { Settings } from '../config/settings.js';
+import { preloadFor } from '../content/packages.js';
 import { whenAborted } from '../core/abort-signal.js';
 import { randomBytes } from '../core/bytes.js';
 import { systemClock } from '../core/clock.js';
 import { asMpcError, MpcError } from '../core/errors.js';
+import { preload } from '../core/on-demand.js';
 import { legible } from '../core/untrusted.js';
 import { withHint } from '../core/with-hint.js';
 import { cutOff } from '../daemon/assemble.js';
@@ -34,7 +36,7 @@ import { consoleLink } from './console/invitations.js';
 import { Sessions } from './console/sessions.js';
 import { checkSameEndpoints, type Endpoint, type EndpointContext, openEndpoints } from './endpoints.js';
 import { type Expiries, offeredExpiries, ServerCertificates } from './expiries.js';
-import { type Measured, Metrics } from './metrics.js';
+import type { Measured, Metrics } from './metrics.js';
 import { Notifications } from './notifications/notifications.js';
 import type { Receiver } from './notifications/receiver.js';
 import { postEnds } from './webhooks/post-ends.js';
@@ -78,6 +80,9 @@ export async function serve(options: ServeOptions): Promise<void> {
   const { cluster, store, self, version } = options;
   checkClusterUnalterable(cluster, self);
   using receiver = await Notifications.receiverOf(options.settings);
+  const metrics = options.settings.monitor && (await import('./metrics.js'));
+  await preload('always');
+  await preloadFor(store.list());
   const clock = new SteadyClock(systemClock);
   using journal = Journal.open({
     folder: growingFolderOnDisk(store.folder),
@@ -102,7 +107,7 @@ export async function serve(options: ServeOptions): Promise<void> {
   // Aborted when nothing may go on: after a stop that took too long, or when something cannot be recorded.
   const end = new AbortController();
   await withParty({ ...options, connectTimeoutMillis: 0, signal: end.signal }, async (party) => {
-    const server = new Server(options, { audit, journal, party, end, clock });
+    const server = new Server(options, { audit, journal, party, end, clock }, metrics?.Metrics);
     try {
       await server.run(receiver);
     } finally {
@@ -121,7 +126,7 @@ class Server implements ServiceControl {
   readonly #party: Party;
   readonly #host: Host;
   readonly #endpoints: Endpoint[] = [];
-  readonly #metrics = new Metrics(() => this.#measure());
+  readonly #metrics: Metrics | undefined;
   readonly #since = systemClock.now();
   readonly #servers = new ServerCertificates();
   #webhooks: Webhooks | undefined;
@@ -133,7 +138,9 @@ class Server implements ServiceControl {
   constructor(
     options: ServeOptions,
     parts: Pick<HostOptions, 'audit' | 'journal' | 'party' | 'end' | 'clock'>,
+    Meter: typeof Metrics | undefined,
   ) {
+    this.#metrics = Meter && new Meter(() => this.#measure());
     this.#options = options;
     this.#party = parts.party;
     this.#host = new Host({
@@ -141,12 +148,12 @@ class Server implements ServiceControl {
       ...parts,
       operationMillis: options.timeoutMillis,
       emit: (event) => {
-        this.#metrics.count(event);
+        this.#metrics?.count(event);
         options.emit(event);
       },
-      took: (operation, millis) => this.#metrics.took(operation, millis),
       waits: (request, over) => this.#notifications?.waits(request, over),
       recording: (record) => this.#notifications?.recording(record),
+      took: (operation, millis) => this.#metrics?.took(operation, millis),
       renewed: () => {
         for (const endpoint of this.#endpoints) endpoint.renew?.();
       },
@@ -226,7 +233,7 @@ class Server implements ServiceControl {
     this.#clients?.[Symbol.dispose]();
     this.#notifications?.[Symbol.dispose]();
     this.#servers[Symbol.dispose]();
-    this.#metrics[Symbol.dispose]();
+    this.#metrics?.[Symbol.dispose]();
     this.#host[Symbol.dispose]();
   }
 

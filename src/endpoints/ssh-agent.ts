@@ -20,7 +20,7 @@ import { printId } from '../protocol/key-share.js';
 import { SSH_AGENT } from '../service/clients/clients.js';
 import type { Asker } from '../service/parts.js';
 import type { Service } from '../service/service.js';
-import type { Keystore, ListedKey, StoredKey } from '../storage/keystore/keystore.js';
+import type { ListedKey, PublicStore, StoredKey } from '../storage/keystore/keystore.js';
 import { nameOf } from '../storage/keystore/terms.js';
 import type { Notice } from './control/server.js';
 import { listenAlone } from './control/socket.js';
@@ -177,7 +177,7 @@ export class SshAgent {
     return answerOf(FAILURE);
   }
 
-  get #store(): Keystore {
+  get #store(): PublicStore {
     return this.#service.context.store;
   }
 

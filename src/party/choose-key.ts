@@ -6,7 +6,7 @@ import { MpcError, type PartyName } from '../core/errors.js';
 import { didYouMean } from '../core/similar.js';
 import { printId, type Sharing } from '../protocol/key-share.js';
 import { displayPath } from '../storage/files/files.js';
-import type { Keystore, StoredKey } from '../storage/keystore/keystore.js';
+import type { PublicStore, StoredKey } from '../storage/keystore/keystore.js';
 import { isDue, nameOf } from '../storage/keystore/terms.js';
 import { isPending, newestOf } from './sharings.js';
 
@@ -17,7 +17,7 @@ const MIN_DIGITS = 4;
  * The key of the name `wanted`, or whose id in hex begins with it. Without `wanted` the only key that there is.
  * Throws `USAGE`, listing the keys, unless exactly one fits.
  */
-export function chooseKey(store: Keystore, wanted: string | undefined): StoredKey {
+export function chooseKey(store: PublicStore, wanted: string | undefined): StoredKey {
   const text = wanted?.toLowerCase();
   const found = text === undefined ? store.list() : store.find(text);
   const [only, another] = found;
@@ -50,7 +50,10 @@ export function chooseKey(store: Keystore, wanted: string | undefined): StoredKe
 }
 
 /** The name that this party has stored for the key with that id in hex. Unlike `key`, `list` does not throw for a damaged key. */
-export const storedName = (store: Pick<Keystore, 'list'>, keyId: string | undefined): string | undefined =>
+export const storedName = (
+  store: Pick<PublicStore, 'list'>,
+  keyId: string | undefined,
+): string | undefined =>
   keyId === undefined ? undefined : (store.list([fromHex(keyId)!])[0]?.terms.name ?? undefined);
 
 /** The most keys that are named in an error. */

@@ -11,6 +11,7 @@ import { randomBytes } from '../core/bytes.js';
 import { formatDuration } from '../core/duration.js';
 import type { PartyName } from '../core/errors.js';
 import { MpcError } from '../core/errors.js';
+import { onDemand } from '../core/on-demand.js';
 import { engineName } from '../crypto/math/modpow.js';
 import type { TransportLogger } from '../network/log.js';
 import { type PartyIdentity, verifyPartySignature } from '../network/party-signature.js';
@@ -111,8 +112,7 @@ const ANNOUNCE_EVERY_MILLIS = 2_000;
 const CLOSE_AFTER_SUCCESS_MILLIS = 3_000;
 const CLOSE_AFTER_FAILURE_MILLIS = 500;
 
-let multiplication: Promise<typeof import('./multiplication.js')> | undefined;
-const loadMultiplication = () => (multiplication ??= import('./multiplication.js'));
+const loadMultiplication = onDemand('always', () => import('./multiplication.js'));
 
 /**
  * Brings the party up, runs `body`, and takes the party down. Throws {@link MpcError}. The protocols are loaded while it

@@ -6,7 +6,7 @@ import { MpcError, type PartyName } from '../core/errors.js';
 import { didYouMean } from '../core/similar.js';
 import { quoted } from '../core/untrusted.js';
 import type { ApprovalRequest } from '../daemon/approvals/approval-request.js';
-import type { DaemonContext } from '../daemon/context.js';
+import type { PublicContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
 import { approvalRequest } from '../daemon/requests/validate-request.js';
 import { clampedDate } from '../storage/audit/fields.js';
@@ -14,7 +14,7 @@ import { findRequest, notOpen } from './open-requests.js';
 import type { CommandOrder, CommandResult } from './schemas.js';
 
 interface Target {
-  readonly context: DaemonContext;
+  readonly context: PublicContext;
   readonly daemon: Daemon;
 }
 
@@ -25,15 +25,13 @@ export function describeApprovalPolicy({
   const { file, people } = policyApprovals;
   const { policy } = file;
   const enrolmentsFor = (rpId: string | undefined): CommandResult<'approval-policy'>['enrolments'] =>
-    people
-      .enrolments(rpId)
-      .map(({ person, passkey, fingerprint, seenAt: [offeredAt, ...confirmedAt] }) => ({
-        person,
-        passkey,
-        fingerprint,
-        offeredAt: offeredAt!,
-        confirmedAt,
-      }));
+    people.enrolments(rpId).map(({ person, passkey, fingerprint, seenAt: [offeredAt, ...confirmedAt] }) => ({
+      person,
+      passkey,
+      fingerprint,
+      offeredAt: offeredAt!,
+      confirmedAt,
+    }));
   return {
     event: 'approval-policy',
     party: self,

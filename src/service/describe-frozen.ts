@@ -3,11 +3,11 @@ import { isSatisfied } from '../crypto/access/policy.js';
 import { freezesOf } from '../party/freezes/freezes.js';
 import { inForce } from '../party/sharings.js';
 import { printId } from '../protocol/key-share.js';
-import type { Keystore, StoredKey } from '../storage/keystore/keystore.js';
+import type { PublicStore, StoredKey } from '../storage/keystore/keystore.js';
 import type { FrozenDescription } from './freeze-schemas.js';
 
 /** Undefined when no holder is known to have frozen the key. */
-export function describeFrozen(store: Keystore, stored: StoredKey): FrozenDescription | undefined {
+export function describeFrozen(store: PublicStore, stored: StoredKey): FrozenDescription | undefined {
   const freezes = freezesOf(store);
   const key = printId(stored.keyId);
   const { parties, policy } = inForce(stored).sharing;

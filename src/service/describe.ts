@@ -13,7 +13,7 @@ import { withHint } from '../core/with-hint.js';
 import { deriveKey, parsePath } from '../crypto/curve/derivation.js';
 import { publicKeyPem } from '../crypto/curve/pem.js';
 import { describeMessage, graveIn } from '../daemon/approvals/approval-request.js';
-import type { DaemonContext } from '../daemon/context.js';
+import type { DaemonContext, PublicContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
 import type { MissingBackups } from '../daemon/keys/backup-coverage.js';
 import type { RefreshSchedule } from '../daemon/keys/refresh-schedule.js';
@@ -30,7 +30,7 @@ import { sharesSince } from '../party/share-age.js';
 import { factsOf } from '../party/sharing-facts.js';
 import { inForce, isPending } from '../party/sharings.js';
 import { printId, type Sharing } from '../protocol/key-share.js';
-import type { Keystore, ListedKey, ListedSharing, StoredKey } from '../storage/keystore/keystore.js';
+import type { ListedKey, ListedSharing, PublicStore, StoredKey } from '../storage/keystore/keystore.js';
 import { backupHints } from './backup-hints.js';
 import { describeFrozen } from './describe-frozen.js';
 import { transactionsOf } from './ethereum/transaction-store.js';
@@ -146,7 +146,7 @@ export function describeKey(key: StoredKey): KeyDescription {
   };
 }
 
-export function describeWithFreezes(store: Keystore, key: StoredKey): KeyDescription {
+export function describeWithFreezes(store: PublicStore, key: StoredKey): KeyDescription {
   const frozen = describeFrozen(store, key);
   const described = {
     ...describeKey(key),
@@ -161,7 +161,7 @@ const MAX_DAMAGED = 10;
 
 /** The first of the `listed` keys whose ids come after `after`, and what is wrong with others. */
 export function describeKeys(
-  store: Keystore,
+  store: PublicStore,
   listed = store.list(),
   after = '',
 ): Pick<Status, 'keys' | 'moreKeys' | 'damagedKeys'> {
@@ -243,12 +243,12 @@ export function describeRequest(listed: ListedRequest): RequestDescription {
 }
 
 /** A request with the name that this party has stored for its key. The asker has no say in that name. */
-export function describeWithKeyName({ store }: DaemonContext, listed: ListedRequest): RequestDescription {
+export function describeWithKeyName({ store }: PublicContext, listed: ListedRequest): RequestDescription {
   return { ...describeRequest(listed), keyName: storedName(store, listed.request.facts.key) };
 }
 
 /** A request for those who decide on it at this party. Clients are not told what people have rejected. */
-export const describeForApprovers = (context: DaemonContext, listed: ListedRequest): RequestDescription => ({
+export const describeForApprovers = (context: PublicContext, listed: ListedRequest): RequestDescription => ({
   ...describeWithKeyName(context, listed),
   earlierRejections: context.earlierRejections.of(listed.request.id, listed.request.facts),
   waitsForPeople: awaitsApprovers(context, listed) || undefined,
@@ -257,7 +257,7 @@ export const describeForApprovers = (context: DaemonContext, listed: ListedReque
 /** One request with all that it says. Throws `USAGE` for an id that is not open. */
 export function describeWholeRequest(
   daemon: Daemon,
-  context: DaemonContext,
+  context: PublicContext,
   id: string,
 ): CommandResult<'request'> {
   const { self } = context;

@@ -9,9 +9,9 @@ import { chooseKey } from '../party/choose-key.js';
 import { defaultKind, itemOrder } from '../party/operations/sign.js';
 import { type OperationName, operationOf } from '../party/operations/table.js';
 import { printId } from '../protocol/key-share.js';
-import type { Keystore } from '../storage/keystore/keystore.js';
+import type { PublicStore } from '../storage/keystore/keystore.js';
 import type { Order } from './clients/clients.js';
-import type { Asker, ServiceParts } from './parts.js';
+import type { Asker, PublicParts } from './parts.js';
 
 /** The request that has the idempotency key already, or else the hashes by which repetitions will know the new request. */
 export type Recognised = { readonly id: string } | { readonly orders: readonly string[] };
@@ -22,7 +22,7 @@ export type Recognised = { readonly id: string } | { readonly orders: readonly s
  * idempotency key belongs to another order, and what makes the order faulty.
  */
 export function recognise(
-  { context, daemon }: ServiceParts,
+  { context, daemon }: PublicParts,
   name: OperationName,
   idempotencyKey: string,
   content: Order,
@@ -46,7 +46,7 @@ export function recognise(
 }
 
 /** The order with the whole id of its key, and with the kind and the plain bytes of each message. */
-function spelledOut(name: OperationName, order: Order, store: Keystore): Order {
+function spelledOut(name: OperationName, order: Order, store: PublicStore): Order {
   const schema = operationOf(name).order;
   if (!(schema instanceof z.ZodObject && 'key' in schema.shape)) return order;
   const { keyId, terms } = chooseKey(store, order.key);

@@ -16,12 +16,12 @@ import { INTERNAL } from './clients/client-errors.js';
 import { REMEMBERED_MILLIS } from './clients/requests.js';
 import { transactionsOf } from './ethereum/transaction-store.js';
 import { type LastingDescription, MAX_LISTED } from './lasting-schemas.js';
-import type { ServiceParts, User } from './parts.js';
+import type { PublicParts, User } from './parts.js';
 import type { CommandOrder, CommandResult, OperationResult } from './schemas.js';
 import { withoutOtherKeys } from './stored-texts.js';
 import { cancelWithSuccessors } from './successors.js';
 
-type Parts = Pick<ServiceParts, 'context' | 'daemon'>;
+type Parts = Pick<PublicParts, 'context' | 'daemon'>;
 
 export interface Telling {
   /** A client is not told of the places of backups, of rules for other keys, or of faults of this program. */

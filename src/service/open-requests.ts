@@ -2,7 +2,7 @@
 
 import { MpcError, type PartyName } from '../core/errors.js';
 import { severalRequests } from '../core/several-requests.js';
-import type { DaemonContext } from '../daemon/context.js';
+import type { PublicContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
 import type { OwnRequest } from '../daemon/requests/own-request.js';
 import type { PeerRequest } from '../daemon/requests/peer-request.js';
@@ -66,7 +66,7 @@ export function idBeginningWith(daemon: Daemon, digits: string): string {
 
 /** Whether the console of this party asks for approvals: for its own rules, or for those of another party. */
 export const awaitsApprovers = (
-  { policyApprovals }: Pick<DaemonContext, 'policyApprovals'>,
+  { policyApprovals }: Pick<PublicContext, 'policyApprovals'>,
   { request, approvalsWantedBy }: ListedRequest,
 ): boolean =>
   policyApprovals.waitsForPeople(request) ||

@@ -1,6 +1,6 @@
 /** What the service works with, and who asks it. */
 import type { ManualApprovals } from '../daemon/approvals/manual-approvals.js';
-import type { DaemonContext } from '../daemon/context.js';
+import type { DaemonContext, PublicContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
 import type { Repetition } from '../daemon/requests/lasting/store.js';
 import type { Caller, OwnRequest } from '../daemon/requests/own-request.js';
@@ -21,6 +21,9 @@ export interface ServiceParts {
   /** Has the daemon read its files again, and returns warnings. Rejects when they are not valid. Missing where there are no files. */
   readonly reload?: (() => Promise<string[] | undefined>) | undefined;
 }
+
+/** The parts that endpoints may use. */
+export type PublicParts = Omit<ServiceParts, 'context'> & { readonly context: PublicContext };
 
 /** The operator or a client who gives an order, and listens to its progress. */
 export interface User extends Pick<Caller, 'emit' | 'signal'> {

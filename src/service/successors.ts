@@ -4,9 +4,9 @@
  */
 import { asMpcError, MpcError } from '../core/errors.js';
 import { isOpen, isPending, transactionsOf } from './ethereum/transaction-store.js';
-import type { ServiceParts } from './parts.js';
+import type { PublicParts } from './parts.js';
 
-type Parts = Pick<ServiceParts, 'context' | 'daemon'>;
+type Parts = Pick<PublicParts, 'context' | 'daemon'>;
 
 /** The idempotency key of the request that takes the place of the request `id`. */
 export const successorKey = (id: string): string => `in-place-of-${id}`;

@@ -1,5 +1,5 @@
 /** Says for whom an open request waits: people, or other parties. */
-import type { DaemonContext } from '../daemon/context.js';
+import type { PublicContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
 import { approvalRequest } from '../daemon/requests/validate-request.js';
 import { findRequest, notOpen } from './open-requests.js';
@@ -7,7 +7,7 @@ import type { CommandOrder, CommandResult } from './schemas.js';
 
 /** Throws `USAGE` for an id that is not open. */
 export function waitsFor(
-  { context, daemon }: { readonly context: DaemonContext; readonly daemon: Daemon },
+  { context, daemon }: { readonly context: PublicContext; readonly daemon: Daemon },
   { id }: CommandOrder<'waits-for'>,
 ): CommandResult<'waits-for'> {
   const { self, policyApprovals, isUp } = context;

@@ -4,10 +4,12 @@
  * Transactions are hashed in the same way. But all that their signatures cover ends with the sighash type, which has three zero
  * bytes, and no text has a zero byte.
  */
+
 import { concatBytes } from '../../core/bytes.js';
 import { visible } from '../../core/untrusted.js';
 import { excerpt, type Kind, one, publicKeyOf, type Signer, sha256 } from '../kind.js';
 import { MAIN_NETWORK, networkOf } from '../networks.js';
+import { loadBtcSigner } from '../packages.js';
 import { readText } from '../text.js';
 
 const PREFIX = new TextEncoder().encode('\x18Bitcoin Signed Message:\n');
@@ -23,7 +25,7 @@ export const bitcoinMessage: Kind = {
   signed: { write: walletSignature },
   read: async (message, context) => {
     const text = readText(message);
-    const { CompactSize, p2pkh, p2wpkh } = await import('@scure/btc-signer');
+    const { CompactSize, p2pkh, p2wpkh } = await loadBtcSigner();
     const { network = MAIN_NETWORK } = context.key;
     const { prefixes } = networkOf(context.key);
     const publicKey = publicKeyOf(context);

@@ -1,24 +1,26 @@
 /** The types of typed data that hold calls. Their reader is loaded with the first such message. */
+import { onDemand } from '../../core/on-demand.js';
 import type { SafeTx } from './signed-calls.js';
 import type { KnownType } from './typed-meaning.js';
 import { USER_OPERATION_MEMBERS, type UserOperation } from './user-operation.js';
+
+const loadSignedCalls = onDemand('chains', () => import('./signed-calls.js'));
 
 export const ACCOUNT_TYPES: readonly KnownType[] = [
   // Before version 1.0, baseGas was called dataGas.
   ...['baseGas', 'dataGas'].map(
     (gas): KnownType => ({
       type: `SafeTx(address to,uint256 value,bytes data,uint8 operation,uint256 safeTxGas,uint256 ${gas},uint256 gasPrice,address gasToken,address refundReceiver,uint256 nonce)`,
-      read: async (message, typed) =>
-        (await import('./signed-calls.js')).readSafeTx(message as SafeTx, typed),
+      read: async (message, typed) => (await loadSignedCalls()).readSafeTx(message as SafeTx, typed),
     }),
   ),
   {
     type: 'SafeMessage(bytes message)',
-    read: async (_message, typed) => (await import('./signed-calls.js')).readSafeMessage(typed),
+    read: async (_message, typed) => (await loadSignedCalls()).readSafeMessage(typed),
   },
   {
     type: `PackedUserOperation(${USER_OPERATION_MEMBERS})`,
     read: async (message, typed) =>
-      (await import('./signed-calls.js')).readUserOperation(message as UserOperation, typed),
+      (await loadSignedCalls()).readUserOperation(message as UserOperation, typed),
   },
 ];

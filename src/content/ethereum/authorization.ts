@@ -1,8 +1,10 @@
 /** `ethereum-authorization`: the key's account runs the code of a listed contract from now on (EIP-7702). */
+
 import { bigintToBytes, bytesToBigint, concatBytes, equalBytes, fromHex, toHex } from '../../core/bytes.js';
 import { HEX } from '../forms.js';
 import { type Json, readObject } from '../json.js';
 import { type Kind, one, publicKeyOf, refusal, type TextForm } from '../kind.js';
+import { loadSha3 } from '../packages.js';
 import { chainName, chainText } from './assets.js';
 import { readDelegation } from './delegation.js';
 import { loadLibrary } from './library.js';
@@ -46,7 +48,7 @@ export const ethereumAuthorization: Kind = {
     },
   },
   read: async (message, context) => {
-    const [library, { keccak_256 }] = await Promise.all([loadLibrary(), import('@noble/hashes/sha3.js')]);
+    const [library, { keccak_256 }] = await Promise.all([loadLibrary(), loadSha3()]);
     const { chain, address, nonce } = partsOf(message);
     const signer = library.addr.fromPublicKey(publicKeyOf(context));
     const scene = { chain, signer, account: signer, context, library };

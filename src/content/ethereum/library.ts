@@ -1,12 +1,10 @@
-/** The library for Ethereum. Its loading takes time, so a reader loads it with the first message. */
+/** The library for Ethereum. */
+import { loadEthAbi, loadEthSigner } from '../packages.js';
 
 export type Library = typeof import('micro-eth-signer') &
   Pick<typeof import('micro-eth-signer/abi.js'), 'createContract'>;
 
 export async function loadLibrary(): Promise<Library> {
-  const [library, { createContract }] = await Promise.all([
-    import('micro-eth-signer'),
-    import('micro-eth-signer/abi.js'),
-  ]);
+  const [library, { createContract }] = await Promise.all([loadEthSigner(), loadEthAbi()]);
   return { ...library, createContract };
 }

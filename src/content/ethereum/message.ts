@@ -1,7 +1,9 @@
 /** `ethereum-message`: a text for people, signed as wallets do it on `personal_sign` (EIP-191, version 0x45). */
+
 import { concatBytes, toHex } from '../../core/bytes.js';
 import { visible } from '../../core/untrusted.js';
 import { excerpt, type Kind, one, publicKeyOf, refusal, type SignedForm } from '../kind.js';
+import { loadEthSigner, loadSha3 } from '../packages.js';
 import { readText } from '../text.js';
 import { readLogin } from './login.js';
 
@@ -22,10 +24,7 @@ export const ethereumMessage: Kind = {
         'the message has 32 bytes: a Safe or another smart account could take it for the hash of an order',
         'sign a longer or shorter text; sign orders as type ethereum-typed-data',
       );
-    const [{ addr }, { keccak_256 }] = await Promise.all([
-      import('micro-eth-signer'),
-      import('@noble/hashes/sha3.js'),
-    ]);
+    const [{ addr }, { keccak_256 }] = await Promise.all([loadEthSigner(), loadSha3()]);
     const text = readText(message);
     const prefix = new TextEncoder().encode(`\x19Ethereum Signed Message:\n${message.length}`);
     const signer = addr.fromPublicKey(publicKeyOf(context));

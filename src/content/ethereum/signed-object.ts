@@ -1,9 +1,10 @@
 /** The result of `eth_signTransaction` as geth gives it, and as web3.py expects it: `{raw, tx}`. */
+import { loadEthSigner } from '../packages.js';
 import { transactionHash } from './unsigned.js';
 
 /** `raw` is a signed transaction in hex. Every field of `tx` is decoded from it. */
 export async function signedObject(raw: string): Promise<object> {
-  const { Transaction } = await import('micro-eth-signer');
+  const { Transaction } = await loadEthSigner();
   const { type, raw: fields, sender } = Transaction.fromHex(raw);
   const { gasLimit, data, to, yParity, ...same } = fields;
   const isLegacy = type === 'legacy';

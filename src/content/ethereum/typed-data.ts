@@ -17,6 +17,7 @@ import {
   type TextForm,
 } from '../kind.js';
 import { shownName } from '../names.js';
+import { loadSha3 } from '../packages.js';
 import { ACCOUNT_TYPES } from './account-types.js';
 import type { Library } from './action.js';
 import { chainName, contractAt } from './assets.js';
@@ -53,10 +54,7 @@ export const ethereumTypedData: Kind = {
   forms: { fits: looksTyped, texts: [TEXT, JSON_STRING] },
   signed: walletSignature,
   read: async (bytes, context) => {
-    const [library, { keccak_256: keccak }] = await Promise.all([
-      loadLibrary(),
-      import('@noble/hashes/sha3.js'),
-    ]);
+    const [library, { keccak_256: keccak }] = await Promise.all([loadLibrary(), loadSha3()]);
     const data = parseTypedData(bytes);
     const hashed = hashTypedData(data, {
       keccak,

@@ -1,7 +1,9 @@
 /** Writes the message of the kind `ethereum` from the fields of a transaction. */
+
 import { fromHex, toHex } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
+import { loadEthSigner, loadSha3 } from '../packages.js';
 
 /** The price of gas: one price for the types 0 and 1, and two for the others (EIP-1559). */
 export type Fees =
@@ -39,7 +41,7 @@ export interface TransactionFields {
 
 /** Throws `USAGE` for fields that no transaction can have. */
 export async function unsignedTransaction(fields: TransactionFields): Promise<Uint8Array> {
-  const { Transaction } = await import('micro-eth-signer');
+  const { Transaction } = await loadEthSigner();
   const { chain, nonce, gas, fees, to = '0x', value, data, accessList, authorizationList } = fields;
   const shared = { chainId: BigInt(chain), nonce, gasLimit: gas, to, value, data, ...fees };
   const listed = { ...shared, accessList: accessList ?? [] };
@@ -65,13 +67,13 @@ export async function unsignedTransaction(fields: TransactionFields): Promise<Ui
 
 /** The same unsigned transaction with another nonce. */
 export async function withNonce(message: Uint8Array, nonce: bigint): Promise<Uint8Array> {
-  const { Transaction } = await import('micro-eth-signer');
+  const { Transaction } = await loadEthSigner();
   const { type, raw } = Transaction.fromBytes(message);
   return new Transaction(type, { ...raw, nonce }, { strict: false }).toBytes();
 }
 
 /** The hash by which a chain knows a signed transaction. Both are hex with `0x`. */
 export async function transactionHash(signed: string): Promise<string> {
-  const { keccak_256 } = await import('@noble/hashes/sha3.js');
+  const { keccak_256 } = await loadSha3();
   return `0x${toHex(keccak_256(fromHex(signed.slice(2))!))}`;
 }

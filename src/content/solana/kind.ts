@@ -1,9 +1,12 @@
 /** `solana`: the message of a transaction, legacy or of version 0, which Ed25519 signs whole. docs/integrations/solana.md says what is read. */
+import { onDemand } from '../../core/on-demand.js';
 import { unwrapped } from '../../core/saved-text.js';
 import { BASE64, HEX } from '../forms.js';
 import type { Kind, TextForm } from '../kind.js';
 import { addressOf, bytesOf } from './address.js';
 import { fits, transactionOf, withoutEmptySignatures } from './message.js';
+
+const loadReading = onDemand('always', () => import('./reading.js'));
 
 /** Decoding takes quadratic time. The longest transaction has fewer than 1,700 digits. */
 const BASE58: TextForm = {
@@ -27,5 +30,5 @@ export const solana: Kind = {
       return Buffer.from(transaction).toString('base64');
     },
   },
-  read: async (message, context) => (await import('./reading.js')).readMessage(message, context),
+  read: async (message, context) => (await loadReading()).readMessage(message, context),
 };

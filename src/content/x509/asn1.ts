@@ -1,6 +1,8 @@
 /** The ASN.1 library, and how a value is read with it so that nothing is overlooked. */
+
 import { equalBytes } from '../../core/bytes.js';
 import { refusal } from '../kind.js';
+import { loadAsn1Schema, loadAsn1X509 } from '../packages.js';
 import { notDer } from './values.js';
 
 export const ECDSA_WITH_SHA256 = '1.2.840.10045.4.3.2';
@@ -10,8 +12,8 @@ export type Asn1 = typeof import('@peculiar/asn1-schema') & typeof import('@pecu
 
 /** Loads the ASN.1 library when it is first needed: loading takes a quarter of a second. */
 export const loadAsn1 = async (): Promise<Asn1> => ({
-  ...(await import('@peculiar/asn1-schema')),
-  ...(await import('@peculiar/asn1-x509')),
+  ...(await loadAsn1Schema()),
+  ...(await loadAsn1X509()),
 });
 
 /** Enough for thousands of names. The library can take 350 bytes of memory for each byte. */

@@ -1,6 +1,8 @@
 /** `certificate-request`: the CertificationRequestInfo (RFC 2986 §4.1) by which this key asks for a certificate of itself. */
+
 import { element } from '../../core/der.js';
 import { countOf, type Kind, one, refusal, sha256 } from '../kind.js';
+import { loadAsn1Csr } from '../packages.js';
 import { type Asn1, checkSize, exactly, loadAsn1 } from './asn1.js';
 import {
   asName,
@@ -47,10 +49,7 @@ export const certificateRequest: Kind = {
   signed: signedAs('CERTIFICATE REQUEST'),
   read: async (message, context) => {
     checkUnsigned(message, 'request');
-    const [asn1, { CertificationRequestInfo }] = await Promise.all([
-      loadAsn1(),
-      import('@peculiar/asn1-csr'),
-    ]);
+    const [asn1, { CertificationRequestInfo }] = await Promise.all([loadAsn1(), loadAsn1Csr()]);
     checkSize(message, REQUEST);
     const parts = membersOf(elementOf(message, REQUEST), REQUEST);
     const attributes = parts[3];

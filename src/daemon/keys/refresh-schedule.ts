@@ -13,7 +13,7 @@ import { inForce, isPending } from '../../party/sharings.js';
 import { printId } from '../../protocol/key-share.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import { nameOf } from '../../storage/keystore/terms.js';
-import type { DaemonContext } from '../context.js';
+import type { PublicContext } from '../context.js';
 import type { RefreshPreview } from '../lots/refresh-previews.js';
 
 const DAY_MILLIS = 86_400_000;
@@ -34,7 +34,7 @@ const MAX_REJECTIONS = 12;
 const MAX_NAMED = 10;
 
 export interface ScheduleOptions {
-  readonly context: Pick<DaemonContext, 'self' | 'store' | 'settings' | 'backups' | 'isUp' | 'clock'>;
+  readonly context: Pick<PublicContext, 'self' | 'store' | 'settings' | 'backups' | 'isUp' | 'clock'>;
   readonly preview: (keys: readonly Uint8Array[], holders: readonly PartyName[]) => Promise<RefreshPreview>;
   /** Asks for one refresh of the keys with these ids in hex. Rejects with what ends the request. A batch reports each key that has `failed`. */
   readonly refresh: (

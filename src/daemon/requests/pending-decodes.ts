@@ -1,4 +1,4 @@
-/** The requests of peers that this party is decoding. The first message of a type takes a moment, since its decoder is loaded. */
+/** The requests of peers that this party is decoding. */
 import type { Clock } from '../../core/clock.js';
 
 /** A peer can send what takes long to read, and must not keep the operator from seeing and rejecting it. */

@@ -4,7 +4,7 @@ import { approversOf } from '../../approvals/checks.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import type { Judgement } from '../../approvals/rules.js';
 import { asMpcError } from '../../core/errors.js';
-import type { DaemonContext } from '../../daemon/context.js';
+import type { PublicContext } from '../../daemon/context.js';
 import { approvalRequest, type ValidRequest } from '../../daemon/requests/validate-request.js';
 import type { ListedRequest } from '../../service/open-requests.js';
 import { awaitsApprovers } from '../../service/open-requests.js';
@@ -21,10 +21,10 @@ interface Answer {
 }
 
 export class Awaited {
-  readonly #context: DaemonContext;
+  readonly #context: PublicContext;
   readonly #answers = new WeakMap<ValidRequest, Answer>();
 
-  constructor(context: DaemonContext) {
+  constructor(context: PublicContext) {
     this.#context = context;
   }
 

@@ -8,7 +8,7 @@ import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { toHex } from '../../core/bytes.js';
 import { withoutHidden } from '../../core/display-name.js';
 import { MpcError } from '../../core/errors.js';
-import type { DaemonContext } from '../../daemon/context.js';
+import type { PublicContext } from '../../daemon/context.js';
 import { parse } from '../../service/parse.js';
 import { nameOf } from '../../storage/keystore/terms.js';
 
@@ -33,7 +33,7 @@ export interface Challenge extends Pick<PersonalApproval, 'decision' | 'until' |
 
 /** A decision counts as long as a request waits. Throws `USAGE` for a faulty order, and when there is no approval policy. */
 export function challengeFor(
-  { policyApprovals, statements, settings, clock }: DaemonContext,
+  { policyApprovals, statements, settings, clock }: PublicContext,
   asked: unknown,
 ): Challenge {
   const order = parse(schema, asked);
@@ -55,7 +55,7 @@ export type FreezeChallenge = Pick<Challenge, 'challenge' | 'rpId'> &
 
 /** The challenge for a new freeze of a key. Throws as {@link challengeFor} does. */
 export function freezeChallengeFor(
-  { policyApprovals, random }: DaemonContext,
+  { policyApprovals, random }: PublicContext,
   asked: unknown,
 ): FreezeChallenge {
   const { key } = parse(freezeNameSchema.pick({ key: true }), asked);
@@ -65,13 +65,13 @@ export function freezeChallengeFor(
 }
 
 /** The name of each key, with the challenge that freezes it. */
-export const freezableKeys = (context: DaemonContext): { keys: (FreezeChallenge & { name: string })[] } => ({
+export const freezableKeys = (context: PublicContext): { keys: (FreezeChallenge & { name: string })[] } => ({
   keys: context.store
     .list()
     .map((key) => ({ name: nameOf(key), ...freezeChallengeFor(context, { key: toHex(key.keyId) }) })),
 });
 
-export function policyOf({ file: { policy } }: DaemonContext['policyApprovals']): ApprovalPolicy {
+export function policyOf({ file: { policy } }: PublicContext['policyApprovals']): ApprovalPolicy {
   if (policy !== undefined) return policy;
   throw new MpcError('USAGE', 'there is no approval policy yet', {
     hint: 'begin with: ecdsa-mpc approvals setup',

@@ -3,10 +3,8 @@
  * Signature Version 4, as all clients of AWS make it. The signature covers the body and the time, and tells nobody the secret,
  * so it is the only way where there is no TLS.
  */
-import { createHash } from 'node:crypto';
+import { createHash, createHmac } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
-import { Sha256 } from '@smithy/core/checksum';
-import { ALGORITHM_IDENTIFIER, createScope, getCanonicalHeaders, SignatureV4 } from '@smithy/signature-v4';
 import { equalBytes } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import { type Client, type Clients, secretText } from '../../service/clients/clients.js';
@@ -129,7 +127,7 @@ export async function checkSignature(
   { method, url, headers, body }: HttpRequest,
   now: Date,
 ): Promise<Signed> {
-  const [, id = '', date = '', region = '', service = '', names = '', signature = ''] =
+  const [, , date = '', region = '', service = '', names = '', signature = ''] =
     SIGNED.exec(headers.authorization ?? '') ?? [];
   const signed = new Set(names.split(';'));
   const dated = signed.has('x-amz-date') ? 'x-amz-date' : 'date';
@@ -162,40 +160,31 @@ export async function checkSignature(
   const hash = createHash('sha256').update(body).digest('hex');
   const claimed = headers['x-amz-content-sha256'] ?? hash;
   if (claimed !== hash) throw invalid('the body is not the one that was signed', 'sign the whole body');
-  const values = Object.entries(headers).filter(([name]) => signed.has(name));
-  const request = {
-    method,
-    protocol: 'https:',
-    hostname: 'localhost',
-    ...splitUrl(url),
-    headers: Object.fromEntries(values.map(([name, value]) => [name, name === dated ? told : String(value)])),
-  };
-  const credentials = { accessKeyId: id, secretAccessKey: secretText(client) };
-  const signer = new Resigner({ credentials, region, service, sha256: Sha256 });
-  const expected = await signer.again(request, hash, signingDate);
-  const isSame = equalBytes(Buffer.from(expected.signature, 'hex'), Buffer.from(signature, 'hex'));
-  if (isSame && expected.date === date && expected.names === names) return { signature, time: signingDate };
+  const present = Object.keys(headers)
+    .filter((name) => signed.has(name))
+    .sort();
+  const lines = present.map(
+    (name) => `${name}:${(name === dated ? told : String(headers[name])).replace(/[ \t]+/g, ' ')}\n`,
+  );
+  const canonical = [method, ...canonicalUrl(url), lines.join(''), present.join(';'), hash].join('\n');
+  const time = signingDate.toISOString().replace(/[-:]|\.\d+/g, '');
+  const scope = [time.slice(0, 8), region, service, 'aws4_request'];
+  const text = [
+    'AWS4-HMAC-SHA256',
+    time,
+    scope.join('/'),
+    createHash('sha256').update(canonical).digest('hex'),
+  ];
+  const expected = [...scope, text.join('\n')].reduce(
+    (key, part) => createHmac('sha256', key).update(part).digest(),
+    Buffer.from(`AWS4${secretText(client)}`),
+  );
+  const isSame = equalBytes(expected, Buffer.from(signature, 'hex'));
+  if (isSame && scope[0] === date && present.join(';') === names) return { signature, time: signingDate };
   throw invalid(
     'The request signature we calculated does not match the signature you provided',
     'check the secret, and that nothing on the way changes the request',
   );
-}
-
-/** Signs exactly the headers of a request. The library's own `sign` drops `date`, and adds `x-amz-date`. */
-class Resigner extends SignatureV4 {
-  async again(
-    request: Parameters<typeof getCanonicalHeaders>[0],
-    bodyHash: string,
-    signingDate: Date,
-  ): Promise<{ readonly signature: string; readonly date: string; readonly names: string }> {
-    const headers = getCanonicalHeaders(request, undefined, new Set(Object.keys(request.headers)));
-    const { longDate, shortDate } = this.formatDate(signingDate);
-    const scope = createScope(shortDate, await this.regionProvider(), this.service);
-    const canonical = this.createCanonicalRequest(request, headers, bodyHash);
-    const text = await this.createStringToSign(longDate, scope, canonical, ALGORITHM_IDENTIFIER);
-    const signature = await this.sign(text, { signingDate });
-    return { signature, date: shortDate, names: this.getCanonicalHeaderList(headers) };
-  }
 }
 
 /** The value of a header that may have come twice. curl 7 repeats a date that its user gives, and signs it once. */
@@ -215,12 +204,14 @@ function timeOf(text: string): Date | undefined {
   return Number.isNaN(time.getTime()) ? undefined : time;
 }
 
-function splitUrl(url: string): { readonly path: string; readonly query: Record<string, string[]> } {
+const escaped = (text: string): string =>
+  encodeURIComponent(text).replace(/[!'()*]/g, (mark) => `%${mark.charCodeAt(0).toString(16).toUpperCase()}`);
+
+/** Path and query in the canonical form of Signature Version 4. */
+function canonicalUrl(url: string): readonly [path: string, query: string] {
   // Also what begins with `//` is a path.
   const { pathname, searchParams } = new URL(url.startsWith('/') ? `http://localhost${url}` : url);
-  const names = [...new Set(searchParams.keys())];
-  return {
-    path: pathname,
-    query: Object.fromEntries(names.map((name) => [name, searchParams.getAll(name)])),
-  };
+  // A space sorts before every character of a name.
+  const pairs = Array.from(searchParams, (pair) => pair.map(escaped).join(' ')).sort();
+  return [pathname.split(/\/+/).map(escaped).join('/'), pairs.join('&').replaceAll(' ', '=')];
 }

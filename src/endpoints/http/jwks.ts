@@ -4,7 +4,7 @@ import { fromHex } from '../../core/bytes.js';
 import type { CurveName } from '../../crypto/curve/curve.js';
 import { inForce, isPending } from '../../party/sharings.js';
 import { COMMANDS } from '../../service/schemas.js';
-import type { Keystore } from '../../storage/keystore/keystore.js';
+import type { PublicStore } from '../../storage/keystore/keystore.js';
 
 export interface Jwks {
   readonly keys: readonly Jwk[];
@@ -17,7 +17,11 @@ export function jwksOf(answer: object): Jwks {
 }
 
 /** The set that anybody may fetch, if `name` is among the `published` names and a complete key has it. */
-export function publishedJwks(store: Keystore, published: readonly string[], name: string): Jwks | undefined {
+export function publishedJwks(
+  store: PublicStore,
+  published: readonly string[],
+  name: string,
+): Jwks | undefined {
   const listed = published.includes(name) && store.find(name).find(({ terms }) => terms.name === name);
   const used = listed ? inForce(store.key(listed.keyId)!) : undefined;
   if (used === undefined || isPending(used)) return undefined;

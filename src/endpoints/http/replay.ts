@@ -7,7 +7,7 @@
  * of room, and all of its signatures are refused. An honest client then signs its request anew, with a later time.
  */
 import { z } from 'zod';
-import type { DaemonContext } from '../../daemon/context.js';
+import type { PublicContext } from '../../daemon/context.js';
 import type { ClientRequest } from '../../service/clients/requests.js';
 import type { ClientSession } from '../../service/clients/session.js';
 import type { Table } from '../../storage/journal/journal.js';
@@ -47,7 +47,7 @@ export interface Guard {
   readonly once: (ask: () => Promise<ClientRequest>) => Promise<ClientRequest>;
 }
 
-type Context = Pick<DaemonContext, 'clock' | 'journal' | 'synced'>;
+type Context = Pick<PublicContext, 'clock' | 'journal' | 'synced'>;
 
 export class ReplayGuard {
   readonly #context: Context;

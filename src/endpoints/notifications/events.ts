@@ -1,12 +1,13 @@
 /** Finds the events of a daemon that people should hear of. Both the webhook and the `notify` script get them from here. */
 import type { NotificationEvent } from '../../config/notification-settings.js';
 import { type ApprovalRequest, graveIn } from '../../daemon/approvals/approval-request.js';
+import type { PublicContext } from '../../daemon/context.js';
 import { type Host, nameOfKey } from '../../daemon/host.js';
 import { findRequest } from '../../service/open-requests.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import type { Notification } from './message.js';
 
-export type Source = Pick<Host, 'context' | 'daemon' | 'settings'>;
+export type Source = Pick<Host, 'daemon' | 'settings'> & { readonly context: PublicContext };
 export type Details = Omit<Notification, 'party' | 'time' | 'link'> & { readonly event: NotificationEvent };
 
 const PAGES: Readonly<Record<NotificationEvent, string>> = {

@@ -9,7 +9,7 @@ import { asMpcError } from '../../core/errors.js';
 import { publicKeyPem } from '../../crypto/curve/pem.js';
 import { inForce, isPending, newestOf } from '../../party/sharings.js';
 import { signsDigests, signsSha256 } from '../../service/sign-unnamed.js';
-import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
+import type { ListedKey, PublicStore, StoredKey } from '../../storage/keystore/keystore.js';
 import { nameOf } from '../../storage/keystore/terms.js';
 import {
   type Attributes,
@@ -41,7 +41,7 @@ interface Target {
 const NAMELESS = { label: '', id: new Uint8Array() };
 
 export class Token {
-  readonly #store: Keystore;
+  readonly #store: PublicStore;
   readonly #place: Pick<Pkcs11Place, 'keys' | 'certificates'>;
   readonly #log: (reason: string) => void;
   /** The handle of a target is its index and 1. */
@@ -54,7 +54,7 @@ export class Token {
 
   /** Throws `FILE` when a file or folder of certificates is missing. */
   constructor(
-    store: Keystore,
+    store: PublicStore,
     place: Pick<Pkcs11Place, 'keys' | 'certificates'>,
     log: (reason: string) => void,
   ) {

@@ -2,12 +2,12 @@
 import { asciiJson } from '../../core/untrusted.js';
 import type { TransportLogger } from '../../network/log.js';
 import { describeLasting } from '../../service/lasting.js';
-import type { ServiceParts } from '../../service/parts.js';
+import type { PublicParts } from '../../service/parts.js';
 import { Webhooks } from './webhooks.js';
 
 /** Posts the ends of clients' lasting requests until the daemon ends. Call it before the requests are resumed. */
 export function postEnds(
-  { context, daemon: { lasting }, clients }: ServiceParts,
+  { context, daemon: { lasting }, clients }: PublicParts,
   logger: TransportLogger,
 ): Webhooks {
   const webhooks = new Webhooks({

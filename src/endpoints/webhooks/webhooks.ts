@@ -8,7 +8,7 @@ import { z } from 'zod';
 import { anyOf, type CombinedSignal, whenAborted } from '../../core/abort-signal.js';
 import { pause } from '../../core/clock.js';
 import { asMpcError } from '../../core/errors.js';
-import type { DaemonContext } from '../../daemon/context.js';
+import type { PublicContext } from '../../daemon/context.js';
 import type { Client, Clients } from '../../service/clients/clients.js';
 import type { Webhook } from '../../service/clients/webhook.js';
 import type { Table } from '../../storage/journal/journal.js';
@@ -37,7 +37,7 @@ export interface Ended {
 }
 
 export interface WebhooksOptions {
-  readonly context: Pick<DaemonContext, 'journal' | 'synced' | 'clock' | 'signal'>;
+  readonly context: Pick<PublicContext, 'journal' | 'synced' | 'clock' | 'signal'>;
   readonly clients: Pick<Clients, 'withId' | 'removalOf'>;
   /** The end of the request of that id, while it is kept. */
   readonly find: (id: string) => Ended | undefined;

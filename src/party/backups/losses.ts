@@ -8,7 +8,7 @@ import { Secret } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
 import { displayPath, jsonIn } from '../../storage/files/files.js';
-import type { Keystore } from '../../storage/keystore/keystore.js';
+import type { PublicStore } from '../../storage/keystore/keystore.js';
 
 /** The stages of a recovered key. A daemon does not sign with a key that `isHeld`. */
 const STAGES = {
@@ -72,11 +72,11 @@ const version1 = z
 export class Losses {
   /** Whether `peer` reports no share of the key that fits this party's. Only a daemon knows. */
   lacksShare: (peer: PartyName, key: string) => boolean = () => false;
-  readonly #store: Keystore;
+  readonly #store: PublicStore;
   #file: LossesFile;
 
   /** Throws `FILE` when the file cannot be read. */
-  constructor(store: Keystore) {
+  constructor(store: PublicStore) {
     this.#store = store;
     using content = store.readOwn('losses');
     const read =
@@ -175,10 +175,10 @@ export class Losses {
 }
 
 /** The losses of the party whose store this is. */
-export const lossesOf = memoized((store: Keystore) => new Losses(store));
+export const lossesOf = memoized((store: PublicStore) => new Losses(store));
 
 /** Throws `DISAGREEMENT` if the key was recovered, and must not be used yet. `key` is the id in hex. */
-export function checkReleased(store: Keystore, key: string): void {
+export function checkReleased(store: PublicStore, key: string): void {
   if (!lossesOf(store).isHeld(key)) return;
   throw new MpcError(
     'DISAGREEMENT',

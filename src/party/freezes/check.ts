@@ -2,13 +2,13 @@
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy, isSatisfied, leaves, type Policy } from '../../crypto/access/policy.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
-import type { Keystore } from '../../storage/keystore/keystore.js';
+import type { PublicStore } from '../../storage/keystore/keystore.js';
 import { nameOf } from '../../storage/keystore/terms.js';
 import { freezesOf } from './freezes.js';
 
 /** Throws an error with this code if the key is frozen here. Peers are told the message of `DISAGREEMENT`, and no hint. */
 export function checkUnfrozen(
-  store: Keystore,
+  store: PublicStore,
   keyId: Uint8Array,
   code: 'REJECTED' | 'DISAGREEMENT' = 'DISAGREEMENT',
 ): void {
@@ -33,7 +33,7 @@ const FROZEN = 2 ** 32;
  * just lifted its freeze, and else its refusal says who has frozen the key.
  */
 export const frozenLast =
-  (store: Keystore, keyId: Uint8Array, failuresOf: (peer: PartyName) => number = () => 0) =>
+  (store: PublicStore, keyId: Uint8Array, failuresOf: (peer: PartyName) => number = () => 0) =>
   (peer: PartyName): number =>
     failuresOf(peer) + (freezesOf(store).isFrozenAt(peer, printId(keyId)) ? FROZEN : 0);
 
@@ -49,7 +49,7 @@ interface Resharing {
  * Throws `DISAGREEMENT` if a resharing would be a way around the freeze of this party's operator. The frozen share may serve a
  * resharing after which every quorum needs this party, one that changes no holder, and one that the other holders could make alone.
  */
-export function checkResharing(store: Keystore, { sharing, policy, holders }: Resharing): void {
+export function checkResharing(store: PublicStore, { sharing, policy, holders }: Resharing): void {
   const freezes = freezesOf(store);
   const [self, key] = [store.party, printId(sharing.keyId)];
   if (!holders.includes(self) || freezes.byOperator(key) === undefined) return;
@@ -67,7 +67,7 @@ export function checkResharing(store: Keystore, { sharing, policy, holders }: Re
   );
 }
 
-function nameIn(store: Keystore, keyId: Uint8Array): string {
+function nameIn(store: PublicStore, keyId: Uint8Array): string {
   const [listed] = store.list([keyId]);
   return listed === undefined ? printId(keyId) : nameOf(listed);
 }

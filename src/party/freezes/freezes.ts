@@ -16,7 +16,7 @@ import { decodeAs, encodeAs, UndecodableError } from '../../core/codec.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
 import { displayPath } from '../../storage/files/files.js';
-import type { Keystore } from '../../storage/keystore/keystore.js';
+import type { PublicStore } from '../../storage/keystore/keystore.js';
 import { CONTENT_MAX_BYTES } from '../../storage/keystore/sealed.js';
 
 /** The most freezes that stand: of one person on one key, of one person, and of all people. */
@@ -50,7 +50,7 @@ export type StandingFreeze = FreezesFile['standing'][number];
 
 const NOTHING: FreezesFile = { version: 2, operator: [], standing: [], lifted: [], proofs: [] };
 
-type Store = Pick<Keystore, 'folder' | 'readOwn' | 'writeOwn'>;
+type Store = Pick<PublicStore, 'folder' | 'readOwn' | 'writeOwn'>;
 
 /** Keys are named by their ids in hex. A change holds in this process even if {@link write} fails. */
 export class Freezes {

@@ -4,6 +4,9 @@
  */
 import type { Outcome, Task } from './worker.js' with { 'resolution-mode': 'import' };
 
-const work = async (task: Task): Promise<Outcome> => (await import('./worker.js')).default(task);
+let worker: Promise<{ default(task: Task): Promise<Outcome> }> | undefined;
+const load = () => (worker ??= import('./worker.js'));
+
+const work = async (task: Task): Promise<Outcome> => (await load()).default(task);
 
 export = work;

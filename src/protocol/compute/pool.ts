@@ -4,6 +4,7 @@ import { fileURLToPath } from 'node:url';
 import type { Piscina } from 'piscina';
 import { anyOf, whenAborted } from '../../core/abort-signal.js';
 import { asMpcError, MpcError, throwIfAborted } from '../../core/errors.js';
+import { onDemand } from '../../core/on-demand.js';
 import type { Compute } from '../session/run.js';
 import { takeSecrets, wipeSecrets, withSharedSecrets } from './secrets.js';
 import type { ErrorData, Outcome, Task } from './worker.js';
@@ -69,8 +70,10 @@ export class WorkerPool {
   }
 }
 
+const loadPiscina = onDemand('always', () => import('piscina'));
+
 async function startPiscina(maxThreads: number): Promise<Piscina> {
-  const { Piscina } = await import('piscina');
+  const { Piscina } = await loadPiscina();
   const filename = fileURLToPath(new URL('./entry.cjs', import.meta.url));
   // At least one thread: piscina then replaces a thread that dies while jobs are queued.
   const piscina = new Piscina({

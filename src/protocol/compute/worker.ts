@@ -35,7 +35,7 @@ export default async function work(task: Task): Promise<Outcome> {
 async function runTask({ module, name, input, flag }: Task): Promise<unknown> {
   const aborted = () => Atomics.load(flag, 0) !== 0;
   if (aborted()) throw new MpcError('INTERRUPTED', 'the result is no longer wanted');
-  await import(module);
+  if (findJob(name) === undefined) await import(module);
   const job = findJob(name);
   invariant(job, `${module} defines no job ${name}`);
   return runJob(job, takeSecrets(input), { random: randomBytes, aborted });

@@ -5,7 +5,6 @@
 
 import { z } from 'zod';
 import { MpcError } from '../../core/errors.js';
-import type { AutoBackup } from '../../party/backups/auto-backup.js';
 import { backupField } from '../../party/backups/backup-field.js';
 import { confirmedOf } from '../../party/backups/stored-backup.js';
 import { keyField } from '../../party/operations/fields.js';
@@ -23,8 +22,8 @@ export const clientBackupField = backupField.pick({ to: true }).partial().option
 /** The order of the command `backup`. */
 export const clientBackupOrder = z.strictObject({ key: keyField, backup: clientBackupField });
 
-/** Where the backup goes. Throws `FORBIDDEN` when `backup` chooses anything else, or the settings name no recovery key. */
-export function checkBackup({ client, service }: ClientView, backup: unknown): AutoBackup {
+/** Throws `FORBIDDEN` when `backup` chooses anything else, or the settings name no recovery key. */
+export function checkBackup({ client, service }: ClientView, backup: unknown): void {
   const refused = (what: string, hint: string): MpcError =>
     new MpcError('FORBIDDEN', `the client ${client.name} may not ${what}`, { hint });
   if (typeof backup === 'object' && backup !== null && 'file' in backup)
@@ -44,7 +43,6 @@ export function checkBackup({ client, service }: ClientView, backup: unknown): A
       'choose the recovery key',
       'leave `to` out: the settings of the daemon name the recovery key',
     );
-  return auto;
 }
 
 function fingerprintIn(text: string): string | undefined {
@@ -62,10 +60,9 @@ export async function backUpFor(
   { backup, ...asked }: Order,
 ): Promise<CommandResult<'backup'>> {
   const { context, daemon } = view.service;
-  const auto = checkBackup(view, backup);
+  checkBackup(view, backup);
   const sharing = confirmedOf(view.key(parse(clientBackupOrder, asked).key));
-  using share = context.store.loadShare(sharing.keyId, sharing.shid);
-  const made = await auto.backUp(share, { ...context, beforeBackup: context.backups.before });
+  const made = await view.service.backUp(sharing);
   daemon.keyChanged(sharing.keyId);
   return describeBackup(context.self, sharing, made);
 }

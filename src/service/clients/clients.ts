@@ -14,7 +14,7 @@ import { didYouMean } from '../../core/similar.js';
 import { chooseKey } from '../../party/choose-key.js';
 import type { KeyMaker } from '../../party/operations/operation.js';
 import { printId } from '../../protocol/key-share.js';
-import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
+import type { Keystore, ListedKey, PublicStore, StoredKey } from '../../storage/keystore/keystore.js';
 import { isKeyName } from '../../storage/keystore/terms.js';
 import {
   type Client,
@@ -217,16 +217,17 @@ export const keyIdsOf = ({ keys, made }: Client): readonly Uint8Array[] => keys.
 export const hasMade = ({ made }: Client, keyId: Uint8Array): boolean => has(made, keyId);
 
 /** What is listed of the keys of `client` that are stored here. */
-export const keysOf = (client: Client, store: Keystore): readonly ListedKey[] => store.list(keyIdsOf(client));
+export const keysOf = (client: Client, store: PublicStore): readonly ListedKey[] =>
+  store.list(keyIdsOf(client));
 
 /** The key of `client` with that name or whole id. Throws `FILE` when the key of that id is the client's, and damaged. */
-export function keyNamed(client: Client, store: Keystore, wanted: string): StoredKey | undefined {
+export function keyNamed(client: Client, store: PublicStore, wanted: string): StoredKey | undefined {
   const keyId = isKeyName(wanted) ? idOfName(store, wanted) : fromHex(wanted);
   return keyId && (has(client.keys, keyId) || hasMade(client, keyId)) ? store.key(keyId) : undefined;
 }
 
 /** A damaged key has no name: its error would tell a client of a key that it may not have. */
-function idOfName(store: Keystore, name: string): Uint8Array | undefined {
+function idOfName(store: PublicStore, name: string): Uint8Array | undefined {
   try {
     return store.find(name)[0]?.keyId;
   } catch (error) {

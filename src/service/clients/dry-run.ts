@@ -2,19 +2,14 @@
 import { MpcError } from '../../core/errors.js';
 import { whyNot } from '../../daemon/approvals/why-not.js';
 import { approvalRequest } from '../../daemon/requests/validate-request.js';
-import { sign } from '../../party/operations/sign.js';
-import { parse } from '../parse.js';
-import type { ServiceParts } from '../parts.js';
-import { requester } from '../way-of-request.js';
+import type { Service } from '../service.js';
 import type { Client, Order } from './clients.js';
 import { checkPaths } from './paths.js';
 
 /** Throws what would end the request of `client` at this party. What peers and people would decide is not known. */
-export async function dryRun(parts: ServiceParts, client: Client, order: Order): Promise<void> {
-  const { self, policyApprovals } = parts.context;
-  const request = await parts.daemon.initiator.read(
-    sign.requestOf(parse(sign.order, order), requester(parts, client.name)),
-  );
+export async function dryRun(service: Service, client: Client, order: Order): Promise<void> {
+  const { self, policyApprovals } = service.context;
+  const request = await service.decode(order, client.name);
   checkPaths(client, request.messages);
   if (!policyApprovals.isInForce) return;
   const judgement = policyApprovals.judge(approvalRequest(request));

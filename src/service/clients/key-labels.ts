@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { toHex } from '../../core/bytes.js';
 import type { Table } from '../../storage/journal/journal.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
-import type { ServiceParts } from '../parts.js';
+import type { PublicParts } from '../parts.js';
 
 export const labelsSchema = z.strictObject({
   description: z.string().nullable(),
@@ -12,10 +12,10 @@ export const labelsSchema = z.strictObject({
 export type Labels = z.output<typeof labelsSchema>;
 
 export class KeyLabels {
-  readonly #context: ServiceParts['context'];
+  readonly #context: PublicParts['context'];
   readonly #table: Table<Labels>;
 
-  constructor(context: ServiceParts['context']) {
+  constructor(context: PublicParts['context']) {
     this.#context = context;
     this.#table = context.journal.table('key labels', labelsSchema);
   }

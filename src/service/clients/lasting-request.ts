@@ -4,13 +4,13 @@ import { MpcError } from '../../core/errors.js';
 import type { RequestState } from '../../daemon/requests/states.js';
 import type { OperationName } from '../../party/operations/table.js';
 import { resultOfLasting } from '../lasting.js';
-import type { ServiceParts } from '../parts.js';
+import type { PublicParts } from '../parts.js';
 import type { OperationResult } from '../schemas.js';
 import type { ClientRequest } from './requests.js';
 
 export class LastingClientRequest<N extends OperationName = OperationName> implements ClientRequest<N> {
   constructor(
-    private readonly parts: ServiceParts,
+    private readonly parts: PublicParts,
     /** The name of the client. */
     private readonly client: string,
     readonly id: string,

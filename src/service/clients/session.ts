@@ -14,7 +14,7 @@ import { itemOrder, readOrdered } from '../../party/operations/sign.js';
 import type { OperationName } from '../../party/operations/table.js';
 import { countRefusal } from '../../party/signing/refusals.js';
 import { printId } from '../../protocol/key-share.js';
-import type { Keystore, ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
+import type { ListedKey, PublicStore, StoredKey } from '../../storage/keystore/keystore.js';
 import { splitOrder } from '../asking.js';
 import { describeFrozen } from '../describe-frozen.js';
 import { transactionsOf } from '../ethereum/transaction-store.js';
@@ -51,7 +51,7 @@ export interface ClientsContext {
   readonly announcements: Announcements;
 }
 
-const keyDatesOf = memoized(({ folder }: Keystore) => new KeyDates(folder));
+const keyDatesOf = memoized(({ folder }: PublicStore) => new KeyDates(folder));
 
 export class ClientSession {
   readonly #context: ClientsContext;
@@ -314,7 +314,7 @@ export class ClientSession {
     return new LastingClientRequest(this.#context.service, this.client.name, id);
   }
 
-  get #store(): Keystore {
+  get #store(): PublicStore {
     return this.#context.service.context.store;
   }
 

@@ -5,8 +5,8 @@ import type { ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import { nameOf } from '../../storage/keystore/terms.js';
 import { countRequests, describeBackups, describeKeys, describeList, describeStale } from '../describe.js';
 import { findRequest, type ListedRequest, listRequests } from '../open-requests.js';
-import type { ServiceParts } from '../parts.js';
 import type { CommandName, CommandResult, RequestDescription, Status } from '../schemas.js';
+import type { Service } from '../service.js';
 import { type Client, keyIdsOf, keyNamed, keysOf } from './clients.js';
 
 /** The most keys that are named in an error. */
@@ -17,7 +17,7 @@ export type Run<N extends CommandName> = (order: object) => Promise<CommandResul
 
 export class ClientView {
   constructor(
-    readonly service: ServiceParts,
+    readonly service: Service,
     readonly client: Client,
   ) {}
 

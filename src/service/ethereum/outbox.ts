@@ -10,7 +10,7 @@ import { isSatisfied } from '../../crypto/access/policy.js';
 import { freezesOf } from '../../party/freezes/freezes.js';
 import { inForce } from '../../party/sharings.js';
 import { describeFrozen } from '../describe-frozen.js';
-import type { ServiceParts } from '../parts.js';
+import type { PublicParts } from '../parts.js';
 import { type ChainNode, isKnownTo } from './chain-node.js';
 import { countOf, finalBlock, isDefinite, receiptOf, send, userOfNonce } from './chain-queries.js';
 import { stillQueued } from './signing.js';
@@ -47,7 +47,7 @@ interface View {
 }
 
 interface OutboxOptions extends Pick<Head, 'chain' | 'from'> {
-  readonly service: ServiceParts;
+  readonly service: PublicParts;
   readonly node: ChainNode | undefined;
   readonly warn: (error: MpcError) => void;
   /** Called when nothing is left to watch. */

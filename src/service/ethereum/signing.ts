@@ -5,7 +5,7 @@ import { asMpcError, MpcError, type MpcErrorDetails } from '../../core/errors.js
 import { signatureOf } from '../../crypto/signatures/described.js';
 import type { Order } from '../clients/clients.js';
 import { resultOfLasting } from '../lasting.js';
-import type { ServiceParts } from '../parts.js';
+import type { PublicParts } from '../parts.js';
 import type { Account, EthereumKind } from './accounts.js';
 
 /** An error that belongs to a request. */
@@ -64,7 +64,7 @@ export interface Signing {
 
 /** The signed transaction or the signature, in hex. Throws {@link RequestError}, also when `signal` or the daemon ends first. */
 export async function signedBy(
-  parts: ServiceParts,
+  parts: PublicParts,
   { request, client, kind, message }: Signing,
   signal: AbortSignal,
 ): Promise<string> {

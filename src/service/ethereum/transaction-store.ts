@@ -10,7 +10,7 @@ import {
   TRANSACTION_STATES,
   type TransactionState,
 } from '../../core/sent-transaction.js';
-import type { DaemonContext } from '../../daemon/context.js';
+import type { PublicContext } from '../../daemon/context.js';
 import { transactionField } from '../../storage/audit/fields.js';
 import type { Table } from '../../storage/journal/journal.js';
 
@@ -119,7 +119,7 @@ function setIn(index: Index, key: string, ordered: OrderedTransaction, isMember:
 export class TransactionStore {
   /** The alerts of the outboxes, by account. */
   readonly problems = new Map<string, string>();
-  readonly #context: DaemonContext;
+  readonly #context: PublicContext;
   readonly #table: Table<z.output<typeof storedSchema>>;
   /** The last states of transactions, by the ids of their requests. They outlast the orders. */
   readonly #outcomes: Table<SentTransaction>;
@@ -129,7 +129,7 @@ export class TransactionStore {
   readonly #active: Index = new Map();
   readonly #byNonce: Index = new Map();
 
-  constructor(context: DaemonContext) {
+  constructor(context: PublicContext) {
     this.#context = context;
     this.#table = context.journal.table('ethereum transactions', storedSchema);
     this.#outcomes = context.journal.table('ethereum outcomes', transactionField);
@@ -302,7 +302,7 @@ export const isWatched = ({ head: { state, final } }: Pick<OrderedTransaction, '
   !final && state !== undefined && state !== 'refused' && state !== 'withdrawn';
 
 /** The store of a daemon. It serves `cancel` and `requests` also while the settings name no API. */
-export const transactionsOf = memoized((context: DaemonContext) => new TransactionStore(context));
+export const transactionsOf = memoized((context: PublicContext) => new TransactionStore(context));
 
 const summaryOf = ({ hash, nonce, state, replacedBy }: Head): SentTransaction => ({
   hash: hash!,

@@ -98,6 +98,13 @@ const MAX_SETUPS = MAX_PARTIES;
 export const OWN_FILES = ['clients', 'freezes', 'losses'] as const;
 type OwnFile = (typeof OWN_FILES)[number];
 
+/** A key store without its secrets, as endpoints get it. Freezes and losses are sealed only against tampering. */
+export interface PublicStore
+  extends Pick<Keystore, 'folder' | 'party' | 'list' | 'find' | 'key' | 'departed' | 'faults'> {
+  readonly readOwn: (file: 'freezes' | 'losses') => Secret | undefined;
+  readonly writeOwn: (file: 'freezes' | 'losses', content: Secret) => void;
+}
+
 export class Keystore implements Disposable {
   /** Dates new sharings. */
   clock: Pick<Clock, 'now'> = systemClock;

@@ -3,7 +3,7 @@
  * Standard output, so that the lines stand in order with the program's own.
  */
 import { writeSync } from 'node:fs';
-import { Module, register } from 'node:module';
+import { isBuiltin, Module, register } from 'node:module';
 
 const HOOKS = `
   import { writeSync } from 'node:fs';
@@ -19,5 +19,7 @@ register(`data:text/javascript,${encodeURIComponent(HOOKS)}`);
 const { require: original } = Module.prototype;
 Module.prototype.require = Object.assign(function required(this: NodeModule, id: string) {
   writeSync(1, `loads ${this.filename} ${id}\n`);
+  // A package that requires nothing would have no line.
+  if (!/^[./]/.test(id) && !isBuiltin(id)) writeSync(1, `loads /node_modules/${id}\n`);
   return original.call(this, id);
 }, original);

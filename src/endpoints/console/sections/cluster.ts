@@ -1,7 +1,7 @@
 /** The routes and the style of the page Cluster: signatures and their times, from the history. */
 import { z } from 'zod';
 import { memoized } from '../../../core/memoized.js';
-import type { DaemonContext } from '../../../daemon/context.js';
+import type { PublicContext } from '../../../daemon/context.js';
 import { parse } from '../../../service/parse.js';
 import type { Entry } from '../../../storage/history/entry.js';
 import { search } from '../../../storage/history/search.js';
@@ -90,7 +90,7 @@ export async function chartOf(
   return { span, bars: drawn, whole: whole.figures, cutAt };
 }
 
-const keptOf = memoized((_: DaemonContext, _span: Span, _offset: number) => ({
+const keptOf = memoized((_: PublicContext, _span: Span, _offset: number) => ({
   until: Number.NEGATIVE_INFINITY,
   chart: undefined as Promise<Chart> | undefined,
 }));

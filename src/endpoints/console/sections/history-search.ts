@@ -2,7 +2,7 @@
 
 import { setImmediate } from 'node:timers/promises';
 import { z } from 'zod';
-import type { DaemonContext } from '../../../daemon/context.js';
+import type { PublicContext } from '../../../daemon/context.js';
 import type { Entry } from '../../../storage/history/entry.js';
 import { filterOf, filterSchema } from '../../../storage/history/filter.js';
 import { search } from '../../../storage/history/search.js';
@@ -21,7 +21,7 @@ const ADDRESS = /^(0x[0-9a-f]*|[0-9a-z]{26,})$/i;
 
 /** The ended requests that match, the newest first. Throws `USAGE` at once for a faulty filter. */
 export function entriesOf(
-  context: DaemonContext,
+  context: PublicContext,
   { text = '', payee, ...others }: Search,
   signal: AbortSignal | undefined,
   warn: (warning: string) => void = () => {},
@@ -53,14 +53,14 @@ function has(text: string, words: readonly (readonly string[])[]): boolean {
   return words.every((forms) => forms.some((form) => searched.includes(form)));
 }
 
-const payeeNames = (context: DaemonContext, entry: Entry): string[] =>
+const payeeNames = (context: PublicContext, entry: Entry): string[] =>
   partsOf(entry).flatMap(({ facts }) => payeesOf(facts).flatMap((payee) => nameOf(context, payee) ?? []));
 
 const valuesOf = (value: unknown): unknown[] =>
   typeof value === 'object' && value !== null ? Object.values(value).flatMap(valuesOf) : [value];
 
 /** The texts of a request in which words are looked for. Times and signatures would match nearly every number. */
-function textOf(context: DaemonContext, entry: Entry): string {
+function textOf(context: PublicContext, entry: Entry): string {
   const { id, from, client, operation, state, reason, rule, rules, note, people = [], messages = [] } = entry;
   return valuesOf([
     [

@@ -10,7 +10,7 @@ import { fromHex } from '../../../core/bytes.js';
 import { asMpcError } from '../../../core/errors.js';
 import { transactionLines } from '../../../core/sent-transaction.js';
 import { legible, legibleLines, printable, visible } from '../../../core/untrusted.js';
-import type { DaemonContext } from '../../../daemon/context.js';
+import type { PublicContext } from '../../../daemon/context.js';
 import type { KeptRequest } from '../../../daemon/history/kept-requests.js';
 import { operationOf } from '../../../party/operations/table.js';
 import { transactionsOf } from '../../../service/ethereum/transaction-store.js';
@@ -58,11 +58,11 @@ export interface Story extends Row, Omit<Entry, keyof Row | 'messages'> {
 const whole = (text: string): string => legible(text, Number.POSITIVE_INFINITY);
 
 /** What the lists call an address today. */
-export const nameOf = ({ policyApprovals }: DaemonContext, address: string): string | undefined =>
+export const nameOf = ({ policyApprovals }: PublicContext, address: string): string | undefined =>
   policyApprovals.file.policy?.names.get(plainAddress(address) ?? address);
 
 /** The name that the key had, or else the name that it has. */
-export function keyNameOf({ store }: DaemonContext, { key, keyName }: Entry): string | undefined {
+export function keyNameOf({ store }: PublicContext, { key, keyName }: Entry): string | undefined {
   const keyId = key === undefined ? undefined : fromHex(key);
   return keyName ?? (keyId && store.list([keyId])[0]?.terms.name) ?? undefined;
 }
@@ -74,7 +74,7 @@ export const partsOf = ({ messages = [] }: Entry): Pick<Message, 'kind' | 'facts
   );
 
 /** What people saw of a request. A damaged copy hides nothing else of the history. */
-export function keptOf({ kept }: DaemonContext, { id, people }: Entry): KeptRequest | undefined {
+export function keptOf({ kept }: PublicContext, { id, people }: Entry): KeptRequest | undefined {
   try {
     return people && kept.get(id);
   } catch (error) {
@@ -83,13 +83,13 @@ export function keptOf({ kept }: DaemonContext, { id, people }: Entry): KeptRequ
   }
 }
 
-const withName = (context: DaemonContext, address: string): string =>
+const withName = (context: PublicContext, address: string): string =>
   labelled(printable(address), shownName(nameOf(context, address)));
 
 const amountText = (amount: string): string => marked('amount', whole(amount));
 
 /** What a request did, by the facts of the audit log. A payment to `payee` comes first. */
-function titleOf(context: DaemonContext, entry: Entry, payee: string | undefined): string {
+function titleOf(context: PublicContext, entry: Entry, payee: string | undefined): string {
   const operation = OPERATION_NAMES.find((name) => name === entry.operation);
   const parts = partsOf(entry);
   const pays = parts.find(({ facts }) => payeesOf(facts).some((each) => each.toLowerCase() === payee));
@@ -103,7 +103,7 @@ function titleOf(context: DaemonContext, entry: Entry, payee: string | undefined
 }
 
 export function rowOf(
-  context: DaemonContext,
+  context: PublicContext,
   entry: Entry,
   payee?: string,
   kept = keptOf(context, entry),
@@ -134,7 +134,7 @@ export function rowOf(
 }
 
 function recorded(
-  context: DaemonContext,
+  context: PublicContext,
   { kind, path, bytes, facts, calls = [], grave }: Message,
 ): ShownMessage {
   const fieldsOf = (of: Message['facts'] = {}, label = ''): Field[] =>
@@ -156,7 +156,7 @@ function recorded(
   return withMarks({ kind, path, grave, summary: `${kind}, ${countOf(bytes, 'byte')}`, fields });
 }
 
-export function storyOf(context: DaemonContext, entry: Entry): Story {
+export function storyOf(context: PublicContext, entry: Entry): Story {
   const kept = keptOf(context, entry);
   const messages: readonly ShownMessage[] =
     kept?.messages.map(({ kind, path, summary, fields, marks, grave, message }) => ({

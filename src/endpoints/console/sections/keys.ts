@@ -14,7 +14,7 @@ import { describePublicKey, describeWithFreezes } from '../../../service/describ
 import { parse } from '../../../service/parse.js';
 import type { KeyDescription } from '../../../service/schemas.js';
 import type { Service } from '../../../service/service.js';
-import type { Keystore, ListedKey } from '../../../storage/keystore/keystore.js';
+import type { ListedKey, PublicStore } from '../../../storage/keystore/keystore.js';
 import { whyNoProposals } from './people.js';
 import type { Asked, Section } from './section.js';
 
@@ -48,9 +48,9 @@ export interface KeysView {
 }
 
 /** The addresses of each key by its id. They never change. */
-const knownAddresses = memoized((_: Keystore) => new Map<string, ShownKey['addresses']>());
+const knownAddresses = memoized((_: PublicStore) => new Map<string, ShownKey['addresses']>());
 
-async function addressesIn(store: Keystore, key: ListedKey): Promise<ShownKey['addresses']> {
+async function addressesIn(store: PublicStore, key: ListedKey): Promise<ShownKey['addresses']> {
   if (isPending(inForce(key))) return {};
   const [known, id] = [knownAddresses(store), printId(key.keyId)];
   if (!known.has(id)) {
@@ -72,7 +72,7 @@ async function show({ context: { store }, daemon }: Service, key: ListedKey): Pr
   return [{ ...described, holders: policyWords(described.policy), addresses, withoutBackup }];
 }
 
-function isFrozen(store: Keystore, key: ListedKey): boolean {
+function isFrozen(store: PublicStore, key: ListedKey): boolean {
   const [freezes, id] = [freezesOf(store), printId(key.keyId)];
   return freezes.isFrozen(id) || inForce(key).sharing.parties.some((party) => freezes.isFrozenAt(party, id));
 }
@@ -80,7 +80,7 @@ function isFrozen(store: Keystore, key: ListedKey): boolean {
 /** A shorter text would be a part of many ids and addresses. */
 const MIN_PART = 6;
 
-async function matches(store: Keystore, key: ListedKey, find: string): Promise<boolean> {
+async function matches(store: PublicStore, key: ListedKey, find: string): Promise<boolean> {
   const { name, kinds, state } = key.terms;
   const words = [name, ...kinds, state, isFrozen(store, key) ? 'frozen' : null];
   if (words.some((word) => word?.includes(find))) return true;
@@ -115,7 +115,7 @@ async function listKeys(asked: Asked): Promise<KeysView> {
   return { keys, page, pages, found: found.length, all: all.length, frozen: frozen.size, noProposals };
 }
 
-async function walletOf(store: Keystore, listed: ListedKey): Promise<KeysView['wallet']> {
+async function walletOf(store: PublicStore, listed: ListedKey): Promise<KeysView['wallet']> {
   const key = store.key(listed.keyId);
   if (key === undefined || isPending(inForce(key)) || !key.terms.kinds.includes('bitcoin')) return undefined;
   const { internalKey, xpub, fingerprint, descriptors } = await describePublicKey(store.party, key);

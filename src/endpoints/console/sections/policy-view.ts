@@ -13,7 +13,7 @@ import { DIGITS, decimal, unitsOf } from '../../../content/amount.js';
 import { chainText } from '../../../content/ethereum/assets.js';
 import { memoized } from '../../../core/memoized.js';
 import { visible } from '../../../core/untrusted.js';
-import type { DaemonContext } from '../../../daemon/context.js';
+import type { PublicContext } from '../../../daemon/context.js';
 
 /** A limit per day, as this party counts it. Amounts have separators. */
 export interface Limit {
@@ -68,7 +68,7 @@ export interface PolicyView extends ReturnType<typeof partsOf> {
 
 const warningsIn = memoized((policy: ApprovalPolicy) => [...warningsOf(policy)]);
 
-export const viewOf = (policy: ApprovalPolicy, context: DaemonContext): PolicyView => ({
+export const viewOf = (policy: ApprovalPolicy, context: PublicContext): PolicyView => ({
   ...partsOf(policy),
   warnings: [...new Set([...context.policyApprovals.file.warnings, ...warningsIn(policy)])],
   rules: policy.rules.map((rule) => ({
@@ -79,7 +79,7 @@ export const viewOf = (policy: ApprovalPolicy, context: DaemonContext): PolicyVi
   })),
 });
 
-function limitOf(rule: Rule, sum: SumName, policy: ApprovalPolicy, context: DaemonContext): Limit[] {
+function limitOf(rule: Rule, sum: SumName, policy: ApprovalPolicy, context: PublicContext): Limit[] {
   const most = sum === 'fee' ? rule.feesPerDay : rule.perDay;
   if (most === undefined) return [];
   const spent = context.policyApprovals.spent(rule.name, sum);

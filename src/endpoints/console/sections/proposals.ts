@@ -12,7 +12,7 @@ import type { Field, Reading } from '../../../content/kind.js';
 import { MpcError } from '../../../core/errors.js';
 import { memoized } from '../../../core/memoized.js';
 import { whyNot } from '../../../daemon/approvals/why-not.js';
-import type { DaemonContext } from '../../../daemon/context.js';
+import type { PublicContext } from '../../../daemon/context.js';
 import { parse } from '../../../service/parse.js';
 import type { Service } from '../../../service/service.js';
 import { hashOfContent } from '../../../storage/audit/request-id.js';
@@ -111,7 +111,7 @@ export function proposerOf({ service, person }: Pick<Asked, 'service' | 'person'
 function edited(
   { text, rpId }: ApprovalPolicy,
   edit: PolicyEdit,
-  context: DaemonContext,
+  context: PublicContext,
   remarks: string[],
 ): string {
   switch (edit.edit) {

@@ -11,7 +11,7 @@ import { toHex } from '../../../core/bytes.js';
 import { MpcError } from '../../../core/errors.js';
 import { memoized } from '../../../core/memoized.js';
 import { hash } from '../../../core/transcript.js';
-import type { DaemonContext } from '../../../daemon/context.js';
+import type { PublicContext } from '../../../daemon/context.js';
 import { parse } from '../../../service/parse.js';
 import { personalAssertion } from '../../../storage/audit/fields.js';
 import type { Asked } from './section.js';
@@ -21,7 +21,7 @@ const CHALLENGE_MILLIS = 5 * 60_000;
 export const MAX_CHALLENGES = 64;
 
 /** When each challenge ends, by its nonce. Each person has their own, so that nobody can void those of others. */
-const challengesOf = memoized((_: DaemonContext, _person: string) => new Map<string, number>());
+const challengesOf = memoized((_: PublicContext, _person: string) => new Map<string, number>());
 
 const signedSchema = z
   .strictObject(personalAssertion)
@@ -37,7 +37,7 @@ export interface SuspensionChallenge {
 
 const challengeOf = (suspect: string, nonce: string): Uint8Array => hash('suspension', [suspect, nonce]);
 
-function policyOf({ self, policyApprovals }: DaemonContext): ApprovalPolicy {
+function policyOf({ self, policyApprovals }: PublicContext): ApprovalPolicy {
   const { policy } = policyApprovals.file;
   if (policy === undefined) throw new MpcError('USAGE', `${self} has no approval policy`);
   return policy;

@@ -12,7 +12,7 @@ import { MpcError } from '../../../core/errors.js';
 import { jsonOf } from '../../../core/json.js';
 import { fieldsIn, valueIn } from '../../../core/json-parts.js';
 import { printable } from '../../../core/untrusted.js';
-import type { DaemonContext } from '../../../daemon/context.js';
+import type { PublicContext } from '../../../daemon/context.js';
 import type { Place } from '../../../service/clients/quota.js';
 import { type ChainNode, NodeRefusal, numberFrom } from '../../../service/ethereum/chain-node.js';
 
@@ -46,7 +46,7 @@ export class HttpNode implements ChainNode {
   readonly #signal: AbortSignal;
   #checked: { readonly until: number; readonly done: Promise<void> } | undefined;
 
-  constructor({ chain, url }: NodeAddress, { clock, signal }: Pick<DaemonContext, 'clock' | 'signal'>) {
+  constructor({ chain, url }: NodeAddress, { clock, signal }: Pick<PublicContext, 'clock' | 'signal'>) {
     this.chain = chain;
     this.#url = new URL(url);
     this.#secrets = secretsOf(this.#url);

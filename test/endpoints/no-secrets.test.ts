@@ -1,0 +1,79 @@
+// Follows the types of everything that the endpoints import, through fields, results and callbacks. None may lead to a secret.
+import assert from 'node:assert/strict';
+import { readdirSync, readFileSync } from 'node:fs';
+import { after, test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { API, SignatureKind, type Type } from 'typescript/unstable/sync';
+
+const root = fileURLToPath(new URL('../../../', import.meta.url));
+const api = new API({ cwd: root });
+after(() => api.close());
+const { checker } = api.updateSnapshot({ openProject: `${root}tsconfig.json` }).getProjects()[0]!;
+
+const SECRET_TYPES = /^(Keystore|KeyFiles|KeyRing|KeyShare|NewSetup|Presignature|Journal|Secret)$/;
+/** `PublicStore` reads two sealed files that hold no secret. */
+const HARMLESS = '(file: "freezes" | "losses") => Secret | undefined';
+
+type Step = readonly [path: string, type: Type | undefined];
+
+function* importsOf(file: string): Generator<Step> {
+  for (const { 1: names = '', index } of readFileSync(root + file, 'utf8').matchAll(
+    /(?<=^import (?:type )?\{)([^}]*)\} from '\./gm,
+  ))
+    for (const name of names.matchAll(/\w+(?=,|\s*$)/g)) {
+      const symbol = checker.getAliasedSymbol(checker.getSymbolAtPosition(root + file, index + name.index)!);
+      yield [`${file}: ${name[0]}`, checker.getTypeOfSymbol(symbol)];
+      yield [`${file}: ${name[0]}`, checker.getDeclaredTypeOfSymbol(symbol)];
+    }
+}
+
+const signaturesOf = (type: Type) =>
+  checker.getSignaturesOfType(checker.getNonNullableType(type)!, SignatureKind.Call);
+
+/** What the holder of a value of `type` can get from it. Types of libraries count by their type arguments. */
+function* stepsFrom(type: Type): Generator<Step> {
+  if (type.isUnionType() || type.isIntersectionType()) for (const each of type.getTypes()) yield ['', each];
+  if (!type.isObjectType()) return;
+  const symbol = type.getSymbol();
+  const isForeign =
+    symbol?.name !== '__type' && symbol?.declarations[0]?.path.includes('node_modules') !== false;
+  if (isForeign && type.isTypeReference())
+    for (const each of checker.getTypeArguments(type)) yield ['<>', each];
+  if (isForeign && (symbol !== undefined || type.isTypeReference())) return;
+  for (const field of checker.getPropertiesOfType(type))
+    if (!field.name.includes('#')) yield [`.${field.name}`, checker.getTypeOfSymbol(field)];
+  for (const { valueType } of checker.getIndexInfosOfType(type)) yield ['[]', valueType];
+  for (const signature of signaturesOf(type)) {
+    yield ['()', checker.getReturnTypeOfSignature(signature)];
+    for (const parameter of signature.getParameters())
+      for (const callback of signaturesOf(checker.getTypeOfSymbol(parameter)!))
+        for (const given of callback.getParameters())
+          yield [`(${given.name} =>)`, checker.getTypeOfSymbol(given)];
+  }
+}
+
+function* pathsToSecrets(files: readonly string[]): Generator<string> {
+  const queue = files.flatMap((file) => [...importsOf(file)]);
+  const seen = new Set<number>();
+  for (const [path, type] of queue) {
+    if (type === undefined || seen.has(type.id)) continue;
+    // The endpoint that posts a client's webhooks signs them.
+    if (path.endsWith(': Webhook.secret')) continue;
+    seen.add(type.id);
+    if (path.endsWith('.readOwn') && checker.typeToString(type) === HARMLESS) continue;
+    if (SECRET_TYPES.test(type.getSymbol()?.name ?? '')) yield path;
+    else for (const [step, next] of stepsFrom(type)) queue.push([path + step, next]);
+  }
+}
+
+test('no type that an endpoint imports leads to a secret of the key store', () => {
+  const files = readdirSync(`${root}src/endpoints`, { recursive: true, encoding: 'utf8' }).filter(
+    (name) => name.endsWith('.ts') && !name.startsWith('console/page/') && name !== 'serve.ts',
+  );
+  assert.deepEqual([...pathsToSecrets(files.map((name) => `src/endpoints/${name}`))], []);
+});
+
+test('the search finds the key store behind the commands, which have it', () => {
+  const [first] = pathsToSecrets(['src/service/parts.ts']);
+  assert.equal(first, 'src/service/parts.ts: DaemonContext.store');
+});
