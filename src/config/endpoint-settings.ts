@@ -43,8 +43,8 @@ export const monitorSchema = (folder: string) =>
       token: pathField(folder)
         .optional()
         .describe(
-          'a file of mode 0600 with the token that every request must show. With a token, the daemon can serve other ' +
-            'machines, over TLS with the certificate of this party',
+          'file (mode 0600) with a bearer token that every request must present. With a token, the daemon can ' +
+'serve other machines, over TLS with this party\'s certificate',
         ),
     })
     .refine(
@@ -76,7 +76,7 @@ export const apiSchema = z
       )
       .optional()
       .describe(
-        'names of the keys whose JWKS anybody may fetch, without a secret; see docs/integrations/jwt.md',
+        'names of the keys whose JWKS is served without authentication; see docs/integrations/jwt.md',
       ),
   })
   .refine(({ address, tls }) => tls || isLoopback(address), needsTls('leave out "tls"'))
@@ -101,7 +101,7 @@ export const consoleSchema = (folder: string) =>
         )
         .optional()
         .describe(
-          'the URL that people open, without a path; by default `localhost` with the port of `address`',
+          'the console\'s public URL, without a path. Default: `localhost` with the port of `address`',
         ),
       cert: systemText
         .min(1)
@@ -112,7 +112,7 @@ export const consoleSchema = (folder: string) =>
         .boolean()
         .default(false)
         .describe(
-          'whether people can [sign in](../deploy/console.md#sign-in) with their passkeys, without a link',
+          'whether approvers can [sign in](../deploy/console.md#sign-in) with their passkeys, without a sign-in link',
         ),
     })
     .refine(
@@ -139,8 +139,8 @@ export const sshAgentSchema = (folder: string) =>
       .min(1)
       .optional()
       .describe(
-        "a system group whose members may use the agent, too. The daemon's user must be a member, and the members " +
-          "must be able to enter the socket's folder",
+        'system group whose members may also use the agent. The daemon\'s user must be a member, and members need ' +
+'access to the socket\'s folder',
       ),
     certificates: z
       .preprocess(
@@ -148,7 +148,7 @@ export const sshAgentSchema = (folder: string) =>
         z.array(pathField(folder)).max(32),
       )
       .optional()
-      .describe('`-cert.pub` files with certificates of the keys, which the agent offers for logins, too'),
+      .describe('SSH certificates (`-cert.pub` files) that the agent offers along with the keys'),
   });
 
 export const pkcs11Schema = (folder: string) =>
@@ -157,13 +157,13 @@ export const pkcs11Schema = (folder: string) =>
     group: systemText
       .min(1)
       .optional()
-      .describe('a system group whose members may use the token, too, as with `sshAgent.group`'),
+      .describe('system group whose members may also use the token, as with `sshAgent.group`'),
     keys: z
       .array(systemText.min(1))
       .min(1)
       .optional()
       .describe(
-        'the names or whole ids of the keys that the token shows; by default all that can sign there',
+        'names or full ids of the keys that the token exposes. Default: all compatible keys',
       ),
     certificates: z
       .preprocess((value) => (typeof value === 'string' ? [value] : value), z.array(pathField(folder)))

@@ -85,9 +85,9 @@ test('an approver’s reason stays legible, and is printed once', () => {
   const refusal = personRefusal({ person: 'bea', reason: 'Wrong amount – it’s 0.09 €\u202e\x9b' });
   assert.equal(
     errorOf(refusal, 'alice').message,
-    'bea has rejected the request: Wrong amount – it’s 0.09 €\\u{202e}\\u{9b}',
+    'rejected by bea: "Wrong amount – it’s 0.09 €\\u{202e}\\u{9b}"',
   );
-  assert.match(errorOf(refusal).message, /^bob refused the request: bea .* it’s/);
+  assert.match(errorOf(refusal).message, /^bob refused the request: rejected by bea: .* it’s/);
   const narrator = new BriefNarrator('alice');
   const event = { event: 'decision', party: 'alice', id: '', decision: 'rejected', reason: 'no' } as const;
   assert.equal(narrator.lines(event).length, 1);

@@ -226,7 +226,7 @@ test('a refusal has the exit status of sign, and lists filter by state and key',
   const id = await detached(...signing('refused'));
   await decide(id, 'reject');
   assertFails(await alice('requests', id, '--wait'), 4, /bob refused the request/);
-  assert.match((await alice('requests', id)).stdout, /\n {2}rejected at .*\n {2}REJECTED: bob does not/);
+  assert.match((await alice('requests', id)).stdout, /\n {2}rejected at .*\n {2}REJECTED: bob refused/);
   const listed = async (...args: readonly string[]): Promise<string[]> =>
     JSON.parse((await alice('requests', '--json', ...args)).stdout).requests.map(
       ({ state }: { state: string }) => state,

@@ -117,7 +117,7 @@ test('job 17: hand over an NFT', async () => {
   await refused(give(THIEF));
   await refused(
     () => send(call(deeds, 'setApprovalForAll', [ACME, true])),
-    /refused the request|setApprovalForAll|0xa22cb465/,
+    /denied by the approval policy|refused the request|setApprovalForAll|0xa22cb465/,
   );
   await approved(give(ACME), /transfer/i, 'Deeds', '4711', ACME, 'Acme Ltd');
   assert.equal(await chain.read(deeds, 'ownerOf', 4711n), ACME);

@@ -109,7 +109,7 @@ export const whyNot = (judgement: Judgement): string =>
 
 function textOf(refusal: Refusal): string {
   if (refusal.type === 'person')
-    return `${refusal.person} has rejected the request${refusal.reason && `: ${refusal.reason}`}`;
+    return `rejected by ${refusal.person}${refusal.reason && `: ${quotedText(refusal.reason, 2 * MAX_TEXT)}`}`;
   return refusal.type === 'policy' ? `denied by the approval policy: ${rulesText(refusal)}` : refusal.reason;
 }
 
@@ -131,7 +131,7 @@ interface Refused {
 /** The error for a request of this party that `party` refuses. A peer's word for an approver is no proof, so it stays the peer's. */
 export function refusalError(party: PartyName, refusal: Refusal, request: Refused): MpcError {
   const text = legible(textOf(refusal), 2 * MAX_TEXT) || 'no reason is given';
-  const isProven = refusal.type === 'person' && party === request.from;
+  const isProven = (refusal.type === 'person' || refusal.type === 'policy') && party === request.from;
   return new MpcError('REJECTED', isProven ? text : `${party} refused the request: ${text}`, {
     culprits: [party],
     hint: hintOf(party, refusal, request),

@@ -94,7 +94,7 @@ test('a party judges its own request by the lists that are in force when the rea
     return reading;
   });
   const payment = transaction({ to: USDC, data: callOf('transfer', PAYEE, 5_000_000n) });
-  await assert.rejects(sign(pair, payment), /alice refused the request: .*50000 is above 8/);
+  await assert.rejects(sign(pair, payment), /MpcError: denied by the approval policy: .*50000 is above 8/);
 });
 
 test('fees and the amounts of several rules stay counted at each daemon after a restart', async () => {
@@ -117,7 +117,7 @@ test('fees and the amounts of several rules stay counted at each daemon after a 
   await restart(pair);
   for (const self of ['alice', 'bob']) {
     const refused = (message: Message, why: string) =>
-      assert.rejects(sign(pair, message), new RegExp(`${self} refused the request: .*${why}`));
+      assert.rejects(sign(pair, message), new RegExp(`MpcError: ${self === 'bob' ? 'bob refused the request' : 'denied'}.*${why}`));
     await refused(
       transaction({ to: PAYEE, value: 1n, nonce: 99 }),
       'the fee 0.001 would make 0.002 in 24 hours',

@@ -58,7 +58,7 @@ test('what no rule allows is refused, first of all by the daemon of whoever asks
   const { message } = await failure(askFor(daemons, sharing).signed);
   assert.match(
     message,
-    /^alice refused the request: denied by the approval policy: closest rule "two people": the message type bytes is not text$/,
+    /^denied by the approval policy: closest rule "two people": the message type bytes is not text$/,
   );
   assert.match(reasonAt(daemons, 'alice'), /the message type bytes is not text/);
 });
@@ -72,8 +72,8 @@ test('a person who rejects a request ends it everywhere, also after others have 
   const id = await waitingAt(bob);
   bob.context.statements.decide(id, decisionAt(bob, 'cleo', id, { decision: 'rejected' }));
   const { code, message } = await failure(signed);
-  assert.deepEqual([code, message], ['REJECTED', 'cleo has rejected the request']);
-  for (const self of ['alice', 'bob']) assert.equal(reasonAt(daemons, self), 'cleo has rejected the request');
+  assert.deepEqual([code, message], ['REJECTED', 'rejected by cleo']);
+  for (const self of ['alice', 'bob']) assert.equal(reasonAt(daemons, self), 'rejected by cleo');
   await assertAgreement(daemons);
 });
 

@@ -107,7 +107,7 @@ test('a file that does not follow the one in force, or that nobody may change, i
   const { message } = await failure(propose(alice, nextAt(alice)));
   assert.match(
     message,
-    /^alice refused the request: denied by the approval policy: no rule covers this operation and key$/,
+    /^denied by the approval policy: no rule covers this operation and key$/,
   );
   assert.equal(policyOf(alice).text, policyWith(TWO_PEOPLE));
 });

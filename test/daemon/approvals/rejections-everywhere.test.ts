@@ -63,7 +63,7 @@ test('a rejection at a console outside the quorum ends the request everywhere, w
     message: /only a rejection can have$/,
   });
   charlie.context.statements.decide(id, rejection);
-  assert.match((await asked).message, /cleo has rejected the request: wrong payee$/);
+  assert.match((await asked).message, /rejected by cleo: "wrong payee"$/);
   await hasRequests(daemons.at('bob'), 0);
   assert.equal(daemons.at('bob').audit.begun('alice').endOf(id), 'rejected');
   await assertAgreement(daemons);
@@ -179,7 +179,7 @@ test('a late rejection of a predecessor ends its successor, and no initiator get
   relay('charlie', daemons.at('bob'), messageOf(daemons.at('bob'), first));
   await settled();
   assert.equal(daemons.at('bob').audit.unfinished().has(id), false);
-  assert.match((await asked).message, /cleo has rejected the request/);
+  assert.match((await asked).message, /rejected by cleo/);
   await daemons.at('bob').context.synced();
   const bob = await daemons.restart('bob');
   const third = { ...second, nonce: signContent(sharing).nonce };

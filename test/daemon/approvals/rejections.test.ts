@@ -46,7 +46,7 @@ const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
 after(() => shared[Symbol.dispose]());
 
 const POLICY = policyWith(TWO_PEOPLE);
-const REJECTED = ['REJECTED', 'cleo has rejected the request', 'ask cleo why'];
+const REJECTED = ['REJECTED', 'rejected by cleo', 'ask cleo why'];
 
 async function started(settings: DaemonSettings = { policy: POLICY }) {
   const { daemons, sharing } = await shared.make();
@@ -148,7 +148,7 @@ test('the word of a peer that a person has rejected is not believed without the 
   relayDecisions('bob', alice, id, { ...decisionAt(bob, 'cleo', id), decision: 'rejected' });
   relayDecisions('bob', alice, id, rejectionAt(bob, '00'.repeat(32)));
   assert.deepEqual(alice.waiting.waiting, [id]);
-  bob.waiting.reject(id, 'cleo has rejected the request');
+  bob.waiting.reject(id, 'rejected by cleo');
   await approveAt(alice, charlie);
   assert.deepEqual([await end, ids.length], [['signed'], 2]);
 });
@@ -232,7 +232,7 @@ test('a rejection ends a request that waits for the operator of a participant', 
   const decided = recordsOf(daemons, 'bob', 'decided').map((line) => JSON.parse(line).reason);
   assert.deepEqual(
     [decided, bob.daemon.participant.list(), bob.faults],
-    [['cleo has rejected the request'], [], []],
+    [['rejected by cleo'], [], []],
   );
 });
 
@@ -282,7 +282,7 @@ test('no approval takes the place of a rejection, and no share leaves after it',
     policyApprovals.isInForce = decodedUnder !== undefined;
     const request = { ...open.valid!, decodedUnder };
     assert.throws(() => new AttemptGate(bob.context, [request], attempt), {
-      message: 'cleo has rejected the request',
+      message: 'rejected by cleo',
     });
   }
 });

@@ -405,7 +405,7 @@ test('a person who is not suspended rejects a change at any console', async () =
   for (const daemon of [alice, bob]) {
     const removed = propose(alice, WITHOUT_CLEO);
     rejectAt(daemon, await waitingAt(bob));
-    assert.equal((await failure(removed)).message, 'cleo has rejected the request');
+    assert.equal((await failure(removed)).message, 'rejected by cleo');
     await until(() => PARTIES.every((self) => daemons.at(self).waiting.waiting.length === 0), 'its end');
   }
   await assertAgreement(daemons);

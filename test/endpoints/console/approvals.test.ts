@@ -119,14 +119,14 @@ test('a payment that two people approve at two consoles is signed', { skip: NO_B
 
 test('what one person rejects is not signed', { skip: NO_BROWSER }, async () => {
   const cleo = people[2]!;
-  const refused = assert.rejects(signed('text', Buffer.from('nonsense')), /cleo has rejected the request/);
+  const refused = assert.rejects(signed('text', Buffer.from('nonsense')), /rejected by cleo/);
   await visit(cleo, 'bob');
   await cleo.decide('Reject', /^The text "nonsense"/, ' not for M\u00fcller ');
   await refused;
   const log = readFileSync(join(daemons.stateOf('bob'), 'audit.log'), 'utf8');
   assert.ok(log.includes(JSON.stringify('not for Müller')));
 
-  const again = assert.rejects(signed('text', Buffer.from('nonsense')), /cleo has rejected the request/);
+  const again = assert.rejects(signed('text', Buffer.from('nonsense')), /rejected by cleo/);
   await cleo.page.getByText(/^cleo rejected the same message in .*not for Müller/).waitFor();
   const { stdout } = await daemons.run('bob', 'requests');
   assert.match(stdout, /warning: cleo rejected the same message at .*\n +reason: "not for M\\u\{fc\}ller"/);
