@@ -20,7 +20,7 @@ const SCALAR =
 const TAPROOT =
   'The file has the internal key of Taproot, as a key on secp256k1. Import it with --curve BIP-340';
 const NO_CHAIN_CODE =
-  'The file does not lead to derived keys, such as the addresses of a wallet: --xprv writes one that does';
+  'The file does not cover derived keys, such as the addresses of a wallet: use --xprv for that';
 
 /** The form of the file for a key. Throws `USAGE` if the key has no extended private key, and one is wanted. */
 export async function formOf(

@@ -287,7 +287,7 @@ function daemonLines(event: DaemonEvent): string[] {
       return [
         event.reason === undefined
           ? `✓ Settings and cluster file read again; approval mode: ${event.approval}`
-          : `✗ Settings stay as they are: ${event.reason}`,
+          : `✗ Reload failed, settings unchanged: ${event.reason}`,
       ];
     case 'renewed':
       return [`✓ Renewed certificate in use, until ${event.expires}`];

@@ -44,7 +44,7 @@ export const monitorSchema = (folder: string) =>
         .optional()
         .describe(
           'file (mode 0600) with a bearer token that every request must present. With a token, the daemon can ' +
-'serve other machines, over TLS with this party\'s certificate',
+            "serve other machines, over TLS with this party's certificate",
         ),
     })
     .refine(
@@ -101,7 +101,7 @@ export const consoleSchema = (folder: string) =>
         )
         .optional()
         .describe(
-          'the console\'s public URL, without a path. Default: `localhost` with the port of `address`',
+          "the console's public URL, without a path. Default: `localhost` with the port of `address`",
         ),
       cert: systemText
         .min(1)
@@ -139,8 +139,8 @@ export const sshAgentSchema = (folder: string) =>
       .min(1)
       .optional()
       .describe(
-        'system group whose members may also use the agent. The daemon\'s user must be a member, and members need ' +
-'access to the socket\'s folder',
+        "system group whose members may also use the agent. The daemon's user must be a member, and members need " +
+          "access to the socket's folder",
       ),
     certificates: z
       .preprocess(
@@ -162,9 +162,7 @@ export const pkcs11Schema = (folder: string) =>
       .array(systemText.min(1))
       .min(1)
       .optional()
-      .describe(
-        'names or full ids of the keys that the token exposes. Default: all compatible keys',
-      ),
+      .describe('names or full ids of the keys that the token exposes. Default: all compatible keys'),
     certificates: z
       .preprocess((value) => (typeof value === 'string' ? [value] : value), z.array(pathField(folder)))
       .optional()

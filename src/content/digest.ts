@@ -4,7 +4,7 @@ import { HEX } from './forms.js';
 import { countOf, type Kind, one, refusal } from './kind.js';
 
 export const digest: Kind = {
-  about: 'a digest of 32 bytes, signed as it is: nobody sees what it stands for',
+  about: 'a raw 32-byte digest (blind signing): approvers cannot see the message',
   hash: 'none',
   anything: true,
   // No base64: 43 hex digits would be 32 bytes in it.

@@ -31,7 +31,7 @@ export function readHeader(header: JsonObject, context: Context): Header {
   const { curve } = context.key;
   if (!ALGORITHMS[curve].some((alg) => alg === header.alg))
     throw refusal(
-      `the token's header does not have "alg": "${ALGORITHMS[curve][0]}"`,
+      `the JWT header does not have "alg": "${ALGORITHMS[curve][0]}"`,
       `a key on ${curve} signs with that algorithm`,
     );
   const own = (): Jwk => jwkOf(curve, wholePoint(context));
@@ -58,15 +58,15 @@ function wholePoint(context: Context): Uint8Array {
 function textField(name: string, value: Json): Field {
   if (!TEXTS.includes(name))
     throw refusal(
-      `the token's header has the field ${excerpt(name)}`,
+      `the JWT header has the field ${excerpt(name)}`,
       `use only ${TEXTS.join(', ')}, jwk and x5c`,
     );
   if (typeof value !== 'string')
-    throw refusal(`${name} in the token's header is not a text`, 'write the value as a string');
+    throw refusal(`${name} in the JWT header is not a text`, 'write the value as a string');
   // A receiver would look for another token inside the claims (RFC 7519 §5.2).
   if (name === 'cty' && /(?:^|[\s/+])(?:jwt|jose)\b/i.test(value))
     throw refusal(
-      `the token's header has the field "cty" with ${excerpt(value)}, which announces a token inside the token`,
+      `the JWT header has the field "cty" with ${excerpt(value)}, which announces a token inside the token`,
       'leave out cty: the payload is a set of claims',
     );
   return { name: `header ${name}`, value: visible(value) };
@@ -77,27 +77,27 @@ const isSameKey = (key: Readonly<Record<string, unknown>>, own: Jwk): boolean =>
 
 function keyField(jwk: Json, own: Jwk): Field {
   const hint = 'give the key as `ecdsa-mpc keys export-public --format jwk` prints it';
-  if (!isObject(jwk)) throw refusal("jwk in the token's header is not an object", hint);
+  if (!isObject(jwk)) throw refusal('jwk in the JWT header is not an object', hint);
   const { kty, crv, x, y, ...labels } = jwk;
-  if ('d' in labels) throw refusal("jwk in the token's header has a private key", hint);
+  if ('d' in labels) throw refusal('jwk in the JWT header has a private key', hint);
   const other = Object.keys(labels).find((name) => !JWK_LABELS.includes(name));
-  if (other !== undefined) throw refusal(`jwk in the token's header has the member ${excerpt(other)}`, hint);
+  if (other !== undefined) throw refusal(`jwk in the JWT header has the member ${excerpt(other)}`, hint);
   if (!isSameKey({ kty, crv, x, y }, own))
-    throw refusal("jwk in the token's header is not the key that signs", hint);
+    throw refusal('jwk in the JWT header is not the key that signs', hint);
   return { name: 'header jwk', value: `the key that signs: ${visible(JSON.stringify(jwk))}` };
 }
 
 function chainFields(chain: Json, header: JsonObject, own: Jwk): Field[] {
   if (!Array.isArray(chain) || chain.length === 0 || chain.length > MAX_CERTIFICATES)
     throw refusal(
-      `x5c in the token's header is not a list of 1 to ${MAX_CERTIFICATES} certificates`,
+      `x5c in the JWT header is not a list of 1 to ${MAX_CERTIFICATES} certificates`,
       'list the certificate of the key, then those of its issuers',
     );
   const certificates = chain.map(readCertificate);
   const first = certificates[0]!;
   if (!isSameKey(keyIn(first), own))
     throw refusal(
-      "the first certificate of x5c in the token's header is not for the key that signs",
+      'the first certificate of x5c in the JWT header is not for the key that signs',
       'put the certificate of this key first',
     );
   for (const [name, hash] of Object.entries(THUMBPRINTS)) {
@@ -105,7 +105,7 @@ function chainFields(chain: Json, header: JsonObject, own: Jwk): Field[] {
     const thumbprint = createHash(hash).update(first.raw).digest();
     if (typeof given === 'string' && !thumbprint.equals(Buffer.from(given, 'base64')))
       throw refusal(
-        `${name} in the token's header is not the thumbprint of the first certificate of x5c`,
+        `${name} in the JWT header is not the thumbprint of the first certificate of x5c`,
         `give the ${hash} of the certificate's DER in base64url`,
       );
   }
@@ -128,7 +128,7 @@ const dateText = (date: string): string => visible(date.replace('  ', ' '));
 function readCertificate(text: Json, index: number): X509Certificate {
   const refuse = (cause?: unknown) =>
     refusal(
-      `entry ${index + 1} of x5c in the token's header is not a certificate of at most 16 KiB`,
+      `entry ${index + 1} of x5c in the JWT header is not a certificate of at most 16 KiB`,
       'give the DER in base64 with padding: no base64url, no PEM, no line breaks',
       cause,
     );

@@ -82,17 +82,14 @@ function proofText({ typ }: JsonObject, { htm, htu }: JsonObject): string {
 function partsOf(message: Uint8Array): readonly [JsonObject, JsonObject] {
   const parts = utf8(message)?.split('.') ?? [];
   if (parts.length === 3 && /^[\w-]{43,}$/.test(parts[2]!))
-    throw refusal(
-      'the message is not a token without signature: it is signed already',
-      'give header and claims only',
-    );
+    throw refusal('the message is not an unsigned JWT: it is signed already', 'give header and claims only');
   if (parts.length !== 2)
     throw refusal(
-      'the message is not a token without signature',
+      'the message is not an unsigned JWT',
       'give header and claims in base64url with one point between them, and nothing else',
     );
   const [header = '', claims = ''] = parts;
-  const fields = readPart(header, "the token's header");
+  const fields = readPart(header, 'the JWT header');
   // ACME reads a resource with an empty payload (RFC 8555 §6.3).
   return [fields, claims === '' && 'url' in fields ? {} : readPart(claims, 'the set of claims')];
 }

@@ -60,7 +60,7 @@ const KINDS = {
 function kindOf(der: Uint8Array): string {
   const subject = subjectOf(der);
   if (subject !== undefined) return KINDS[subject];
-  throw new MpcError('CONTENT', 'the message is no certificate, request, revocation list or OCSP answer', {
+  throw new MpcError('CONTENT', 'the message is not a certificate, CSR, revocation list or OCSP response', {
     hint: 'sign other messages with key.sign, and specify their message type',
   });
 }

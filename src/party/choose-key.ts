@@ -64,7 +64,7 @@ export function checkComplete(key: StoredKey): void {
   const newest = newestOf(key);
   if (!isPending(newest)) return;
   const id = printId(key.keyId);
-  throw new MpcError('USAGE', `the key ${id} is pending: its ${newest.origin} was cut off`, {
+  throw new MpcError('USAGE', `the key ${id} is pending: its ${newest.origin} was interrupted`, {
     hint: `complete the key first: run \`ecdsa-mpc ${newest.origin}\` again`,
   });
 }

@@ -82,9 +82,13 @@ export function chooseQuorum(
   if (wanted !== undefined) {
     const { quorum } = resolveQuorum(parties, policy, wanted);
     if (quorum.includes(self)) return resolveQuorum(parties, policy, wanted, receiver);
-    throw new MpcError('USAGE', `${self} asks and would not sign: the quorum is ${quorum.join(', ')}`, {
-      hint: `ask at a member of the quorum, or name a quorum with ${self} in --quorum`,
-    });
+    throw new MpcError(
+      'USAGE',
+      `${self} is the requester, but is not among the signers: the quorum is ${quorum.join(', ')}`,
+      {
+        hint: `ask at a member of the quorum, or name a quorum with ${self} in --quorum`,
+      },
+    );
   }
   const all = parties.filter((name) => name === self || isUp(name));
   if (!isSatisfied(policy, new Set(all)))

@@ -99,7 +99,10 @@ function eventsOf(t: TestContext): { event: string; present?: string[] }[] {
 
 test('options that do not fit a single backup are refused', async () => {
   const file = fileOf(newest);
-  await assert.rejects(recovering(file, { check: true, out: join(cwd, 'share') }), /--check writes nothing/);
+  await assert.rejects(
+    recovering(file, { check: true, out: join(cwd, 'share') }),
+    /--check and --out cannot be combined/,
+  );
   await assert.rejects(recovering(file, { trust: ['zoe'] }), /zoe is no other party/);
   await assert.rejects(recovering(file, { recoveryKey: undefined }), /--recovery-key is missing/);
   await assert.rejects(recovering(file, { self: 'bob', recoveryKey: undefined }), /share of alice, not bob/);
@@ -108,7 +111,7 @@ test('options that do not fit a single backup are refused', async () => {
 test('a trustee is asked only about backups of that trustee and of the named party', async () => {
   const opening = (path: string, shareOf = 'alice') =>
     answer(path, { config, recoveryKey, request: '', shareOf } as OpenOptions, signal);
-  await assert.rejects(opening(fileOf(newest)), /has no trustees/);
+  await assert.rejects(opening(fileOf(newest)), /is encrypted to a single/);
   await assert.rejects(opening(fileOf(guardedFile), 'bob'), /share of alice, not bob/);
   await assert.rejects(opening(folderOf(guardedFile), 'bob'), /no backup of bob/);
   await assert.rejects(opening(folderOf(guardedFile)), /not that of a trustee of any backup/);

@@ -336,7 +336,7 @@ const DAEMON: readonly (readonly [event: PartyEvent, lines: string[]])[] = [
   ],
   [
     { event: 'reloaded', party, approval: 'auto', reason: 'settings.json is not JSON' },
-    ['✗ Settings stay as they are: settings.json is not JSON'],
+    ['✗ Reload failed, settings unchanged: settings.json is not JSON'],
   ],
   [
     { ...REQUEST, operation: 'refresh', from: 'alice', summary: 'refresh the key\u202e' },

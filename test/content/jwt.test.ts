@@ -148,7 +148,7 @@ test('a token has one encoding', async () => {
   );
   await refused('jwt', utf8(`${header}._w`), context, /not valid UTF-8/);
   for (const text of ['', header, `${header}.${claims}.`, `${header}.${claims}.c2ln`])
-    await refused('jwt', utf8(text), context, /not a token without signature/);
+    await refused('jwt', utf8(text), context, /not an unsigned JWT/);
 });
 
 test('a text that any receiver could take for a token is refused, also where the reader of tokens refuses it', async () => {

@@ -139,7 +139,10 @@ export async function approved<Result>(
 }
 
 /** Runs `action`, which must be refused before any person is asked: by default, because no rule allows it. */
-export async function refused(action: () => Promise<unknown>, reason = /denied by the approval policy|refused the request/): Promise<void> {
+export async function refused(
+  action: () => Promise<unknown>,
+  reason = /denied by the approval policy|refused the request/,
+): Promise<void> {
   const [end, texts] = await attend(action);
   assert.deepEqual(texts, []);
   assert.ok(end.status === 'rejected');

@@ -176,7 +176,7 @@ test('@peculiar/x509 gets a refusal for another hash, another kind, and another 
   );
   await assert.rejects(crypto.subtle.sign(signingAlgorithm, keys.privateKey, Buffer.from('hello')), {
     code: 'CONTENT',
-    message: /is no certificate/,
+    message: /is not a certificate/,
   });
   await assert.rejects(certificateKeysOf(await keyNamed('coins')), { code: 'USAGE' });
 });

@@ -36,7 +36,7 @@ test('a change that does not fit a key says why', () => {
 
 test('changes that fit no key are refused at once', () => {
   const cases: [HolderChanges, RegExp][] = [
-    [{ policy: two('a', 'b'), add: ['c'] }, /does not go with/],
+    [{ policy: two('a', 'b'), add: ['c'] }, /cannot be combined with/],
     [{ replace: [['a', 'e']], remove: ['a'] }, /name a twice/],
     [{ replace: [['a', 'z']] }, /z would get a share, and is not a party/],
   ];

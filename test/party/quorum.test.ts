@@ -103,7 +103,7 @@ describe('a daemon that is asked for a signature', () => {
     for (const quorum of [parties.slice(0, 2), ['alice', 'bob', 'dave']])
       assert.throws(
         () => chooseQuorum(twoOfFour, 'dave', up(), { quorum }),
-        usage(/dave asks and would not sign: the quorum is alice, bob/),
+        usage(/dave is the requester, but is not among the signers: the quorum is alice, bob/),
       );
   });
 });

@@ -26,7 +26,7 @@ export async function answer(file: string, options: OpenOptions, signal: AbortSi
   const backup = readBackup(file);
   if (options.shareOf !== undefined) checkOwner(backup.subject, options.shareOf);
   if (!isTrusteeBackup(backup))
-    throw new MpcError('USAGE', 'this backup has no trustees, but one recovery key', {
+    throw new MpcError('USAGE', 'this backup is encrypted to a single recovery key, not to trustees', {
       hint: 'open the backup with `ecdsa-mpc backup recover --recovery-key`',
     });
   const request = requestFromText(backup, options.request);

@@ -44,7 +44,7 @@ export async function recover(file: string, options: RecoverOptions, context: Co
   if (isFolder(file)) return await recoverFolder(file, options, context);
   const { check, out } = options;
   if (check && out !== undefined)
-    throw new MpcError('USAGE', '--check writes nothing, and --out does', {
+    throw new MpcError('USAGE', '--check and --out cannot be combined', {
       hint: 'leave out one of the two options',
     });
   const self = check || out !== undefined ? undefined : requireSelf(options, RECOVER_ELSEWHERE);

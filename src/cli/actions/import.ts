@@ -107,7 +107,7 @@ function networkOf(
   const [of, risk] =
     read === MAIN_NETWORK
       ? ['the main network', 'approvers would take its real coins for test coins']
-      : ['a test network', 'a key from tests is seldom kept secret enough for real coins'];
+      : ['a test network', 'test keys are rarely kept secret enough for real funds'];
   throw new MpcError('USAGE', `${file} has a key of ${of}, not of ${named}`, {
     hint: `leave out --network, or make a new key: ${risk}`,
   });

@@ -24,7 +24,7 @@ export interface LotOptions extends SharedOptions, NewShareOptions {
 /** Whether the command is for all keys. Throws `USAGE` for flags that do not go together. */
 export function isForAll({ all, key, except, again }: LotOptions): boolean {
   if (all && key !== undefined)
-    throw new MpcError('USAGE', '--all does not go with --key', { hint: 'give one of the two' });
+    throw new MpcError('USAGE', '--all cannot be combined with --key', { hint: 'give one of the two' });
   if (!all && (except !== undefined || again))
     throw new MpcError('USAGE', `${again ? '--again' : '--except'} needs --all`, { hint: 'add --all' });
   return all === true;
@@ -116,7 +116,7 @@ class Progress {
       ...byReason(skipped).flatMap(([{ reason }, keys]) =>
         lines(`Skipped ${countOf(keys.length, 'key')}: ${reason}`),
       ),
-      ...byReason(left).flatMap(([{ reason = 'the command has ended before', hint }, keys]) => [
+      ...byReason(left).flatMap(([{ reason = 'the command stopped before reaching it', hint }, keys]) => [
         ...lines(`Left ${keys.map(labelOf).join(', ')}: ${reason}`),
         ...(hint === undefined ? [] : [`  hint: ${withSelf(hint, this.#self)}`]),
       ]),

@@ -34,7 +34,7 @@ export function certsCommand(): Command {
     .option('--if-none', 'without a subcommand: do nothing if the CA certificate already exists')
     .hook('preSubcommand', (parent) => {
       if (parent.opts().ifNone)
-        throw new MpcError('USAGE', '--if-none does not go with a subcommand of certs', {
+        throw new MpcError('USAGE', '--if-none cannot be combined with a subcommand of certs', {
           hint: 'leave --if-none out: the subcommands never replace a file',
         });
     })

@@ -43,7 +43,7 @@ const ATTRIBUTES: Readers = {
 };
 
 export const certificateRequest: Kind = {
-  about: 'a request for a certificate without its signature: the DER of a CertificationRequestInfo',
+  about: 'an unsigned CSR: the DER of a CertificationRequestInfo',
   hash: 'SHA-256',
   forms: formsOf('request'),
   signed: signedAs('CERTIFICATE REQUEST'),

@@ -31,10 +31,10 @@ import { REMOVAL, STATUSES, type Status } from './statuses.js';
 import { timestamps } from './timestamps.js';
 import { derText, elementOf, identifierOf, notDer, TAGS } from './values.js';
 
-const WHAT = 'the OCSP answer';
+const WHAT = 'the OCSP response';
 
 export const ocsp: Kind = {
-  about: 'an OCSP answer without its signature: the DER of a ResponseData',
+  about: 'an OCSP response without its signature: the DER of a ResponseData',
   hash: 'SHA-256',
   forms: formsOf('OCSP response'),
   signed: signedAnswer,

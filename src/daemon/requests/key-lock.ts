@@ -110,9 +110,9 @@ export class KeyLock {
     if (this.#reservation?.id !== id) {
       const { clock, maxMillis } = this.#options;
       if (this.#reservation !== undefined)
-        throw new BusyError('another operation that needs the key alone comes first');
+        throw new BusyError('another operation that needs exclusive use of the key comes first');
       const left = maxMillis - this.#spentBy(from);
-      if (left < maxMillis / 2) throw new BusyError(`${from} has kept the key from others for too long`);
+      if (left < maxMillis / 2) throw new BusyError(`${from} has locked the key for too long`);
       const timer = clock.after(left, () => {
         this.release(id);
         expired();

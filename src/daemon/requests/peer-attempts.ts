@@ -44,8 +44,7 @@ export class PeerAttempts {
     if (!on) return this.release(open);
     open.wantKey(true);
     const { signal } = open;
-    const expired = (): void =>
-      open.batch?.abort(new BusyError(`${from} has kept the key from others for too long`));
+    const expired = (): void => open.batch?.abort(new BusyError(`${from} has locked the key for too long`));
     try {
       await open.condition.until(() => !open.isRunning, signal);
       if (!open.wantsKey || !this.#requests.has(open)) return;

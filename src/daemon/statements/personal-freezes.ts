@@ -74,13 +74,13 @@ export class PersonalFreezes {
       judge(policy, request, approvals, { now, spent: () => '0' }).decision === 'approved';
     // The hours of the rule may have begun after the request was made.
     if (![new Date(madeOf(lifting.nonce)), this.#context.clock.now()].some(isApproved))
-      throw new MpcError('FORBIDDEN', 'the lifting of the freeze is not approved');
+      throw new MpcError('FORBIDDEN', 'the unfreeze is not approved');
     const gateRecords = genuineRecords(identity, id, lifting.gateRecords ?? []);
     const senders = new Set([...this.#sendersOf(statement), sender]);
     if (!isCommittedByMajority(this.#context, { id, from }, gateRecords, senders))
       throw new MpcError(
         'FORBIDDEN',
-        'the lifting of the freeze lacks the gate records of a majority with its initiator',
+        'the unfreeze lacks the gate records of a majority that includes its initiator',
       );
     statement.lifting = { ...lifting, gateRecords };
     keys.freezer.lift(statement.lifting, [...senders].toSorted());

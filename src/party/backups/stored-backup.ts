@@ -127,7 +127,7 @@ export function dateInLabel(label: string): string | undefined {
 export function checkOwner({ party }: BackupSubject, self: PartyName): void {
   if (party === self) return;
   throw new MpcError('BACKUP', `the backup is of the share of ${party}, not ${self}`, {
-    hint: `take ${self}'s own backup, or say --self ${party} on the machine of ${party}`,
+    hint: `use ${self}'s own backup, or pass --self ${party} on the machine of ${party}`,
   });
 }
 

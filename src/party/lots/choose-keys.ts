@@ -106,7 +106,7 @@ export function whyUnchanged(
   // After an attempt that was cut off, a party may have a share that is not in force.
   const isSettled = knownOf(key).every(({ confirmed }) => confirmed);
   return !order.again && isSettled && lost.every(hasShare)
-    ? `${lost.join(', ')} reports a share already; --again takes such keys, too`
+    ? `${lost.join(', ')} already reports a share; --again includes such keys`
     : undefined;
 }
 

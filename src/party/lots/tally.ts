@@ -80,7 +80,7 @@ export class Tally {
     const more = length > MAX_NAMED ? ` and ${length - MAX_NAMED} more` : '';
     const count = `${length} of ${countOf(length + this.#done, 'key')} ${length === 1 ? 'is' : 'are'} left`;
     return new MpcError(first[1].code, `${count}: ${names.join(', ')}${more}`, {
-      hint: 'remove the causes, and run the command again: it does only the keys that are left',
+      hint: 'fix the causes, and run the command again: it processes only the remaining keys',
       culprits: [...new Set(this.#left.flatMap(([, { culprits }]) => culprits))],
     });
   }

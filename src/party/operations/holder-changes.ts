@@ -54,9 +54,13 @@ export function checkChanges(changes: HolderChanges, cluster: ClusterConfig): vo
   const { policy, replace = [], add = [], remove = [] } = changes;
   const named = [...replace.flatMap((pair) => [...new Set(pair)]), ...add, ...remove];
   if (policy !== undefined && named.length > 0)
-    throw new MpcError('USAGE', 'a new policy does not go with parties to replace, add or remove', {
-      hint: 'give either --policy, or --replace, --add and --remove',
-    });
+    throw new MpcError(
+      'USAGE',
+      'a new signing policy cannot be combined with parties to replace, add or remove',
+      {
+        hint: 'give either --policy, or --replace, --add and --remove',
+      },
+    );
   if (policy !== undefined) parsePolicy(policy, partiesOf(cluster), true);
   const twice = named.find((name, at) => named.indexOf(name) !== at);
   if (twice !== undefined)

@@ -84,7 +84,7 @@ export const refresh: OrderedOperation<
     // A refresh would erase the records of such attempts. Then nobody would have these parties erase their shares.
     const outsiders = outsidersOf(stored, parties).join(', ');
     if (outsiders !== '')
-      throw refused(`${outsiders} may have a share from a resharing that was cut off: run reshare first`);
+      throw refused(`${outsiders} may have a share from an interrupted resharing: run reshare first`);
     return { parties, curve, policy, sharing, hasSetup: false };
   },
 
@@ -130,7 +130,7 @@ export const MAX_CUT_OFF = 200;
 const tooManyCutOff = (party: PartyName): MpcError =>
   new MpcError(
     'DISAGREEMENT',
-    `${party} keeps the shares of ${MAX_CUT_OFF} refreshes that were cut off: run reshare, without the party that cuts them off`,
+    `${party} keeps the shares of ${MAX_CUT_OFF} interrupted refreshes: run reshare, without the party that interrupts them`,
   );
 
 /** All parties make new shares of the key of `sharing`. */

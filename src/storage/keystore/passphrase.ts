@@ -58,7 +58,7 @@ export function checkNewPassphrase(passphrase: Secret): void {
   const characters = clean.bytes.reduce((count, byte) => count + ((byte & 0xc0) === 0x80 ? 0 : 1), 0);
   if (characters >= MIN_CHARACTERS) return;
   throw new MpcError('USAGE', `the passphrase has fewer than ${MIN_CHARACTERS} characters`, {
-    hint: 'choose a longer passphrase: a thief of the folder can try as many as they like',
+    hint: 'choose a longer passphrase: anyone who steals the folder can make unlimited guesses',
   });
 }
 

@@ -117,7 +117,10 @@ test('fees and the amounts of several rules stay counted at each daemon after a 
   await restart(pair);
   for (const self of ['alice', 'bob']) {
     const refused = (message: Message, why: string) =>
-      assert.rejects(sign(pair, message), new RegExp(`MpcError: ${self === 'bob' ? 'bob refused the request' : 'denied'}.*${why}`));
+      assert.rejects(
+        sign(pair, message),
+        new RegExp(`MpcError: ${self === 'bob' ? 'bob refused the request' : 'denied'}.*${why}`),
+      );
     await refused(
       transaction({ to: PAYEE, value: 1n, nonce: 99 }),
       'the fee 0.001 would make 0.002 in 24 hours',

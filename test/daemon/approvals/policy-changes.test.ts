@@ -105,10 +105,7 @@ test('a file that does not follow the one in force, or that nobody may change, i
     /^the new approval policy does not follow [0-9a-f]{64}, which is in force at alice$/,
   );
   const { message } = await failure(propose(alice, nextAt(alice)));
-  assert.match(
-    message,
-    /^denied by the approval policy: no rule covers this operation and key$/,
-  );
+  assert.match(message, /^denied by the approval policy: no rule covers this operation and key$/);
   assert.equal(policyOf(alice).text, policyWith(TWO_PEOPLE));
 });
 

@@ -230,10 +230,7 @@ test('a rejection ends a request that waits for the operator of a participant', 
   rejectAt(bob, id);
   await settled();
   const decided = recordsOf(daemons, 'bob', 'decided').map((line) => JSON.parse(line).reason);
-  assert.deepEqual(
-    [decided, bob.daemon.participant.list(), bob.faults],
-    [['rejected by cleo'], [], []],
-  );
+  assert.deepEqual([decided, bob.daemon.participant.list(), bob.faults], [['rejected by cleo'], [], []]);
 });
 
 test('a request that is rejected before it is read cannot be asked for again', async () => {

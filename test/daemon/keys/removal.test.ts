@@ -144,7 +144,7 @@ test('nobody forgets a newcomer that may have a share of a resharing which bob h
   const refresh = refreshContent(holders.sharing);
   assert.throws(
     () => operationOf('refresh').participants(refresh, context),
-    /dave may have a share from a resharing/,
+    /dave may have a share from an interrupted resharing/,
   );
   const honest = holders.request('alice', 'reshare', WITHOUT_BOB);
   const [read] = await operationOf('reshare').read!({ ...honest, parties: HONEST } as Request, context);
@@ -231,7 +231,7 @@ test('refreshes that were cut off cannot fill the disk, and a resharing clears t
   const holders = await key.start();
   for (let epoch = 1; epoch <= MAX_CUT_OFF; epoch += 1) holders.attempt(epoch, ['alice']);
   const { message } = await failure(holders.order('bob', 'refresh', {}));
-  assert.match(message, /alice keeps the shares of 200 refreshes that were cut off: run reshare/);
+  assert.match(message, /alice keeps the shares of 200 interrupted refreshes: run reshare/);
   await removeBob(holders);
   await holders.order('alice', 'refresh', {});
 });

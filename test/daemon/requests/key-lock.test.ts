@@ -120,7 +120,7 @@ describe('the time of a peer on a key', () => {
     });
     clock.pass(1.6 * minute);
     assert.deepEqual([lock.reservation, isExpired], [undefined, true]);
-    await assert.rejects(lock.reserve('u', 'dave', never), /dave has kept the key from others for too long/);
+    await assert.rejects(lock.reserve('u', 'dave', never), /dave has locked the key for too long/);
     await lock.reserve('v', 'bob', never);
     lock.release('v');
     clock.pass(60 * minute);
