@@ -85,6 +85,14 @@ describe('dev, in a folder with another cluster.json', () => {
     service = await connect({ url, secret });
   });
 
+  test('the program of README signs', async () => {
+    const [, code = ''] = /^```js\n(.*?)^```/ms.exec(fs.readFileSync(join(REPOSITORY, 'README.md'), 'utf8'))!;
+    const script = [...pasted().slice(0, 2), '"$0" --input-type=module --eval "$1"'].join('\n');
+    const { stdout } = await start('sh', ['-c', script, process.execPath, code], { cwd: REPOSITORY }).ended;
+    const { publicKey } = await service.key('p256');
+    assert.ok(verify('sha256', Buffer.from('hello'), publicKey, Buffer.from(stdout.trim(), 'hex')));
+  });
+
   test('it warns, and the printed call signs, but only with the secret', async () => {
     assert.match(dev.stderr(), /keys are thrown away/);
     const answer = async (script: string) => JSON.parse((await start('sh', ['-c', script]).ended).stdout);

@@ -57,8 +57,9 @@ function* pathsToSecrets(files: readonly string[]): Generator<string> {
   const seen = new Set<number>();
   for (const [path, type] of queue) {
     if (type === undefined || seen.has(type.id)) continue;
-    // The endpoint that posts a client's webhooks signs them.
+    // The endpoint that posts a client's webhooks signs them, and the one for notifications knows its URL.
     if (path.endsWith(': Webhook.secret')) continue;
+    if (path.endsWith(': Receiver.url')) continue;
     seen.add(type.id);
     if (path.endsWith('.readOwn') && checker.typeToString(type) === HARMLESS) continue;
     if (SECRET_TYPES.test(type.getSymbol()?.name ?? '')) yield path;

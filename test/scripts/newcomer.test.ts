@@ -8,7 +8,7 @@ import { Approver } from '../support/approvals/approvers.js';
 import { type Ended, REPOSITORY, start, startCommand } from '../support/processes/command.js';
 import { NO_BROWSER } from '../support/programs/browser.js';
 import { TORTURE } from '../support/torture.js';
-import { assertAsInReadme } from './demo-in-readme.js';
+import { assertAsInManual } from './demo-in-manual.js';
 
 /** What a make around this test has set is no part of it. */
 const make = (...targets: readonly string[]): Promise<Ended> => {
@@ -17,8 +17,8 @@ const make = (...targets: readonly string[]): Promise<Ended> => {
 };
 
 test('`make build certs` and the alias make the command available', async () => {
-  const readme = readFileSync(join(REPOSITORY, 'README.md'), 'utf8');
-  const [, alias = ''] = /^make build certs\nalias ecdsa-mpc="(.*)"$/m.exec(readme)!;
+  const page = readFileSync(join(REPOSITORY, 'docs/start/install.md'), 'utf8');
+  const [, alias = ''] = /^make build certs\nalias ecdsa-mpc="(.*)"$/m.exec(page)!;
   const { status, stdout, stderr } = await make('build', 'certs');
   assert.deepEqual([status, stderr], [0, '']);
   assert.match(stdout, /^(kept|made) certs\/rootCA\.pem/);
@@ -28,10 +28,10 @@ test('`make build certs` and the alias make the command available', async () => 
 });
 
 if (TORTURE)
-  test('`make demo` ends as README shows it', async () => {
+  test('`make demo` ends as the manual shows it', async () => {
     const { status, stdout, stderr } = await make('demo', 'ARGS=--timeout=10m');
     assert.equal(status, 0, stderr);
-    assertAsInReadme(stdout);
+    assertAsInManual(stdout);
   });
 
 if (TORTURE)

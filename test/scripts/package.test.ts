@@ -10,7 +10,7 @@ import { type Ended, REPOSITORY, start } from '../support/processes/command.js';
 import { NO_COPY, onCopy } from '../support/programs/machine.js';
 import { NPM_ENVIRONMENT } from '../support/programs/npm.js';
 import { TORTURE } from '../support/torture.js';
-import { assertAsInReadme } from './demo-in-readme.js';
+import { assertAsInManual } from './demo-in-manual.js';
 
 const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-package-test-'));
 after(() => rmSync(folder, { recursive: true }));
@@ -73,7 +73,7 @@ test('the package installs without scripts and network, and its demo leaves an e
   const { status, stdout, stderr } = await demo('--multiplication=ot', '--timeout=10m');
   assert.equal(status, 0, stderr);
   assert.match(stdout, /^All 4 parties have finished$.*Signature: +30/ms);
-  assertAsInReadme(stdout);
+  assertAsInManual(stdout);
   assert.match(stderr, /^ecdsa-mpc: this folder has no cluster\.json: four example parties run/);
   assert.deepEqual([readdirSync(cwd), readdirSync(TMPDIR)], [[], []]);
 

@@ -2,12 +2,18 @@
 import type { NotificationEvent } from '../../config/notification-settings.js';
 import { type ApprovalRequest, graveIn } from '../../daemon/approvals/approval-request.js';
 import type { PublicContext } from '../../daemon/context.js';
-import { type Host, nameOfKey } from '../../daemon/host.js';
+import type { Daemon } from '../../daemon/daemon.js';
+import { nameOfKey } from '../../daemon/host.js';
+import type { Settings } from '../../config/settings.js';
 import { findRequest } from '../../service/open-requests.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import type { Notification } from './message.js';
 
-export type Source = Pick<Host, 'daemon' | 'settings'> & { readonly context: PublicContext };
+export interface Source {
+readonly context: PublicContext;
+readonly daemon: Daemon;
+readonly settings: Settings;
+}
 export type Details = Omit<Notification, 'party' | 'time' | 'link'> & { readonly event: NotificationEvent };
 
 const PAGES: Readonly<Record<NotificationEvent, string>> = {

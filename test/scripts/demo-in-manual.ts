@@ -1,0 +1,13 @@
+/** The end of the demo that the manual shows. */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { REPOSITORY } from '../support/processes/command.js';
+
+/** Checks that the output of a demo has the lines of the manual, with any key and signature. */
+export function assertAsInManual(stdout: string): void {
+  const page = readFileSync(join(REPOSITORY, 'docs/start/ceremony.md'), 'utf8');
+  const [, shown = ''] = /^```\n(All 4 parties .*?)^ *…$/ms.exec(page)!;
+  const lasting = (text: string) => text.replace(/[0-9a-f]{100,}/g, '…');
+  assert.ok(lasting(stdout).includes(lasting(shown)), stdout);
+}
