@@ -4,7 +4,7 @@
 //   node scripts/build.js --to-run     nothing, if the program can run
 //   node scripts/build.js --check      also checks the types of what it compiles
 import { spawn } from 'node:child_process';
-import { rmSync, writeFileSync } from 'node:fs';
+import { cpSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
   fingerprint,
@@ -58,6 +58,8 @@ async function npm(...args) {
 
 async function compile() {
   console.error(`ecdsa-mpc: compiling the sources in ${ROOT}`);
+  // The compiler does not emit declarations that are sources themselves.
+  cpSync(join(ROOT, 'src/library/commonjs'), join(ROOT, 'dist/library/commonjs'), { recursive: true });
   const compiler = join(ROOT, 'node_modules/typescript/bin/tsc');
   // Each thread of the compiler would infer the same types again for the declarations.
   const mode = process.argv.includes('--check') ? [] : ['--noCheck', '--singleThreaded'];

@@ -373,3 +373,9 @@ test('refreshEvery takes days, which no timer could, and short periods', () => {
   for (const refreshEvery of ['0d', '10ms', 'monthly'])
     refused({ refreshEvery }, `refreshEvery "${refreshEvery}" is not a duration`, /"30d"/);
 });
+
+test('secrets without TLS are for loopback only, and get a warning', () => {
+  const api = { address: '127.0.0.1:80', tls: false, insecureSecrets: true };
+  assert.match(String(load({ api }).warnings), /do not use it with real keys/);
+  assert.throws(() => load({ api: { ...api, address: '10.0.0.1:80' } }), /without TLS to other machines/);
+});

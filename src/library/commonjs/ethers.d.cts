@@ -3,9 +3,8 @@
  * holds the two incompatible, so the class is declared again here. test/library/types.test.ts compares both declarations.
  */
 import { AbstractSigner, type Provider, type TransactionRequest, type TypedDataDomain, type TypedDataField } from 'ethers';
-// biome-ignore lint/suspicious/noTsIgnore: only some compiler settings report an error
 // @ts-ignore Node.js can require an ES module, which TypeScript's "module": "node16" does not know.
-import type { EthereumOptions } from '../dist/library/ethereum.js';
+import type { EthereumOptions } from '../ethereum.js';
 import type { Key } from './connect.cjs';
 
 export type { EthereumOptions };
