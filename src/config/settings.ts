@@ -275,7 +275,8 @@ export function loadSettings(
   if (notify !== undefined) checkNamedProgram(notify, `${displayPath(path)}: notify`);
   if (settings.backup !== undefined && !replacesRecoveryKey) checkRecoveryKey(settings.backup.to);
   const warnings = minuteWarnings(json as Record<string, unknown>);
-  if (settings.api?.insecureSecrets) warnings.push('api.insecureSecrets accepts secrets without TLS: do not use it with real keys');
+  if (settings.api?.insecureSecrets)
+    warnings.push('api.insecureSecrets accepts secrets without TLS: do not use it with real keys');
   return warnings.length > 0 ? { path, warnings, ...settings } : { path, ...settings };
 }
 

@@ -106,7 +106,7 @@ async function policyWithApprover(socket: string): Promise<string> {
 export async function runTour(folder: string, links: Links, say: (text: string) => void): Promise<void> {
   say(`
 The approval policy allows small payments to two suppliers. Larger ones need an approver. Your turn:
-1. Open the console of alice. Under "People and rules", create a passkey for yourself:
+1. Open the console of alice. Under "Approvers and rules", create a passkey for yourself:
      ${links.alice}
 2. Confirm it at the console of bob:
      ${links.bob}`);

@@ -45,7 +45,7 @@ if (TORTURE)
       const faults: string[] = [];
       const ann = await Approver.arrive('ann', faults);
       await ann.open(links[0]!);
-      await ann.page.getByRole('link', { name: 'Make or confirm a passkey' }).click();
+      await ann.page.getByRole('link', { name: 'Create or confirm a passkey' }).click();
       await ann.page.getByLabel('New passkey for').waitFor();
       await ann.makePasskey();
       await ann.open(links[1]!);
@@ -54,7 +54,7 @@ if (TORTURE)
       await ann.decide('Approve', /^A payment of 0.25 ETH/);
       await trial.prints(/Signature: +[0-9a-f]{130}\n.*Ctrl-C stops/s);
       await ann.signIn(/Sign in at (\S+)/.exec(trial.stdout())![1]!);
-      await ann.goTo('People and rules');
+      await ann.goTo('Approvers and rules');
       await ann.page.getByText('0.15 ETH of 0.5 left').waitFor();
       await ann.goTo('Keys');
       await ann.page.getByRole('link', { name: 'taproot' }).waitFor();

@@ -1,18 +1,18 @@
 /** Finds the events of a daemon that people should hear of. Both the webhook and the `notify` script get them from here. */
 import type { NotificationEvent } from '../../config/notification-settings.js';
+import type { Settings } from '../../config/settings.js';
 import { type ApprovalRequest, graveIn } from '../../daemon/approvals/approval-request.js';
 import type { PublicContext } from '../../daemon/context.js';
 import type { Daemon } from '../../daemon/daemon.js';
 import { nameOfKey } from '../../daemon/host.js';
-import type { Settings } from '../../config/settings.js';
 import { findRequest } from '../../service/open-requests.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import type { Notification } from './message.js';
 
 export interface Source {
-readonly context: PublicContext;
-readonly daemon: Daemon;
-readonly settings: Settings;
+  readonly context: PublicContext;
+  readonly daemon: Daemon;
+  readonly settings: Settings;
 }
 export type Details = Omit<Notification, 'party' | 'time' | 'link'> & { readonly event: NotificationEvent };
 

@@ -198,7 +198,7 @@ test('each of many requests can be reached and approved', { skip: NO_BROWSER }, 
   await page.getByText('Page 1 of 1 of the search.').waitFor();
   await ann.decide('Approve', /bill 7\./);
   assert.notEqual(await results[6], 'rejected');
-  await page.getByText('No open request has that text.').waitFor();
+  await page.getByText('No open request matches the search.').waitFor();
   await daemons.order('bob', 'reject', { from: 'alice' });
   await Promise.all(results);
   assert.deepEqual(faults, []);

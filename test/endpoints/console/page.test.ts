@@ -58,7 +58,7 @@ test('requests appear, and end, without a reload, with all that they say', { ski
   await signed;
   await page.getByText('No requests are open.').waitFor();
   await goTo(page, 'Cluster');
-  await page.getByText('this party gives out its share').waitFor();
+  await page.getByText('this party released its partial signature').waitFor();
   assert.deepEqual(faults, []);
 });
 
@@ -70,7 +70,7 @@ test('a deleted key says what is lost, and then when', { skip: NO_BROWSER }, asy
   await daemons.approve(['bob']);
   await asked;
   await goTo(page, 'Keys');
-  await page.getByText('nothing: it is deleted for good on').waitFor();
+  await page.getByText('nothing: it will be permanently deleted on').waitFor();
   const cancelled = daemons.request('alice', 'terms', { key: 'releases', state: 'enabled' });
   await daemons.approve(['bob']);
   await cancelled;

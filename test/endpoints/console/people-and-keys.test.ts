@@ -1,4 +1,4 @@
-// The pages People and rules, Keys and Cluster in a real browser, up to changes that forms have proposed being in force.
+// The pages Approvers and rules, Keys and Cluster in a real browser, up to changes that forms have proposed being in force.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
@@ -92,7 +92,7 @@ const click = (name: string) => ann.page.getByRole('button', { name, exact: true
 
 /** ann fills in a form, and sends it with the keyboard. */
 async function fillIn(button: string, values: Readonly<Record<string, string>>): Promise<void> {
-  await ann.goTo('People and rules');
+  await ann.goTo('Approvers and rules');
   await click(button);
   for (const [label, value] of Object.entries(values))
     await ann.page
@@ -119,7 +119,7 @@ async function carryThrough(title: RegExp, isInForce: (text: string) => boolean)
 }
 
 test('rules are sentences, and a bar shows what is left of each limit', { skip: NO_BROWSER }, async () => {
-  await ann.goTo('People and rules');
+  await ann.goTo('Approvers and rules');
   await ann.page
     .getByText(/^Spending ETH on Ethereum .* up to 2 ETH in 24 hours, needs no approval by a person/)
     .waitFor();
@@ -127,7 +127,7 @@ test('rules are sentences, and a bar shows what is left of each limit', { skip: 
   await assert.rejects(pay(1, BOLT), { code: 'REJECTED' });
   await ann.page.getByText('1.5 ETH of 2 left').waitFor();
   await ann.page.getByText('0.00937 ETH of 0.01 left for fees').waitFor();
-  const bar = ann.page.getByRole('progressbar', { name: 'Left by the rule small payments' });
+  const bar = ann.page.getByRole('progressbar', { name: 'Left under the rule small payments' });
   assert.equal(await bar.getAttribute('value'), '0.75');
   await assertUsable(ann.page);
 });
@@ -152,7 +152,7 @@ test('a payee that a form has proposed can be paid', { skip: NO_BROWSER }, async
 
 test('forms add a token, and a contract from the file of a compiler', { skip: NO_BROWSER }, async () => {
   await fillIn('Add a token', { Symbol: 'USDC', Address: TOKEN, Decimals: '6' });
-  await click('Show the change');
+  await click('Preview change');
   await carryThrough(/dds the token USDC on Ethereum/, (text) => text.includes(TOKEN));
   await fillIn('Add a contract', { Name: 'Vault', Address: VAULT });
   const abi = Array.from({ length: 200 }, (_, at) => ({
@@ -165,7 +165,7 @@ test('forms add a token, and a contract from the file of a compiler', { skip: NO
   await ann.page
     .getByLabel('Or a file')
     .setInputFiles({ name: 'Vault.json', mimeType: 'application/json', buffer });
-  await click('Show the change');
+  await click('Preview change');
   const read = await carryThrough(/dds the contract "Vault"/, (text) => text.includes(VAULT));
   assert.match(read, /calls of "function sweep0\(address to\)" can be read/);
 });
@@ -181,7 +181,7 @@ test('a person is added with a fingerprint, suspended, and removed', { skip: NO_
   const { fingerprint } = (await daemons.order('bob', 'approval-policy', {})).enrolments[0]!;
   await fillIn('Add cleo…', {});
   await ann.page.getByRole('checkbox', { name: 'treasury' }).check();
-  await click('Show the change');
+  await click('Preview change');
   const read = await carryThrough(/dds the person cleo; adds cleo to the group treasury/, (text) =>
     text.includes('cleo'),
   );
@@ -189,9 +189,9 @@ test('a person is added with a fingerprint, suspended, and removed', { skip: NO_
   await ann.goTo('History');
   await ann.page.getByRole('link', { name: /dds the person cleo/ }).click();
   await ann.page.getByText(`passkey with the fingerprint ${fingerprint}`).waitFor();
-  await ann.page.getByText('The new file').click();
+  await ann.page.getByText('New policy file').click();
   await ann.page.getByText('"rpId":"localhost"').waitFor();
-  await ann.goTo('People and rules');
+  await ann.goTo('Approvers and rules');
   await click('Suspend cleo');
   await click('Suspend with passkey');
   await ann.page.getByText('suspended by alice').waitFor();
@@ -224,8 +224,8 @@ test('a key is found by its address, is frozen, and is freed by a proposal', {
   await page.getByRole('link', { name: 'treasury' }).click();
   await page.getByRole('heading', { name: 'Backups of alice' }).waitFor();
   await assertUsable(page);
-  await click('Propose the lifting of the freeze of treasury by ann');
-  await click('Propose');
+  await click('Request unfreeze of treasury, frozen by ann');
+  await click('Submit request');
   for (const person of [ann, ben]) await person.decide('Approve', /freeze/);
   await until(
     async () => (await daemons.order('bob', 'keys', {})).keys[0]!.frozen === undefined,
@@ -255,7 +255,7 @@ test('the cluster shows signatures, and a link that is down', { skip: NO_BROWSER
   await page.getByRole('img', { name: 'Chart of signatures: 2 signed, 1 not signed' }).waitFor();
   await page.getByRole('link', { name: 'Month' }).click();
   await page.getByText('Signed in 30 days').waitFor();
-  await page.getByText('The same as a table').click();
+  await page.getByText('Show as a table').click();
   await page.getByRole('columnheader', { name: 'Slowest' }).waitFor();
   daemons.at('charlie').child.kill('SIGTERM');
   await page.getByRole('row', { name: /^charlie not connected/ }).waitFor();

@@ -1,4 +1,4 @@
-// The routes of the pages People and rules, Keys and Cluster, at daemons in memory: who may propose and suspend, and what is shown.
+// The routes of the pages Approvers and rules, Keys and Cluster, at daemons in memory: who may propose and suspend, and what is shown.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -112,7 +112,7 @@ test('only a person who has signed in and is not suspended can propose, and only
     forbidden(/^no rule lets approvers accept .* only 1 can be given/),
   );
   alice.context.policyApprovals.isInForce = false;
-  await assert.rejects(propose('ann', payee(1)), forbidden(/does not decide at alice/));
+  await assert.rejects(propose('ann', payee(1)), forbidden(/is not enforced at alice/));
 });
 
 test('a proposal gets around neither `asks` nor `from`', async () => {

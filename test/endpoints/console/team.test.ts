@@ -156,7 +156,7 @@ test('the story of a request says who asked, what people saw, and who decided wh
   await page.getByRole('searchbox').fill('acme');
   await page.keyboard.press('Enter');
   await page.getByRole('link', { name: 'Acme Ltd' }).click();
-  await page.getByRole('region', { name: 'What people saw' }).getByText('für Müller').waitFor();
+  await page.getByRole('region', { name: 'What approvers saw' }).getByText('für Müller').waitFor();
   assert.deepEqual(await steps.locator('p:first-child').allTextContents(), [
     'alice asked',
     'ann approved',
@@ -188,7 +188,7 @@ test('a long history comes in pages', BROWSER, async () => {
   const { page } = ann;
   const ended = Promise.all(Array.from({ length: 27 }, (_, at) => team.sign('text', `${at}`, `bulk ${at}`)));
   await ann.goTo('Requests');
-  await page.getByText('27 requests wait for you.').waitFor();
+  await page.getByText('27 requests are waiting for you.').waitFor();
   for (const { id } of await team.daemons.requests('alice'))
     await team.daemons.order('alice', 'cancel', { id });
   await ended;

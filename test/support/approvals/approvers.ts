@@ -74,17 +74,17 @@ export class Approver {
   /** Makes a passkey at the console that is open. */
   async makePasskey(): Promise<void> {
     const { page, name } = this;
-    await this.goTo('People and rules');
+    await this.goTo('Approvers and rules');
     await page.getByLabel('New passkey for').fill(name);
-    await page.getByRole('button', { name: 'Make a passkey' }).click();
-    await page.getByRole('button', { name: 'Make the passkey' }).click();
+    await page.getByRole('button', { name: 'Create a passkey' }).click();
+    await page.getByRole('button', { name: 'Create the passkey' }).click();
     await page.getByText('Now confirm the passkey at the console of another party.').first().waitFor();
   }
 
   /** Confirms it at the console that is open, which is another one. */
   async confirmPasskey(): Promise<void> {
     const { page, name } = this;
-    await this.goTo('People and rules');
+    await this.goTo('Approvers and rules');
     await page.getByRole('button', { name: `Confirm as ${name}` }).click();
     await page.getByRole('button', { name: 'Confirm with passkey' }).click();
     await page.getByRole('dialog').waitFor({ state: 'detached' });

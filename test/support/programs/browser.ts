@@ -50,7 +50,7 @@ export async function newPage(context: BrowserContext, faults: string[]): Promis
   return page;
 }
 
-export const PAGE_TITLES = ['Requests', 'History', 'Keys', 'People and rules', 'Cluster'] as const;
+export const PAGE_TITLES = ['Requests', 'History', 'Keys', 'Approvers and rules', 'Cluster'] as const;
 export type PageTitle = (typeof PAGE_TITLES)[number];
 
 /** Goes to a page of the console by its navigation. */

@@ -60,7 +60,7 @@ function plot({ span, bars }: Chart, { label, height, most, words, marks }: Plot
     const isLast = at === bars.length - 1;
     const hasLabel = (bars.length - 1 - at) % Math.ceil(bars.length / 3) === 0;
     const place = { x: `${x(isLast ? 1 : 0.5)}%`, y: height + 18, 'text-anchor': isLast ? 'end' : 'middle' };
-    const tip = `${labelOf(span, bar)}: ${number(bar.signed)} signed, ${number(bar.unsigned)} not; median ${duration(bar.median)}`;
+    const tip = `${labelOf(span, bar)}: ${number(bar.signed)} signed, ${number(bar.unsigned)} not signed; median ${duration(bar.median)}`;
     return [
       shape('g', {}, shape('title', {}, tip), ...marks(bar, x, y)),
       ...(hasLabel ? [shape('text', place, labelOf(span, bar))] : []),
@@ -133,7 +133,7 @@ export function charts(chart: Chart): Part {
     element(
       'details',
       {},
-      element('summary', {}, 'The same as a table'),
+      element('summary', {}, 'Show as a table'),
       table(
         ['From', 'Signed', 'Not signed', 'Median', 'Slowest'],
         bars

@@ -30,10 +30,10 @@ export const CLUSTER: Page<Chart> = {
     const up = links.filter((link) => link.up).length;
     const span = spanOf(query);
     return [
-      head('Cluster', [`As ${status.party} sees it, running since `, time(status.since)]),
+      head('Cluster', [`Seen from ${status.party}, running since `, time(status.since)]),
       status.outboxProblems?.map((problem) => notice('caution', problem)),
       figures(
-        figure('Parties up', `${up + 1} of ${links.length + 1}`, up < links.length),
+        figure('Parties online', `${up + 1} of ${links.length + 1}`, up < links.length),
         figure(`Signed in ${SPAN_WORDS[span]}`, chart ? number(chart.whole.signed) : '…'),
         figure('Median time', chart ? duration(chart.whole.median) : '…'),
       ),
@@ -59,7 +59,7 @@ export const CLUSTER: Page<Chart> = {
 const spans = (shown: Span): HTMLElement =>
   element(
     'nav',
-    { class: 'spans', 'aria-label': 'Time of the chart' },
+    { class: 'spans', 'aria-label': 'Chart period' },
     Object.entries(SPANS).map(([span, text]) =>
       element(
         'a',
@@ -72,9 +72,9 @@ const spans = (shown: Span): HTMLElement =>
 const signatures = (chart: Chart, self: string): Part => [
   chart.warnings.map((warning) => notice('caution', warning)),
   chart.cutAt &&
-    notice('caution', 'There are too many requests: the chart lacks those before ', time(chart.cutAt), '.'),
+    notice('caution', 'There are too many requests: the chart omits those before ', time(chart.cutAt), '.'),
   chart.whole.signed + chart.whole.unsigned === 0
-    ? empty(`Nobody has asked ${self} for a signature in ${SPAN_WORDS[chart.span]}.`)
+    ? empty(`${self} has had no signing requests in ${SPAN_WORDS[chart.span]}.`)
     : card(charts(chart)),
 ];
 
@@ -87,10 +87,10 @@ function parties(status: Status): HTMLElement {
       [
         state,
         approvalPolicy.otherAt.includes(link.peer)
-          ? [' ', badge('another approval policy', 'bad')]
+          ? [' ', badge('different approval policy', 'bad')]
           : undefined,
         approvalPolicy.consolesElsewhere.includes(link.peer)
-          ? [' ', badge('console not where the policy says', 'caution')]
+          ? [' ', badge('console URL differs from the policy', 'caution')]
           : undefined,
       ],
       link.version === undefined || link.version === version ? link.version : badge(link.version, 'caution'),
@@ -98,7 +98,7 @@ function parties(status: Status): HTMLElement {
     ],
   });
   return table(
-    ['Party', 'Link', 'Version', 'Certificate ends'],
+    ['Party', 'Connection', 'Version', 'Certificate expires'],
     [
       row({ peer: party, up: true, version, certificateExpires }, badge('this party')),
       ...links.map((link) =>
@@ -120,7 +120,7 @@ function certificate(end: string): Part {
   const days = Math.floor((Date.parse(end) - Date.now()) / 86_400_000);
   return [
     time(end),
-    days < WARN_DAYS ? [' ', badge(days < 0 ? 'ended' : `${count(days, 'day')} left`, 'bad')] : undefined,
+    days < WARN_DAYS ? [' ', badge(days < 0 ? 'expired' : `${count(days, 'day')} left`, 'bad')] : undefined,
   ];
 }
 

@@ -62,9 +62,9 @@ export const told = (error: unknown): string =>
 export const whatIsWrong = (error: unknown): string =>
   error instanceof DOMException
     ? error.name === 'InvalidStateError'
-      ? 'this device has a passkey of that person already'
+      ? 'this device already has a passkey for that approver'
       : error.name === 'SecurityError'
-        ? 'the browser allows no passkeys of this cluster at this address: tell an operator'
+        ? 'the browser does not allow this cluster’s passkeys at this URL: tell an operator'
         : 'the passkey was not used: try again'
     : error instanceof Error
       ? error.message

@@ -15,7 +15,7 @@ export function enrolments({ status, approvals }: ConsoleState, canPropose: bool
     name: 'person',
     required: '',
     pattern: '[a-z][a-z0-9\\-]{0,39}',
-    title: 'small letters, digits and hyphens',
+    title: 'lower-case letters, digits and hyphens',
     autocomplete: 'off',
     autocapitalize: 'none',
     spellcheck: 'false',
@@ -25,7 +25,7 @@ export function enrolments({ status, approvals }: ConsoleState, canPropose: bool
     'form',
     { class: 'inline', 'data-do': 'enrol' },
     element('label', { class: 'field' }, element('span', {}, 'New passkey for'), person),
-    element('button', {}, 'Make a passkey'),
+    element('button', {}, 'Create a passkey'),
   );
   return section(
     'New passkeys',
@@ -42,8 +42,8 @@ function enrolment(each: Enrolment, self: string, canPropose: boolean): HTMLElem
   const { person, fingerprint, offeredAt, confirmedAt } = each;
   const isReady = confirmedAt.length > 0;
   const where = isReady
-    ? `used at the consoles of ${list([offeredAt, ...confirmedAt])}. Put the passkey into the approval policy now.`
-    : `made at the console of ${offeredAt}.`;
+    ? `used at the consoles of ${list([offeredAt, ...confirmedAt])}. Now add it to the approval policy.`
+    : `created at the console of ${offeredAt}.`;
   const isNext = !isReady && offeredAt !== self;
   return element(
     'li',
@@ -74,7 +74,7 @@ export function askToConfirm(
     content: element(
       'p',
       {},
-      `Confirm the passkey if you are ${person} and have made it at the console of ${offeredAt}. Then ${status.party} tells all ` +
+      `Confirm the passkey if you are ${person} and created it at the console of ${offeredAt}. Then ${status.party} tells all ` +
         'parties that it is yours.',
     ),
     verb: 'Confirm with passkey',
@@ -85,13 +85,13 @@ export function askToConfirm(
 export function askToEnrol(form: HTMLFormElement, { approvals }: ConsoleState): Promise<void> {
   const person = String(new FormData(form).get('person'));
   return confirm({
-    title: `Make a passkey for ${person}`,
+    title: `Create a passkey for ${person}`,
     content: element(
       'p',
       {},
-      'Use a device that only you have. It asks twice: to make the passkey, and to use it for the first time.',
+      'Use a device that only you have. It asks twice: to create the passkey, and to use it for the first time.',
     ),
-    verb: 'Make the passkey',
+    verb: 'Create the passkey',
     async act() {
       await enrol(person, approvals);
       form.reset();

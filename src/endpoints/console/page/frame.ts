@@ -35,7 +35,7 @@ export const frame = (shown: Page<unknown>, { state, person }: Visit, content: P
           'div',
           { class: 'who' },
           person === undefined
-            ? element('span', { class: 'quiet small' }, 'Opened by a link')
+            ? element('span', { class: 'quiet small' }, 'Signed in by link')
             : element('strong', {}, element('span', { class: 'unseen' }, 'Signed in as '), person),
           button('Sign out', SIGN_OUT, '', { class: 'plain' }),
         ),

@@ -29,11 +29,11 @@ export function frozenFacts(key: ShownKey, canPropose: boolean): Part {
           ? element(
               'div',
               {},
-              button('Propose the lifting…', 'lift', `${keyId} ${id}`, {
-                'aria-label': `Propose the lifting of the freeze of ${nameOf(key)} by ${person}`,
+              button('Request unfreeze…', 'lift', `${keyId} ${id}`, {
+                'aria-label': `Request unfreeze of ${nameOf(key)}, frozen by ${person}`,
               }),
             )
-          : ['; to lift: ', element('code', {}, `ecdsa-mpc keys unfreeze ${name} --id ${id}`)],
+          : ['; to unfreeze: ', element('code', {}, `ecdsa-mpc keys unfreeze ${name} --id ${id}`)],
       ]),
     ),
   ];
@@ -53,15 +53,15 @@ export function askToFreeze(key: ShownKey, { state, tell, refresh }: Visit): Pro
       element(
         'p',
         {},
-        `${list(key.parties)} stop signing with the key as soon as they hear of the freeze, also for approved requests. ` +
-          'Lifting the freeze needs the same approvals as a change of the approval policy.',
+        `${list(key.parties)} will stop signing with this key as soon as the freeze reaches them, even for approved requests. ` +
+          'Unfreezing needs the same approvals as a change of the approval policy.',
       ),
       before.length === 0
         ? undefined
         : element(
             'p',
             {},
-            `The key is frozen by ${list([...new Set(before)])} already. Each freeze needs its own lifting.`,
+            `The key is already frozen by ${list([...new Set(before)])}. Each freeze must be lifted separately.`,
           ),
     ],
     verb: 'Freeze with passkey',
@@ -76,13 +76,13 @@ export function askToFreeze(key: ShownKey, { state, tell, refresh }: Visit): Pro
 
 export const askToLift = (key: ShownKey, id: string, visit: Visit): Promise<void> =>
   confirm({
-    title: `Propose to lift the freeze of ${nameOf(key)}?`,
+    title: `Request to unfreeze ${nameOf(key)}?`,
     content: element(
       'p',
       {},
-      'The lifting needs the same approvals as a change of the approval policy. First find out why the key was frozen.',
+      'Unfreezing needs the same approvals as a change of the approval policy. First find out why the key was frozen.',
     ),
-    verb: 'Propose',
+    verb: 'Submit request',
     async act() {
       await ask('/proposals/lifting', { key: key.keyId, id });
       proposed(visit);

@@ -7,7 +7,7 @@ import { button, buttons, card, empty, field, head, notice, table } from './comp
 import { element, type Part } from './elements.js';
 import { askerOf, keyOf } from './messages.js';
 import { addressOf, type Page, type Visit } from './page.js';
-import { STATES, stateBadges, story, titleOf } from './story.js';
+import { STATES, stateBadges, stateLabel, story, titleOf } from './story.js';
 import { readable } from './text.js';
 import { capital, list, time } from './words.js';
 
@@ -51,7 +51,7 @@ export const HISTORY: Page<Found | Story> = {
     return [
       head(
         'History',
-        `Requests that have ended at ${visit.state.status.party}. This history may be partial: other parties can sign without this one. An operator can combine all logs with “ecdsa-mpc history --merge”.`,
+        `Finished requests at ${visit.state.status.party}. This history may be partial: other parties can sign without this one. An operator can combine all logs with “ecdsa-mpc history --merge”.`,
         button('Download CSV', 'csv'),
       ),
       form(visit),
@@ -68,7 +68,7 @@ export const HISTORY: Page<Found | Story> = {
       const href = URL.createObjectURL(file);
       element('a', { href, download: `history-${state.status.party}.csv` }).click();
       setTimeout(() => URL.revokeObjectURL(href), 60_000);
-      tell('The CSV has all requests of this search.');
+      tell('The CSV contains every request that matches this search.');
     },
   },
   forms: {
@@ -127,12 +127,12 @@ function form({ query, state: { status, approvals } }: Visit): HTMLElement {
             'select',
             { name: 'state' },
             option('', 'Any'),
-            (Object.keys(STATES) as EndState[]).map((each) => option(each, capital(each))),
+            (Object.keys(STATES) as EndState[]).map((each) => option(each, stateLabel(each))),
           ),
         ),
         field('Key', input('key', { list: 'key-names' })),
-        field('Person', input('person', { list: 'person-names' })),
-        field('Payee', input('payee', { placeholder: 'Name or address' })),
+        field('Approver', input('person', { list: 'person-names' })),
+        field('Recipient', input('payee', { placeholder: 'Name or address' })),
       ),
       choices(
         'key-names',
@@ -151,12 +151,12 @@ function results({ query }: Visit, { rows, more, warnings }: Found): Part {
   return [
     warnings.map((warning) => notice('caution', `${capital(warning)}.`)),
     rows.length === 0
-      ? empty(isSearch ? 'No request matches the search.' : 'No request has ended yet.')
+      ? empty(isSearch ? 'No request matches the search.' : 'There are no finished requests yet.')
       : element('div', { class: 'ended' }, card(table(['Request', 'Key', 'State', 'Ended'], rows.map(line)))),
     more || query.has('after')
       ? element(
           'nav',
-          { id: 'pages', class: 'pager', 'aria-label': 'Pages of the history' },
+          { id: 'pages', class: 'pager', 'aria-label': 'History pages' },
           buttons(
             query.has('after') ? button('Newest', 'after') : undefined,
             more ? button('Older', 'after', rows.at(-1)!.id) : undefined,
@@ -171,7 +171,7 @@ function line(row: Row): { readonly id: string; readonly cells: readonly Part[] 
     const names = row.people.flatMap(({ person, decision }) => (decision === wanted ? [person] : []));
     return names.length === 0 ? [] : [`${wanted} by ${list(names)}`];
   };
-  const who = [`Asked by ${askerOf(row)}`, ...decided('approved'), ...decided('rejected')];
+  const who = [`Requested by ${askerOf(row)}`, ...decided('approved'), ...decided('rejected')];
   return {
     id: `ended-${row.id}`,
     cells: [

@@ -62,7 +62,7 @@ function overview(visit: Visit, data: KeysView | undefined): Part {
     element('div', { id: 'backups' }, missingBackups(status.backups), backupHints(status.backups)),
   ];
   if (keys === 0)
-    return [faults, empty('No keys yet. To make one: ', element('code', {}, 'ecdsa-mpc keygen'))];
+    return [faults, empty('No keys yet. To create one, run: ', element('code', {}, 'ecdsa-mpc keygen'))];
   return [
     faults,
     figures(
@@ -74,7 +74,7 @@ function overview(visit: Visit, data: KeysView | undefined): Part {
       'form',
       { id: 'finder', class: 'inline finder', 'data-do': 'find', role: 'search' },
       field(
-        'Find keys by name, address, id or kind',
+        'Find keys by name, address, id or message type',
         element('input', {
           name: 'find',
           type: 'search',
@@ -139,7 +139,7 @@ function turner({ page, pages, found }: KeysView, find: string): Part {
     ? undefined
     : element(
         'nav',
-        { class: 'turner', 'aria-label': 'Pages of keys' },
+        { class: 'turner', 'aria-label': 'Key pages' },
         quiet(`Page ${page} of ${pages}, ${count(found, 'key')}`),
         buttons(link('Previous', page - 1), link('Next', page + 1)),
       );
@@ -155,11 +155,11 @@ const badges = ({
   awaitsTerms,
 }: ShownKey): Part => [
   frozen && badge('frozen', 'bad'),
-  state === 'enabled' ? undefined : badge(deletedAt === undefined ? state : 'to be deleted', 'caution'),
+  state === 'enabled' ? undefined : badge(deletedAt === undefined ? state : 'deletion scheduled', 'caution'),
   share === 'complete' ? undefined : badge(share, 'caution'),
-  network === 'mainnet' ? undefined : badge(`Bitcoin's ${network}`),
+  network === 'mainnet' ? undefined : badge(`Bitcoin ${network}`),
   onceWhole ? badge('imported') : undefined,
-  awaitsTerms && badge('recovery not complete', 'caution'),
+  awaitsTerms && badge('recovery incomplete', 'caution'),
 ];
 
 /** The addresses on the chains whose messages the key signs. A bare digest can be of any chain. */
@@ -206,7 +206,7 @@ function whole(key: ShownKey, { state }: Visit, data: KeysView): Part {
         element('a', { href: addressOf('keys') }, 'All keys'),
         badges(key),
       ),
-      element('a', { class: 'button', href: addressOf('history', { key: keyId }) }, 'History of the key'),
+      element('a', { class: 'button', href: addressOf('history', { key: keyId }) }, 'Key history'),
       freezeButton(key, state.approvals, 'danger'),
     ),
     card(
@@ -214,9 +214,7 @@ function whole(key: ShownKey, { state }: Visit, data: KeysView): Part {
         'dl',
         {},
         factsOf(key, data),
-        unfinished === undefined
-          ? undefined
-          : fact('refresh', 'was cut off before all parties had confirmed it'),
+        unfinished === undefined ? undefined : fact('refresh', 'interrupted before all parties confirmed it'),
         ready.map(({ quorum, ready, wanted }) =>
           fact('ready', `${ready} of ${wanted} presignatures with ${list(quorum)}`),
         ),
@@ -234,12 +232,12 @@ function whole(key: ShownKey, { state }: Visit, data: KeysView): Part {
         ? empty('None.')
         : card(
             table(
-              ['Label', 'Made', 'State', 'File'],
+              ['Label', 'Created', 'State', 'File'],
               backups.toReversed().map(({ label, madeAt, void: isVoid, file }) => ({
                 cells: [
                   label,
                   time(madeAt),
-                  isVoid ? badge('void since a refresh') : badge('valid', 'good'),
+                  isVoid ? badge('superseded by a refresh') : badge('valid', 'good'),
                   element('code', {}, file),
                 ],
               })),
@@ -252,7 +250,12 @@ function whole(key: ShownKey, { state }: Visit, data: KeysView): Part {
 function signs({ state, deletedAt, kinds, curve }: ShownKey): Part {
   if (state === 'enabled') return `${list(kinds)}, on ${curve}`;
   if (deletedAt === undefined) return element('strong', { class: 'warning' }, `nothing: it is ${state}`);
-  return element('strong', { class: 'warning' }, 'nothing: it is deleted for good on ', time(deletedAt));
+  return element(
+    'strong',
+    { class: 'warning' },
+    'nothing: it will be permanently deleted on ',
+    time(deletedAt),
+  );
 }
 
 const DAY_MILLIS = 86_400_000;
@@ -263,7 +266,7 @@ function age({ sharesSince, epoch }: ShownKey): Part {
   const days = Math.floor((Date.now() - Date.parse(sharesSince)) / DAY_MILLIS);
   return [
     days < 1 ? 'less than a day old' : `${count(days, 'day')} old`,
-    quiet(', made ', time(sharesSince)),
+    quiet(', created ', time(sharesSince)),
   ];
 }
 

@@ -38,7 +38,7 @@ export const messagesOf = (messages: readonly ShownMessage[], isSpelt: boolean):
 
 function message({ kind, path, fields, marks = [], message: file }: ShownMessage, isSpelt: boolean): Part {
   if (kind === 'approvals' && file !== undefined)
-    return [changeList(fields, marks), wholeFile('The new file', atob(file))];
+    return [changeList(fields, marks), wholeFile('New policy file', atob(file))];
   const byField = fields.map((): Mark[] => []);
   for (const mark of marks) byField[mark.field ?? -1]?.push(mark);
   return element(
@@ -52,7 +52,7 @@ function message({ kind, path, fields, marks = [], message: file }: ShownMessage
         drawn(fieldSegments(kind, { name, value }, byField[at]!, isSpelt)),
       ),
     ]),
-    fact('kind', path === undefined ? kind : `${kind}, signed by the derived key ${path}`),
+    fact('message type', path === undefined ? kind : `${kind}, signed by the derived key ${path}`),
   );
 }
 

@@ -12,7 +12,7 @@ export const search = ({ pages, find }: ConsoleState): Part =>
         'form',
         { id: 'search', class: 'inline', 'data-do': 'search', role: 'search' },
         field(
-          'Find requests by id, asker, note or title',
+          'Find requests by id, requester, note or title',
           element('input', { value: find, type: 'search', maxlength: '100', autocomplete: 'off' }),
         ),
         element('button', {}, 'Find'),
@@ -27,7 +27,7 @@ export function pager({ page, pages, moreRequests, find }: ConsoleState): Part {
       : element('button', { id: `page-${text.toLowerCase()}`, 'data-do': 'page', value: String(to) }, text);
   return element(
     'nav',
-    { id: 'pages', class: 'pager', 'aria-label': 'Pages of requests' },
+    { id: 'pages', class: 'pager', 'aria-label': 'Request pages' },
     element('p', {}, `Page ${page} of ${pages}${find === '' ? '' : ' of the search'}. ${others}`),
     element(
       'div',

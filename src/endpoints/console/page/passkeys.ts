@@ -113,7 +113,7 @@ async function passkeysOf(people: People): Promise<ReadonlyMap<string, string>> 
   const of = (owners: People) =>
     new Map(owners.flatMap(({ name, passkeys }) => passkeys.map((each) => [each.id, name])));
   const passkeys = of(people.filter(({ name }) => name === (session.person ?? name)));
-  if (passkeys.size === 0) throw new Error('nobody has a passkey yet: make one on the page People and rules');
+  if (passkeys.size === 0) throw new Error('nobody has a passkey yet: create one under Approvers and rules');
   return passkeys.size <= MAX_OFFERED ? passkeys : of([await askWho(people)]);
 }
 
@@ -131,7 +131,7 @@ async function askWho(people: People): Promise<People[number]> {
     async act() {
       lastName = name.value.trim().toLowerCase();
       person = people.find((each) => each.name === lastName);
-      if (person === undefined) throw new Error('the approval policy has nobody of that name');
+      if (person === undefined) throw new Error('the approval policy has no approver with that name');
     },
   });
   name.focus();

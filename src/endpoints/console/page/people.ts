@@ -1,4 +1,4 @@
-/** The page People and rules: the approval policy in force, and the buttons that propose a change of it. */
+/** The page Approvers and rules: the approval policy in force, and the buttons that propose a change of it. */
 import type { PeopleView } from '../sections/people.js';
 import type { PolicyView } from '../sections/policy-view.js';
 import type { SuspensionChallenge } from '../sections/suspending.js';
@@ -15,7 +15,7 @@ import { addContract, addPayee, addPerson, addToken, review } from './proposals.
 import { contracts, line, lists, others, type Proposing, proposing, rules, titled, tokens } from './rules.js';
 import { capital, count, list } from './words.js';
 
-const TITLE = 'People and rules';
+const TITLE = 'Approvers and rules';
 
 /** The list that is shown whole. */
 let opened: string | null = null;
@@ -33,7 +33,7 @@ export const PEOPLE: Page<PeopleView> = {
       return [
         head(TITLE),
         empty(
-          'There is no approval policy. To write one: ',
+          'There is no approval policy. To create one, run: ',
           element('code', {}, 'ecdsa-mpc approvals setup'),
         ),
       ];
@@ -48,14 +48,14 @@ export const PEOPLE: Page<PeopleView> = {
       head(TITLE, agreement(state)),
       element('div', { id: 'notices' }, notices(state, isInForce, policy), why),
       isLarge ? rules(policy, state.status.party) : undefined,
-      titled('People', buttons.add('Add a person', 'add-person'), people(policy, visit, buttons)),
+      titled('Approvers', buttons.add('Add an approver', 'add-person'), people(policy, visit, buttons)),
       enrolments(state, noProposals === undefined),
       isLarge ? undefined : rules(policy, state.status.party),
       lists(policy, buttons, opened),
       tokens(policy, buttons),
       contracts(policy, buttons),
       others(policy),
-      section('The file', card(wholeFile('approvals.json', policy.text))),
+      section('Policy file', card(wholeFile('approvals.json', policy.text))),
     ];
   },
   actions: {
@@ -80,7 +80,7 @@ function agreement({ approvals: { hash = '', peers } }: ConsoleState): Part {
     'Approval policy ',
     element('code', { title: hash }, hash.slice(0, 16)),
     peers.every((peer) => peer.hash === hash) ? ', the same at all parties' : '',
-    unknown.length === 0 ? '' : `, not known of ${list(unknown)}`,
+    unknown.length === 0 ? '' : `, not yet reported by ${list(unknown)}`,
   ];
 }
 
@@ -92,12 +92,12 @@ function notices({ approvals, status }: ConsoleState, isInForce: boolean, policy
   return [
     different.length === 0
       ? undefined
-      : notice('bad', `Another approval policy is in force at ${list(different)}: find out why.`),
+      : notice('bad', `A different approval policy is in force at ${list(different)}. Find out why.`),
     isInForce
       ? undefined
       : notice(
           'caution',
-          `These rules do not decide at ${status.party}: its settings say "${status.approval}".`,
+          `These rules are not enforced at ${status.party}: its approval mode is "${status.approval}".`,
         ),
     warnings.length === 0
       ? undefined
@@ -111,13 +111,13 @@ function notices({ approvals, status }: ConsoleState, isInForce: boolean, policy
 }
 
 function people(policy: PolicyView, { state, person: self }: Visit, { remove }: Proposing): Part {
-  if (policy.people.length === 0) return card(quiet('Nobody can approve yet. Make a passkey below.'));
+  if (policy.people.length === 0) return card(quiet('There are no approvers yet. Create a passkey below.'));
   const suspenders = new Map(state.approvals.people.map(({ name, suspendedBy }) => [name, suspendedBy]));
   const row = ({ name, groups, asks, fingerprints, rules }: PolicyView['people'][number]): HTMLElement => {
     const by = suspenders.get(name) ?? [];
     const facts = [
       count(fingerprints.length, 'passkey'),
-      `approves by ${count(rules, 'rule')}`,
+      `can approve under ${count(rules, 'rule')}`,
       ...(asks.length === 0 ? [] : [`operates ${list(asks)}`]),
     ];
     return element(
@@ -130,7 +130,7 @@ function people(policy: PolicyView, { state, person: self }: Visit, { remove }: 
           element('strong', {}, name),
           name === self ? badge('you', 'good') : undefined,
           groups.map((group) => badge(group)),
-          by.length === 0 ? undefined : badge(`suspended by ${list(by)}: no approval counts`, 'bad'),
+          by.length === 0 ? undefined : badge(`suspended by ${list(by)}: approvals are ignored`, 'bad'),
         ),
         by.length > 0
           ? undefined
@@ -152,11 +152,11 @@ function askToSuspend(name: string, { state: { approvals, status }, tell }: Visi
   return confirm({
     title: `Suspend ${name}?`,
     content: [
-      element('p', {}, `No approval of ${name} counts any more, at any party, not even an earlier one.`),
+      element('p', {}, `All parties will ignore approvals by ${name}, including earlier ones.`),
       element(
         'p',
         {},
-        `Only the operator of ${status.party} can lift the suspension everywhere. If ${name} has left for good, propose the removal, too.`,
+        `Only the operator of ${status.party} can lift the suspension everywhere. If ${name} has left permanently, also remove them from the policy.`,
       ),
     ],
     verb: 'Suspend with passkey',

@@ -16,7 +16,7 @@ const MAX_FILE_BYTES = 64 * 1024 * 1024;
 /** Leads to the request that a proposal has become. */
 export function proposed({ tell }: Visit): void {
   location.hash = addressOf('requests');
-  tell('Proposed. Nothing changes until enough people have approved the request.');
+  tell('Proposed. Nothing changes until the request has enough approvals.');
 }
 
 function show(edit: PolicyEdit, { hash, fields, marks, remarks }: Preview, visit: Visit): Promise<void> {
@@ -28,8 +28,8 @@ function show(edit: PolicyEdit, { hash, fields, marks, remarks }: Preview, visit
       element(
         'p',
         { class: 'quiet' },
-        'People approve the change with their passkeys, as the rules say. Then earlier approvals of open requests are void, ' +
-          'and other open proposals must be made again.',
+        'The change needs approval under the current rules. Once it takes effect, open requests must be approved again, ' +
+          'and other open proposals must be resubmitted.',
       ),
     ],
     verb: 'Propose',
@@ -55,9 +55,9 @@ async function fillIn(
   await confirm({
     title,
     content: form,
-    verb: 'Show the change',
+    verb: 'Preview change',
     async act() {
-      if (!form.reportValidity()) throw new Error('a field is empty, or has the wrong form');
+      if (!form.reportValidity()) throw new Error('a field is empty or invalid');
       const edit = await editOf(new Values(form));
       const preview = await ask<Preview>('/proposals/preview', edit);
       next = () => show(edit, preview, visit);
@@ -127,17 +127,17 @@ export function addPerson(wanted: string, visit: Visit, { groups }: PolicyView):
     .toSorted((a, b) => Number(b.fingerprint === wanted) - Number(a.fingerprint === wanted));
   if (ready.length === 0)
     throw new Error(
-      'no new passkey is ready: the person first makes one at a console, and confirms it at the console of another party',
+      'no new passkey is ready: the approver must first create one on a console, and confirm it on another party’s console',
     );
   const options = ready.map(
     ({ person, fingerprint }) => [fingerprint, `${person}, ${fingerprint.slice(0, 16)}`] as const,
   );
   return fillIn(
-    'Add a person',
+    'Add an approver',
     [
-      select('Person and new passkey', 'fingerprint', options),
+      select('Approver and new passkey', 'fingerprint', options),
       choices('Groups', 'groups', groups),
-      choices('Operates, and cannot approve the requests of', 'asks', Object.keys(consoles)),
+      choices('Operator of (cannot approve these parties’ requests)', 'asks', Object.keys(consoles)),
     ],
     (values) => ({
       edit: 'add-person',
@@ -154,7 +154,7 @@ export const addPayee = (visit: Visit, { payeeLists }: PolicyView): Promise<void
     'Add a payee',
     [
       input('Address', 'address'),
-      input('Name, which approvers read beside the address', 'name', {
+      input('Name shown to approvers', 'name', {
         required: undefined,
         maxlength: '60',
       }),
@@ -202,7 +202,7 @@ export const addContract = (visit: Visit): Promise<void> =>
       chain(),
       input('Address', 'address'),
       field('ABI as JSON', element('textarea', { name: 'abi', rows: '5', ...PLAIN })),
-      field('Or a file of Etherscan, Foundry or Hardhat', element('input', { name: 'file', type: 'file' })),
+      field('Or a file from Etherscan, Foundry or Hardhat', element('input', { name: 'file', type: 'file' })),
     ],
     async (values) => ({
       edit: 'add-contract',
@@ -220,7 +220,7 @@ async function abiOf(values: Values): Promise<string> {
   if (file.size > MAX_FILE_BYTES) throw new Error('the file has more than 64 MiB: give the ABI alone');
   const abi = withoutCode(file.name === '' ? pasted : await textIn(file));
   if (abi.length > MAX_ABI)
-    throw new Error(`the ABI has more than ${MAX_ABI} characters: leave out what nobody calls`);
+    throw new Error(`the ABI has more than ${MAX_ABI} characters: remove the functions that you do not need`);
   return abi;
 }
 

@@ -16,10 +16,10 @@ export const record = (each: AuditRecord, words: Words): HTMLElement =>
   );
 
 const DECIDERS = {
-  asker: 'who asked',
-  user: 'the user of this party',
-  rule: 'the settings of this party',
-  command: 'the program of this party',
+  asker: 'the requester',
+  user: 'the operator',
+  rule: 'the settings',
+  command: 'the approval hook',
   policy: 'the approval policy',
 };
 
@@ -36,7 +36,7 @@ function sentence(record: AuditRecord, words: Words): string {
     case 'approval':
       return `${record.person} has ${record.decision} the request`;
     case 'approval-policy':
-      return 'another approval policy is in force';
+      return 'the approval policy changed';
     case 'suspension':
       return record.suspended
         ? `${record.by} has suspended ${record.person}${because(record)}`
@@ -46,28 +46,28 @@ function sentence(record: AuditRecord, words: Words): string {
     case 'unfreeze':
       return `the freeze of the key ${record.key.slice(0, 8)} by ${record.person ?? 'the operator'} is lifted`;
     case 'signing':
-      return 'this party gives out its share of the signature';
+      return 'this party released its partial signature';
     case 'committed':
-      return 'this party commits to the operation';
+      return 'this party committed to the operation';
     case 'command':
       return `the operator has run the command to ${words[record.operation] ?? record.operation} without a daemon: no rules were applied`;
     case 'command-signed':
-      return 'the command has signed';
+      return 'signed without a daemon';
     case 'done':
       if (record.unneeded) return 'done without this party';
       return record.signatures === undefined ? 'done' : 'done, and signed';
     case 'failed':
-      return `ended without result${because(record)}`;
+      return `ended without a result${because(record)}`;
     case 'undecided':
-      return `outcome unknown, perhaps signed or done${because(record)}`;
+      return `outcome unknown: may have been signed or taken effect${because(record)}`;
     case 'settings':
-      return `the approval mode is ${record.approval}, and facts are ${record.facts ? '' : 'not '}recorded`;
+      return `the approval mode is ${record.approval}, and decoded fields are ${record.facts ? '' : 'not '}recorded`;
     case 'facts':
-      return 'this party has read the request';
+      return 'this party decoded the request';
     case 'lasting':
-      return 'the request outlives restarts';
+      return 'the request became durable';
     case 'proposed':
-      return record.quorum === undefined ? 'asked again' : `asked again, for ${list(record.quorum)}`;
+      return record.quorum === undefined ? 'retried' : `retried with ${list(record.quorum)}`;
     case 'rejection':
       return `${record.person} has rejected the request${because(record)}`;
     case 'transaction':
@@ -75,21 +75,21 @@ function sentence(record: AuditRecord, words: Words): string {
     case 'holders':
       return `the key ${record.name ?? record.key.slice(0, 8)} is held by ${list(record.holders)}`;
     case 'terms':
-      return `the key ${record.name ?? record.key.slice(0, 8)} has new terms, and is ${record.state}`;
+      return `the key ${record.name ?? record.key.slice(0, 8)} has new attributes, and is ${record.state}`;
     case 'client-added':
       return `the client ${record.client} was added`;
     case 'client-removed':
       return `the client ${record.client} was removed`;
     case 'backup':
-      return 'backs up its share';
+      return 'this party backed up its share';
     case 'share-erased':
-      return `erases its share of epoch ${record.epoch}`;
+      return `this party erased its share of epoch ${record.epoch}`;
     case 'erased':
-      return `erases its share of ${record.why === 'left' ? 'a key that others hold' : 'a deleted key'}`;
+      return `this party erased its share of ${record.why === 'left' ? 'a key that others hold' : 'a deleted key'}`;
     case 'setup-void':
-      return `${record.peer} has failed a check, which makes a set-up void`;
+      return `${record.peer} failed a check, which invalidates a pairwise setup`;
     case 'presigned':
-      return `${count(record.count, 'presignature')} made with ${list(record.quorum)}`;
+      return `${count(record.count, 'presignature')} created with ${list(record.quorum)}`;
     default:
       return record.event;
   }

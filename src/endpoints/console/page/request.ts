@@ -51,7 +51,7 @@ export function content(request: Request, messages: Messages | undefined): Part 
       ),
     ),
     messages === undefined
-      ? element('p', { class: 'quiet' }, 'Reading…')
+      ? element('p', { class: 'quiet' }, 'Decoding…')
       : messagesOf(messages, request.isSpelt),
     facts.length === 0 ? undefined : element('dl', {}, facts),
   ];
@@ -123,7 +123,7 @@ export function standing(request: Request): Part {
       : element(
           'details',
           { class: 'small', id: `rules-${request.id}` },
-          element('summary', {}, 'What each rule says'),
+          element('summary', {}, 'Result of each rule'),
           element(
             'ul',
             {},

@@ -47,7 +47,7 @@ const overview = (state: ConsoleState): Part => [
   passkeyNotice(state),
   search(state),
   state.requests.length === 0
-    ? empty(state.find === '' ? 'No requests are open.' : 'No open request has that text.')
+    ? empty(state.find === '' ? 'No requests are open.' : 'No open request matches the search.')
     : groups(state),
   pager(state),
 ];
@@ -76,24 +76,29 @@ const passkeyNotice = ({ person }: ConsoleState): Part =>
     ? notice(
         'plain',
         'New here? ',
-        element('a', { href: addressOf('people') }, 'Make or confirm a passkey'),
+        element('a', { href: addressOf('people') }, 'Create or confirm a passkey'),
         '.',
       )
     : undefined;
 
 function summary({ person, waiting, waitingForMe }: ConsoleState): string | undefined {
   if (waiting === 0) return undefined;
-  const all = `${count(waiting, 'request waits', 'requests wait')} for a decision`;
+  const all = `${count(waiting, 'request is waiting', 'requests are waiting')} for a decision`;
   if (person === undefined) return `${all}.`;
-  if (waitingForMe === waiting) return `${count(waiting, 'request waits', 'requests wait')} for you.`;
+  if (waitingForMe === waiting)
+    return `${count(waiting, 'request is waiting', 'requests are waiting')} for you.`;
   return `${all}, ${waitingForMe || 'none'} of them for you.`;
 }
 
 function groups(state: ConsoleState): Part {
   const others = state.person === undefined ? 'Waiting' : 'Waiting for others';
   const groupOf = (request: Request): string =>
-    state.forMe.includes(request.id) ? 'Waiting for me' : request.state === 'waiting' ? others : 'Under way';
-  return ['Waiting for me', others, 'Under way'].map((name) => {
+    state.forMe.includes(request.id)
+      ? 'Waiting for me'
+      : request.state === 'waiting'
+        ? others
+        : 'In progress';
+  return ['Waiting for me', others, 'In progress'].map((name) => {
     const items = state.requests.filter((each) => groupOf(each) === name).map((each) => item(each, state));
     return items.length === 0 ? undefined : section(name, element('ul', {}, items));
   });
@@ -110,7 +115,7 @@ const item = (request: Request, state: ConsoleState): HTMLElement =>
       // A long message scrolls, also by keyboard.
       element(
         'div',
-        { class: 'content', tabindex: '0', role: 'group', 'aria-label': 'What the request says' },
+        { class: 'content', tabindex: '0', role: 'group', 'aria-label': 'Request details' },
         content(request, read.get(request.id)),
       ),
     ),

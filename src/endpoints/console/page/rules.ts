@@ -23,14 +23,14 @@ export const rules = ({ rules }: PolicyView, self: string): Part =>
   section(
     'Rules',
     card(
-      rules.length === 0 ? quiet('There are no rules, so every request is rejected.') : rows(rules.map(rule)),
+      rules.length === 0 ? quiet('There are no rules, so every request is denied.') : rows(rules.map(rule)),
     ),
     element(
       'p',
       { class: 'quiet small' },
-      'Each rule suffices alone. What no rule allows is rejected.',
+      'Any one rule can allow a request. Anything that no rule allows is denied.',
       rules.some(({ limits }) => limits.length > 0)
-        ? ` The bars count what ${self} has co-signed in the last 24 hours: each party counts for itself.`
+        ? ` The bars show what ${self} has co-signed in the last 24 hours. Each party keeps its own spend totals.`
         : undefined,
     ),
   );
@@ -43,7 +43,7 @@ const rule = ({ name, approvals, sentence, onlyIf, also, limits }: RuleView): HT
       'div',
       { class: 'line' },
       element('h3', {}, capital(name)),
-      approvals === 0 ? badge('no person', 'caution') : badge(count(approvals, 'person', 'people'), 'good'),
+      approvals === 0 ? badge('automatic', 'caution') : badge(count(approvals, 'approver'), 'good'),
     ),
     element('p', {}, grouped(sentence)),
     bullets(
@@ -70,7 +70,7 @@ function bar({ sum, unit, most, spent, left, share }: Limit, name: string): HTML
       max: '1',
       value: String(share),
       class: share < 0.15 ? 'low' : undefined,
-      'aria-label': `Left${what} by the rule ${name}`,
+      'aria-label': `Left${what} under the rule ${name}`,
     }),
     element('p', { class: 'quiet small' }, `${spent} ${unit} used in 24 hours`),
   );
@@ -94,9 +94,9 @@ const none = (text: string): Part => card(quiet(text));
 
 export const lists = ({ lists }: PolicyView, { add, remove }: Proposing, opened: string | null): Part =>
   titled(
-    'Lists',
+    'Allowlists',
     add('Add a payee', 'add-payee'),
-    lists.length === 0 ? none('There are no lists of payees.') : undefined,
+    lists.length === 0 ? none('There are no allowlists of recipients.') : undefined,
     lists.map(({ name: list, items }) => {
       const shown = list === opened ? items : items.slice(0, FIRST_ITEMS);
       const item = ({ text, name, isAddress }: (typeof items)[number]): HTMLElement =>
@@ -188,7 +188,7 @@ export const others = ({ chains, wallets }: PolicyView): Part =>
         card(
           rows(
             chains.map(({ chain, name, coin }) =>
-              element('li', {}, named(name, `chain ${chain}, with the coin ${coin}`)),
+              element('li', {}, named(name, `chain ${chain}, native coin ${coin}`)),
             ),
             wallets.map(({ name = 'Wallet', descriptor }) =>
               element('li', {}, named(name, 'a Bitcoin wallet'), element('code', {}, descriptor)),

@@ -20,10 +20,10 @@ export const STATES: Readonly<Record<EndState, Tone>> = {
 };
 
 const DECIDERS: Readonly<Record<string, string>> = {
-  asker: 'the asker',
+  asker: 'the requester',
   user: 'the operator',
   rule: 'the settings',
-  command: 'a program',
+  command: 'the approval hook',
   policy: 'the approval policy',
 };
 
@@ -39,8 +39,11 @@ const SENDING: Readonly<Record<NonNullable<Row['transaction']>['state'], Tone>> 
   withdrawn: 'plain',
 };
 
+export const stateLabel = (state: Row['state']): string =>
+  state === 'undecided' ? 'Outcome unknown' : capital(state);
+
 export const stateBadges = ({ state, transaction }: Row): Part => [
-  badge(capital(state), STATES[state]),
+  badge(stateLabel(state), STATES[state]),
   transaction && [' ', badge(capital(transaction.state), SENDING[transaction.state])],
 ];
 
@@ -70,14 +73,14 @@ export function story(told: Story | undefined): Part {
       messages.length === 0 && note === undefined
         ? undefined
         : section(
-            isKept ? 'What people saw' : 'What was recorded',
+            isKept ? 'What approvers saw' : 'What was recorded',
             card(
               element(
                 'div',
                 { class: 'content' },
                 graveNotices(told.warnings),
                 !isKept && told.lacksFacts
-                  ? notice('plain', 'The audit log of this party lacks facts of this request.')
+                  ? notice('plain', 'Some decoded fields of this request are not in this party’s audit log.')
                   : undefined,
                 messagesOf(messages, told.isSpelt),
                 note === undefined ? undefined : element('dl', {}, noteFact(note)),
@@ -109,11 +112,11 @@ function steps(told: Story): Part {
   const { since, lot, people, by, rule, rules = rule === undefined ? [] : [rule] } = told;
   const decider = by && `Decided at this party by ${DECIDERS[by] ?? by}`;
   return [
-    step('plain', [strong(askerOf(told)), ' asked'], since),
+    step('plain', [strong(askerOf(told)), ' submitted the request'], since),
     lot &&
       step(
         'plain',
-        ['Part of ', element('a', { href: addressOf(`history/${lot}`) }, 'a request for all keys')],
+        ['Part of ', element('a', { href: addressOf(`history/${lot}`) }, 'a batch operation')],
         undefined,
       ),
     people.map(({ person, decision, time, reason }) =>
@@ -144,7 +147,7 @@ const reasonOf = ({ state, reason, people }: Story): Part =>
 
 function endOf({ state, operation, quorum, receivers, unneeded }: Story): Part {
   if (state === 'undecided')
-    return [strong('Undecided'), ': the request may be signed, or may have taken effect'];
+    return [strong('Outcome unknown'), ': the request may have been signed, or may have taken effect'];
   if (state !== 'done') return strong(capital(state));
   // A party that was not needed knows only the quorum that was proposed to it.
   if (unneeded) return [strong('Done'), ' by other parties, without this one'];

@@ -39,8 +39,8 @@ async function page({ service: { context }, order, user }: Asked): Promise<Found
 async function story({ service: { context }, params: { id = '' }, user }: Asked): Promise<Story> {
   for await (const entry of entriesOf(context, { id }, user.signal))
     if (entry.id === id) return storyOf(context, entry);
-  throw new MpcError('USAGE', 'the history of this party has no request of that id', {
-    hint: 'a request comes into the history when it ends',
+  throw new MpcError('USAGE', 'the history of this party has no request with that id', {
+    hint: 'a request appears in the history once it has finished',
   });
 }
 

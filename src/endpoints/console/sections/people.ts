@@ -1,4 +1,4 @@
-/** The routes and the style of the page People and rules. */
+/** The routes and the style of the page Approvers and rules. */
 import { MpcError } from '../../../core/errors.js';
 import { type PolicyView, viewOf } from './policy-view.js';
 import { preview, proposeChange, proposeLifting, proposerOf } from './proposals.js';

@@ -1,4 +1,4 @@
-/** The approval policy in force, as the page People and rules shows it. */
+/** The approval policy in force, as the page Approvers and rules shows it. */
 import { namedLists } from '../../../approvals/changes.js';
 import type { SumName } from '../../../approvals/condition.js';
 import { payeeLists } from '../../../approvals/edits.js';

@@ -74,7 +74,7 @@ export function proposerOf({ service, person }: Pick<Asked, 'service' | 'person'
   const askOperator = 'ask an operator to propose the change at the command line';
   // In another mode this party would approve its own request, and its peers might, too.
   if (policy === undefined || !policyApprovals.decides('approvals'))
-    throw forbidden(`the approval policy does not decide at ${self}`, askOperator);
+    throw forbidden(`the approval policy is not enforced at ${self}`, askOperator);
   if (person === undefined)
     throw forbidden('only a signed-in approver can propose changes', 'sign in with your passkey');
   const known = policy.people.get(person);
@@ -161,7 +161,7 @@ export function proposeChange(asked: Asked): Promise<{ readonly id: string }> {
   const { hash, ...edit } = asked.order;
   const text = edited(policy, parse(editSchema, edit), asked.service.context, []);
   if (hashOfContent(text) !== hash)
-    throw new MpcError('USAGE', 'the approval policy has changed since you have seen this change', {
+    throw new MpcError('USAGE', 'the approval policy has changed since you previewed this change', {
       hint: 'fill in the form again',
     });
   return propose(asked, person, 'approvals', { text });

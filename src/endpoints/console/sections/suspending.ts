@@ -67,12 +67,12 @@ export async function suspend({
   const { person, nonce } = signed;
   const policy = policyOf(context);
   const refused = (why: string, hint: string): MpcError =>
-    new MpcError('FORBIDDEN', `${suspect} is not suspended by this: ${why}`, { hint });
+    new MpcError('FORBIDDEN', `${suspect} was not suspended: ${why}`, { hint });
   const askOperator = `ask an operator: ecdsa-mpc approvals suspend ${suspect}`;
   const challenges = challengesOf(context, holder);
   const end = challenges.get(nonce) ?? Number.NEGATIVE_INFINITY;
   challenges.delete(nonce);
-  if (end <= clock.millis()) throw refused('the challenge is used or too old', 'try again');
+  if (end <= clock.millis()) throw refused('the challenge has expired or was already used', 'try again');
   if (checkAssertion(policy, signed, challengeOf(suspect, nonce)) !== self)
     throw refused('the passkey was used at another console', 'try again');
   const { suspended } = statements;
