@@ -1,5 +1,4 @@
 /** Whether one passkey can work at all consoles (WebAuthn Level 3, §5.1.3). For new addresses: a policy in force always loads. */
-import { isIP } from 'node:net';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { quoted } from '../core/untrusted.js';
 import { exists, readText } from '../storage/files/files.js';
@@ -35,7 +34,7 @@ export function consoleOrigin(party: PartyName, text: string): string {
   if (!/^https?:\/\//i.test(text) || !URL.canParse(text)) throw refused('is not an https URL');
   const { origin, href, hostname, protocol } = new URL(text);
   if (href !== `${origin}/`) throw refused('has more than a host name and a port');
-  if (isIP(hostname) || hostname.startsWith('[')) throw refused('is an IP address, not a domain name');
+  if (/^[\d.]+$|^\[/.test(hostname)) throw refused('is an IP address, not a domain name');
   if (hostname === 'localhost') return origin;
   if (protocol !== 'https:') throw refused('uses plain HTTP, which works only on localhost');
   if (!/^([a-z0-9-]+\.)+[a-z0-9-]+$/.test(hostname)) throw refused('is not a full domain name');

@@ -1,10 +1,9 @@
 /** Compares this party's console settings with what browsers and the approval policy need. */
 import { X509Certificate } from 'node:crypto';
-import { createSecureContext } from 'node:tls';
 import type { ConsoleAddress, Settings } from '../config/settings.js';
 import { MpcError, type PartyName } from '../core/errors.js';
-import { displayPath, readPem } from '../storage/files/files.js';
-import { checkPrivateFile } from '../storage/files/private.js';
+import { consoleIdentity } from '../network/console-identity.js';
+import { displayPath } from '../storage/files/files.js';
 import { consoleOrigin, unusableConsole } from './console-addresses.js';
 import type { ApprovalPolicy, Site } from './policy.js';
 
@@ -17,23 +16,6 @@ export const consoleAt = (
   site: Site | undefined,
 ): ConsoleAddress | undefined =>
   [settings.console, settings.formerConsole].find((each) => each && each.origin === site?.consoles.get(self));
-
-/** Certificate and key of the console, if it has some. Throws `FILE` when TLS cannot use them, or others can read the key. */
-export function consoleIdentity({ tls }: ConsoleAddress): { cert: string; key: string } | undefined {
-  if (tls === undefined) return undefined;
-  checkPrivateFile(tls.key, 'name another key as `console.key`');
-  const identity = { cert: readPem(tls.cert), key: readPem(tls.key) };
-  try {
-    createSecureContext(identity);
-  } catch (cause) {
-    const what = `${displayPath(tls.cert)} and ${displayPath(tls.key)} are not a certificate and its key`;
-    throw new MpcError('FILE', what, {
-      hint: 'correct `console.cert` and `console.key` in the settings',
-      cause,
-    });
-  }
-  return identity;
-}
 
 /** Throws `CONFIG` or `FILE` if browsers would refuse the console's address or certificate. Whom they trust is not known here. */
 export function checkConsole(self: PartyName, address: ConsoleAddress): void {

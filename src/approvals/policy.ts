@@ -136,7 +136,10 @@ export const approvalPolicySchema = z.strictObject({
   ),
   consoles: z.record(partyName, text).describe('public URL of each party’s console'),
   next: z
-    .strictObject({ rpId: text, consoles: z.record(partyName, text) })
+    .strictObject({
+      rpId: text.describe('the new domain of the passkeys'),
+      consoles: z.record(partyName, text).describe('the new origin of each console'),
+    })
     .optional()
     .describe(
       '`rpId` and `consoles` to which the consoles are moving. Approvers can enrol there, but not approve',

@@ -1,8 +1,8 @@
 /** The endpoints of a daemon: one for each field of the settings that names a place to listen. */
 
-import { consoleIdentity } from '../approvals/own-console.js';
 import type { ConsoleAddress, MonitorAddress, Settings } from '../config/settings.js';
 import { needsRestart } from '../daemon/host.js';
+import { consoleIdentity } from '../network/console-identity.js';
 import type { TransportLogger } from '../network/log.js';
 import { Announcements, ClientRequests } from '../service/clients/requests.js';
 import type { Status } from '../service/schemas.js';

@@ -59,8 +59,8 @@ const fieldsOf = ({ address, origin, signIn, tls }: ConsoleAddress): object => (
 export function writeConsole(options: SharedOptions, planned: ConsoleAddress, former?: ConsoleAddress): void {
   editSettings(options.settings ?? inStateFolder(options, SETTINGS_FILE), (before) => {
     const text = setAt(before, ['console'], fieldsOf(planned));
-    if (former !== undefined) return setAt(text, ['formerConsole'], fieldsOf(former));
-    return 'formerConsole' in JSON.parse(text) ? removeAt(text, ['formerConsole']) : text;
+    const both = setAt(text, ['formerConsole'], former ? fieldsOf(former) : {});
+    return former ? both : removeAt(both, ['formerConsole']);
   });
   if (options.json) return;
   const proxy = planned.origin.startsWith('https:') && !planned.tls ? ' for your HTTPS proxy' : '';

@@ -3,7 +3,13 @@ import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
-import { freezeRecord, type Lifting, liftingRecord, requestIdOf } from '#src/approvals/freeze.js';
+import {
+  freezeChallenge,
+  freezeRecord,
+  type Lifting,
+  liftingRecord,
+  requestIdOf,
+} from '#src/approvals/freeze.js';
 import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
 import { randomBytes, toHex } from '#src/core/bytes.js';
 import { hasTakenEffect } from '#src/daemon/approvals/majority-inputs.js';
@@ -125,6 +131,8 @@ test('approvals.json has no rules for unfreeze', () => {
 test('a console takes only what the person has signed for this key, file and id', async () => {
   const { key, first: bob, freeze } = await start('bob');
   const { decision: _decision, until: _until, ...approval } = decisionAt(bob, 'ann', key + freeze.id);
+  // An unknown key is refused before the signature is checked.
+  assert.notDeepEqual(freezeChallenge({ ...freeze, key: 'ab'.repeat(16) }), freezeChallenge(freeze));
   const forged = [
     { ...freeze, key: 'ab'.repeat(16) },
     { ...freeze, id: 'ab'.repeat(16) },

@@ -308,14 +308,17 @@ describe('a peer that breaks the rules', () => {
     };
   }
 
-  test('cannot begin a request that was not approved', async () => {
+  test('cannot begin a request that was not approved', async (t) => {
     const { daemons, alice, bob, id, asked, end } = await waiting();
+    const admitted = t.mock.method(bob.daemon.participant.list()[0]!, 'admitAttempt');
     alice.context.post('bob', 'begin', {
       requests: [{ id, attempt: 1 }],
       exclusive: false,
       presignatures: [],
     });
     await settled();
+    // The gate would refuse it later, too.
+    assert.equal(admitted.mock.callCount(), 0);
     assert.deepEqual(bob.context.running.list(), []);
     end();
     await asked;

@@ -147,7 +147,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a first use needs no proof',
     file: 'approvals/people',
-    edits: [['checkPersonalApproval({ ...policy, people }, fingerprint, proof)', 'party']],
+    edits: [['checkPersonalApproval({ ...policy, ...site, people }, fingerprint, proof)', 'party']],
     test: 'daemon/approvals/policy-changes',
     named: 'a new passkey comes into the file',
   },

@@ -1,0 +1,24 @@
+/** Reads the certificate with which the console serves browsers. */
+import { createSecureContext } from 'node:tls';
+import { MpcError } from '../core/errors.js';
+import { displayPath, readPem } from '../storage/files/files.js';
+import { checkPrivateFile } from '../storage/files/private.js';
+
+type Pair = Readonly<Record<'cert' | 'key', string>>;
+
+/** Certificate and key of the console, if it has some. Throws `FILE` when TLS cannot use them, or others can read the key. */
+export function consoleIdentity({ tls }: { readonly tls?: Pair | undefined }): Pair | undefined {
+  if (tls === undefined) return undefined;
+  checkPrivateFile(tls.key, 'name another key as `console.key`');
+  const identity = { cert: readPem(tls.cert), key: readPem(tls.key) };
+  try {
+    createSecureContext(identity);
+  } catch (cause) {
+    const what = `${displayPath(tls.cert)} and ${displayPath(tls.key)} are not a certificate and its key`;
+    throw new MpcError('FILE', what, {
+      hint: 'correct `console.cert` and `console.key` in the settings',
+      cause,
+    });
+  }
+  return identity;
+}
