@@ -158,6 +158,7 @@ test('setup fails and changes nothing where passkeys cannot work', async () => {
   await run('bob', setup, /alice serves no console, or its certificate/);
   for (const self of PARTIES) assert.equal((await known(self)).hash, undefined);
   writeWebCertificate(daemons.cwd, `*.${WEB_DOMAIN}`);
+  await run('alice', 'reload');
 });
 
 test('an address can be corrected until there are approvers, and an invitation enrols one passkey', async () => {

@@ -355,9 +355,9 @@ const DAEMON: readonly (readonly [event: PartyEvent, lines: string[]])[] = [
       operation: 'refresh',
       done: false,
       code: 'PEER_ABORTED',
-      reason: 'bob refused the request',
+      reason: 'bob is stopping',
     },
-    [`✗ Request ${ID.slice(0, 16)} ended without result: bob refused the request`],
+    [`✗ Request ${ID.slice(0, 16)} ended without result: bob is stopping`],
   ],
   [{ event: 'stopping', party, operations: 0 }, ['Stopping; operations still running: 0']],
 ];

@@ -196,7 +196,11 @@ test('a client cancels its request, and learns the state from each error', async
     brief(await call('POST /v1/sign', orderOf('3', { idempotencyKey: 'a', timeout: 1 }))),
     '503 expired TIMEOUT',
   );
-  pair.decide({ decision: 'rejected', by: 'policy', reason: 'other: the key spare is not treasury' });
+  pair.decide({
+    decision: 'rejected',
+    by: 'policy',
+    reason: 'bob does not take part: other: the key spare is not treasury',
+  });
   for (const more of [{}, { idempotencyKey: 'b' }]) {
     const refused = await call('POST /v1/sign', orderOf('4', more));
     assert.equal(brief(refused), '403 rejected REJECTED');

@@ -59,7 +59,7 @@ function* pathsToSecrets(files: readonly string[]): Generator<string> {
     if (type === undefined || seen.has(type.id)) continue;
     // The endpoint that posts a client's webhooks signs them, and the one for notifications knows its URL.
     if (path.endsWith(': Webhook.secret')) continue;
-    if (path.endsWith(': Receiver.url')) continue;
+    if (/: Receiver\.url$|notifications\/receiver\.ts: Secret$/.test(path)) continue;
     seen.add(type.id);
     if (path.endsWith('.readOwn') && checker.typeToString(type) === HARMLESS) continue;
     if (SECRET_TYPES.test(type.getSymbol()?.name ?? '')) yield path;

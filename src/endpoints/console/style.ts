@@ -60,7 +60,7 @@ progress, meter { display: block; width: 100%; accent-color: var(--accent); }
 .unseen { position: absolute; width: 1px; height: 1px; overflow: hidden; clip-path: inset(50%); white-space: nowrap; }
 
 /* The frame */
-.frame { display: grid; grid-template-columns: 15rem minmax(0, 1fr); min-height: 100dvh; }
+.frame { display: grid; grid-template-columns: 16.5rem minmax(0, 1fr); min-height: 100dvh; }
 .side { border-right: 1px solid var(--line); background: var(--paper); }
 .side > div { position: sticky; top: 0; display: flex; flex-direction: column; gap: 1.5rem; height: 100dvh; padding: 1.5rem 1rem; }
 .brand { display: flex; align-items: center; gap: 0.75rem; margin: 0; padding: 0 0.75rem; line-height: 1.25; }

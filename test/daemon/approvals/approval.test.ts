@@ -163,7 +163,7 @@ test('a command decides by its exit status, and its first line is the reason', a
     ['echo errors >&2; echo output; exit 1', rejected('output')],
     ['printf "\\033[2Jno\\303\\274\\tend"; exit 1', rejected('\\u{1b}[2Jnoü\\u{9}end')],
     ['head -c 5000000 /dev/zero | tr "\\0" x; exit 1', rejected(`${'x'.repeat(197)}...`)],
-    ['head -c 5000000 /dev/zero >&2; exit 0', { ...APPROVED, reason: '\\u{0*4096}' }],
+    ['head -c 5000000 /dev/zero >&2; exit 0', { ...APPROVED, reason: '\\u{0*3200}...' }],
   ];
   for (const [text, decision] of cases) assert.deepEqual(await decide(script(text)), decision, text);
 });

@@ -47,7 +47,7 @@ test('a program gets each request that begins to wait; its failures hold up noth
   notifier.tell(REQUEST);
   await until(() => failures.length === 2, 'the second failure');
   assert.deepEqual(failures, [
-    'the command exited with status 3: no mail today',
+    'the program ended with status 3: no mail today',
     `the program cannot be run: ${join(folder, 'absent')} does not exist`,
   ]);
   waiting.approve(REQUEST.id);
@@ -96,7 +96,7 @@ test('the queue has a limit by count and by bytes, and the log says once that it
       tellTen();
       assert.match(failures.splice(0).join('\n'), /^the program is too slow[^\n]*$/);
       await until(() => failures.length === taken, 'the end of the programs');
-      assert.deepEqual(new Set(failures.splice(0)), new Set(['the command exited with status 3']));
+      assert.deepEqual(new Set(failures.splice(0)), new Set(['the program ended with status 3']));
     }
   }
 });

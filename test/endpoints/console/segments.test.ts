@@ -124,7 +124,11 @@ test('only the reader can mark an address as listed', async () => {
   assert.deepEqual([summary, reference], [['amount 1,250', ...to], []]);
   assert.deepEqual((await highlights(`0x${'66'.repeat(20)}`)).to, ['address', 'unlisted (not in any list)']);
   assert.match((await highlights(`0x${'0'.repeat(40)}`)).summary!.at(-1)!, /^unlisted \(WARNING: the zero/);
-  assert.deepEqual((await highlights(PAYEE, '', 'two  spaces')).summary, ['address']);
+  assert.deepEqual((await highlights(PAYEE, '', 'two  spaces')).summary!.slice(2), [
+    'listed (two',
+    'spelt \\u{20*2}',
+    'listed spaces)',
+  ]);
   for (const line of [`"a" and "b, to ${PAYEE} (Acme) and...`, `${PAYEE}${'0'.repeat(24)}`])
     assert.deepEqual(moneySegments(line, []), [{ is: 'text', text: line }]);
   const forged = JSON.stringify({

@@ -43,8 +43,9 @@ export async function newPage(context: BrowserContext, faults: string[]): Promis
   page.on('pageerror', (error) => faults.push(String(error)));
   page.on('console', (message) => {
     const { url } = message.location();
-    // A request may end before the page has asked what it says.
-    const isFault = ['error', 'warning'].includes(message.type()) && !url.includes('/requests/');
+    // A request may end before the page has asked what it says, and reach the history later.
+    const isFault =
+      ['error', 'warning'].includes(message.type()) && !/\/(requests|history-story)\//.test(url);
     if (isFault) faults.push(`${message.text()} ${url}`);
   });
   return page;

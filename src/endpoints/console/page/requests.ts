@@ -13,6 +13,8 @@ import { content, heading, type Messages, progressLine, type Request, standing, 
 import { story } from './story.js';
 import { count } from './words.js';
 
+const HISTORY_MILLIS = 1_000;
+
 /** The messages of open requests by the id of their request, which is a hash of them. */
 const read = new Map<string, Messages>();
 /** The approval policy and the summaries with which each was fetched. A daemon decodes a request again when its lists change. */
@@ -25,9 +27,11 @@ export const REQUESTS: Page<Story | null> = {
   async load({ state, rest }, signal) {
     await readMessages(state);
     if (rest === '' || state.requests.some(({ id }) => id === rest)) return null;
-    return await ask<Story>(`/history-story/${encodeURIComponent(rest)}`, undefined, signal).catch(
-      () => null,
-    );
+    const ended = (): Promise<Story> => ask(`/history-story/${encodeURIComponent(rest)}`, undefined, signal);
+    // A request reaches the history a moment after its end.
+    return await ended()
+      .catch(() => new Promise((resolve) => setTimeout(resolve, HISTORY_MILLIS)).then(ended))
+      .catch(() => null);
   },
   draw: ({ state, rest }, ended) => (rest === '' ? overview(state) : single(rest, state, ended)),
   actions: {
