@@ -13,9 +13,11 @@ import type { ApprovalPolicy, Site } from './policy.js';
 
 const START = 'ecdsa-mpc approvals move-consoles PARTY=URL…';
 
-/** A party that is not named keeps its address. */
+/** A party that is not named keeps its planned address, or else its present one. */
 export const startMove: Edit<ReadonlyMap<PartyName, string>> = edit((policy, urls) => {
-  const consoles = new Map(policy.consoles);
+  const consoles = new Map(
+    Array.from(policy.consoles, ([party, origin]) => [party, policy.next?.consoles.get(party) ?? origin]),
+  );
   for (const [party, url] of urls) {
     checkParty(policy, party);
     consoles.set(party, consoleOrigin(party, url));

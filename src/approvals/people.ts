@@ -134,7 +134,9 @@ export class People {
     if (keyOf(passkey) === undefined)
       throw new MpcError('FORBIDDEN', `the new passkey of ${person} has no valid public key`);
     const people = new Map([[person, { passkeys: [passkey], asks: [] }]]);
-    const site = policy.next && !isForDomain(proof, policy.rpId) ? policy.next : policy;
+    // A move can outlast several policies, and every party must learn its passkeys.
+    const site =
+      policy.next && !isForDomain(proof, policy.rpId) ? { ...policy.next, hash: proof.policy } : policy;
     const console = checkPersonalApproval({ ...policy, ...site, people }, fingerprint, proof);
     if (console !== party)
       throw new MpcError('FORBIDDEN', `${person} has used the new passkey at ${console}, not at ${party}`);

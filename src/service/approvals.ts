@@ -52,7 +52,7 @@ export function describeApprovalPolicy({
       .filter((name) => name !== self)
       .map((peer) => ({ peer, hash: daemon.exchange.greetingOf(peer)?.policy ?? undefined })),
     enrolments: enrolmentsFor(policy?.rpId),
-    nextEnrolments: policy?.next && enrolmentsFor(policy.next.rpId),
+    nextEnrolments: policy?.next && (policy.next.rpId === policy.rpId ? [] : enrolmentsFor(policy.next.rpId)),
   };
 }
 

@@ -145,7 +145,7 @@ export class ApprovalExchange {
     this.#greetings.set(peer, { version, policy, console: told.console ?? undefined });
     if (wasBehind && !this.isBehind(peer)) this.#options.caughtUp(peer);
     await this.#inTurn(peer, () => {
-      // A peer can check an enrolment only under the policy that it names.
+      // A peer can check an enrolment only under the policy that it names, or during a move.
       if (isNews && before !== undefined) this.#tellEnrolments(peer, policy);
       this.offers.send(peer);
       if (policy !== policyApprovals.file.policy?.hash) this.#bringTogether(peer, policy, isNews);
@@ -182,8 +182,9 @@ export class ApprovalExchange {
 
   #tellEnrolments(peer: PartyName, policy?: string): void {
     const { post, policyApprovals } = this.#options.context;
+    const isMoving = policy === this.#ownHash && policyApprovals.file.policy?.next !== undefined;
     for (const use of policyApprovals.people.usesHere)
-      if (policy === undefined || use.proof.policy === policy) post(peer, 'enrolment', use);
+      if (policy === undefined || isMoving || use.proof.policy === policy) post(peer, 'enrolment', use);
   }
 
   #peersUp(): readonly PartyName[] {
