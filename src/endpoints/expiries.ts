@@ -6,6 +6,7 @@ import { TLSSocket } from 'node:tls';
 import type { Settings } from '../config/settings.js';
 import { issuedCertificate } from '../content/ssh/certificate-fields.js';
 import type { Client } from '../service/clients/clients-file.js';
+import type { Receiver } from './notifications/receiver.js';
 import { readCertificates } from './pkcs11/certificates.js';
 import { CertificateFiles } from './ssh/certificates.js';
 
@@ -68,7 +69,7 @@ export class ServerCertificates implements Disposable {
   };
 
   /** The labels name no host: the URL of a node may be secret. */
-  expiries({ api }: Pick<Settings, 'api'>, clients: readonly Client[]): Expiries {
+  expiries({ api }: Pick<Settings, 'api'>, clients: readonly Client[], chat?: Receiver): Expiries {
     const endAt = (url: string): number => {
       const seen = this.#hosts.get(new URL(url).host);
       return seen && performance.now() - seen.seenAt < SEEN_MILLIS ? seen.end : Infinity;
@@ -79,6 +80,8 @@ export class ServerCertificates implements Disposable {
       if (webhook) expiries[`webhook:${name}`] = endAt(webhook.url);
       if (webhook?.ca) expiries[`webhook-ca:${name}`] = Math.max(...endsIn(webhook.ca));
     }
+    if (chat) expiries['notifications:server'] = endAt(new TextDecoder().decode(chat.url.bytes));
+    if (chat?.ca) expiries['notifications:ca'] = Math.max(...endsIn(chat.ca));
     return expiries;
   }
 

@@ -305,7 +305,7 @@ class Server implements ServiceControl {
     return Object.assign(
       { 'cluster:ca': this.#party.caExpires.getTime() },
       offeredExpiries(this.#host.settings),
-      this.#servers.expiries(this.#host.settings, this.#clients!.all),
+      this.#servers.expiries(this.#host.settings, this.#clients!.all, this.#notifications?.receiver),
       ...this.#endpoints.map((endpoint) => endpoint.expiries?.()),
     );
   }

@@ -40,7 +40,10 @@ const receiver = createServer({ cert: read('server.pem'), key: read('server.key'
   response.writeHead(hookStatus).end(),
 ).listen(hook, HOST);
 
+writeFileSync(at('chat.url'), `https://${HOST}:${hook}/secret`, { mode: 0o600 });
+
 const SETTINGS = {
+  notifications: { urlFile: at('chat.url'), ca: at('issuer.pem') },
   monitor: `${HOST}:${monitor}`,
   api: { address: `${HOST}:${api}` },
   console: { address: `${HOST}:${page}`, cert: at('chain.pem'), key: at('server.key') },
@@ -102,7 +105,13 @@ test('results fill their quota, a webhook that fails is pending, and a shorter k
 
 test('every certificate has its end, and a chain has its earliest', async () => {
   assert.equal(await expiry('cluster:ca'), endOf('certs/rootCA.pem'));
-  for (const name of ['console:alice', 'webhook:shop', 'webhook-ca:shop'])
+  for (const name of [
+    'console:alice',
+    'webhook:shop',
+    'webhook-ca:shop',
+    'notifications:server',
+    'notifications:ca',
+  ])
     assert.equal(await expiry(name), endOf('issuer.pem'), name);
   assert.equal(await expiry('pkcs11:CN=server'), endOf('server.pem'));
   assert.equal(

@@ -120,6 +120,10 @@ export class Notifications implements Disposable {
     this.#receiver?.[Symbol.dispose]();
   }
 
+  get receiver(): Receiver | undefined {
+    return this.#receiver;
+  }
+
   get #now(): number {
     return this.#source.context.clock.now().getTime();
   }
