@@ -35,7 +35,7 @@ const [command, ...args] = process.argv.slice(2);
 const turn = resolve(LOCK);
 if (process.env.ECDSA_MPC_SETUP_TURN !== turn) {
   for (let tries = 0; !take(); tries++) {
-    if (tries === 5) console.error('waiting for the set-up that another terminal is doing');
+    if (tries === 5) console.error('waiting for the setup in another terminal');
     removeStale();
     await sleep(200);
   }

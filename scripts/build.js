@@ -67,7 +67,7 @@ async function compile() {
     return writeFileSync(join(ROOT, STAMP), fingerprint());
   // The compiler writes its records for faulty sources, too.
   for (const record of RECORDS) rmSync(join(ROOT, record), { force: true });
-  fail('the sources could not be compiled', 'mend what the compiler says above, or check out another commit');
+  fail('the sources could not be compiled', 'fix the errors above, or check out another commit');
 }
 
 const toRun = process.argv.includes('--to-run');

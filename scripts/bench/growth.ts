@@ -88,7 +88,7 @@ function draw(measured: readonly Measured[]): void {
     })),
   });
   const chart = {
-    description: 'CPU per party of a set-up and of a presignature, by the number of parties',
+    description: 'CPU per party of a setup and of a presignature, by the number of parties',
     x: 'parties',
     marks: COUNTS,
     panels: [panelOf('set-up'), panelOf('presign')],

@@ -71,7 +71,7 @@ export async function benchWaiting(): Promise<void> {
     'Requests that wait for people',
     [
       'waiting',
-      'memory of the asker',
+      'memory of the initiator',
       'memory of a peer',
       'other signatures, one after the other',
       '64 at a time',

@@ -212,12 +212,12 @@ export class RecordedApprovals {
     const { id, from, operation, lot: lotId, lotProof = [] } = open.request;
     const lot = this.#open.get(lotId);
     if (!lot?.isApproved || lot.rejectedBy !== undefined)
-      return `approves ${id} by the lot ${lotId}, which is not approved, or has ended`;
+      return `approves ${id} by the batch ${lotId}, which is not approved, or has ended`;
     const { request } = lot;
     const isOfKind = isLot(request.operation) && ruleOperationOf(request.operation) === operation;
     return isOfKind && request.from === from && hasId(lot) && isInLot(id, lotProof, request.items?.[0])
       ? undefined
-      : `approves ${id} by the lot ${lotId}, which does not name it`;
+      : `approves ${id} by the batch ${lotId}, which does not name it`;
   }
 
   /** A gate record that names a rule is judged like a decision, by the approvals of the approvers that it names. */

@@ -25,7 +25,7 @@ const ACTIONS = {
   import: 'importing a key',
   refresh: 'renewing the shares of a key',
   reshare: 'giving a key to other holders',
-  terms: 'changing the name, kinds or state of a key',
+  terms: 'changing the name, message types or state of a key',
   delete: 'deleting a key',
   approvals: 'changing the approval policy or lifting a freeze',
 } satisfies Record<RuleOperation, string>;
@@ -125,7 +125,7 @@ const WIDENING = {
 const CLAUSES = {
   from: (parties) => `${either(parties)} asks`,
   client: (clients) => `the client is ${either(clients)}`,
-  kind: (kinds) => `the message is of the kind ${either(kinds)}`,
+  kind: (kinds) => `the message type is ${either(kinds)}`,
   path: (paths) => `the derived key has the path ${either(paths)}`,
   account: (texts, place) =>
     `the account that pays is ${texts.includes(ANY) ? 'any account' : listed(texts, place)}`,

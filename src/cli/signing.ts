@@ -119,7 +119,7 @@ export class Signing {
   };
 
   readonly write: Writer = (signatures) => {
-    invariant(this.#writer !== undefined, 'the order was not completed');
+    invariant(this.#writer !== undefined, 'the request was not completed');
     return this.#writer(signatures);
   };
 }

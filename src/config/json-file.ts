@@ -114,7 +114,7 @@ function judge<T>(schema: z.ZodType<T>, json: unknown, shown: string, words: Fil
   try {
     return schema.safeParse(json, { reportInput: true });
   } catch (cause) {
-    throw new MpcError('CONFIG', `${shown}: a field is of the wrong kind`, {
+    throw new MpcError('CONFIG', `${shown}: a field has the wrong type`, {
       hint: `compare the file with ${words.documentation}`,
       cause,
     });

@@ -128,16 +128,16 @@ export const settingsSchema = (folder: string) =>
     approval: ruleField
       .prefault('manual')
       .describe(
-        'the approval mode: who decides on requests of other parties. `"manual"`: the user, with `approve` and `reject`. ' +
+        'the approval mode: who decides on requests of other parties. `"manual"`: the operator, with `approve` and `reject`. ' +
           '`"auto"`: nobody; the daemon approves everything except what `approveAlso` can name. ' +
-          '`{"command": ["/path/of/a/program", "argument", …], "timeout": "30s"}`: a program. ' +
-          '`"policy"`: the rules and people of the approval policy, who also decide on the requests of this party',
+          '`{"command": ["/path/of/a/program", "argument", …], "timeout": "30s"}`: an approval hook. ' +
+          '`"policy"`: the rules and approvers of the approval policy, who also decide on the requests of this party',
       ),
     approveAlso: z
       .array(z.enum(GRAVE))
       .default([])
       .describe(
-        `what \`"auto"\` and programs may approve, too, in the place of a person: bare digests, whose messages nobody can read, [grave readings](../approvals/hooks.md#high-risk-messages), what changes who has a key, and a whole [lot](../operate/resharing.md#all-keys-at-once) in one call; any of ${GRAVE.map((name) => `\`${name}\``).join(', ')}`,
+        `what \`"auto"\` and approval hooks may also approve: raw digests (blind signing), [high-risk messages](../approvals/hooks.md#high-risk-messages), changes of key holders, and a whole [batch](../operate/resharing.md#all-keys-at-once) in one call; any of ${GRAVE.map((name) => `\`${name}\``).join(', ')}`,
       ),
     notify: programField
       .transform((command) => programOf(command, folder, NOTIFY_MILLIS))
@@ -157,11 +157,13 @@ export const settingsSchema = (folder: string) =>
       .describe('how long a request waits for approval, here and at other parties'),
     keepResults: periodField
       .prefault('7d')
-      .describe('how long the result and the idempotency key of a lasting request are kept after its end'),
+      .describe(
+        'how long the result and the idempotency key of a durable request are kept after it finishes',
+      ),
     keepMessages: keepingField
       .prefault('forever')
       .describe(
-        'how long the messages of a request that people have decided on are kept, sealed: `"forever"`, a time such as `"90d"`, ' +
+        'how long the messages of a request that approvers have decided on are kept, encrypted: `"forever"`, a time such as `"90d"`, ' +
           'or `"0d"` for not at all; see docs/operate/history.md',
       ),
     audit: z
@@ -170,7 +172,7 @@ export const settingsSchema = (folder: string) =>
           .boolean()
           .default(false)
           .describe(
-            'whether the log records the note of each request, and the facts that rules judge, such as payee and amount. ' +
+            'whether the log records the note of each request, and its decoded fields, such as recipient and amount. ' +
               '`init` writes `true`',
           ),
       })

@@ -53,7 +53,7 @@ export class Metrics implements Disposable {
     this.#void = new Counter({
       registers,
       name: `${PREFIX}void_setups_total`,
-      help: 'Set-ups that a failed check of oblivious transfers has made void, by the peer at fault',
+      help: 'Pairwise setups invalidated by a failed oblivious transfer check, by the peer at fault',
       labelNames: ['peer'],
     });
     this.#responses = new Counter({

@@ -136,7 +136,7 @@ test('what is not JSON, or no object, is told of', () => {
   refused(
     { approve: 'auto' },
     'approve is not a known field',
-    /approval, approveAlso, notify, requestTimeout, keepResults, .*backup, refreshEvery, monitor/,
+    /approval, approveAlso, notify, .*requestTimeout, keepResults, .*backup, refreshEvery, monitor/,
   );
 });
 

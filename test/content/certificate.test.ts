@@ -276,7 +276,7 @@ test('a request is for the key that signs it', { skip }, async () => {
   });
   await refused('certificate-request', bytes(twice), request.context, /two lists of extensions/);
   for (const kind of ['certificate', 'jwt', 'text'] as const)
-    await refused(kind, bytes(content), request.context, /DER|token|UTF-8|control/);
+    await refused(kind, bytes(content), request.context, /DER|JWT|UTF-8|control/);
 });
 
 test('what is too long for a certificate is not read', async () => {

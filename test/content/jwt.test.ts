@@ -162,7 +162,7 @@ test('a text that any receiver could take for a token is refused, also where the
     `${part('\ufeff{"alg":"ES256"}')}.${claims}`,
   ];
   for (const text of cases)
-    await refused('text', utf8(text), context, /could be mistaken for a message of type jwt/);
+    await refused('text', utf8(text), context, /could be mistaken for one of type jwt/);
   for (const text of ['Eyjafjallajokull is a volcano. It is in Iceland.', '{"alg":"ES256"}.x', 'a.b', header])
     await readContent('text', utf8(text), context);
 });

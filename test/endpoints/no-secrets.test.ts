@@ -60,10 +60,14 @@ function* pathsToSecrets(files: readonly string[]): Generator<string> {
     // The endpoint that posts a client's webhooks signs them, and the one for notifications knows its URL.
     if (path.endsWith(': Webhook.secret')) continue;
     if (/: Receiver\.url$|notifications\/receiver\.ts: Secret$/.test(path)) continue;
-    seen.add(type.id);
+    // A key to import arrives through the control socket.
+    if (/(operationOf\(\)|\.caller)\.privateKey$/.test(path)) continue;
     if (path.endsWith('.readOwn') && checker.typeToString(type) === HARMLESS) continue;
     if (SECRET_TYPES.test(type.getSymbol()?.name ?? '')) yield path;
-    else for (const [step, next] of stepsFrom(type)) queue.push([path + step, next]);
+    else {
+      seen.add(type.id);
+      for (const [step, next] of stepsFrom(type)) queue.push([path + step, next]);
+    }
   }
 }
 

@@ -73,7 +73,7 @@ export function whyTooGrave(
   const lacking = graveOf(...messages.map(({ grave }) => grave)).filter((name) => !allowed.has(name));
   if (lacking.length === 0) return undefined;
   const names = lacking.map((name) => `"${name}"`).join(', ');
-  return `a grave message needs the approval of a person here, unless this party adds ${names} to approveAlso in its settings`;
+  return `a high-risk message needs the approval of a person here, unless this party adds ${names} to approveAlso in its settings`;
 }
 
 /** The request for a program that was written for payments and permits. More facts could make it approve more. */
