@@ -167,7 +167,7 @@ function* nameFaults({ people, groups, lists }: ApprovalPolicy): Generator<Fault
       if (!people.has(member))
         yield {
           what: `groups.${group}[${index}] ${show(member)} is not in people`,
-          hint: 'correct the name',
+          hint: 'correct the name, or add this entry after the approver has joined the policy',
         };
   }
   for (const [list, items] of lists)
@@ -323,7 +323,11 @@ function* testFaults({ people, consoles, tests }: ApprovalPolicy): Generator<Fau
   for (const [index, { approvals }] of tests.entries())
     for (const [person, places] of Object.entries(approvals)) {
       const field = `tests[${index}].approvals.${person}`;
-      if (!people.has(person)) yield { what: `${field} is not in people`, hint: 'correct the name' };
+      if (!people.has(person))
+        yield {
+          what: `${field} is not in people`,
+          hint: 'correct the name, or add this entry after the approver has joined the policy',
+        };
       const other = places.find((party) => !consoles.has(party));
       if (other !== undefined)
         yield { what: `${field} names ${show(other)}, which has no console`, hint: 'correct the name' };

@@ -41,7 +41,7 @@ const words: FileWords = {
     (path[0] === 'rules' && path.length === 2) || path[2] === 'request' ? hintForSshWord(field) : undefined,
   size: (field, issue) =>
     issue.code === 'too_small'
-      ? { what: `${field} is empty`, hint: 'name something, or remove the field if it can be left out' }
+      ? { what: `${field} is empty`, hint: 'add an entry, or remove the field if it is optional' }
       : { what: `${field} is too long`, hint: `use at most ${issue.maximum}` },
   documentation: 'docs/approvals/approvers.md',
 };

@@ -92,7 +92,7 @@ cleo can approve: payments to known payees; changes of this file
   assert.equal(faulty.status, 2);
   assert.equal(
     faulty.stderr,
-    'ecdsa-mpc: faulty.json: groups.treasury[3] "dora" is not in people\nhint: correct the name\n',
+    'ecdsa-mpc: faulty.json: groups.treasury[3] "dora" is not in people\nhint: correct the name, or add this entry after the approver has joined the policy\n',
   );
 });
 

@@ -103,7 +103,7 @@ test('verify: what is wrong is told by file and line, and the exit status is 2',
   const both = await ends(run('verify', 'cut.log', other), 3);
   assert.match(
     both.out.at(-2)!,
-    /^! Missing in the log of bob: 3 requests that other logs tell of, the first one /,
+    /^! Missing in the log of bob: 3 requests that other logs mention, the first one /,
   );
   const [, accept = ''] = /add (--lost bob=\S+)$/.exec(both.err[1]!)!;
   const accepted = await ends(run('verify', 'cut.log', other, ...accept.split(' ')), 0);

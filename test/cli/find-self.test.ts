@@ -1,6 +1,6 @@
 /** Which party a command without `--self` acts as. */
 import assert from 'node:assert/strict';
-import { existsSync, rmSync } from 'node:fs';
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { clusterFolders } from '../support/processes/cluster-folder.js';
@@ -70,4 +70,11 @@ test('among several parties the flag decides, then the environment or the state 
   isRefused(await run('status --self bbo'), /hint: did you mean bob\?/);
   // `demo` refuses --self before it reads the cluster file.
   isRefused(await run('demo --config none.json', 'bob'), /none\.json does not exist/);
+});
+
+test('a starter draft gets a warning where the party of the folder has an approval policy', async () => {
+  const run = await folder('draft', ['bob'], ['bob']);
+  assert.equal((await run('approvals init one.json')).stderr, '');
+  writeFileSync(join(run.cwd, 'state/bob/approvals.json'), '{}');
+  assert.match((await run('approvals init two.json')).stderr, /starter draft.*--self bob/);
 });

@@ -1,20 +1,31 @@
 /** `ecdsa-mpc approvals init`, `install` and `propose`: how a new approval policy is drafted and comes into force. */
 
 import { withPasskeys } from '../../approvals/draft.js';
-import { PUBLIC, writeNewFile } from '../../storage/files/files.js';
+import { APPROVALS_FILE } from '../../approvals/policy.js';
+import { exists, PUBLIC, writeNewFile } from '../../storage/files/files.js';
 import { askDaemon } from '../daemon.js';
 import { runOperation } from '../daemon-or-store.js';
+import { findSelf } from '../find-self.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
 import { printJson, printLine, tellResult } from '../ui.js';
 import { soundFile, tellStraySpace } from './approvals-check.js';
-import { knownAtDaemon, newDraft } from './approvals-drafts.js';
+import { inStateFolder, knownAtDaemon, newDraft } from './approvals-drafts.js';
 
 export async function write(file: string, options: SharedOptions, context: CommandContext): Promise<void> {
   const known = await knownAtDaemon(options, context);
   const confirmed = known?.enrolments.filter(({ confirmedAt }) => confirmedAt.length > 0) ?? [];
   const text = withPasskeys(newDraft(options, known), confirmed);
   writeNewFile(file, text, PUBLIC);
+  const self = options.self ?? findSelf(options, undefined, 'all');
+  if (
+    known === undefined &&
+    typeof self === 'string' &&
+    exists(inStateFolder({ ...options, self }, APPROVALS_FILE))
+  )
+    process.stderr.write(
+      `warning: this is a starter draft. For a draft of the active policy, add --self ${self} while its daemon runs\n`,
+    );
   if (options.json) return printJson({ event: 'approvals-draft', file });
   printLine(`made ${file}`);
   for (const { person, fingerprint, offeredAt, confirmedAt } of confirmed)

@@ -102,7 +102,10 @@ export async function init(options: InitOptions, context: CommandContext): Promi
           ['certs sign certs/*.csr', "where the CA's key is, with the CSRs of all parties"],
           [`certs install ${self}.bundle`, 'here, with the bundle that `certs sign` has made'],
         ]),
-    [`serve --self ${self}`, 'the daemon'],
+    [
+      `serve --self ${self}`,
+      `the daemon${options.passphraseFile ? ', with the same --passphrase-file' : ''}`,
+    ],
     ...(backups === undefined
       ? [[`backup setup FILE --self ${self}`, 'before the first key, with a public key from `backup keygen`']]
       : []),

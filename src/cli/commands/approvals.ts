@@ -15,8 +15,8 @@ const EXAMPLES = `  $ ecdsa-mpc approvals setup ann bea cleo
   $ ecdsa-mpc approvals check approvals.json
   hash 5f1c…, 4 tests pass
   payments to known payees
-    sign, key treasury, chain 1, asset USDC, to @payees, amount up to 250000, fee up to 0.05
-    needs 2 of @treasury, at 2 consoles: ann, bea, cleo
+    Spending USDC on Ethereum (chain 1) with the key treasury to an address in the
+      >  list payees, up to 250,000 USDC at a time, needs the approval of 2 of the
   …
   $ ecdsa-mpc approvals explain ID --self bob`;
 
@@ -25,7 +25,7 @@ export function approvalsCommand(context: CommandContext): Command {
     .summary('write a draft of the approval policy')
     .description(
       "Write a draft of the approval policy for you to edit. The first draft contains every party's console " +
-        'and starter rules. Later drafts contain the active policy, plus any approvers who have enrolled since.',
+        'and starter rules. With --self, later drafts contain the active policy, plus any approvers who have enrolled since.',
     )
     .argument('<file>', 'the file to write')
     .action(async (file: string, _options, self: Command) =>

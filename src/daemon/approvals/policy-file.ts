@@ -15,7 +15,6 @@ import { MpcError, type PartyName } from '../../core/errors.js';
 import { savedText } from '../../core/saved-text.js';
 import { legible } from '../../core/untrusted.js';
 import type { EventSink } from '../../party/events.js';
-import { refused } from '../../party/operations/fields.js';
 import type { AuditEventOf } from '../../storage/audit/record.js';
 import { isTransient } from '../../storage/files/files.js';
 import type { SecretFolder } from '../../storage/files/folder.js';
@@ -133,7 +132,13 @@ export class PolicyFile {
   #following(policy: ApprovalPolicy): ApprovalPolicy {
     const hash = this.#policy?.hash;
     if (policy.previous === hash) return policy;
-    throw refused(`${NEW} does not follow ${hash}, which is in force at ${this.#context.self}`);
+    throw new MpcError(
+      'DISAGREEMENT',
+      `${NEW} does not follow ${hash}, which is in force at ${this.#context.self}`,
+      {
+        hint: `make your changes in a new draft: ecdsa-mpc approvals init FILE --self ${this.#context.self}`,
+      },
+    );
   }
 
   /** Puts a proven change in force. `parties` have sent it, if it was missed. Its record in the log is the point of no return. */

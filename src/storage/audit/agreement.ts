@@ -168,7 +168,7 @@ export class Agreement {
       const gap = this.#gaps.get(party);
       if (gap === undefined) return [];
       const { count, id, since, until } = gap;
-      const what = `${count} ${count === 1 ? 'request' : 'requests'} that other logs tell of, the first one ${id} at ${since}`;
+      const what = `${count} ${count === 1 ? 'request' : 'requests'} that other logs mention, the first one ${id} at ${since}`;
       return [{ party, what, until }];
     });
   }

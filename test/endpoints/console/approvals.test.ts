@@ -129,7 +129,7 @@ test('what one person rejects is not signed', { skip: NO_BROWSER }, async () => 
   const again = assert.rejects(signed('text', Buffer.from('nonsense')), /rejected by cleo/);
   await cleo.page.getByText(/^cleo rejected the same message in .*not for Müller/).waitFor();
   const { stdout } = await daemons.run('bob', 'requests');
-  assert.match(stdout, /warning: cleo rejected the same message at .*\n +reason: "not for M\\u\{fc\}ller"/);
+  assert.match(stdout, /warning: cleo rejected the same message at .*\n +reason: "not for Müller"/);
   await cleo.decide('Reject', /^The text "nonsense"/);
   await again;
 });

@@ -99,10 +99,10 @@ test('a proposal changes nothing until people approve it, and the logs name who 
 test('only a person who has signed in and is not suspended can propose, and only where people decide', async () => {
   const { alice, call, propose } = await start();
   await assert.rejects(propose(undefined, payee(1)), forbidden(/^only a signed-in approver/));
-  await assert.rejects(call('POST /proposals', undefined, payee(1)), forbidden(/signed in/));
+  await assert.rejects(call('POST /proposals', undefined, payee(1)), forbidden(/signed-in/));
   await assert.rejects(
     call('POST /proposals/lifting', undefined, { key: 'a', id: 'b' }),
-    forbidden(/signed in/),
+    forbidden(/signed-in/),
   );
   alice.context.statements.prohibitions.suspend('cleo', true);
   await assert.rejects(propose('cleo', payee(1)), forbidden(/^cleo is suspended/));
@@ -184,7 +184,7 @@ test('a suspension needs a fresh signature for that person, at this console', as
   );
   const old = await signedSuspension('ann', 'cleo');
   ahead += 5 * 60_000;
-  await assert.rejects(suspend('cleo', old), /too old/);
+  await assert.rejects(suspend('cleo', old), /has expired/);
   assert.equal(alice.context.statements.suspended.size, 0);
   const signed = await signedSuspension('ann', 'cleo');
   await suspend('cleo', signed);

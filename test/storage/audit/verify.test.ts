@@ -291,7 +291,7 @@ test('what a log does not know of its own party is missing, until it is accepted
   const { signatures } = await missingIn([alice!, bob!]);
   assert.deepEqual(signatures, { made: 1, confirmed: 1, undecided: [] });
   const time = new Date(0).toISOString();
-  const what = `1 request that other logs tell of, the first one ${requestId(1)} at ${time}`;
+  const what = `1 request that other logs mention, the first one ${requestId(1)} at ${time}`;
   // The log of a signer, and that of the receiver, who has asked for the signature.
   for (const length of [1, 2, 3]) {
     const cut = await missingIn([alice!, bob!.slice(0, length)]);
