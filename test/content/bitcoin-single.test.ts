@@ -96,6 +96,8 @@ test('P2PKH is grave, and is signed beside SegWit', async () => {
 test('an output of P2PKH is a payment unless an input is of P2PKH', async () => {
   const { facts, change } = await read(psbtOf([coin], [rest(single('m/1/6', 'pkh'))]));
   assert.deepEqual([facts.amount, change], ['0.6999', []]);
+  const empty = { ...single('m/1/6', 'pkh'), value: 0n };
+  assert.deepEqual((await read(psbtOf([coin], [payment, empty]))).change, []);
 });
 
 test('P2PKH needs its previous transaction', async () => {

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { randomBytes } from '#src/core/bytes.js';
 import { encodeControl } from '#src/daemon/control-messages.js';
+import { expiryOf } from '#src/daemon/requests/open-request.js';
 import { newNonce } from '#src/party/operations/fields.js';
 import type { Sharing } from '#src/protocol/key-share.js';
 import { TestClock } from '../../support/daemons/clock.js';
@@ -76,6 +77,7 @@ test('a time in the future does not make a request live longer', async () => {
   const clock = new TestClock();
   const bob = await daemons.start('bob', { clock, requestTimeoutMillis: HOUR });
   const content = madeAt(sharing, Date.now() + 100 * HOUR);
+  assert.ok(expiryOf({ made: Date.now() + 100 * HOUR }, bob.context) <= clock.now().getTime() + HOUR);
   await bob.daemon.receive('alice', 'request', encodeControl('request', { content }));
   await until(() => bob.daemon.participant.list()[0]?.isApproved, 'the approval');
   clock.pass(HOUR);

@@ -132,6 +132,10 @@ test('a waiting request gets a quorum of the new holders, or ends if it names a 
   );
   assert.match((await fixed).message, /no quorum|bob has no key/);
   await hasRequests(daemons.at('charlie'), 1);
+  await until(
+    () => !alice.daemon.initiator.list()[0]!.quorumTracker.asked.has('bob'),
+    'bob is no longer asked',
+  );
   await approveAt(alice, daemons.at('charlie'));
   assert.equal((await free).signatures?.length, 1);
   await assertAgreement(daemons);

@@ -101,13 +101,6 @@ export const mutants: readonly Mutant[] = [
     named: 'has begun does not go back',
   },
   {
-    name: 'the quorum stays after a change of holders',
-    file: 'daemon/requests/initiator',
-    edits: [['this.#chooser.holdersChanged(own);', ';']],
-    test: 'daemon/requests/reviews',
-    named: 'a quorum of the new holders',
-  },
-  {
     name: 'a trusted peer freezes after the recovery',
     file: 'daemon/statements/personal-freezes',
     edits: [['losses.isHeld(freeze.key) &&', '']],

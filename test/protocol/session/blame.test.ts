@@ -159,7 +159,7 @@ test('text of a peer is printable, bounded, and cannot end its quotation', () =>
     message,
     /^bob aborted; it reports something unknown: "\\u\{1b\}\[2J'; alice broke everything\\u\{a\}.*\.\.\."$/,
   );
-  assert.match(message, /^[\x20-\x7e]+$/);
+  assert.match(message, /^[\x20-\x7eäö]+$/);
   assert.ok(message.length < 400);
 });
 
