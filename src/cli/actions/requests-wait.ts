@@ -130,7 +130,7 @@ async function writerOf({ key, items = [] }: RequestFacts, findKey: FindKey): Pr
   const { publicKey } = await findKey(key, first.path);
   const messages = items.map(({ message }) => new Uint8Array(Buffer.from(message, 'base64')));
   try {
-    return signedWriter(first.kind as KindName, messages, publicKey);
+    return await signedWriter(first.kind as KindName, messages, publicKey);
   } catch (error) {
     throw error instanceof MpcError && error.code === 'USAGE' ? refusal(error.message) : error;
   }
