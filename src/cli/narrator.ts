@@ -261,7 +261,8 @@ function daemonLines(event: DaemonEvent): string[] {
         `! ${event.peer} has ${event.hash === undefined ? 'no approval policy' : `another approval policy: ${shortId(event.hash)}`}`,
       ];
     case 'lasting':
-      return [`Request ${event.id} is durable`];
+      // Scripts read the id from this line.
+      return [`Request ${event.id} lasts`];
     case 'request-ended':
       return [
         event.done

@@ -13,7 +13,7 @@ export const field = (name: string, text: string): StatusLine => [name, text];
 export function briefStatus(status: Status, lines: readonly StatusLine[]): StatusLine[] {
   const instead = new Map([
     ['Address', []],
-    ['Peer', status.links.map((link) => field('Peer', linkText(link, status.version)))],
+    ['Link', status.links.map((link) => field('Link', linkText(link, status.version)))],
     ['Key', keyLines(status)],
     ['Keys', []],
     ['Backups', backupStatusLines(status.backups, FEW_MISSING).map((text) => field('Backups', text))],

@@ -91,7 +91,7 @@ test('verify: what is wrong is told by file and line, and the exit status is 2',
     '✗ changed.log, line 5: has another hash than it says: it was changed',
     `✗ changed.log, line 6: is done, and the signing of ${requestId(1)} has not begun`,
   ]);
-  assert.equal(changed.err[0], 'ecdsa-mpc: 2 faults in the audit logs');
+  assert.equal(changed.err[0], 'ecdsa-mpc: 2 errors in the audit logs');
   assert.match(changed.err[1]!, /^hint: keep the files/);
 
   writeFileSync(path('cut.log'), textOf(lines.slice(0, 4)));

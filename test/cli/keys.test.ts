@@ -127,7 +127,7 @@ test('without a state folder no command asks for anything', async () => {
   await fails(run('charlie', 'init'), 2, /state\/charlie is a state folder already/, /serve/);
   rmSync(stateOf('charlie'), { recursive: true });
   const { stdout } = await run('alice', 'keys');
-  assert.equal(stdout, 'no keys yet: make one with `ecdsa-mpc keygen --self alice`\n');
+  assert.equal(stdout, 'no keys yet: create one with `ecdsa-mpc keygen --self alice`\n');
   await fails(run('alice', 'sign', '--message=x'), 2, /state\/alice holds no key yet/, /keygen/);
 });
 

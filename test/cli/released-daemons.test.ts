@@ -69,7 +69,11 @@ for (const release of releases)
     test('clients, history, kept messages and results are told as before', async () => {
       // Alone, alice can end none of the open requests.
       await daemons.start('alice');
-      for (const [name, order, answer] of known.answers)
+      // Hints may be reworded.
+      const answers: typeof known.answers = JSON.parse(JSON.stringify(known.answers), (name, value) =>
+        name === 'hint' ? undefined : value,
+      );
+      for (const [name, order, answer] of answers)
         assert.deepEqual(fieldsOf(answer, await daemons.order('alice', name as CommandName, order)), answer);
     });
 

@@ -19,7 +19,7 @@ const FAULTS: readonly (readonly [line: string, message: string, hint: RegExp])[
   [
     'foo',
     "unknown command 'foo'",
-    /^use one of: run, demo, certs, keygen, keys, sign, import, refresh, reshare, init, serve, status, reload, passphrase, requests, approve, reject, approvals, contracts, console, clients, backup, audit, history, completion, help; /,
+    /^use one of: run, demo, dev, certs, keygen, keys, sign, import, refresh, reshare, init, serve, status, reload, passphrase, requests, approve, reject, approvals, notifications, contracts, console, clients, backup, audit, history, completion, help; /,
   ],
   ['foo --bar', "unknown command 'foo'", /--help/],
   ['--json foo --self alice', "unknown command 'foo'", /--help/],
@@ -172,7 +172,7 @@ test('an error is one line of what and one of what to do on standard error', asy
     status: 2,
     stdout: '',
     stderr:
-      "ecdsa-mpc: unknown command 'foo'\nhint: use one of: run, demo, certs, keygen, keys, sign, import, refresh, reshare, init, serve, status, reload, passphrase, requests, approve, reject, approvals, contracts, console, clients, backup, audit, history, completion, help; see `ecdsa-mpc --help`\n",
+      "ecdsa-mpc: unknown command 'foo'\nhint: use one of: run, demo, dev, certs, keygen, keys, sign, import, refresh, reshare, init, serve, status, reload, passphrase, requests, approve, reject, approvals, notifications, contracts, console, clients, backup, audit, history, completion, help; see `ecdsa-mpc --help`\n",
   });
 });
 

@@ -57,7 +57,7 @@ function statusLines(event: Status): StatusLine[] {
     field('Certificate', `until ${date(certificateExpires)}`),
     field('Approval', approval),
     ...policyLines(event),
-    ...links.map((link) => field('Peer', linkText(link))),
+    ...links.map((link) => field('Link', linkText(link))),
     ...links.flatMap(({ peer, clockAheadSeconds: ahead }) =>
       ahead
         ? [

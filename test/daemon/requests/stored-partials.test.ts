@@ -254,17 +254,17 @@ onKeys(
   'Ed25519',
 );
 
-for (const stop of ['rejection', 'freeze'])
+for (const stop of ['rejection', 'rejection that only the gate sees', 'freeze'])
   onKeys(`a share is not sent again after a ${stop}`, async (payments) => {
     const payment = await cutOff(payments, 'alice', 'bob');
     const bob = payments.daemons.at('bob');
     const act = (): void => {
       if (stop === 'freeze') bob.context.keys.freezer.freeze(printId(payments.sharing.keyId), new Date());
-      else
-        bob.context.statements.decide(
-          payment.id,
-          decisionAt(bob, 'ann', payment.id, { decision: 'rejected' }),
-        );
+      else {
+        const approval = decisionAt(bob, 'ann', payment.id, { decision: 'rejected' });
+        if (stop === 'rejection') bob.context.statements.decide(payment.id, approval);
+        else Object.assign(bob.context.statements.decisions, { rejectionOf: () => ({ approval }) });
+      }
     };
     payments.sent = [];
     // The session has begun by then.
@@ -405,6 +405,11 @@ for (const victim of ['alice', 'bob'])
       );
       const payment = await payments.pay();
       await killed;
+      if (victim === 'alice') {
+        await payments.start(victim);
+        assert.equal(payments.sums()[0], 0, 'an unsigned amount is taken back');
+        payments.daemons.kill(victim);
+      }
       await payments.start(victim, payment);
       await payments.rest();
       assert.deepEqual(payments.logs(payment), ['signing done', 'signing done', '']);

@@ -191,7 +191,7 @@ test('a suspension needs a fresh signature for that person, at this console', as
   await until(() => bob.context.statements.suspended.has('cleo'), 'cleo is suspended at bob');
   assert.match(recordsOf(daemons, 'alice', 'suspension').join(), /ann has asked for it with a passkey/);
   alice.context.statements.prohibitions.suspend('cleo', false);
-  await assert.rejects(suspend('cleo', signed), /is used/);
+  await assert.rejects(suspend('cleo', signed), /already used/);
 });
 
 test('one passkey cannot suspend everybody, and a suspended one nobody', async () => {

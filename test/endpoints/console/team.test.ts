@@ -158,7 +158,7 @@ test('the story of a request says who asked, what people saw, and who decided wh
   await page.getByRole('link', { name: 'Acme Ltd' }).click();
   await page.getByRole('region', { name: 'What approvers saw' }).getByText('für Müller').waitFor();
   assert.deepEqual(await steps.locator('p:first-child').allTextContents(), [
-    'alice asked',
+    'alice submitted the request',
     'ann approved',
     'ben approved',
     'Allowed by the rule payments',
