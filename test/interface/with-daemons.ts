@@ -1,5 +1,7 @@
 /** The part of the script for the user of a daemon: commands, orders of the control socket, and what approval programs read. */
+
 import { createHash, generateKeyPairSync, sign } from 'node:crypto';
+import { until } from '../support/until.js';
 import { type Daemons, eventually } from './daemons.js';
 import { type Answer, linesOf } from './product.js';
 
@@ -92,6 +94,7 @@ export async function decidingByHand(daemons: Daemons): Promise<void> {
   const run = (line: string) => product.run(`${line} --self alice`);
   const order = (fields: object, name?: string) => product.order('alice', fields, name);
   await daemons.deciding(askAlice(daemons, 'approved by a command'), async (id) => {
+    await until(() => product.read('told.json').endsWith('\n'), 'the notify program has run');
     product.note('notify program', linesOf(product.read('told.json')));
     await run('requests');
     await run(`requests ${id}`);

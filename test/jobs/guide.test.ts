@@ -33,7 +33,7 @@ test('docs/integrations/treasury.md leads from nothing to a swap and a payment o
       // A console shows a request a moment before its party has judged it.
       const request = page
         .getByRole('listitem')
-        .filter({ hasText: new RegExp(`${words}.*more approvals`, 's') });
+        .filter({ hasText: new RegExp(`${words}.*of 2 approvals`, 's') });
       await Promise.race([request.waitFor(), sent.then(assert.fail)]);
       assertShows(await request.innerText(), shown);
     }

@@ -63,6 +63,7 @@ class Clone {
       references: [{ path: '../../../..' }],
     });
     write(this.at('src/endpoints/console/page/page.ts'), 'export {};');
+    write(this.at('src/library/commonjs/connect.d.cts'), 'export {};');
     this.pullSource("'first'");
     this.pullLibrary('1.0.0');
   }

@@ -42,7 +42,7 @@ before(async () => {
     'Makefile',
     '.gitignore',
   ];
-  for (const name of [...files, 'src', 'scripts', 'types'])
+  for (const name of [...files, 'src', 'scripts'])
     fs.cpSync(join(REPOSITORY, name), join(origin, name), {
       recursive: true,
       filter: (path) => basename(path) !== 'bench',

@@ -138,7 +138,7 @@ export const terms: OrderedOperation<z.output<typeof order>, TermsRequest, typeo
 
   facts({ key: keyId, ...wanted }) {
     const key = printId(keyId);
-    return { summary: `change the attributes of the key ${key}: ${textOf(wanted)}`, key };
+    return { summary: `change the terms of the key ${key}: ${textOf(wanted)}`, key };
   },
 
   run: gated(BEFORE_STORING, (context, { name, kinds, state, ...change }) =>

@@ -279,7 +279,7 @@ test('no approval takes the place of a rejection, and no share leaves after it',
     policyApprovals.isInForce = decodedUnder !== undefined;
     const request = { ...open.valid!, decodedUnder };
     assert.throws(() => new AttemptGate(bob.context, [request], attempt), {
-      message: 'rejected by cleo',
+      message: 'cleo has rejected the request',
     });
   }
 });
