@@ -43,7 +43,7 @@ before(async () => {
   const hooks = import.meta.resolve('../support/processes/loaded-modules.js');
   writeFileSync(join(installed, 'launcher.js'), `import '${hooks}'; await import('./dist/cli/main.js');`);
   daemons.install('alice', join(installed, 'launcher.js'));
-  await daemons.startAll(() => ['--threads=1']);
+  await daemons.startAll();
 });
 
 const loaded = (): string[] => packagesIn(daemons.at('alice').stdout());
@@ -65,7 +65,7 @@ test('a daemon loads all that it needs at its start, and works when the files of
   );
   await daemons.stop('alice');
   daemons.configure('alice', { ...SETTINGS, monitor, api: { address: api }, console: { address: console } });
-  await daemons.startAll(() => ['--threads=2']);
+  await daemons.startAll();
   assert.deepEqual(loaded(), [...ALWAYS, ...CHAINS, ...X509, ...HTTP, ...METRICS].sort());
   for (const name of [...CHAINS, ...X509, ...HTTP, ...METRICS])
     rmSync(join(installed, 'node_modules', name), { recursive: true });

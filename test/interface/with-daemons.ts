@@ -1,7 +1,5 @@
 /** The part of the script for the user of a daemon: commands, orders of the control socket, and what approval programs read. */
-
 import { createHash, generateKeyPairSync, sign } from 'node:crypto';
-import { until } from '../support/until.js';
 import { type Daemons, eventually } from './daemons.js';
 import { type Answer, linesOf } from './product.js';
 
@@ -94,8 +92,9 @@ export async function decidingByHand(daemons: Daemons): Promise<void> {
   const run = (line: string) => product.run(`${line} --self alice`);
   const order = (fields: object, name?: string) => product.order('alice', fields, name);
   await daemons.deciding(askAlice(daemons, 'approved by a command'), async (id) => {
-    await until(() => product.read('told.json').endsWith('\n'), 'the notify program has run');
-    product.note('notify program', linesOf(product.read('told.json')));
+    // The recorded releases have no field `event`, by which lines are matched.
+    const [{ event: _event, ...told } = {}] = linesOf(product.read('told.json'));
+    product.note('notify program', [told]);
     await run('requests');
     await run(`requests ${id}`);
     await order({ do: 'requests', from: 'bob' });

@@ -41,7 +41,7 @@ test('a lasting request goes on after a restart under its id, and its result is 
   const { items } = await pair.stateOf(id, { messages: true });
   assert.deepEqual(items, [{ kind: 'bytes', message: 'cGF5', path: undefined }]);
   pair.ahead = 7 * DAY;
-  await assert.rejects(pair.stateOf(id), { code: 'USAGE', message: /not a durable request/ });
+  await assert.rejects(pair.stateOf(id), { code: 'USAGE', message: /no durable request/ });
   await assertAgreement(pair.daemons);
 });
 
