@@ -144,7 +144,7 @@ test('names and titles may be in any language, and identifiers may not', () => {
 
 test('a name cannot imitate our words, brackets or addresses', () => {
   for (const name of ['тһіѕ кеу', 'thıs key', 'this\u00a0key', 'ｃｈａｎｇｅ'])
-    assert.throws(() => read(payees(name)), /has words/);
+    assert.throws(() => read(payees(name)), /contains words/);
   assert.throws(() => read(payees('０х12…34')), /looks like an address/);
   for (const name of ['A） and 5 ETH to （B', 'A❩ and ❨B']) {
     assert.throws(() => read(payees(name)), /bracket/);

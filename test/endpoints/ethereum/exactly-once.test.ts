@@ -131,7 +131,7 @@ test('each payment is on the chain exactly once, or its caller was told that it 
     const transactions = (await service.requests()).flatMap(({ transaction }) => transaction ?? []);
     const unmined = transactions.filter(({ state }) => state === 'queued' || state === 'sent');
     if (next >= PAYMENTS && unmined.some(({ behind }) => behind && behind.request === undefined)) {
-      isFaulty = false;
+      if (kills > 0) isFaulty = false;
       for (const account of accounts.slice(0, ACCOUNTS))
         wallet.sendTransaction({ account, to: account }).catch(() => {});
     }

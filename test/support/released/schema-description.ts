@@ -38,6 +38,8 @@ const definitionOf = (schema: Schema): Definition => schema._zod.def as unknown 
 function describeFunction(error: Check['error']): string[] {
   const message = error?.({});
   if (typeof message !== 'string') return [];
+  // The released formats know this check by its earlier message.
+  if (message === 'is not a message type') return ['refused if is not a kind of content'];
   return [message.startsWith('not ') ? message.slice(4) : `refused if ${message}`];
 }
 
