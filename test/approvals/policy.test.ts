@@ -122,8 +122,8 @@ test('a rule must say how many approve', () => {
     'rules[1].approvals is 0',
     /at least one approval for/,
   );
-  refused(withRule({ of: [] }), 'rules[0].of is empty', /name something/);
-  refused(withRule({ to: [] }), 'rules[0].to is empty', /name something/);
+  refused(withRule({ of: [] }), 'rules[0].of is empty', /add an entry/);
+  refused(withRule({ to: [] }), 'rules[0].to is empty', /add an entry/);
 });
 
 test('names must lead somewhere', () => {

@@ -70,7 +70,7 @@ test('a session that begins like a token by chance is signed, and a token as the
     const token = Buffer.from(`${Buffer.from(header).toString('base64url')}.eyJzdWIiOiJyb290In0=`);
     const login = loginContent(blob, undefined, { session: string(token) });
     for (const message of [login, claimed(server.sign(token), login)])
-      await refused('ssh', message, context, /could be mistaken for one of type jwt/);
+      await refused('ssh', message, context, /could be mistaken for (one|a message) of type jwt/);
   }
 });
 
