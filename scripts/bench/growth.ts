@@ -14,7 +14,7 @@ import { type Cost, MemoryKey, NAMES } from './memory-key.js';
 import { type Panel, svgOf } from './plot.js';
 
 const COUNTS = QUICK ? [2] : [2, 4, 8, 16];
-const STEPS = ['keygen', 'set-up', 'presign', 'sign'] as const;
+const STEPS = ['keygen', 'setup', 'presign', 'sign'] as const;
 const MULTIPLICATIONS = ['ot', 'paillier'] as const satisfies readonly MultiplicationName[];
 
 type Step = (typeof STEPS)[number];
@@ -38,7 +38,7 @@ async function costsOf(key: MemoryKey): Promise<Costs> {
     presigning.push(await key.presign());
     signing.push(await key.sign());
   }
-  return { keygen, 'set-up': setUp, presign: cheapest(presigning), sign: cheapest(signing) };
+  return { keygen, setup: setUp, presign: cheapest(presigning), sign: cheapest(signing) };
 }
 
 async function growth({ compute }: WorkerPool, primes: readonly PrimeSource[]): Promise<Measured[]> {
@@ -91,7 +91,7 @@ function draw(measured: readonly Measured[]): void {
     description: 'CPU per party of a setup and of a presignature, by the number of parties',
     x: 'parties',
     marks: COUNTS,
-    panels: [panelOf('set-up'), panelOf('presign')],
+    panels: [panelOf('setup'), panelOf('presign')],
   };
   writeFileSync(join(ROOT, 'docs/performance-cpu.svg'), svgOf(chart));
 }

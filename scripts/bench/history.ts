@@ -53,8 +53,8 @@ function lineOf(n: number): Line {
 
 const SEARCHES: readonly (readonly [name: string, ...args: string[]])[] = [
   ['the newest 20', '--limit', '20'],
-  ['by payee', '--payee', payeeOf(1)],
-  ['by person', '--person', 'ann'],
+  ['by recipient', '--payee', payeeOf(1)],
+  ['by approver', '--person', 'ann'],
   ['by the name of a key', '--key', 'reserve'],
   ['by state', '--state', 'undecided'],
   ['by time', '--until', '2026-01-01T00:00'],

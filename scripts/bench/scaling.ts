@@ -47,7 +47,7 @@ export async function benchScaling(): Promise<void> {
   one.askers = ['alice', 'bob'];
   // The second party's code for asking must be warm, too.
   await one.signFor(STEADY_MILLIS, 2 * AT_A_TIME);
-  rows.push(await rowOf('two cores, two asking parties', one), twoClusters);
+  rows.push(await rowOf('two cores, two initiators', one), twoClusters);
   printTable(
     'Scaling',
     ['', 'signatures a second', 'CPU of a signature', 'of it in the busiest main thread'],

@@ -49,7 +49,7 @@ export async function benchSchemes(): Promise<void> {
   }
   printTable(
     'Schnorr signatures',
-    ['key, kind', 'at a time', 'CPU of a signature', 'ECDSA on secp256k1', 'ratio'],
+    ['key, message type', 'at a time', 'CPU of a signature', 'ECDSA on secp256k1', 'ratio'],
     rows,
   );
 }
