@@ -61,8 +61,12 @@ async function pay(
 ): Promise<string> {
   const wei = (milliEther * 10n ** 15n).toString(16).padStart(16, '0');
   const message = Buffer.from(`02f0010${nonce}843b9aca008506fc23ac0082520894${to}88${wei}80c0`, 'hex');
-  // All parties sign, so that all consoles show the same spend totals.
-  const order = { key: 'treasury', quorum: [...PARTIES], items: [{ kind: 'ethereum' as const, message }] };
+  // A console shows only what its party has signed, and the tour ends at charlie.
+  const order = {
+    key: 'treasury',
+    quorum: ['bob', 'charlie'],
+    items: [{ kind: 'ethereum' as const, message }],
+  };
   try {
     const { signatures } = await requestOperation({ socket }, 'sign', order, { note });
     return `Signature: ${toHex(signatureOf(signatures![0]!).ethereum)}`;
@@ -85,10 +89,10 @@ export async function prepareTour(folder: string): Promise<Links> {
     links[party] = (await runCommand({ socket }, 'console', {})).link;
   }
   await install(folder, JSON.stringify(policyFor(links), null, 2));
-  await pay(socketIn(folder, 'alice'), 'Invoice 1041', 1, ACME, 80n);
+  await pay(socketIn(folder, 'charlie'), 'Invoice 1041', 1, ACME, 80n);
   await pay(socketIn(folder, 'bob'), 'Servers, last month', 2, HOSTING, 95n);
   await pay(socketIn(folder, 'charlie'), 'Urgent: new bank details', 3, UNLISTED, 90n);
-  await pay(socketIn(folder, 'alice'), 'Invoice 1042', 3, ACME, 75n);
+  await pay(socketIn(folder, 'charlie'), 'Invoice 1042', 3, ACME, 75n);
   await pay(socketIn(folder, 'bob'), 'Servers, this month', 4, HOSTING, 100n);
   return links;
 }
@@ -111,8 +115,8 @@ The approval policy allows small payments to two suppliers. Larger ones need an 
 2. Confirm it at the console of bob:
      ${links.bob}`);
   await install(folder, await policyWithApprover(socketIn(folder, 'charlie')));
-  say('3. You are an approver now. A payment waits for you at each console: review it, and approve it.');
-  say(`     ${await pay(socketIn(folder, 'alice'), 'Invoice 1043', 5, ACME, 250n)}
+  say('3. You are an approver now. A payment waits for you at bob: review it, and approve it.');
+  say(`     ${await pay(socketIn(folder, 'charlie'), 'Invoice 1043', 5, ACME, 250n)}
 4. Sign in at ${new URL(links.charlie!).origin} with your name and passkey. Look at the history, the keys and the daily limits.
    Texts need your approval, too: try the call below.`);
 }
