@@ -6,66 +6,32 @@ import { pathOf, sharedOptionsOf, unknownCommand } from './command-tree.js';
 import { exitStatusTable } from './help.js';
 import { ceremonyOptions, SELF_VARIABLE } from './options.js';
 
-/** The commands in groups, each with a few words. A command that is missing here comes last, with its summary. */
-const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
-  'Signing commands': {
-    sign: 'sign messages with a stored key',
-    requests: 'list requests, show one, or wait for its result',
-    approve: 'approve a request of a peer',
-    reject: 'refuse requests of a peer',
-    history: 'search the requests that have ended',
-  },
-  'Key commands': {
-    keys: 'list keys; export, rename, freeze or delete one',
-    keygen: 'make and store a key that all parties share',
-    import: 'share an existing private key among the parties',
-    refresh: 'renew the shares of keys',
-    reshare: 'give keys other holders',
-    backup: 'set up, verify and recover backups',
-  },
-  'Daemon commands': {
-    init: 'make the files of a new party',
-    certs: 'make, sign and install TLS certificates',
-    serve: 'run this party as a daemon',
-    status: 'show how the daemon, its links and its keys are',
-    reload: 'have the daemon read its configuration again',
-    passphrase: 'change or test the passphrase of the state folder',
-    console: 'print a link to the web page of the daemon',
-    audit: 'verify or show the audit log',
-  },
-  'Access commands': {
-    approvals: 'say which people must approve what',
-    notifications: 'post requests and incidents to Slack or Mattermost',
-    clients: 'choose which programs may use the daemon',
-    contracts: 'list contracts, so that their calls can be read',
-  },
-  'Other commands': {
-    dev: 'start a throw-away cluster for development',
-    run: 'run one party through the whole ceremony (default command)',
-    demo: 'run all parties on this machine',
-    completion: 'print a script that completes commands in bash, zsh or fish',
-    help: 'show the help of a command or a topic',
-  },
+/** A command that is missing here comes last. */
+const GROUPS: Readonly<Record<string, readonly string[]>> = {
+  'Signing commands': ['sign', 'requests', 'approve', 'reject', 'history'],
+  'Key commands': ['keys', 'keygen', 'import', 'refresh', 'reshare', 'backup'],
+  'Daemon commands': ['init', 'certs', 'serve', 'status', 'reload', 'passphrase', 'console', 'audit'],
+  'Access commands': ['approvals', 'notifications', 'clients', 'contracts'],
+  'Other commands': ['dev', 'run', 'demo', 'completion', 'help'],
 };
 
 const ENDING = `Options:
   --self <name>    this party, if the folder holds several; or ${SELF_VARIABLE}
   --config <file>  cluster file (default: "cluster.json")
-  --json           print JSON on standard output, one object a line
-  --verbose        print all details: whole ids, epochs, and every step
+  --json           print JSON on standard output, one object per line
+  --verbose        print all details: full ids, epochs, and every step
   -V, --version    print the version
   -h, --help       show the help of any command
 More: ecdsa-mpc help COMMAND | options | examples | environment | exit-status
 `;
 
 function programHelp(program: Command): string {
-  const listed = Object.values(GROUPS).flatMap(Object.keys);
-  const unlisted = program.commands.filter((command) => !listed.includes(command.name()));
-  const row = (name: string, words: string): string => `  ${name.padEnd(15)}${words}`;
-  const groups = Object.entries(GROUPS).map(([title, commands]) =>
-    [`${title}:`, ...Object.entries(commands).map(([name, words]) => row(name, words))].join('\n'),
-  );
-  const rest = unlisted.map((command) => `\n${row(command.name(), command.summary())}`).join('');
+  const summaries = new Map(program.commands.map((command) => [command.name(), command.summary()]));
+  const rows = (names: readonly string[]): string =>
+    names.map((name) => `\n  ${name.padEnd(15)}${summaries.get(name)}`).join('');
+  const groups = Object.entries(GROUPS).map(([title, names]) => `${title}:${rows(names)}`);
+  const listed = Object.values(GROUPS).flat();
+  const rest = rows([...summaries.keys()].filter((name) => !listed.includes(name)));
   return `Usage: ecdsa-mpc ${program.usage()}\n\n${program.description()}\n\n${groups.join('\n\n')}${rest}\n\n${ENDING}`;
 }
 
@@ -91,11 +57,11 @@ Options:\n${rows(shared)}\n\nOptions of run and demo:\n${rows(ofCeremony)}`;
 }
 
 const EXAMPLES = `Examples:
-  $ ecdsa-mpc certs                 make certificates for all of cluster.json
+  $ ecdsa-mpc certs                 create certificates for all parties
   $ ecdsa-mpc demo                  run all parties on this machine
   $ ecdsa-mpc --self alice          run one party; the others run theirs
   $ ecdsa-mpc --self=bob --message="Sign this message"
-  $ ecdsa-mpc keygen                make and store a key, with the other parties
+  $ ecdsa-mpc keygen                create a key with the other parties
   $ ecdsa-mpc sign --message "first of March" --quorum alice,bob
   $ ecdsa-mpc backup verify backup-alice.hex`;
 

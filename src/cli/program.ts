@@ -39,7 +39,7 @@ import { programVersion } from './version.js';
 /** The program with all its commands. */
 export function buildProgram(context: CommandContext): Command {
   const program: Command = new Command('ecdsa-mpc')
-    .description('Threshold ECDSA: separate machines share keys, and sign together.')
+    .description('Threshold signatures (ECDSA, Ed25519, Taproot): no single machine holds a key.')
     .usage('[options] [command]')
     .version(programVersion())
     .exitOverride()

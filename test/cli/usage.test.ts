@@ -254,8 +254,8 @@ test('the help of the program fits a screen, and has every command before the op
   const [commands = ''] = stdout.split('\nOptions:');
   const program = buildProgram({ signal: new AbortController().signal, becomeService: () => {} });
   assert.deepEqual(
-    commands.match(/(?<=^ {2})\S+/gm)?.sort(),
-    program.commands.map((each) => each.name()).sort(),
+    commands.match(/^ {2}.+/gm)?.sort(),
+    program.commands.map((each) => `  ${each.name().padEnd(15)}${each.summary()}`).sort(),
   );
   assert.equal((await command(['help'])).stdout, stdout);
 });

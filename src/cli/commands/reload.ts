@@ -5,7 +5,7 @@ import type { CommandContext } from '../options.js';
 
 export const reloadCommand = (context: CommandContext): Command =>
   addExamples(new Command('reload'), '  $ ecdsa-mpc reload --self alice')
-    .summary('have the daemon read its configuration again')
+    .summary("reload the daemon's configuration")
     .description(
       "Reload the daemon's settings, cluster file and certificates. If they are invalid, the daemon keeps the " +
         'old ones and the command fails. With --connect-timeout, wait for a daemon that is starting.',

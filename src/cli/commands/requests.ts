@@ -116,7 +116,7 @@ function cancelCommand(context: CommandContext): Command {
 
 export function approveCommand(context: CommandContext): Command {
   const command = new Command('approve')
-    .summary('approve a request of a peer')
+    .summary("approve a peer's request")
     .description(
       "Approve a peer's request, so that this party takes part in it. The id is a hash of everything that " +
         '`requests` shows: message, key, quorum, receivers and requester. The full id is required, because a ' +
