@@ -163,7 +163,7 @@ function checkClientData(
   if ((crossOrigin ?? false) !== false || topOrigin !== undefined)
     throw refused(person, 'was asked by a page inside the page of another server');
   for (const [party, known] of consoles) if (known === origin) return party;
-  throw refused(person, `was asked by ${quoted(String(origin), 100)}, which is no console`);
+  throw refused(person, `was asked by ${quoted(String(origin), 100)}, which is not a console`);
 }
 
 function readClientData(person: string, bytes: Uint8Array): JsonObject {

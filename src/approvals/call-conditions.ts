@@ -211,7 +211,7 @@ function* mustMeet(
   if (given.length === 0) return yield `there is no ${title}`;
   const { min, max } = allowed;
   for (const value of extremesOf(given)) {
-    if (!INTEGER.test(value)) return yield `the ${title} ${shown(value)} is no integer`;
+    if (!INTEGER.test(value)) return yield `the ${title} ${shown(value)} is not an integer`;
     if (min !== undefined && BigInt(value) < BigInt(min))
       return yield `the ${title} ${value} is below ${min}`;
     if (max !== undefined && BigInt(value) > BigInt(max))

@@ -103,7 +103,7 @@ export function* openAddresses(rule: Rule, entries: readonly Entry[]): Generator
     ),
   );
   if (open.length > 0)
-    yield `allows any address as ${some(open)}, so a call may move other tokens than the ${entries[0]!.listed.asset} of its entry: add arguments`;
+    yield `allows any address as ${some(open)}, so a call may move tokens other than the ${entries[0]!.listed.asset} of its entry: add arguments`;
 }
 
 /** Conditions that no entry in `contracts` can meet. */

@@ -53,7 +53,7 @@ const listsIn = (policy: ApprovalPolicy): Sets =>
 
 const functionWords = ({ abi, asset, amount, to, units = {} }: ListedFunction): string =>
   [
-    `calls of ${inQuotes(abi)} can be read`,
+    `calls of ${inQuotes(abi)} can be decoded`,
     ...(asset === undefined ? [] : [`the asset is ${word(asset)}`]),
     ...(amount === undefined ? [] : [`the amount is the argument ${word(amount)}`]),
     ...(to === undefined ? [] : [`the recipient is the argument ${word(to)}`]),
@@ -190,7 +190,7 @@ export function changesOf(before: ApprovalPolicy, after: ApprovalPolicy): readon
     Array.from(compare(before, after), (difference) => ({ section: section as Section, ...difference })),
   );
   if (changes.length > 0 || before.text === after.text) return changes;
-  const details = ['all people, rules and lists stay as they are'];
+  const details = ['all approvers, rules and lists stay as they are'];
   return [{ section: 'file', headline: 'changes only how the file is written', details }];
 }
 

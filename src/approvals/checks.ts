@@ -119,7 +119,7 @@ function* passkeyFaults({ people }: ApprovalPolicy): Generator<Fault> {
       const field = `people.${person}.passkeys[${index}]`;
       if (keyOf(passkey) === undefined)
         yield {
-          what: `${field}.key is no key for its algorithm`,
+          what: `${field}.key is not a valid key for its algorithm`,
           hint: 'copy the passkey as the console shows it',
         };
       for (const part of ['id', 'key'] as const) {
@@ -173,7 +173,10 @@ function* nameFaults({ people, groups, lists }: ApprovalPolicy): Generator<Fault
   for (const [list, items] of lists)
     for (const [index, item] of items.entries())
       if (item.startsWith('@'))
-        yield { what: `lists.${list}[${index}] ${show(item)} is no text for a list`, hint: 'name its items' };
+        yield {
+          what: `lists.${list}[${index}] ${show(item)} is not a valid list entry`,
+          hint: 'name its items',
+        };
 }
 
 /** Fields that mean nothing without another one. */
@@ -304,7 +307,7 @@ function* referenceFaults(rule: Rule, field: string, policy: ApprovalPolicy): Ge
     const other = itemsOf(texts, lists).find((text) => plainAddress(text) === undefined);
     if (other !== undefined)
       yield {
-        what: `${field}.${name} has ${show(other)}, which is no address`,
+        what: `${field}.${name} has ${show(other)}, which is not an address`,
         hint: 'write the address in full',
       };
   }

@@ -165,7 +165,7 @@ function listNamed({ lists }: ApprovalPolicy, text: string): string {
 function checkAddress(address: string): void {
   if (plainAddress(address) === undefined)
     throw refusal(
-      `${show(address)} is no address of Ethereum, Bitcoin or Solana`,
+      `${show(address)} is not an Ethereum, Bitcoin or Solana address`,
       'write the address in full',
     );
   if (hasWrongChecksum(address))
@@ -184,11 +184,14 @@ export const addPayee: Edit<NewPayee> = edit((policy, { address, name, list: nam
   if (lists.length > 1)
     throw refusal(
       `the approval policy has several lists: ${lists.join(', ')}`,
-      'name the list for the payee',
+      'name the allowlist for the recipient',
     );
   const list = lists[0] ?? listNamed(policy, 'payees');
   if (policy.lists.get(list)?.some((item) => isSameAddress(item, address)))
-    throw refusal(`${address} is in the list ${list} already`, 'for another name, remove the payee first');
+    throw refusal(
+      `${address} is in the list ${list} already`,
+      'for another name, remove the recipient first',
+    );
   // Approvers read the name, and a removal may go by it.
   const namesake = [...policy.names].find(
     ([other, its]) => isSameName(its, name) && !isSameAddress(other, address),
@@ -196,7 +199,7 @@ export const addPayee: Edit<NewPayee> = edit((policy, { address, name, list: nam
   if (namesake !== undefined)
     throw refusal(
       `${show(name)} is the name of ${namesake[0]} already`,
-      'remove that payee first, or choose a name that tells the two apart',
+      'remove that recipient first, or choose a name that tells the two apart',
     );
   return appendAt(policy.text, ['lists', list], name === undefined ? address : { address, name });
 });
@@ -214,7 +217,7 @@ export const removePayee: Edit<{ readonly payee: string; readonly list?: string 
     for (const list of lists) text = without(text, ['lists', list], policy.lists.get(list) ?? [], isGone);
     if (text !== policy.text) return text;
     throw refusal(
-      `${show(payee)} is ${named === undefined ? 'in no list of payees' : `not in the list ${lists[0]}`}`,
+      `${show(payee)} is ${named === undefined ? 'in no allowlist' : `not in the list ${lists[0]}`}`,
       'write the address or the name as `ecdsa-mpc approvals show` prints it',
     );
   },

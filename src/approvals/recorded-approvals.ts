@@ -254,7 +254,7 @@ export class RecordedApprovals {
     if (rules[0]!.name !== name) return `approves ${id} by a rule that is not the first of its rules`;
     const { from = '', operation = rules[0]!.operation } = open?.request ?? {};
     const other = rules.find((rule) => ruleOperationOf(operation) !== rule.operation);
-    if (other !== undefined) return `approves ${id} by "${other.name}", which is no rule for ${operation}`;
+    if (other !== undefined) return `approves ${id} by "${other.name}", which is not a rule for ${operation}`;
     const unmet =
       open && hasId(open) ? unmetConditions(rules, policy, toldOf(open, this.#format), Date.parse(time)) : [];
     if (unmet.length > 0) {
@@ -288,7 +288,7 @@ export class RecordedApprovals {
     const policy = parseAcceptedPolicy(text, 'the approval policy');
     this.#policy = policy;
     this.#policies.set(policy.hash, policy);
-    if (policy.hash !== hash) return `has an approval policy of another hash than ${hash}`;
+    if (policy.hash !== hash) return `has an approval policy whose hash is not ${hash}`;
     if (request === undefined || before === undefined) return undefined;
     if (policy.previous !== before.hash)
       return 'has an approval policy that does not follow the one before it';

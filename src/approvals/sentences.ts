@@ -21,7 +21,7 @@ interface Place {
 
 const ACTIONS = {
   sign: 'signing',
-  keygen: 'making a new key',
+  keygen: 'creating a key',
   import: 'importing a key',
   refresh: 'renewing the shares of a key',
   reshare: 'giving a key to other holders',
@@ -36,10 +36,10 @@ const GRAVE = {
   delegations: 'giving code to the account',
   delegatecalls: "running another contract's code in a smart account",
   'self-calls': 'a smart account that calls itself, which can change its owners',
-  'unread-bytes': 'bytes that nobody can read',
+  'unread-bytes': 'bytes that cannot be decoded',
   'other-scripts': 'unusual Bitcoin scripts',
-  'other-extensions': 'parts of certificates that nobody can read',
-  'key-headers': 'tokens that say where to fetch their key',
+  'other-extensions': 'certificate extensions that cannot be decoded',
+  'key-headers': 'JWTs that say where to fetch their key',
   'unbound-logins': 'SSH logins that name no server',
   'durable-nonces': 'Solana transactions that never expire',
 } satisfies Record<GraveReading, string>;
@@ -114,7 +114,7 @@ const LEADING = {
 const WIDENING = {
   allow: (names) =>
     names.length === 0
-      ? 'messages of which only the full reading meets these conditions, such as calls inside a batch'
+      ? 'messages that meet these conditions only when fully decoded, such as calls inside a batch'
       : joined(names.map((name) => `${GRAVE[name]} (${name})`)),
   ca: () => 'certificates that make their holder a CA',
   weakKey: () => 'certificates for weak keys',
@@ -165,9 +165,9 @@ const CLAUSES = {
   extensions: (names, place) =>
     names.length === 0 ? 'the certificate has no extensions' : is('each extension')(names, place),
   namespace: is('the namespace'),
-  issuer: is('the issuer of the token'),
-  subject: is('the subject of the token'),
-  audience: is('each audience of the token'),
+  issuer: is('the issuer of the JWT'),
+  subject: is('the subject of the JWT'),
+  audience: is('each audience of the JWT'),
   hours: ({ days, from, to, zone }) => `the time is ${from} to ${to} (${word(zone)}) on ${daysOf(days)}`,
 } satisfies {
   readonly [K in Exclude<ConditionName, keyof typeof LEADING | keyof typeof WIDENING>]: Words<K>;
@@ -183,7 +183,7 @@ const wordsIn = (table: { readonly [K in ConditionName]?: Words<K> }, place: Pla
 /** Who must approve. `hasMembers`: with the people for whom groups stand. */
 function peopleOf({ rule, policy }: Place, hasMembers: boolean): string {
   const { approvals, of } = rule;
-  if (approvals === 0) return 'no approval by a person';
+  if (approvals === 0) return 'no human approval';
   const who = of?.map((name) => (name.startsWith('@') ? `the group ${word(name.slice(1))}` : word(name)));
   const isNamed = of !== undefined && !of.some((name) => name.startsWith('@'));
   const members = hasMembers && !isNamed ? ` (${some(approversOf(rule, policy)) || 'nobody'})` : '';

@@ -27,7 +27,7 @@ function* ofRule(rule: Rule, policy: ApprovalPolicy): Generator<string> {
     if (names.length > 0)
       yield `does not allow ${some([...new Set(names)])}, since attached coin does not make a call a payment of ${asset}: add asset to the entry in contracts`;
     if (itemsOf(contract, policy.lists).some((address) => address.toLowerCase() === FACTORY.toLowerCase()))
-      yield `allows no new contract, which is no payment of ${asset}: use value in place of asset`;
+      yield `allows no new contract, which is not a payment of ${asset}: use value in place of asset`;
   }
   const ofCoin = entries.filter(
     ({ listed, contract }) =>

@@ -27,7 +27,7 @@ export const bundleSchema = z.strictObject({
   certificate: z.string().nullable(),
 });
 
-const AGAIN = 'have `certs sign` make the bundle again';
+const AGAIN = 'have `certs sign` create the bundle again';
 
 const words = {
   fieldsAt: () => Object.keys(bundleSchema.shape),

@@ -54,7 +54,7 @@ const belongsTo = (cluster: ClusterConfig, path: string): boolean =>
 const replaceHint = (cluster: ClusterConfig, path: string): string =>
   belongsTo(cluster, path)
     ? `delete ${displayPath(path)} and run ${invocation(cluster, 'certs')} on the machine that holds the CA's key`
-    : `have ${invocation(cluster, 'certs sign')} make another on the machine that holds the CA's key`;
+    : `have ${invocation(cluster, 'certs sign')} issue another on the machine that holds the CA's key`;
 
 /** How the party `name` gets its next certificate. */
 export const renewHint = (cluster: ClusterConfig, name: PartyName): string =>
@@ -67,7 +67,7 @@ export const certificateDate = (text: string): string => new Date(text).toISOStr
 export function readCertificate(cluster: ClusterConfig, path: string): X509Certificate {
   const pem = readPem(path, {
     code: 'CERTIFICATE',
-    hint: `run ${invocation(cluster, 'certs')}, or copy the certificate here from the machine that made it`,
+    hint: `run ${invocation(cluster, 'certs')}, or copy the certificate here from the machine that created it`,
   });
   return certificateIn(pem, displayPath(path), replaceHint(cluster, path));
 }
@@ -165,7 +165,7 @@ export function readPrivateKey(
 ): KeyObject {
   const pem = readPem(path, {
     code: 'CERTIFICATE',
-    hint: `run ${invocation(cluster, 'certs')}, or copy the key here from the machine that made it`,
+    hint: `run ${invocation(cluster, 'certs')}, or copy the key here from the machine that created it`,
   });
   const shown = displayPath(path);
   if (isOpenToOthers(path)) throw certificateError(`${shown} is open to other users`, closingHint(path));
@@ -186,6 +186,6 @@ export function checkKeyMatches(
   if (certificate.checkPrivateKey(key)) return;
   throw certificateError(
     `${displayPath(keyPath)} is not the key of ${displayPath(certPath)}`,
-    'put the files that were made together back, or delete both and make new ones',
+    'restore the matching files, or delete both and create new ones',
   );
 }

@@ -69,7 +69,7 @@ export function install(
   const isFirst = !exists(cluster.caCertPath);
   if (!isFirst && !readCertificate(cluster, cluster.caCertPath).raw.equals(authority.raw))
     throw certificateError(
-      `${displayPath(cluster.caCertPath)} is of another CA than ${displayPath(path)}`,
+      `${displayPath(cluster.caCertPath)} is from a different CA than ${displayPath(path)}`,
       "if all parties change to a new CA, move the old CA's certificate away first",
     );
   checkAuthority(cluster, authority, now);
@@ -111,15 +111,15 @@ function keyOf(
   if (path === undefined)
     throw certificateError(
       `${displayPath(party.keyPath)} is not here`,
-      `install the certificate where ${request} has made its key`,
+      `install the certificate where ${request} created its key`,
     );
-  const key = readPrivateKey(cluster, path, `make a new key: ${request.replace(/`$/, ' --new-key`')}`);
+  const key = readPrivateKey(cluster, path, `create a new key: ${request.replace(/`$/, ' --new-key`')}`);
   if (certificate.checkPrivateKey(key)) return path;
   throw certificateError(
     `${displayPath(certPath)} is not for the key ${displayPath(path)}`,
     path === next
-      ? `install the certificate that was made for this new key, or delete the key to go on with the old one`
-      : `have the request signed that ${request} makes here`,
+      ? `install the certificate that was issued for this new key, or delete the key to continue with the old one`
+      : `run ${request} here, and have its CSR signed`,
   );
 }
 
@@ -162,7 +162,7 @@ export function checkOwnCertificate(
   checkLeft(
     cluster.caCertPath,
     authority,
-    'make a new CA, issue new certificates for all parties, and install them while the parties are stopped',
+    'create a new CA, issue new certificates for all parties, and install them while the parties are stopped',
   );
   checkLeft(certPath, certificate, renewHint(cluster, self));
   return { ...certificateFacts(self, certPath, certificate, authority), days: daysLeft(certificate) };

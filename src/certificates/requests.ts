@@ -91,7 +91,7 @@ export async function makeRequest(
 function readOwnKey(cluster: ClusterConfig, party: ClusterParty, path: string): KeyObject {
   const again =
     path === party.keyPath
-      ? `make a new key with ${invocation(cluster, `certs request --self ${party.name} --new-key`)}`
+      ? `create a new key with ${invocation(cluster, `certs request --self ${party.name} --new-key`)}`
       : `delete ${displayPath(path)} and run the command again`;
   const key = readPrivateKey(cluster, path, again);
   if (!isP256(key)) throw certificateError(`${displayPath(path)} is not a P-256 key`, again);
@@ -108,7 +108,7 @@ const BEGIN = {
 function holds(path: string, kind: keyof typeof BEGIN): boolean {
   if (!exists(path)) return false;
   if (BEGIN[kind].test(readPem(path))) return true;
-  throw new MpcError('FILE', `${displayPath(path)} exists, and is no ${kind.toLowerCase()}`, {
+  throw new MpcError('FILE', `${displayPath(path)} exists, and is not a ${kind.toLowerCase()}`, {
     hint: 'name another file with --out',
   });
 }
@@ -155,8 +155,8 @@ export async function signRequests(
     checkKey(cluster, file, key, signer, options.publicKey);
     if (requests.has(party.name))
       throw certificateError(
-        `${displayPath(resolve(file))} is a second request of ${party.name}`,
-        'name one request for each party',
+        `${displayPath(resolve(file))} is a second CSR of ${party.name}`,
+        'give one CSR for each party',
       );
     requests.set(party.name, request);
   }
@@ -224,7 +224,7 @@ function loadSigner(cluster: ClusterConfig, now: Date): Signer {
   if (!exists(certPath))
     throw certificateError(
       `there is no CA here: ${displayPath(certPath)} does not exist`,
-      `run this command on the machine that holds the CA's key, or make a CA with ${invocation(cluster, 'certs ca')}`,
+      `run this command on the machine that holds the CA's key, or create a CA with ${invocation(cluster, 'certs ca')}`,
     );
   const certificate = readCertificate(cluster, certPath);
   checkAuthority(cluster, certificate, now);
@@ -261,7 +261,7 @@ function checkKey(
   if (found === keyFingerprint(certificate.publicKey))
     throw certificateError(
       `${shown} is for the CA's own key`,
-      `have the party make a key of its own with ${invocation(cluster, 'certs request')}`,
+      `have the party create its own key with ${invocation(cluster, 'certs request')}`,
     );
 }
 
@@ -278,7 +278,7 @@ async function readRequest(cluster: ClusterConfig, file: string): Promise<PartyR
   const pem = readPem(path);
   const again = `have the party create a new CSR with ${invocation(cluster, 'certs request')}`;
   const count = pem.split(BEGIN['CERTIFICATE REQUEST']).length - 1;
-  if (count !== 1) throw certificateError(`${shown} holds ${count} certificate requests, not one`, again);
+  if (count !== 1) throw certificateError(`${shown} holds ${count} CSRs, not one`, again);
   const x509 = await loadX509();
   let request: Pkcs10CertificateRequest;
   let key: KeyObject;
@@ -288,7 +288,7 @@ async function readRequest(cluster: ClusterConfig, file: string): Promise<PartyR
     key = createPublicKey({ key: Buffer.from(request.publicKey.rawData), type: 'spki', format: 'der' });
     wish = wishOf(request, cluster, x509);
   } catch (error) {
-    throw certificateError(`${shown} is not a readable certificate request`, again, error);
+    throw certificateError(`${shown} is not a valid CSR`, again, error);
   }
   if (!isPlainP256(new Uint8Array(request.publicKey.rawData)))
     throw certificateError(

@@ -35,7 +35,7 @@ export async function requireDaemon(options: SharedOptions, self: PartyName): Pr
 }
 
 export const noDaemon = (self: PartyName): MpcError =>
-  new MpcError('UNREACHABLE', `no daemon of ${self} is up`, {
+  new MpcError('UNREACHABLE', `no daemon of ${self} is running`, {
     hint: `start the daemon: ecdsa-mpc serve --self ${self}`,
   });
 

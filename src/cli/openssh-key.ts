@@ -94,7 +94,7 @@ function publicKeyOf(blob: Uint8Array): PublicKey {
   if (curve === undefined) {
     const what = Object.hasOwn(OTHER_TYPES, type) ? OTHER_TYPES[type] : `of the type ${printable(type, 40)}`;
     throw new MpcError('FILE', `the file holds an OpenSSH key ${what}`, {
-      hint: `of OpenSSH's keys only ${[...CURVES.keys()].join(' and ')} can be imported; make a new key with \`ecdsa-mpc keygen --curve P-256\``,
+      hint: `of OpenSSH's keys only ${[...CURVES.keys()].join(' and ')} can be imported; create a new key with \`ecdsa-mpc keygen --curve P-256\``,
     });
   }
   if (curve === 'P-256') fields.string();

@@ -88,7 +88,7 @@ function word(value: unknown, form: RegExp): string {
 
 function parametersOf(inputs: unknown, depth: number): string {
   if (!Array.isArray(inputs) || depth > MAX_NESTING)
-    throw new MpcError('CONFIG', 'has parameters that are no list, or are nested too deeply');
+    throw new MpcError('CONFIG', 'has parameters that are not a list, or are nested too deeply');
   const parameters = inputs.map((input, index) => {
     const { name, type, components } = fieldsOf(input);
     const text = word(type, /^\w+(\[\d*\])*$/);

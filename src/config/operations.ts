@@ -44,7 +44,7 @@ const ROWS = {
     keyName: 'kept',
     draft: { name: 'new keys', approvals: 2 },
     unseen: null,
-    bypass: 'make a key for other holders, under a name that the rule covers',
+    bypass: 'create a key for other holders, under a name that the rule covers',
   },
   import: {
     needsPerson: true,

@@ -143,7 +143,7 @@ export const settingsSchema = (folder: string) =>
       .transform((command) => programOf(command, folder, NOTIFY_MILLIS))
       .optional()
       .describe(
-        'a program that gets each request that begins to wait for people here, as JSON on its standard input: ' +
+        'a script that receives each request that starts waiting for approvers here, as JSON on its standard input: ' +
           '`["/path/of/a/program", "argument", …]`; see docs/approvals/notifications.md',
       ),
     notifyEvents: eventsField.describe('the events for which `notify` runs; by default only `waiting`'),
@@ -212,7 +212,7 @@ export const settingsSchema = (folder: string) =>
     api: apiSchema.optional().describe('where applications are served; see docs/develop/rest-api.md'),
     console: consoleSchema(folder)
       .optional()
-      .describe('where the console is served, the web page on which people see and approve requests'),
+      .describe('where the console is served, the web page on which approvers see and approve requests'),
     formerConsole: consoleSchema(folder)
       .optional()
       .describe(
@@ -225,7 +225,7 @@ export const settingsSchema = (folder: string) =>
       ),
     pkcs11: pkcs11Schema(folder)
       .optional()
-      .describe('a PKCS#11 token for OpenSSL, Java and other programs; see docs/integrations/pkcs11.md'),
+      .describe('a PKCS#11 token for OpenSSL, Java and other tools; see docs/integrations/pkcs11.md'),
     control: pathField(folder)
       .optional()
       .describe(

@@ -160,11 +160,11 @@ export function checkKinds(names: readonly KindName[], curve: CurveName): void {
     if (names.indexOf(name) !== index)
       throw refuse(`the message type ${name} is named twice`, 'name each message type once');
     if (!curves.includes(curve))
-      throw refuse(`a key on ${curve} cannot sign ${name}`, `make a key on ${curves.join(' or ')}`);
+      throw refuse(`a key on ${curve} cannot sign ${name}`, `create a key on ${curves.join(' or ')}`);
     if (alone && names.some((other) => other !== name))
       throw refuse(
         `a key that signs ${name} must sign no other message type: the signature of other bytes could be a payment`,
-        `make a key for ${name} alone`,
+        `create a key for ${name} alone`,
       );
     const rival = names.find((other) => other !== name && (hash === 'none' || KINDS[other].hash === hash));
     if (anything && rival !== undefined)

@@ -47,7 +47,7 @@ export function readStatement(payloadType: string, statement: JsonObject): Said 
   if (!VERSIONS.includes(version))
     throw refusal('the _type of the statement is not that of version 1 or 0.1', SPECIFICATION);
   if (typeof type !== 'string' || type.length > MAX_NAME || !/^[a-z][a-z\d+.-]*:[!-~]+$/i.test(type))
-    throw refusal('the predicateType of the statement is no URI', SPECIFICATION);
+    throw refusal('the predicateType of the statement is not a URI', SPECIFICATION);
   if (!Array.isArray(subject) || subject.length === 0)
     throw refusal('the statement has no subject', 'list the artifacts in `subject`, each with its digest');
   if (subject.length > MAX_SUBJECTS)
@@ -85,7 +85,7 @@ function readArtifact(subject: Json, index: number): Artifact {
   const { name = '', digest, ...others } = subject;
   const rest = otherFields(label, others, ['name', 'digest']);
   if (typeof name !== 'string' || name.length > MAX_NAME)
-    throw refusal(`the name of ${label} is no text of at most ${MAX_NAME} characters`, SPECIFICATION);
+    throw refusal(`the name of ${label} is not a string of at most ${MAX_NAME} characters`, SPECIFICATION);
   const digests = Object.entries(isObject(digest) ? digest : {}).map((entry) => digestText(label, ...entry));
   if (digests.length === 0)
     throw refusal(`${label} of the statement has no digest`, 'add "digest": {"sha256": HEX}');
@@ -104,7 +104,7 @@ function readArtifact(subject: Json, index: number): Artifact {
 function digestText(label: string, algorithm: string, value: Json): string {
   const digits = HEX_DIGITS.get(algorithm.toLowerCase());
   if (!/^[\w.-]{1,64}$/.test(algorithm) || typeof value !== 'string' || !/^[!-~]{1,1024}$/.test(value))
-    throw refusal(`the digest ${excerpt(algorithm)} of ${label} is no word in ASCII`, SPECIFICATION);
+    throw refusal(`the digest ${excerpt(algorithm)} of ${label} is not an ASCII word`, SPECIFICATION);
   if (digits !== undefined && !(value.length === digits && /^[\da-f]+$/i.test(value)))
     throw refusal(
       `the digest ${algorithm} of ${label} does not have ${digits} hex digits`,

@@ -74,7 +74,7 @@ function checkTokens(text: string, what: string, isClear: NumberCheck): void {
     else if (token.startsWith('"')) checkString(JSON.parse(token), what);
     else if (!isClear(token))
       throw refusal(
-        `${what} has the number ${token.slice(0, 40)}, which programs read differently`,
+        `${what} has the number ${token.slice(0, 40)}, which parsers read differently`,
         `write the number as ${Number.isSafeInteger(Number(token)) ? Number(token) : 'a string'}`,
       );
     if (depth > MAX_DEPTH) throw refusal(`${what} is nested too deeply`, `use at most ${MAX_DEPTH} levels`);
@@ -94,14 +94,14 @@ function checkNames(text: string, what: string, isMapKey?: MapCheck): void {
   if (name === undefined) return;
   throw refusal(
     `${what} has the name ${excerpt(String(name))} twice, or once more in another case`,
-    'give each name once: programs differ in which value they take',
+    'give each name once: parsers differ in which value they take',
   );
 }
 
 function checkString(text: string, what: string): void {
   if (/\p{Surrogate}|\0/u.test(text))
     throw refusal(
-      `${what} has a text with half a character or a NUL, which programs read differently`,
+      `${what} has a text with half a character or a NUL, which parsers read differently`,
       'remove that character',
     );
 }

@@ -28,7 +28,7 @@ export function checkFieldsOnce(text: string, source: string, code: ErrorCode): 
   const path = fieldTwice(text);
   if (path === undefined) return;
   throw new MpcError(code, `${source}: the field ${shownPath(path)} appears twice`, {
-    hint: 'give each field once: programs differ in which value they take',
+    hint: 'give each field once: parsers differ in which value they take',
   });
 }
 

@@ -99,7 +99,7 @@ export class Metrics implements Disposable {
     gauge('started_timestamp_seconds', 'When this daemon started', [], ({ since }, set) =>
       set(seconds(since), {}),
     );
-    gauge('link_up', 'Whether the link to a peer is up', ['peer'], ({ links }, set) => {
+    gauge('link_up', 'Whether a peer is connected', ['peer'], ({ links }, set) => {
       for (const { peer, up } of links) set(up ? 1 : 0, { peer });
     });
     gauge('link_round_trip_seconds', 'Round-trip time to a peer', ['peer'], ({ links }, set) => {
@@ -209,7 +209,7 @@ export class Metrics implements Disposable {
     });
     gauge(
       'key_backup_timestamp_seconds',
-      'When the newest backup was made that opens to the share in force; 0 for none',
+      'Time of the newest backup of the current share; 0 for none',
       ['key'],
       ({ allKeys }, set) => {
         for (const { keyId, backedUp } of allKeys)

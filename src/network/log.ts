@@ -30,7 +30,7 @@ export interface TransportLogger {
 }
 
 const LEFT_OUT =
-  'further lines are left out for up to five minutes; `ecdsa-mpc history` has every refusal by a rule or a person';
+  'further lines are left out for up to five minutes; `ecdsa-mpc history` has every refusal by a rule or an approver';
 
 /**
  * Writes to `logger`, within limits for each level, peer, endpoint and message. Lines of level `debug` are not limited: somebody has

@@ -8,7 +8,7 @@ const textsOf = (certificate: string) =>
     expired: `${certificate} has expired`,
     'not-yet-valid': `${certificate} is not valid yet; compare the clocks`,
     'other-authority': `${certificate} is not signed by the cluster's CA`,
-    purpose: `${certificate} is not made for both TLS roles`,
+    purpose: `${certificate} is not valid for both TLS roles`,
     'weak-key': `${certificate} has an RSA key of less than 2048 bits`,
     untrusted: `${certificate} is not valid`,
     'no-name':

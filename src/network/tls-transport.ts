@@ -319,7 +319,7 @@ export class TlsTransport implements Network {
 
   #link(peer: PartyName): Link {
     const link = this.#links.get(peer);
-    invariant(link !== undefined, `${peer} is no peer of this party`);
+    invariant(link !== undefined, `${peer} is not a peer of this party`);
     return link;
   }
 

@@ -143,7 +143,7 @@ export function suspend(
     });
   const stranger = ignore.find((name) => name === self || !partiesOf(cluster).includes(name));
   if (stranger !== undefined)
-    throw new MpcError('USAGE', `${quoted(stranger, 40)} is no peer of ${self}`, {
+    throw new MpcError('USAGE', `${quoted(stranger, 40)} is not a peer of ${self}`, {
       hint: `${didYouMean(stranger, partiesOf(cluster))}see who has suspended the approver: ecdsa-mpc approvals show --json`,
     });
   statements.prohibitions.suspend(person, on, [...new Set(ignore)]);

@@ -84,11 +84,11 @@ test('every field of an approval is checked', () => {
 test('the passkey was asked by a console, and by nobody else', () => {
   refused(
     approve({ origin: 'http://localhost:9009' }),
-    /asked by "http:\/\/localhost:9009", which is no console/,
+    /asked by "http:\/\/localhost:9009", which is not a console/,
   );
-  refused(approve({ origin: 'https://localhost:9001' }), /which is no console/);
-  refused(approve({ clientData: { origin: ['http://localhost:9001'] } }), /which is no console/);
-  refused(approve({ clientData: { origin: undefined } }), /which is no console/);
+  refused(approve({ origin: 'https://localhost:9001' }), /which is not a console/);
+  refused(approve({ clientData: { origin: ['http://localhost:9001'] } }), /which is not a console/);
+  refused(approve({ clientData: { origin: undefined } }), /which is not a console/);
   refused(approve({ clientData: { crossOrigin: true } }), /inside the page of another server/);
   refused(approve({ clientData: { crossOrigin: 'false' } }), /inside the page of another server/);
   refused(approve({ clientData: { topOrigin: CONSOLES.alice } }), /inside the page of another server/);

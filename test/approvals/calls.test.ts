@@ -273,7 +273,7 @@ test('arguments must have one of the values of the rule, or lie in its range', (
     `the argument receiver ${STRANGER} is not the sender's own address`,
   );
   assert.equal(by(swap, { receiver: [KEY], minOut: ['0'] }), 'the argument minOut 0 is below 1');
-  assert.equal(by(swap, { receiver: [KEY], minOut: ['x'] }), 'the argument minOut x is no integer');
+  assert.equal(by(swap, { receiver: [KEY], minOut: ['x'] }), 'the argument minOut x is not an integer');
   assert.equal(
     by(swap, { receiver: [], thereceiver: [KEY] }),
     'there is no argument receiver; there is no argument minOut',
@@ -364,7 +364,7 @@ test('faulty conditions on calls are named', () => {
     [{ chain: 59144, asset: 'ETH' }, /"ETH" is not known on chain 59144/],
     [{ path: "7'/*" }, /path\[0\] "7'\/\*" is not a path/],
     [{ codeHash: '0xab' }, /is not a hash/],
-    [{ account: 'safe' }, /account has "safe", which is no address/],
+    [{ account: 'safe' }, /account has "safe", which is not an address/],
     [{ user: '@own' }, /user names "@own", which is not in lists/],
     [{ arguments: { to: '@nobody' } }, /arguments names "@nobody", which is not in lists/],
     [{ arguments: { to: mistyped } }, /arguments "0xa0b\w+" has a wrong checksum/],

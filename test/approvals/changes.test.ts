@@ -90,7 +90,7 @@ test('names of payees, orders and mere spelling are told', () => {
   );
   assert.deepEqual(
     linesOf((file) => Object.assign(file.rules[0]!, { key: ['treasury'] })),
-    ['file: Changes only how the file is written\n- all people, rules and lists stay as they are'],
+    ['file: Changes only how the file is written\n- all approvers, rules and lists stay as they are'],
   );
   assert.deepEqual(changesOf(policyWith(), policyWith()), []);
 });

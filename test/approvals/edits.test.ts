@@ -132,7 +132,7 @@ test('a payee needs a sound address, one list and a name of its own', () => {
   assert.deepEqual(read(add({ address: OTHER, list: 'staff' }, several)()).lists.get('staff'), [OTHER]);
   const bare = fileWith({ lists: undefined, rules: [CHANGES] });
   assert.deepEqual(read(add({ address: OTHER }, bare)()).lists.get('payees'), [OTHER]);
-  assert.throws(() => edits.removePayee(text, { payee: OTHER }), /is in no list of payees/);
+  assert.throws(() => edits.removePayee(text, { payee: OTHER }), /is in no allowlist/);
 });
 
 test('a removal mends a policy in force that has a wrong checksum', () => {

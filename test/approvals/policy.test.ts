@@ -147,8 +147,11 @@ test('names must lead somewhere', () => {
     (file) => Object.assign(file.lists, { treasury: [] }),
     'groups.treasury and lists.treasury have the same name',
   );
-  refused((file) => file.lists.payees!.push('@others'), 'lists.payees[1] "@others" is no text for a list');
-  refused((file) => file.lists.payees!.push('0x12'), 'rules[0].to has "0x12", which is no address');
+  refused(
+    (file) => file.lists.payees!.push('@others'),
+    'lists.payees[1] "@others" is not a valid list entry',
+  );
+  refused((file) => file.lists.payees!.push('0x12'), 'rules[0].to has "0x12", which is not an address');
   refused((file) => {
     file.rules[1]!.name = file.rules[0]!.name;
   }, 'rules[1].name is "payments to known payees", the name of another rule');
@@ -206,7 +209,7 @@ test('a passkey is a key of one person, in one encoding', () => {
   refused(withKey({ algorithm: -35 }), 'people.ann.passkeys[0].algorithm is -35', /-7 or -257 or -8/);
 
   const spki = (key: KeyObject) => key.export({ type: 'spki', format: 'der' }).toString('base64url');
-  const noKey = 'people.ann.passkeys[0].key is no key for its algorithm';
+  const noKey = 'people.ann.passkeys[0].key is not a valid key for its algorithm';
   refused(withKey({ algorithm: -8 }), noKey);
   refused(withKey({ algorithm: -257 }), noKey);
   refused(withKey({ key: 'AAAA' }), noKey);

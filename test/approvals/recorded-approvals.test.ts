@@ -76,7 +76,7 @@ test('approvals in a log are verified again, and must be enough for what they ha
     ],
     [
       change('approval-policy', (event) => [{ ...event, text: policyWith(TWO_PEOPLE), nonce: undefined }]),
-      /^has an approval policy of another hash/,
+      /^has an approval policy whose hash is not/,
     ],
     [
       change('approval-policy', (event) => [{ ...event, text: policyWith(TWO_PEOPLE) }]),

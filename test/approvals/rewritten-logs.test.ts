@@ -177,7 +177,7 @@ const underRule = (rule: string, more: Changes = {}): AuditEvent[] =>
 test('a signature does not stand under a rule that needs fewer people', async () => {
   for (const [rule, fault] of [
     ['two', /without the approvals that its rule needs/],
-    ['new shares', /which is no rule for sign$/],
+    ['new shares', /which is not a rule for sign$/],
     ['texts', /which does not allow it: the message type ethereum is not text$/],
     ['of bob', /which does not allow it: the party that asks alice is not bob$/],
     ['of the shop', /which does not allow it: the client is not known$/],

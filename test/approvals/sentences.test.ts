@@ -36,7 +36,7 @@ test('a treasurer reads what a rule allows, and what it leaves open', () => {
   );
   assert.equal(
     textOf({ asset: 'BTC', approvals: 0 }),
-    'Spending BTC with any key to anybody without a limit needs no approval by a person.',
+    'Spending BTC with any key to anybody without a limit needs no human approval.',
   );
   assert.equal(
     textOf({ approvals: 1, of: ['ann', 'bea'] }),

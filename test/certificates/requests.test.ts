@@ -423,12 +423,12 @@ test('a request in the forms of other tools is signed', async () => {
 
 test('a file that holds no request, or several, is not signed', async () => {
   const pem = await requestFor({ names: [{ type: 'dns', value: 'alice' }] });
-  await refusesToSign(pem + pem, { message: /holds 2 certificate requests, not one/ });
+  await refusesToSign(pem + pem, { message: /holds 2 CSRs, not one/ });
   for (const text of ['', 'nothing', derOf(pem).toString('base64'), readFileSync(ca.caCertPath, 'utf8')])
     await refusesToSign(text, { message: /holds 0 certificate requests/ });
   const [head] = pem.split('\n');
   for (const text of [head!, pem.slice(0, -40), pem.replace(/\n.{8}/, '\nAAAAAAAA')])
-    await refusesToSign(text, { message: /is not a readable certificate request/, hint: /certs request/ });
+    await refusesToSign(text, { message: /is not a valid CSR/, hint: /certs request/ });
   await refuses(ca, () => signRequest(ca, join(root, 'nowhere.csr')), {
     code: 'FILE',
     message: /nowhere\.csr does not exist/,
@@ -526,7 +526,7 @@ test('an earlier certificate is set aside, and nothing else is ever replaced', a
   for (const taken of [file(cluster, 'rootCA-key.pem'), cluster.path, request])
     await refuses(cluster, () => signRequest(cluster, request, { out: taken }, now), {
       code: 'FILE',
-      message: /exists, and is no certificate$/,
+      message: /exists, and is not a certificate$/,
       hint: /--out/,
     });
   const later = new Date(now.getTime() + 770 * DAY);
@@ -555,7 +555,7 @@ test('a request uses the key that is there, or makes the next one beside it, and
   for (const out of [keyPath, file(alice, 'alice-cert.pem'), alice.path])
     await refuses(alice, () => makeRequest(alice, 'alice', { out }), {
       code: 'FILE',
-      message: /exists, and is no certificate request$/,
+      message: /exists, and is not a certificate request$/,
       hint: /--out/,
     });
   await refuses(alice, () => makeRequest(alice, 'mallory'), { code: 'USAGE', message: /is not a party of/ });
@@ -650,7 +650,7 @@ test('a certificate with which the party could not run is not installed', async 
   const elsewhere = await makeRequest(partyMachine('install-elsewhere'), 'alice');
   await check(await signedFor(elsewhere.request), {
     message: /install\.pem is not for the key .*alice-key\.pem\.new/,
-    hint: /made for this new key/,
+    hint: /issued for this new key/,
   });
   // Nobody must believe that the new key is in use.
   await check(file(alice, 'alice-cert.pem'), { message: /is not for the key .*alice-key\.pem\.new/ });

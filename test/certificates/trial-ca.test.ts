@@ -319,7 +319,7 @@ test('an RSA key of less than 2048 bits is reported', async () => {
 test('a key of another certificate is reported', async () => {
   const cluster = copy('other-key');
   cpSync(file(cluster, 'bob-key.pem'), file(cluster, 'alice-key.pem'));
-  await bothRefuse(cluster, /alice-key\.pem is not the key of .*alice-cert\.pem/, /made together/);
+  await bothRefuse(cluster, /alice-key\.pem is not the key of .*alice-cert\.pem/, /the matching files/);
 });
 
 test('a key that others may read is reported', async () => {

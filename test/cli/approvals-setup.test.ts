@@ -222,5 +222,5 @@ test('a change can be detached, only shown, or collected in a draft', async () =
   assert.match(JSON.stringify(lists.payees), /GZXLnbRH\w+\W+name\W+Shop.*bc1p\w+\W+name\W+Cold store/);
 
   await daemons.stopAll();
-  await fails(run('alice', 'remove-party', 'dave'), /no daemon of alice is up/);
+  await fails(run('alice', 'remove-party', 'dave'), /no daemon of alice is running/);
 });

@@ -91,7 +91,7 @@ test('a wrong key, party or option makes no state folder, and --check writes not
     ['--recovery-key=ben.key.pem', /wrong recovery key/],
     ['--check', /--recovery-key is missing/],
     ['--recovery-key=ann.key.pem --self=bob', /no backup of bob, only those of alice/],
-    ['--recovery-key=ann.key.pem --trust=alice', /alice is no other party/],
+    ['--recovery-key=ann.key.pem --trust=alice', /alice is not another party/],
     ['--recovery-key=ann.key.pem --out=share', /--out is for a single backup/],
   ] as const)
     assert.match(unfolded(await run(`backup recover plain ${as('none')} ${more}`)), words);

@@ -103,7 +103,7 @@ test('options that do not fit a single backup are refused', async () => {
     recovering(file, { check: true, out: join(cwd, 'share') }),
     /--check and --out cannot be combined/,
   );
-  await assert.rejects(recovering(file, { trust: ['zoe'] }), /zoe is no other party/);
+  await assert.rejects(recovering(file, { trust: ['zoe'] }), /zoe is not another party/);
   await assert.rejects(recovering(file, { recoveryKey: undefined }), /--recovery-key is missing/);
   await assert.rejects(recovering(file, { self: 'bob', recoveryKey: undefined }), /share of alice, not bob/);
 });

@@ -126,7 +126,7 @@ test('a bundle with which the party could not run changes nothing', async () => 
   await install({ party: 'alice' }, /is bob's, not alice's/);
   await install({ party: 'carol' }, /"carol" is not a party of/);
   await install({ cluster: '{}' }, /ca_cert is missing/);
-  await install({ ca: bundle.certificate }, /is of another CA/);
+  await install({ ca: bundle.certificate }, /is from a different CA/);
   await install({ certificate: '' }, /holds 0 certificates/);
   const unpinned = JSON.parse(bundle.cluster);
   unpinned.parties[1].fingerprint = '0'.repeat(64);
@@ -138,14 +138,14 @@ test('a bundle with which the party could not run changes nothing', async () => 
   cpSync(at('alice', 'cluster.json'), at('other', 'cluster.json'));
   await says('other', 'certs', 'ca');
   const ca = readFileSync(at('other', 'certs', 'rootCA.pem'), 'utf8');
-  await install({ ca }, /rootCA\.pem is of another CA than other\.bundle/);
+  await install({ ca }, /rootCA\.pem is from a different CA than other\.bundle/);
   // Where no file is in its way.
   const elsewhere = bundle.cluster.replace('certs/rootCA.pem', 'certs/other.pem');
   await install(
     { ca, cluster: elsewhere },
     /other\.bundle has other paths of certificates than cluster\.json/,
   );
-  await refuses('alice', ['certs', 'sign', 'bob.csr', 'bob.csr'], /is a second request of bob/);
+  await refuses('alice', ['certs', 'sign', 'bob.csr', 'bob.csr'], /is a second CSR of bob/);
   await refuses('alice', ['certs', 'sign', 'bob.csr', 'certs/alice.csr', '--out=x'], /--out is for a single/);
 });
 

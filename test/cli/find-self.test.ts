@@ -28,7 +28,7 @@ async function folder(
 
 /** No daemon is up, and the error names the party. */
 const actsAs = ({ stderr }: Ended, party: string): void =>
-  assert.match(stderr, new RegExp(`no daemon of ${party} is up`));
+  assert.match(stderr, new RegExp(`no daemon of ${party} is running`));
 
 function isRefused({ status, stderr }: Ended, words: RegExp): void {
   assert.match(stderr, words);

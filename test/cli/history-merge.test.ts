@@ -132,8 +132,8 @@ test('changed logs and logs of another cluster are refused', async () => {
   for (const [logs, message] of [
     [[alice, changed], /do not verify: .*line 3/],
     [[bob, logOf('bob', ...refusal(2))], /do not verify/],
-    [[own[0]!, fixture('daemons-0.3.0/bob')], /another cluster/],
-    [[...own, fixture('daemons-0.3.0/bob')], /another cluster/],
+    [[own[0]!, fixture('daemons-0.3.0/bob')], /a different cluster/],
+    [[...own, fixture('daemons-0.3.0/bob')], /a different cluster/],
     [[alice, cwd], /has no audit log/],
     [[alice, 'absent'], /absent does not exist/],
     [[fixture('audit-1/README.md')], /does not begin as an audit log/],

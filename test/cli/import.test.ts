@@ -40,7 +40,7 @@ test('an OpenSSL key in, the same key out; and the daemons never write it down',
   };
 
   const early = await daemons.run('alice', 'import', 'old.pem');
-  assert.match(early.stderr, /no daemon of alice is up/);
+  assert.match(early.stderr, /no daemon of alice is running/);
   await daemons.startAll();
   const told = await run('alice', 'import', 'old.pem', '--name=old');
   assert.match(

@@ -68,15 +68,15 @@ test('without a daemon the flags are an error, and nothing is signed', async () 
     assertFails(
       await alice(...signing('x'), flag),
       3,
-      /no daemon of alice is up, and --[a-z-]+ needs one\nhint: /,
+      /no daemon of alice is running, and --[a-z-]+ needs one\nhint: /,
     );
-  assertFails(await alice('requests', 'a'.repeat(64), '--wait'), 3, /no daemon of alice is up/);
+  assertFails(await alice('requests', 'a'.repeat(64), '--wait'), 3, /no daemon of alice is running/);
   for (const state of ['canceled', 'in-progress'])
     assertFails(await alice('requests', '--state', state), 2, /is neither a request state nor a/);
   assertFails(
     await alice('requests', 'aaaa', '--wait', '--connect-timeout=1ms'),
     3,
-    /no daemon of alice is up/,
+    /no daemon of alice is running/,
   );
 });
 

@@ -84,7 +84,7 @@ test('a command that asks a daemon loads no keystore, and no protocol unless it 
   const { cwd } = await clusterFolder('ask', ['alice', 'bob']);
   const loadedBy = async (...args: string[]): Promise<string> => {
     const { stdout, stderr } = await startTelling([...args, '--self', 'alice'], cwd).ended;
-    assert.match(stderr, /no daemon of alice is up/);
+    assert.match(stderr, /no daemon of alice is running/);
     return stdout;
   };
   const status = await loadedBy('status');

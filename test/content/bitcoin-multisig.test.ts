@@ -122,8 +122,8 @@ test('all inputs are of one listed wallet that has the key', async () => {
     [coin, single('m/0/5')],
     [single('m/0/5'), coin],
   ])
-    await refuses(psbtOf(coins, [payment]), /input 2 .* another wallet than input 1/, listed);
-  await refuses(psbtOf([shared('m/0/5', without)], [payment]), /this key is no signer/, listed);
+    await refuses(psbtOf(coins, [payment]), /input 2 .* a different wallet than input 1/, listed);
+  await refuses(psbtOf([shared('m/0/5', without)], [payment]), /this key is not a signer/, listed);
   await refuses(psbtOf([{ ...coin, bip32Derivation: [] }], [payment]), /names no paths/);
   const { script, bip32Derivation } = coin;
   await refuses(psbtOf([{ script, bip32Derivation }], [payment]), /without its witness script/);

@@ -220,7 +220,7 @@ test('inputs of other keys, without a value or with a delay are refused', async 
   for (const script of [foreign.script, withTree])
     await refuses([{ ...coin, script }], /does not spend from this key$/);
   await refuses([{ script: coin.script, tapInternalKey: coin.tapInternalKey }], /not spend from this key$/);
-  await refuses([{ ...coin, tapInternalKey: foreign.tapInternalKey }], /names another internal key/);
+  await refuses([{ ...coin, tapInternalKey: foreign.tapInternalKey }], /names an internal key other than/);
   await refuses([coin, { ...coin, claimed: 0n }], /has the value 0/);
   await refuses([coin, { ...coin, claimed: 21n * 10n ** 14n + 1n }], /more than 21 million/);
   await refuses([{ ...coin, sequence: 5 }], /only after a delay/);

@@ -269,7 +269,7 @@ test('a known extension that is damaged is refused', { skip }, async () => {
     ['2.5.29.54', '02020001', /"inhibit any policy" is not encoded/],
     ['1.3.6.1.5.5.7.48.1.5', '050100', /"ocsp-nocheck" is not encoded/],
     ['1.3.6.1.4.1.311.25.2', '3003820161', /"SID" is not encoded/],
-    ['1.3.6.1.4.1.11129.2.4.2', '040400020005', /no list of timestamps/],
+    ['1.3.6.1.4.1.11129.2.4.2', '040400020005', /not a list of timestamps/],
   ] as const)
     await refused('certificate', issued('/CN=a', [raw(id, hex(value))]), context, why);
   const unset = element(0x18, Buffer.from('00010101000000Z'));

@@ -268,7 +268,7 @@ test('a request is for the key that signs it', { skip }, async () => {
   const options = { prehash: false, lowS: false, format: 'der' } as const;
   assert.ok(p256.verify(new Uint8Array(signature), reading.digests[0]!.digest, point, options));
 
-  await refused('certificate-request', bytes(content), { key: keyOn('P-256') }, /for another key/);
+  await refused('certificate-request', bytes(content), { key: keyOn('P-256') }, /for a key other than/);
   await refused('certificate-request', request.der, request.context, /signed already/);
   const twice = new CertificationRequestInfo({
     ...content,

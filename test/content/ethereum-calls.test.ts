@@ -88,7 +88,7 @@ test('values of every type are shown whole, and addresses have the names of the 
   assert.deepEqual(reading.grave, ['calls']);
 });
 
-test('bytes that nobody can read are shown whole, and are grave', async () => {
+test('bytes that cannot be decoded are shown whole, and are grave', async () => {
   const context = vaultWith('f(bytes data)', 'g(string text)');
   const long: Hex = `0x${'ab'.repeat(100_000)}`;
   const noText = concatHex([

@@ -222,7 +222,7 @@ test('a value with two meanings is refused', async () => {
       'ethereum-typed-data',
       withValue('uint256', literal),
       context,
-      /which programs read differently/,
+      /which parsers read differently/,
     );
   const values = {
     uint8: ['256', '-1', '1.5', '""', '"1e2"', '"ff"', 'true', '[1]'],

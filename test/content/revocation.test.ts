@@ -182,8 +182,8 @@ test('an unknown extension is shown in hex and is grave, wherever it stands', as
 
 test('a list that programs would read differently is refused', async () => {
   const cases: readonly (readonly [Parameters<typeof crlOf>[0], RegExp])[] = [
-    [{ version: integer('00') }, /another version/],
-    [{ version: integer('02') }, /another version/],
+    [{ version: integer('00') }, /a version other than/],
+    [{ version: integer('02') }, /a version other than/],
     [{ version: NOTHING, extensions: [extension('2.5.29.20', integer('01'))] }, /version 1, and has ext/],
     [{ version: NOTHING, entries: [entry('01', [because(1)])] }, /version 1, and has ext/],
     [{ algorithm: sequence(identifier('1.2.840.10045.4.3.3')) }, /ECDSA and SHA-256/],
@@ -266,7 +266,7 @@ test('an answer does not pass for a revocation if it leaves the certificate good
 test('an answer that programs would read differently is refused', async () => {
   const of = (parts: Parameters<typeof single>[0]) => ({ answers: [single(parts)] });
   const cases: readonly (readonly [Parameters<typeof ocspOf>[0], RegExp])[] = [
-    [{ version: element(0xa0, integer('02')) }, /another version/],
+    [{ version: element(0xa0, integer('02')) }, /a version other than/],
     [{ answers: [] }, /about no certificate/],
     [{ after: hex('0500') }, /not encoded in DER/],
     [of({ after: hex('0500') }), /not encoded in DER/],

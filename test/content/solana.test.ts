@@ -280,7 +280,7 @@ test('a message that is malformed, or not for the key, is refused', async () => 
     [changed(1, 1, 1), /no valid header/],
     [changed(0, 0, 0x81), /version 1/],
     [message([memo('a'.repeat(1100))]), /Solana takes 1232/],
-    [sponsor.message([memo('hello')]), /is no signer/],
+    [sponsor.message([memo('hello')]), /is not a signer/],
   ] as const)
     await refused('solana', each, context, why);
   assert.throws(() => checkKinds(['text', 'solana'], 'Ed25519'), /no other message type/);

@@ -121,7 +121,7 @@ test('what servers could read otherwise, or what has no bounds, is refused', asy
     [{ principals: principals('deploy\0root') }, /control characters/],
     [{ principals: principals(...many(257)) }, /more than 256 principals/],
     [{ ...FOR_HOST, principals: principals('*.*') }, /fits hosts of every domain/],
-    [{ authority: string(keyBlob(p256.Point.BASE.toBytes(false))) }, /another authority/],
+    [{ authority: string(keyBlob(p256.Point.BASE.toBytes(false))) }, /a CA other than/],
     [{ type: Buffer.of(0, 0, 0, 3) }, /neither for a user nor for a host/],
     [{ ends: uint64(BEGINS) }, /never valid/],
     [{ begins: uint64(2n ** 63n), ends: uint64(2n ** 64n - 1n) }, /never valid/],
@@ -130,8 +130,8 @@ test('what servers could read otherwise, or what has no bounds, is refused', asy
     [{ criticalOptions: options('force-command=a', 'force-command=b') }, /occurs twice/],
     [{ criticalOptions: options('force-command') }, /has no value/],
     [{ criticalOptions: options('source-address=') }, /has no value/],
-    [{ criticalOptions: options('force-command=a\0b') }, /no text/],
-    [{ criticalOptions: string(strings('force-command', strings('a', 'b'))) }, /no text/],
+    [{ criticalOptions: options('force-command=a\0b') }, /not text/],
+    [{ criticalOptions: string(strings('force-command', strings('a', 'b'))) }, /not text/],
     [{ criticalOptions: string(strings('force-command=a', '')) }, /no usual name/],
     [{ extensions: options(...many(65)) }, /more than 64 extensions/],
     [{ id: string('x'.repeat(65_536)) }, /65536 are allowed/],
@@ -151,7 +151,7 @@ test('no message is both a login and a certificate', async () => {
   // The session of this login is the first field of a certificate.
   const login = loginContent(authority, undefined, { session: string('ssh-ed25519-cert-v01@openssh.com') });
   await readContent('ssh', login, context);
-  await refused(KIND, login, context, /is no SSH certificate/);
+  await refused(KIND, login, context, /is not an SSH certificate/);
   assert.throws(() => checkKinds([KIND, 'bytes'], 'P-256'), /in disguise/);
 });
 

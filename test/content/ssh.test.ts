@@ -62,7 +62,7 @@ test('only logins with this key are read', async () => {
     [login({ service: string('ssh-userauth') }), neither],
     [login({ method: string('hostbased') }), neither],
     [login({ signs: Buffer.of(0) }), neither],
-    [login({ algorithm: string('ecdsa-sha2-nistp256-cert-v01@openssh.com') }), /is no SSH certificate/],
+    [login({ algorithm: string('ecdsa-sha2-nistp256-cert-v01@openssh.com') }), /is not an SSH certificate/],
     [login({ type: Buffer.of(51) }), neither],
     [login({ session: string('') }), neither],
     [login({ end: Buffer.of(0) }), neither],

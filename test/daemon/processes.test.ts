@@ -90,7 +90,10 @@ describe('without daemons', () => {
     assert.deepEqual([event, running, found.status], ['status', false, exitStatus('UNREACHABLE')]);
     const { status, stderr } = await daemons.run('alice', 'requests');
     assert.equal(status, exitStatus('UNREACHABLE'));
-    assert.match(stderr, /no daemon of alice is up\nhint: start the daemon: ecdsa-mpc serve --self alice\n$/);
+    assert.match(
+      stderr,
+      /no daemon of alice is running\nhint: start the daemon: ecdsa-mpc serve --self alice\n$/,
+    );
   });
 });
 

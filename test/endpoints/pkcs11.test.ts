@@ -455,7 +455,7 @@ test('connections have a limit, at which only a silent one gives way', async (co
   for (let count = 1; count < 1024; count += 1) await connect('q.sock').session();
   assert.equal(await silent.code(calls.open()), HUNG_UP);
   assert.equal(await connect('q.sock').code(calls.open()), HUNG_UP);
-  assert.deepEqual(notices, ['pkcs11: too many programs are active']);
+  assert.deepEqual(notices, ['pkcs11: too many clients are active']);
   await first.session();
 });
 

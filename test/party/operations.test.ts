@@ -108,7 +108,7 @@ test('signing: refused for a key that cannot sign, a wrong quorum or receiver, a
     [{}, alice({ terms: { state: 'disabled' } }), /is disabled at alice/],
     [{}, alice({}, PAIR), /charlie/],
     ...[['alice'], PARTIES, ['bob', 'alice']].map(
-      (quorum) => [{ quorum }, alice(), /are no quorum/] as const,
+      (quorum) => [{ quorum }, alice(), /are not a quorum/] as const,
     ),
     [{ receivers: ['charlie'] }, alice(), /the receivers are not members of the quorum/],
     [{ items: [text] }, alice(), /signs bytes at alice, not text/],
@@ -356,7 +356,7 @@ test('approval policy: refused without a majority of the cluster, and for a file
   };
   const party = { ...alice(null, [...PARTIES, 'dave']), policyApprovals: { checkNext } } as KeyHolder;
   assert.deepEqual(approvals.participants(changing, party).parties, PARTIES);
-  assert.throws(() => approvals.participants({ ...changing, parties: PAIR }, party), /are no majority/);
+  assert.throws(() => approvals.participants({ ...changing, parties: PAIR }, party), /are not a majority/);
   assert.throws(
     () => approvals.participants({ ...changing, parties: [...PAIR, 'eve'] }, party),
     /eve is not a party here/,

@@ -236,7 +236,7 @@ class Setup {
         if (hash !== undefined && hash !== known.hash) this.#tellOnce(`${peer} has another approval policy`);
       if (performance.now() - this.#began > (this.options.timeout ?? Infinity))
         throw new MpcError('TIMEOUT', 'timed out before a policy with approvers was installed', {
-          hint: 'run the command again: it goes on where it has stopped',
+          hint: 'run the command again: it continues where it stopped',
         });
       await sleep(PAUSE_MILLIS, undefined, { signal }).catch(() => throwIfAborted(signal));
     }

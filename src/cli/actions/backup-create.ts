@@ -145,7 +145,7 @@ async function backUpAll(
     'BACKUP',
     `no backup was made of ${names.join(', ')}${left.length > 20 ? ', and more' : ''}`,
     {
-      hint: 'remove the causes above, and repeat the command: it makes only the backups that are missing',
+      hint: 'remove the causes above, and repeat the command: it creates only the backups that are missing',
     },
   );
 }

@@ -146,7 +146,7 @@ export function checkTrusted(cluster: ClusterConfig, self: PartyName, trust: rea
   const peers = partiesOf(cluster).filter((name) => name !== self);
   const stranger = trust.find((name) => !peers.includes(name));
   if (stranger !== undefined)
-    throw new MpcError('USAGE', `--trust: ${stranger} is no other party of the cluster`, {
+    throw new MpcError('USAGE', `--trust: ${stranger} is not another party of the cluster`, {
       hint: `choose from ${peers.join(', ')}`,
     });
 }

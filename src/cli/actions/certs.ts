@@ -93,8 +93,8 @@ interface SignOptions extends SharedOptions {
 export async function sign(files: readonly string[], options: SignOptions): Promise<void> {
   const { out, days, publicKey } = options;
   if (files.length > 1 && (out ?? publicKey) !== undefined)
-    throw new MpcError('USAGE', `--${out === undefined ? 'public-key' : 'out'} is for a single request`, {
-      hint: 'sign the requests one by one, or leave the option out',
+    throw new MpcError('USAGE', `--${out === undefined ? 'public-key' : 'out'} is for a single CSR`, {
+      hint: 'sign the CSRs one by one, or leave the option out',
     });
   const cluster = loadCluster(options.config);
   const signed = await signRequests(cluster, files, { out, days, publicKey });
@@ -136,7 +136,7 @@ export async function install(file: string, options: InstallOptions): Promise<vo
   const result = socket === undefined ? undefined : await runCommand({ socket }, 'reload', {});
   if (!options.json)
     printLine(
-      result ? `the daemon of ${party} has reloaded its configuration` : `no daemon of ${party} is up`,
+      result ? `the daemon of ${party} has reloaded its configuration` : `no daemon of ${party} is running`,
     );
   else if (result) printJson(result);
 }

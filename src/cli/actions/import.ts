@@ -109,6 +109,6 @@ function networkOf(
       ? ['the main network', 'approvers would take its real coins for test coins']
       : ['a test network', 'test keys are rarely kept secret enough for real funds'];
   throw new MpcError('USAGE', `${file} has a key of ${of}, not of ${named}`, {
-    hint: `leave out --network, or make a new key: ${risk}`,
+    hint: `leave out --network, or create a new key: ${risk}`,
   });
 }

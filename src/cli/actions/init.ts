@@ -100,7 +100,7 @@ export async function init(options: InitOptions, context: CommandContext): Promi
       : [
           ['certs ca', 'once for the cluster, on the machine that keeps the key of the CA'],
           ['certs sign certs/*.csr', "where the CA's key is, with the CSRs of all parties"],
-          [`certs install ${self}.bundle`, 'here, with the bundle that `certs sign` has made'],
+          [`certs install ${self}.bundle`, 'here, with the bundle that `certs sign` has created'],
         ]),
     [
       `serve --self ${self}`,

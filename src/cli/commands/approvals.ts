@@ -103,7 +103,7 @@ export function approvalsCommand(context: CommandContext): Command {
     );
 
   const command = new Command('approvals')
-    .summary("manage approvers and approval rules")
+    .summary('manage approvers and approval rules')
     .description(
       'Create, check and change the approval policy, approvals.json, which is the same at every party. With ' +
         '`"approval": "policy"` in its settings, a party denies every request that the policy does not allow. ' +

@@ -35,7 +35,7 @@ export function contractsCommand(): Command {
       (await import('../actions/contracts.js')).printEntry(file, self.optsWithGlobals()),
     );
   const command = new Command('contracts')
-    .summary("register contracts, so that their calls can be decoded")
+    .summary('register contracts, so that their calls can be decoded')
     .description(
       'Generate entries for the list of contracts whose calls can be decoded. See docs/integrations/ethereum.md.',
     )

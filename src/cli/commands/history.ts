@@ -28,7 +28,7 @@ function once(text: string, before: string | undefined): string {
 
 export function historyCommand(context: CommandContext, program: Command): Command {
   const command = new Command('history')
-    .summary("search and export finished requests")
+    .summary('search and export finished requests')
     .description(
       "List this party's finished requests, newest first, as text, JSON or CSV. A request must match all " +
         'filters. With an id, show that request in full; a running daemon adds the messages that approvers saw. ' +

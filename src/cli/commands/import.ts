@@ -13,7 +13,7 @@ const EXAMPLES = `  $ ecdsa-mpc import UTC--2019-03-04.json --self alice --name 
 
 export function importCommand(context: CommandContext): Command {
   const command = new Command('import')
-    .summary("split an existing private key into shares")
+    .summary('split an existing private key into shares')
     .description(
       'Split an existing private key into shares. Accepted formats are OpenSSL (PKCS #8 or SEC 1, PEM or DER), ' +
         'OpenSSH, 64 hex digits, an Ethereum keystore (version 3), a Solana key pair, WIF, and extended private ' +

@@ -18,7 +18,7 @@ const EXAMPLES = `  $ ecdsa-mpc keygen --self alice          the other parties r
 
 export function keygenCommand(context: CommandContext): Command {
   const command = new Command('keygen')
-    .summary("create a key that is shared among the parties")
+    .summary('create a key that is shared among the parties')
     .description(
       'Generate a key with all parties of the cluster file, using its curve and signing policy by default. ' +
         'Without daemons, each party runs this command. Each party stores its share in its state folder, which ' +

@@ -25,7 +25,7 @@ const EXPORT_EXAMPLES = `  $ ecdsa-mpc keys export-public 1f6c --self alice --ou
 
 export function keysCommand(context: CommandContext): Command {
   const command = new Command('keys')
-    .summary("list keys; export, rename, freeze or delete one")
+    .summary('list keys; export, rename, freeze or delete one')
     .description(
       "List the public details of this party's keys. With --key or --derive, show one key or derived key, " +
         'including its Ethereum, Bitcoin or Solana addresses and descriptors for a watch-only Bitcoin wallet. ' +

@@ -17,7 +17,7 @@ const EXAMPLES = `  $ ecdsa-mpc --self alice
 
 export function runCommand(context: CommandContext): Command {
   const command = addCeremonyOptions(new Command('run'))
-    .summary("run one party through the whole ceremony (default command)")
+    .summary('run one party through the whole ceremony (default command)')
     .description(
       'Run the party --self: generate a key with all parties of the cluster, sign, back up the share, verify ' +
         'and recover the backup, refresh the shares, sign again. The parties may start in any order. With ' +

@@ -48,7 +48,7 @@ export function callOf([version, json = '']: readonly string[]): Call {
   const { data } = callSchema.safeParse(jsonOf(json, 'the call of cosign', 'USAGE'));
   if ((version !== 'v1' && version !== '1') || data === undefined)
     throw usage(
-      'the arguments are no call in version 1 of the protocol for plug-ins',
+      'the arguments are not a call in version 1 of the protocol for plug-ins',
       'let cosign 2.5 or later start this plug-in, by --key mpc://NAME',
     );
   const { initOptions, methodName: method, signMessage, verifySignature } = data;
@@ -66,7 +66,7 @@ export function callOf([version, json = '']: readonly string[]): Call {
     (digest?.length ?? 32) !== 32
   )
     throw usage(
-      'cosign asks for another hash than SHA-256',
+      'cosign asks for a hash other than SHA-256',
       'leave out the option that chooses the algorithm',
     );
   const end = rpcOptions?.ctxDeadline ?? initOptions.ctxDeadline;

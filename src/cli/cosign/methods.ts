@@ -115,7 +115,7 @@ function messageFor(name: string, kinds: readonly string[], { digest, message }:
     );
   if (message === 'not given')
     throw usage(
-      `cosign gives only a digest, and the key ${name} signs only what can be read`,
+      `cosign gives only a digest, and the key ${name} signs only messages that can be decoded`,
       'use `cosign sign-blob`, `attest-blob`, `sign` or `attest`, which give the whole message',
     );
   const readable = startsLikeDsse(message) ? 'dsse' : 'text';

@@ -54,7 +54,7 @@ export function inputsOf(transaction: Transaction, keys: OwnKeys, context: Conte
     if (holder === undefined) throw foreign(input, coin, which, catalogFile(context));
     if (index > 0 && holder.wallet !== first)
       throw refusal(
-        `${which} spends from another wallet than input 1`,
+        `${which} spends from a different wallet than input 1`,
         'spend the coins of each wallet, and those of the key alone, in a transaction of their own',
       );
     checkAmount(input, coin, holder.lock, transaction.inputsLength, which);
@@ -99,7 +99,7 @@ function sharedHolder(
     const signer = found.own.find(({ publicKey }) => isMissing(publicKey)) ?? found.own[0];
     if (signer === undefined)
       throw refusal(
-        `${which} spends from a listed wallet of which this key is no signer`,
+        `${which} spends from a listed wallet of which this key is not a signer`,
         'sign with another key; for a derived key, give its origin in the descriptor, as `keys` prints it',
       );
     if (witnessScript === undefined || !equalBytes(witnessScript, found.lock.scriptCode))

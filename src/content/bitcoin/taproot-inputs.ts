@@ -31,7 +31,7 @@ export function taprootOwner(input: PsbtInput, script: Uint8Array, which: string
     );
   if (namesOtherKey(input, own.lock))
     throw refusal(
-      `${which} names another internal key than that of its coin`,
+      `${which} names an internal key other than that of its coin`,
       'give the x-only key before the tweak (PSBT_IN_TAP_INTERNAL_KEY), which `keys` prints as the internal key',
     );
   return own;

@@ -49,7 +49,7 @@ export function transactionOf(psbt: Uint8Array): Transaction {
 const REASONS: readonly (readonly [complaint: RegExp, reason: string])[] = [
   [
     /wrong txid|not in nonWitnessUtxo/,
-    'an input comes with another transaction than the one that it spends from',
+    'an input comes with a transaction other than the one that it spends from',
   ],
   [/witnessUtxo different/, 'the witnessUtxo of an input differs from its previous transaction'],
 ];

@@ -115,7 +115,7 @@ function parametersIn(words: Words, depth: number): readonly Parameter[] {
     while (LOCATIONS.includes(words.at(-1) ?? '')) words.pop();
     const name = nameIn(words) ?? `arg${parameters.size}`;
     if (parameters.has(name))
-      throw fault(`has two parameters named ${name}`, 'rename one: names are no part of a call');
+      throw fault(`has two parameters named ${name}`, 'rename one: names are not part of a call');
     parameters.set(name, { name, type });
   } while (take(words, ','));
   expect(words, ')');

@@ -51,7 +51,7 @@ export async function readMessage(bytes: Uint8Array, context: Context): Promise<
   const own = addressOf(publicKeyOf(context).subarray(1));
   if (!message.signers.includes(own))
     throw refusal(
-      `the key ${own} is no signer of the message: its signers are ${message.signers.join(', ')}`,
+      `the key ${own} is not a signer of the message: its signers are ${message.signers.join(', ')}`,
       'build the transaction for the address of this key, or name another key or path',
     );
   const steps = await stepsOf(message, own, context);

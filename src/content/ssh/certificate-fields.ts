@@ -54,7 +54,10 @@ export function certificateTypeOf(message: Uint8Array): string | undefined {
 /** Takes a certificate apart, with or without its signature. Throws `CONTENT` for other bytes. */
 export function parseCertificate(bytes: Uint8Array): Certificate {
   if (certificateTypeOf(bytes) === undefined)
-    throw refusal('the message is no SSH certificate', 'ask through the ssh-agent, with ssh-keygen -s -U');
+    throw refusal(
+      'the message is not an SSH certificate',
+      'ask through the ssh-agent, with ssh-keygen -s -U',
+    );
   if (bytes.length > MAX_CERTIFICATE_BYTES)
     throw refusal(
       `the SSH certificate has ${bytes.length} bytes, and ${MAX_CERTIFICATE_BYTES} are allowed`,

@@ -109,7 +109,7 @@ function checkWhole(certificate: Certificate, context: Context): void {
     );
   if (!equalBytes(authority, keyBlob(publicKeyOf(context))))
     throw refusal(
-      'the SSH certificate names another authority than the key that signs it',
+      'the SSH certificate names a CA other than the key that signs it',
       'give ssh-keygen -s the public key of this key',
     );
   if (nonce.length < NONCE_BYTES.least || nonce.length > NONCE_BYTES.most || reserved.length > 0)

@@ -52,7 +52,10 @@ const LEAST_RSA_BITS = 2048;
 export function takeKey({ name, fields: checks }: KeyType, fields: Fields): PublicKey {
   const parts = checks.map(() => fields.string());
   if (!checks.every((isSound, at) => isSound(parts[at]!)))
-    throw refusal(`the holder's key is no key of the type ${name}`, 'let ssh-keygen write the certificate');
+    throw refusal(
+      `the holder's key is not a valid key of the type ${name}`,
+      'let ssh-keygen write the certificate',
+    );
   const blob = concatBytes(...[name, ...parts].map(string));
   const [e, n] = name === 'ssh-rsa' ? parts.map((part) => bytesToBigint(part)) : [];
   const bits = n?.toString(2).length;

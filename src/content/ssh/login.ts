@@ -115,7 +115,7 @@ function readUserKey({ algorithm, key }: Login, context: Context): readonly Fiel
   if (certificate === undefined && algorithm !== own) throw unreadable();
   if (!equalBytes(certificate?.holder.blob ?? key, keyBlob(publicKeyOf(context))))
     throw refusal(
-      'the login is with another key than the one that signs it',
+      'the login is with a key other than the one that signs it',
       'sign with the key that the login names',
     );
   if (certificate === undefined) return [];

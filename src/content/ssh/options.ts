@@ -37,7 +37,7 @@ export function parseOptions(bytes: Uint8Array, title: string): Options {
     if (options.has(name)) throw refuse('occurs twice', 'give each option once');
     const value = data.length === 0 ? undefined : textIn(data);
     if (data.length > 0 && value === undefined)
-      throw refuse('has a value that is no text', 'give one text in UTF-8, without the character NUL');
+      throw refuse('has a value that is not text', 'give one text in UTF-8, without the character NUL');
     if (!value && (name === FORCE_COMMAND || name === SOURCE_ADDRESS))
       throw refuse('has no value', `write -O ${name}=VALUE`);
     if (options.set(name, value).size > MAX_OPTIONS)

@@ -61,12 +61,11 @@ export const certificateRequest: Kind = {
       element(ATTRIBUTES_TAG),
     );
     const content = exactly(asn1, rest, CertificationRequestInfo, REQUEST);
-    if (content.version !== 0)
-      throw refusal('the request is not of version 1', 'make a request of version 1');
+    if (content.version !== 0) throw refusal('the request is not of version 1', 'create a CSR of version 1');
     const key = holderKeyOf(asn1, content.subjectPKInfo, context);
     if (!key.isSigning)
       throw refusal(
-        'the request is for another key than the one that signs it',
+        'the CSR is for a key other than the one that signs it',
         'put the public key of the signing key into the request',
       );
     const { extensions, statements } = readAttributes(asn1, attributes.content);

@@ -97,8 +97,8 @@ function versionOf({ version }: TBSCertificate, extensions: Uint8Array | undefin
   if (version === V3) return { fields: [] };
   if (!(version >= V1 && version < V3) || extensions !== undefined)
     throw refusal(
-      'the certificate is not of version 3, and is no older one without extensions',
-      'make a certificate of version 3',
+      'the certificate is not of version 3, and is not an older one without extensions',
+      'create a certificate of version 3',
     );
   return { fields: [{ name: 'version', value: String(version + 1) }], caBy: `its version ${version + 1}` };
 }

@@ -106,14 +106,14 @@ function partsOf(asn1: Asn1, message: Uint8Array) {
   const list = members.optional(TAGS.sequence)?.content ?? new Uint8Array();
   const extensions = members.last(members.optional(tagged(0)));
   if (version !== undefined && toHex(version.content) !== '01')
-    throw refusal(`${WHAT} names another version than 2`, 'make a list of version 2');
+    throw refusal(`${WHAT} names a version other than 2`, 'create a CRL of version 2');
   if (toHex(algorithm.whole) !== toHex(ALGORITHM))
     throw refusal(`${WHAT} is not to be signed with ECDSA and SHA-256`, 'set ecdsa-with-SHA256');
   const period = periodOf(from, next && secondsOf(next, WHAT));
   const read = readEntries(asn1, list, period, issuer.whole);
   // Programs differ in whether they heed them.
   if (version === undefined && (extensions !== undefined || read.hasExtensions))
-    throw refusal(`${WHAT} is of version 1, and has extensions`, 'make a list of version 2');
+    throw refusal(`${WHAT} is of version 1, and has extensions`, 'create a CRL of version 2');
   return {
     ...read,
     issuer: exactly(asn1, issuer.whole, asn1.Name, `the issuer of ${WHAT}`),

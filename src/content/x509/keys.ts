@@ -27,7 +27,7 @@ function readKey(der: Uint8Array): KeyObject {
   try {
     return soundKey(createPublicKey({ key: Buffer.from(der), type: 'spki', format: 'der' }));
   } catch (error) {
-    throw refusal("the holder's key cannot be read", 'make a key on P-256, or of RSA', error);
+    throw refusal("the holder's key cannot be read", 'create a P-256 or RSA key', error);
   }
 }
 
@@ -35,7 +35,7 @@ function readKey(der: Uint8Array): KeyObject {
 export function holderKeyOf({ AsnConvert }: Asn1, info: SubjectPublicKeyInfo, context: Context): HolderKey {
   const der = new Uint8Array(AsnConvert.serialize(info));
   if (der.length > MAX_KEY_BYTES)
-    throw refusal(`the holder's key has more than ${MAX_KEY_BYTES} bytes`, 'make a key on P-256, or of RSA');
+    throw refusal(`the holder's key has more than ${MAX_KEY_BYTES} bytes`, 'create a P-256 or RSA key');
   const { algorithm } = info.algorithm;
   let key: KeyObject;
   try {

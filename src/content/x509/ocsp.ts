@@ -48,7 +48,7 @@ export const ocsp: Kind = {
     // DER leaves version 1 out, but older versions of Go write it.
     const version = members.optional(tagged(0));
     if (version !== undefined && toHex(version.content) !== '020100')
-      throw refusal(`${WHAT} names another version than 1`, 'leave the version out');
+      throw refusal(`${WHAT} names a version other than 1`, 'leave the version out');
     const responder = responderFields(asn1, members, isOwn);
     const producedAt = secondsOf(members.take(GENERALIZED_TIME), WHAT);
     const answers: Answer[] = [];

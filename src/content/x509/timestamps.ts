@@ -32,7 +32,7 @@ function timestampText(bytes: Buffer): string | undefined {
 export const timestamps: Reader = (given) => {
   const { der, title, what } = given;
   const damaged = () =>
-    refusal(`${what} is no list of timestamps`, 'encode the list as RFC 6962 describes it');
+    refusal(`${what} is not a list of timestamps`, 'encode the list as RFC 6962 describes it');
   const [list, after] = vectorOf(Buffer.from(elementOf(der, what, TAGS.octets).content)) ?? [];
   if (list === undefined || after?.length !== 0) throw damaged();
   const fields: Field[] = [];

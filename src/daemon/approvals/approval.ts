@@ -56,7 +56,7 @@ function whyPerson(
   allowed: ReadonlySet<string>,
 ): string | undefined {
   if (!allowed.has('digests') && messages.some(({ kind }) => kind === 'digest'))
-    return 'bare digests need the approval of a person here';
+    return 'raw digests need the approval of a person here';
   if (
     !allowed.has(isLot(operation) ? ruleOperationOf(operation) : operation) &&
     !operationOf(operation).autoMayApprove

@@ -152,7 +152,7 @@ function newerTerms(evidence: Evidence): Step | undefined {
 function objectionOf(evidence: Evidence, peer: PartyName): string | undefined {
   const { self, key, stage, reports } = evidence;
   if (reports.get(peer)?.held === 'removed')
-    return `${peer} reports that ${self} is no holder; if that is right, run \`ecdsa-mpc keys forget KEY\``;
+    return `${peer} reports that ${self} is not a holder; if that is right, run \`ecdsa-mpc keys forget KEY\``;
   if (isAhead(evidence, peer))
     return `${peer} reports newer shares; recover the newest backups, or run \`ecdsa-mpc reshare --all --lost ${self}\` at ${peer}`;
   const terms = newerAt(evidence, peer);

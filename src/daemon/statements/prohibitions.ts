@@ -201,7 +201,7 @@ export class Prohibitions {
     const { self, record, sync } = this.#context;
     if (!policyOf(this.#context).people.has(person))
       throw new MpcError('USAGE', `the approval policy names nobody called ${quoted(person, 40)}`, {
-        hint: 'list its people: ecdsa-mpc approvals show',
+        hint: 'list its approvers: ecdsa-mpc approvals show',
       });
     for (const peer of ignored) this.#store(this.#entry('suspension', person, peer), { isIgnored: true });
     for (const entry of this.#all('suspension', person))
@@ -234,7 +234,7 @@ export class Prohibitions {
     for (const person of this.#entries.suspension.keys()) {
       const all = this.#all('suspension', person);
       const resting = this.#mayBeNamed(person) ? [] : all.filter(({ wasNamed }) => wasNamed);
-      const reason = 'the approval policy does not name this person any more';
+      const reason = 'the approval policy no longer names this approver';
       if (resting.some(holds)) record({ event: 'suspension', person, by: self, suspended: false, reason });
       for (const entry of resting) this.#store(entry, { isIgnored: false, wasNamed: false });
       for (const entry of this.#isNamed(person) ? all.filter(({ wasNamed }) => !wasNamed) : []) {

@@ -248,7 +248,7 @@ const refuse = (message: string): never => {
 
 async function orderIn(call: Call): Promise<Readonly<Record<string, unknown>>> {
   const order = jsonOf(await call.req.text().catch(() => ''), 'the body', 'USAGE');
-  if (typeof order !== 'object' || order === null) return refuse('the body is no JSON object');
+  if (typeof order !== 'object' || order === null) return refuse('the body is not a JSON object');
   // The path names the command.
   const { do: _, ...fields }: Readonly<Record<string, unknown>> = { ...order };
   return fields;

@@ -109,7 +109,7 @@ const unrecognised = (): AuthenticationError =>
   new AuthenticationError(
     'UnrecognizedClientException',
     'there is no client with this access key id and secret',
-    'look at `ecdsa-mpc clients list`, or make a new client',
+    'look at `ecdsa-mpc clients list`, or create a new client',
   );
 
 const invalid = (message: string, hint: string): AuthenticationError =>

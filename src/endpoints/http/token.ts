@@ -18,7 +18,7 @@ export const bearerToken = ({ authorization = '' }: IncomingHttpHeaders): string
 /** That of the token in the file at `path`. Throws `FILE` when there is none, or others can read it. */
 export function readToken(path: string): TokenHash {
   const shown = displayPath(path);
-  const hint = `make a token: (umask 077; openssl rand -hex 32 > ${shown})`;
+  const hint = `create a token: (umask 077; openssl rand -hex 32 > ${shown})`;
   checkPrivateFile(path, hint);
   const token = readText(path).trim();
   if (/^[\w.~+/-]{16,}=*$/.test(token)) return hashOf(token);

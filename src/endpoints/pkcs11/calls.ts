@@ -143,7 +143,7 @@ export function answerCall(
     if (known === undefined) throw refusalOf(call);
     const [name, types, act] = known;
     if (!Buffer.from(types).equals(fields.sized()))
-      throw malformed(`of ${name} has other fields than p11-kit sends`);
+      throw malformed(`of ${name} does not have the fields that p11-kit sends`);
     const answer = act(application, fields);
     return answer instanceof Promise
       ? answer.then((late) => answerOf(call, late), fail)

@@ -45,7 +45,7 @@ export class Pkcs11Server {
     this.#server = createServer((socket) => {
       socket.on('error', () => {}); // 'close' follows.
       if (this.#connections.admit(socket)) void this.#serve(socket);
-      else this.#log('too many programs are active');
+      else this.#log('too many clients are active');
     });
   }
 

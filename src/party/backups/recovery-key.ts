@@ -48,4 +48,4 @@ function received({ publicPem, privatePem }: MadeKey): RecipientKeyPair {
 }
 
 const notMade = (cause: unknown): MpcError =>
-  new MpcError('BUG', 'the process that makes the recovery key has ended without a key', { cause });
+  new MpcError('BUG', 'the process that generates the recovery key has exited without a key', { cause });

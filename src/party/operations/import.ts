@@ -234,7 +234,7 @@ function checkScheme({ curve: name, publicKey, chainCode }: ImportRequest, store
       'USAGE',
       `${store.party} has this private key on ${twin}, as ${printId(held)}: no key makes both ECDSA and Schnorr signatures`,
       {
-        hint: `make a new key on ${name}, and move the coins`,
+        hint: `create a new key on ${name}, and move the coins`,
       },
     );
 }

@@ -21,7 +21,7 @@ export function reachableMajority(
   const all = partiesOf(cluster);
   const parties = all.filter((name) => name === store.party || isUp(name));
   if (isMajority(parties, all)) return parties;
-  throw new MpcError('UNREACHABLE', `only ${parties.join(', ')} can be reached, which is no majority`, {
+  throw new MpcError('UNREACHABLE', `only ${parties.join(', ')} can be reached, which is not a majority`, {
     hint: 'see why: ecdsa-mpc status',
   });
 }
@@ -31,7 +31,7 @@ export function checkMajority(parties: readonly PartyName[], { cluster }: KeyHol
   const all = partiesOf(cluster);
   const strangers = parties.filter((name) => !all.includes(name));
   if (strangers.length > 0) throw refused(`${strangers.join(', ')} is not a party here`);
-  if (!isMajority(parties, all)) throw refused(`${parties.join(', ')} are no majority of the parties`);
+  if (!isMajority(parties, all)) throw refused(`${parties.join(', ')} are not a majority of the parties`);
 }
 
 /** The choice of a request whose field `parties` may be any majority. */

@@ -25,7 +25,7 @@ export function signersOf({ keyId, quorum }: PresignatureKind, { cluster, store 
   checkEnabled(stored, store.party, 'DISAGREEMENT');
   const needed = reduceQuorum(policy, new Set(quorum)) ?? [];
   if (needed.length === 0 || needed.toSorted().join() !== quorum.join())
-    throw refused(`${quorum.join(', ')} are no quorum of the key's policy`);
+    throw refused(`${quorum.join(', ')} are not a quorum of the key's policy`);
   const { security } = cluster;
   const multiplication = isEcdsa(curve.name) ? cluster.multiplication : 'none';
   const hasSetup = setups.some((setup) => serves(setup, { multiplication, security, parties: quorum }));

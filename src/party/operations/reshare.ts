@@ -156,7 +156,7 @@ export const reshare: OrderedOperation<
     if (!isSound) throw refused('the parties that the request names do not fit together');
     for (const { party, fingerprint } of newcomers)
       if (fingerprintOf?.(party) !== fingerprint)
-        throw refused(`${party} shows ${store.party} another certificate than the one named`);
+        throw refused(`${party} shows ${store.party} a certificate other than the one named`);
     const stored = store.key(keyId);
     if (holders.includes(store.party)) {
       if (!stored?.sharings.some((info) => isSameSharing(info.sharing, sharing)))

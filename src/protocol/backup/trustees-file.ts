@@ -77,7 +77,10 @@ function trusteesFromText(text: string): Trustees {
     keys.set(name, keyOfTrustee(name, pem));
   }
   if (hasRepeatedKey([...keys.values()]))
-    throw refusal('two trustees have the same key', 'let each trustee make a key: `ecdsa-mpc backup keygen`');
+    throw refusal(
+      'two trustees have the same key',
+      'let each trustee create a key: `ecdsa-mpc backup keygen`',
+    );
   return trusteesOf(policy, keys);
 }
 

@@ -102,7 +102,7 @@ export class Clients implements Disposable {
       });
     if (keys.length === 0 && !may.includes('keygen'))
       throw new MpcError('USAGE', `the client ${name} would have no keys`, {
-        hint: 'name its keys with --keys, or let it make keys with --may keygen,sign',
+        hint: 'name its keys with --keys, or let it create keys with --may keygen,sign',
       });
     if (keys.length > MAX_KEYS)
       throw new MpcError('USAGE', `a client is given at most ${MAX_KEYS} keys, not ${keys.length}`, {
@@ -177,7 +177,7 @@ export class Clients implements Disposable {
       this.#change(client, { made: stored(client.made), begun: stored(client.begun) });
     }
     if (isFull())
-      throw new MpcError('USAGE', `a client makes at most ${MAX_MADE} keys`, {
+      throw new MpcError('USAGE', `a client can create at most ${MAX_MADE} keys`, {
         hint: 'delete keys that are not used, or add another client',
       });
   }

@@ -137,7 +137,7 @@ export const checkRight = (client: Client, operation: OperationName): void =>
 export function checkNaming(client: Client, { keyId, terms }: ListedKey): void {
   checkRight(client, 'keygen');
   const hint = 'the operator can name the key: ecdsa-mpc keys terms KEY --name NAME';
-  if (!hasMade(client, keyId)) throw forbidden(client, 'name a key that it has not made', hint);
+  if (!hasMade(client, keyId)) throw forbidden(client, 'name a key that it has not created', hint);
   if (terms.name !== null) throw forbidden(client, `give the key ${terms.name} another name`, hint);
 }
 

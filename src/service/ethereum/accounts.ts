@@ -77,7 +77,7 @@ export class Accounts {
         `have ${kind} signed with ${address}`,
         `both the key and the client need the message type ${kind}: see \`ecdsa-mpc keys\` and \`ecdsa-mpc clients list\``,
       );
-    throw new MpcError('FORBIDDEN', `${address} is no account of the client ${session.client.name}`, {
+    throw new MpcError('FORBIDDEN', `${address} is not an account of the client ${session.client.name}`, {
       hint: 'eth_accounts lists its accounts; for a derived key add its path to the URL, such as ?path=0/5',
     });
   }

@@ -66,7 +66,7 @@ export const gateRecords = z.array(partySignature).max(MAX_PARTIES);
 
 /** The approval or rejection of a person, with all that it takes to check it again: daemon/approvals/assertion.ts. */
 export const personalApproval = {
-  person: z.string().regex(/^[a-z][a-z0-9-]{0,39}$/, 'not the name of a person'),
+  person: z.string().regex(/^[a-z][a-z0-9-]{0,39}$/, 'not the name of an approver'),
   decision: z.enum(['approved', 'rejected']),
   until: moment,
   policy: digest,

@@ -183,7 +183,7 @@ class FileReader {
     this.#add(number, fault);
     if (record !== undefined) this.#take(number, record, fault === undefined);
     if (this.faults.length < MAX_FAULTS) return true;
-    this.#add(number, 'is the last that was read: there are too many faults');
+    this.#add(number, 'is the last that was read: there are too many errors');
     return false;
   }
 

@@ -21,7 +21,7 @@ export class Sorter implements Disposable {
     this.#lines.push(line);
     this.#bytes += line.length + 1;
     if (this.#bytes < this.runBytes) return;
-    withFile(tmpdir(), 'make room, or name another folder in TMPDIR', () => {
+    withFile(tmpdir(), 'free some disk space, or name another folder in TMPDIR', () => {
       if (this.#handle === undefined) {
         const path = join(tmpdir(), temporaryName('ecdsa-mpc'));
         this.#handle = fs.openSync(path, 'wx+', SECRET);

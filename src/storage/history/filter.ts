@@ -108,7 +108,7 @@ export function filterOf(written: WrittenFilter, now: Date): Filter {
     person: checked(
       'person',
       (person) => NAME.test(person),
-      'not the name of a person',
+      'not the name of an approver',
       'list the approvers: ecdsa-mpc approvals show',
     ),
     payee: checked(

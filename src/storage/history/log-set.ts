@@ -77,7 +77,7 @@ export class ClusterCheck {
     if (other !== undefined)
       throw new MpcError(
         'FILE',
-        `${displayPath(other)} seems to be from another cluster than ${displayPath(first!)}: they have no key or request in common`,
+        `${displayPath(other)} seems to be from a different cluster than ${displayPath(first!)}: they have no key or request in common`,
         {
           hint: 'leave one out, or add the log of a party that has worked with both',
         },

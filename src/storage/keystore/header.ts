@@ -145,7 +145,7 @@ export async function unlock(header: Header, passphrase: Secret, folder: string)
     ? 'the file has several lines, and all count: join a wrapped line, remove a comment, or '
     : '';
   throw new MpcError('FILE', `wrong passphrase for ${displayPath(folder)}`, {
-    hint: `${lines}give the passphrase that was chosen when the folder was made, or by the last \`passphrase change\`; nothing was changed`,
+    hint: `${lines}give the passphrase that was chosen when the folder was created, or by the last \`passphrase change\`; nothing was changed`,
   });
 }
 

@@ -478,13 +478,13 @@ export class Keystore implements Disposable {
       peers.length > 0 &&
         peers.length === info.parties.length - 1 &&
         info.parties.every((name) => sharing.parties.includes(name)),
-      'a set-up of other parties',
+      'a setup of other parties',
     );
     invariant(
       seeds.size === peers.length && peers.every((peer) => seeds.get(peer)?.bytes.length === SEED_BYTES),
-      'a set-up without a seed for each peer',
+      'a setup without a seed for each peer',
     );
-    invariant(state.bytes.length > 0, 'a set-up without state');
+    invariant(state.bytes.length > 0, 'a setup without state');
     return Secret.own(concatBytes(...peers.map((peer) => seeds.get(peer)!.bytes), state.bytes));
   }
 }

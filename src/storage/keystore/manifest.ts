@@ -330,7 +330,7 @@ function sharingOf(
     throw new UndecodableError('public shares that do not add up to the public key');
   for (const setup of setups)
     if (!setup.parties.includes(self) || !setup.parties.every((party) => parties.includes(party)))
-      throw new UndecodableError('a set-up of other parties');
+      throw new UndecodableError('a setup of other parties');
   return { sharing, confirmed, confirmation: certificate, origin, ...dated(fields.madeAt), setups };
 }
 

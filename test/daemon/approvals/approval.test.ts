@@ -96,7 +96,7 @@ test('some things need a person, unless the settings name them', async () => {
   const digests = [readingOf(new Uint8Array(4)), readingOf(new Uint8Array(32), 'digest')];
   const marker = join(folder, 'was-asked');
   for (const [name, request, what] of [
-    ['digests', { ...REQUEST, messages: digests }, 'bare digests need'],
+    ['digests', { ...REQUEST, messages: digests }, 'raw digests need'],
     ['reshare', { ...REQUEST, operation: 'reshare' }, 'reshare needs'],
     ['import', { ...REQUEST, operation: 'import' }, 'import needs'],
     ['delete', { ...REQUEST, operation: 'delete' }, 'delete needs'],

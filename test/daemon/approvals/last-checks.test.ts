@@ -45,7 +45,7 @@ test('one bare digest among other messages needs a person', async () => {
   const { daemons } = await shared.make();
   const auto = approvalOf({ by: 'auto' }, { manualApprovals: (await daemons.start('bob')).waiting });
   const { reason } = await auto(requestFor('bytes', 'digest'), nobody().signal);
-  assert.equal(reason, 'bare digests need the approval of a person here');
+  assert.equal(reason, 'raw digests need the approval of a person here');
 });
 
 test('an approval ends with its time, its file and the suspension of its person', async () => {

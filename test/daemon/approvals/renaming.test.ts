@@ -83,7 +83,7 @@ test('one person cannot rename a key past its rule, and explain and the audit lo
   const otherRule = records.map((record) =>
     record.event === 'decided' ? { ...record, rule: 'rehearsals' } : record,
   );
-  assert.match(faultsIn(otherRule), /by "rehearsals", which is no rule for terms$/);
+  assert.match(faultsIn(otherRule), /by "rehearsals", which is not a rule for terms$/);
 });
 
 test('a daemon lets no deletion free a name without the people for approvals', async () => {

@@ -332,7 +332,7 @@ test('only people of the file are suspended, and only peers are ignored', async 
   assert.throws(() => suspend(bob, { person: 'eve', on: true }), { message: /names nobody called "eve"$/ });
   assert.throws(() => setAt(bob, true, ['alice']), { code: 'USAGE', hint: 'add --off' });
   for (const name of ['bob', 'dave'])
-    assert.throws(() => setAt(bob, false, [name]), { message: `"${name}" is no peer of bob` });
+    assert.throws(() => setAt(bob, false, [name]), { message: `"${name}" is not a peer of bob` });
 });
 
 test('suspensions and liftings in a file of version 1 go on', async () => {

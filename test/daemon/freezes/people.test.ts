@@ -114,13 +114,16 @@ test('a lifting needs more than half of the parties, and names one freeze', asyn
   const { key, first: alice, freeze } = await start('alice');
   assert.throws(() => askToLift(alice), { code: 'USAGE', message: /^no approver has frozen/ });
   giveFreeze(alice, freeze);
-  assert.throws(() => askToLift(alice), { code: 'UNREACHABLE', message: /no majority/ });
+  assert.throws(() => askToLift(alice), { code: 'UNREACHABLE', message: /not a majority/ });
   giveFreeze(alice, freezeAt(alice, 'bea', key));
   assert.throws(() => askToLift(alice), { message: /^several freezes/, hint: new RegExp(freeze.id) });
   assert.throws(() => askToLift(alice, 'x'), { message: /^no freeze with that id/ });
   const asked = unfreeze.requestOf({ id: freeze.id.slice(0, 12) }, { ...alice.context, isUp: () => true });
   assert.equal(asked.person, 'ann');
-  assert.throws(() => unfreeze.participants({ ...asked, parties: ['alice'] }, alice.context), /no majority/);
+  assert.throws(
+    () => unfreeze.participants({ ...asked, parties: ['alice'] }, alice.context),
+    /not a majority/,
+  );
 });
 
 test('approvals.json has no rules for unfreeze', () => {

@@ -171,7 +171,7 @@ test('a newcomer that shows somebody another certificate is refused', async () =
   const { context } = daemons.at('bob');
   Object.assign(context, { fingerprintOf: () => 'ab'.repeat(32) });
   const { message } = await failure(reshare(daemons, 'alice', { policy: NEW }));
-  assert.match(message, /erin shows bob another certificate than the one named/);
+  assert.match(message, /erin shows bob a certificate other than the one named/);
 });
 
 /** Whether a party has seen a new sharing confirmed. */

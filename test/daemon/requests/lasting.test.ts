@@ -153,7 +153,7 @@ test('a request that cannot be read again fails, and says why', async () => {
   await pair.restart();
   const { state, error } = await pair.endOf(id);
   assert.equal(state, 'failed');
-  assert.match(error?.message ?? '', /cannot go on after a restart: the key signs text/);
+  assert.match(error?.message ?? '', /cannot continue after a restart: the key signs text/);
   assert.equal(lastEvent(pair, id), 'failed');
   await hasRequests(pair.bob, 0);
 });

@@ -121,7 +121,7 @@ async function carryThrough(title: RegExp, isInForce: (text: string) => boolean)
 test('rules are sentences, and a bar shows what is left of each limit', { skip: NO_BROWSER }, async () => {
   await ann.goTo('Approvers and rules');
   await ann.page
-    .getByText(/^Spending ETH on Ethereum .* up to 2 ETH in 24 hours, needs no approval by a person/)
+    .getByText(/^Spending ETH on Ethereum .* up to 2 ETH in 24 hours, needs no human approval/)
     .waitFor();
   await pay(5);
   await assert.rejects(pay(1, BOLT), { code: 'REJECTED' });
@@ -167,7 +167,7 @@ test('forms add a token, and a contract from the file of a compiler', { skip: NO
     .setInputFiles({ name: 'Vault.json', mimeType: 'application/json', buffer });
   await click('Preview change');
   const read = await carryThrough(/dds the contract "Vault"/, (text) => text.includes(VAULT));
-  assert.match(read, /calls of "function sweep0\(address to\)" can be read/);
+  assert.match(read, /calls of "function sweep0\(address to\)" can be decoded/);
 });
 
 test('a person is added with a fingerprint, suspended, and removed', { skip: NO_BROWSER }, async () => {

@@ -36,13 +36,13 @@ export const mutants: readonly Mutant[] = [
     'calldata: trailing bytes are not grave',
     'listed-call',
     ['decoded.rest.length > 0', 'false'],
-    'bytes that nobody can read',
+    'bytes that cannot be decoded',
   ),
   ofCalls(
     'calldata: bytes are not grave',
     'listed-call',
     ['decoded.leaves.some(isUnread)', 'false'],
-    'bytes that nobody can read',
+    'bytes that cannot be decoded',
   ),
   ofCalls(
     'calldata: a listed call is not grave',

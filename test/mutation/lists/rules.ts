@@ -94,7 +94,7 @@ export const mutants: readonly Mutant[] = [
     named: 'all messages of a request are judged',
   },
   {
-    name: 'bare digests need no naming',
+    name: 'raw digests need no naming',
     file: 'approvals/kind-condition',
     edits: [["(kind === 'digest')", '(false)']],
     test: 'approvals/rules',

@@ -458,7 +458,7 @@ test('participants are taken in the order of their names, whatever order each pa
   valuesOf(outcomes);
 });
 
-test('a bug: participants that are no list of this cluster', async () => {
+test('a bug: participants that are not a list of this cluster', async () => {
   const outcomes = await runParties(PARTIES, async (party) => {
     for (const parties of [['alice'], ['alice', 'alice'], ['charlie', 'dave'], ['alice', 'zoe'], []])
       if (party.self === 'alice')

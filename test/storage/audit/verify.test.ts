@@ -172,7 +172,7 @@ test('a file that is no log is not read to its end', async () => {
   const lines = Array.from({ length: 3 * MAX_FAULTS }, () => 'x');
   const faults = await faultsOf([lines]);
   assert.equal(faults.length, MAX_FAULTS + 1);
-  assert.match(faults.at(-1)!, /too many faults/);
+  assert.match(faults.at(-1)!, /too many errors/);
 });
 
 test('a request that does not go its way is a fault', async () => {

@@ -179,4 +179,4 @@ export class Resuming {
 }
 
 const notResumed = ({ code, message, hint, culprits }: MpcError): MpcError =>
-  new MpcError(code, `the request cannot go on after a restart: ${message}`, { hint, culprits });
+  new MpcError(code, `the request cannot continue after a restart: ${message}`, { hint, culprits });

@@ -66,7 +66,7 @@ function curveOf({ CustomerMasterKeySpec, KeySpec = CustomerMasterKeySpec }: Key
 /** Refuses what a caller could rely on, and would not get. */
 function checkSupported({ KeyUsage, Origin = 'AWS_KMS', Policy, ...members }: KeyMembers): void {
   if (KeyUsage !== KEY_USAGE) throw unsupported(`the keys here only sign: give the KeyUsage ${KEY_USAGE}`);
-  if (Origin !== 'AWS_KMS') throw unsupported('the parties make each key themselves: leave Origin out');
+  if (Origin !== 'AWS_KMS') throw unsupported('the parties generate each key themselves: leave Origin out');
   if (Policy)
     throw unsupported('client permissions and the approval rules decide who uses a key: leave Policy out');
   for (const name of ['MultiRegion', 'CustomKeyStoreId', 'XksKeyId', 'DryRun'] as const)

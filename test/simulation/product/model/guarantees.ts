@@ -98,7 +98,7 @@ export const CHECKS = {
           .all('key', { key, share: 'complete' }, n)
           .some(({ epoch, policy }) => epoch >= own && satisfies(quorum, policy))
       )
-        yield [signing, `${party} signs with ${quorum}, who are no quorum of ${key}`];
+        yield [signing, `${party} signs with ${quorum}, who are not a quorum of ${key}`];
       if (attributes?.state !== 'enabled' || !attributes.kinds.includes(message!.kind))
         yield [
           signing,
