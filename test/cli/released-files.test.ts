@@ -1,7 +1,7 @@
 // Every later version reads and goes on with what a release has written: state folders, audit logs and backups.
 import assert from 'node:assert/strict';
 import { verify } from 'node:crypto';
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
 import { randomBytes, type Secret, toHex } from '#src/core/bytes.js';
@@ -104,6 +104,15 @@ for (const release of releases)
         assert.equal(toHex(share.bytes), sharings[0].x);
       }
     });
+
+    if (existsSync(join(folder, 'backups')))
+      test('backup folders pass the restore drill, and their manifests name the keys', async () => {
+        const folders = ['alice', 'bob'].map((self) => join(folder, 'backups', self));
+        const { status, stdout } = await daemons.run('alice', 'backup', 'verify', ...folders);
+        assert.equal(status, 0, stdout);
+        for (const name of ['treasury', 'wallet', 'edwards', 'taproot', 'testnet'])
+          assert.ok(stdout.includes(`✓ ${name} (`), stdout);
+      });
   });
 
 /** Uses the keys that releases have from 0.3.0 on. */

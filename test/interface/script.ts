@@ -13,7 +13,7 @@ import {
   signing,
   statusAndMetrics,
 } from './with-daemons.js';
-import { certificatesAndCeremony, storedKeysAndBackups } from './without-daemons.js';
+import { certificatesAndCeremony, maintenance, storedKeysAndBackups } from './without-daemons.js';
 
 /** Runs the script against a built checkout. */
 export async function runScript(checkout: string, runner?: Runner): Promise<Transcript> {
@@ -24,7 +24,8 @@ export async function runScript(checkout: string, runner?: Runner): Promise<Tran
 }
 
 async function withoutDaemons(product: Product): Promise<void> {
-  for (const part of [noteFlags, certificatesAndCeremony, storedKeysAndBackups]) await part(product);
+  for (const part of [noteFlags, certificatesAndCeremony, storedKeysAndBackups, maintenance])
+    await part(product);
 }
 
 async function withDaemons(product: Product): Promise<void> {

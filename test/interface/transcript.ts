@@ -51,6 +51,8 @@ function masked(value: Json, field: string, isConstant: (token: string) => boole
   if (typeof value === 'number') return VARYING.test(field) ? '<number>' : value;
   if (typeof value === 'string') {
     if (PROSE.test(field)) return '<text>';
+    // This random id is too short to be recognised as a token.
+    if (field === 'lifting') return '<random>';
     const fixed = ALWAYS.reduce((text, [pattern, name]) => text.replace(pattern, name), value);
     return TOKENS.reduce(
       (text, [pattern, nameOf]) =>

@@ -261,6 +261,8 @@ export async function approvalPolicy(daemons: Daemons): Promise<void> {
   );
   await daemons.run('approvals suspend ann');
   await daemons.order({ do: 'suspend', person: 'ann', on: false });
+  await daemons.run('console --invite cleo');
+  await daemons.run('reload');
 }
 
 export async function auditLogs({ product }: Daemons): Promise<void> {

@@ -106,3 +106,23 @@ export async function storedKeysAndBackups(product: Product): Promise<void> {
   recovering.child.stdin.end(`${answer}\n`);
   await product.ended('backup recover with trustees', recovering);
 }
+
+/** Continues with the key of {@link storedKeysAndBackups}. */
+export async function maintenance(product: Product): Promise<void> {
+  const run = (line: string) => product.run(`${line} --config stored/cluster.json`);
+  for (const self of ['alice', 'bob']) await run(`backup setup stored/recovery.pub.pem --self ${self}`);
+  await run('backup verify stored/backups/alice stored/backups/bob');
+  await run('backup verify stored/backups/alice');
+  await run(
+    'backup recover stored/backups/bob --recovery-key stored/recovery.key.pem --self bob --state stored/restored',
+  );
+  await run('keys freeze stored --self alice');
+  await run('keys unfreeze stored --self alice');
+  await run('console setup http://localhost:9001 --self alice');
+  await run('notifications test --self alice');
+  await run('reload --self alice');
+  product.write('stored/passphrase', 'another passphrase for tests\n');
+  await run('passphrase change --self alice --new-passphrase-file stored/passphrase');
+  await run('passphrase check --self alice --passphrase-file stored/passphrase');
+  await run('passphrase check --self alice');
+}

@@ -79,6 +79,7 @@ describe('the forger', () => {
         const message = plainOf(bytes);
         const left = new Map(fieldsOf(message, subject));
         // These have one value only.
+        left.delete('statements-wanted');
         for (const name of ['operation', 'terms.deletedAt', 'entries.0.resharing.terms.deletedAt'])
           left.delete(`request.content.${name}`);
         for (const path of left.keys()) paths.add(path);

@@ -2,7 +2,7 @@
  * What a release leaves behind for all later ones to read: the state folders of three parties in which everything has
  * happened that leaves traces there, and backups of every kind. test/fixtures/release-VERSION has it.
  */
-import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { hexToBytes, parseEther, serializeTransaction } from 'viem';
 import { SETTINGS_FILE } from '#src/config/settings.js';
@@ -91,6 +91,12 @@ export async function recordRelease(daemons: DaemonProcesses, folder: string): P
   mkdirSync(folder);
   writeFileSync(join(folder, 'README.md'), README);
   const settings = await makeRecoveryKeys(folder);
+  // A key's file remembers the paths of its backups, which must not point into the checkout.
+  const backUp = async (self: string, key: string, name: string): Promise<void> => {
+    const backup = { to: readRecipientText(join(folder, `${self}.to`)), file: join(daemons.cwd, name) };
+    await daemons.order(self, 'backup', { key, backup });
+    cpSync(backup.file, join(folder, name));
+  };
   for (const self of PARTIES) daemons.configure(self, settings(self));
   await daemons.startAll();
   for (const self of PARTIES)
@@ -105,13 +111,7 @@ export async function recordRelease(daemons: DaemonProcesses, folder: string): P
   await decideAtProcess(daemons, 'alice', 'ann');
   await decideAtProcess(daemons, 'bob', 'bea');
   await paid;
-  for (const self of PARTIES) {
-    const backup = {
-      to: readRecipientText(join(folder, `${self}.to`)),
-      file: join(folder, `${self}.backup`),
-    };
-    await daemons.order(self, 'backup', { key: 'treasury', backup });
-  }
+  for (const self of PARTIES) await backUp(self, 'treasury', `${self}.backup`);
 
   const secret = curveByName('P-256').randomScalar(randomBytes);
   using privateKey = Secret.fromBigint(secret, 32);
@@ -121,10 +121,7 @@ export async function recordRelease(daemons: DaemonProcesses, folder: string): P
   for (const [name, { kinds, ...terms }] of Object.entries(FURTHER_KEYS))
     await daemons.request('alice', 'keygen', { name, kinds: [...kinds], ...terms });
   await daemons.atRest();
-  for (const key of ['wallet', ...Object.keys(FURTHER_KEYS)]) {
-    const backup = { to: readRecipientText(join(folder, 'bob.to')), file: join(folder, `${key}.backup`) };
-    await daemons.order('bob', 'backup', { key, backup });
-  }
+  for (const key of ['wallet', ...Object.keys(FURTHER_KEYS)]) await backUp('bob', key, `${key}.backup`);
 
   await daemons.request('alice', 'keygen', { name: 'moved' });
   await daemons.request('alice', 'reshare', { key: 'moved', policy: { and: LEFT } });
@@ -146,6 +143,9 @@ export async function recordRelease(daemons: DaemonProcesses, folder: string): P
   await daemons.atRest();
   await daemons.stopAll();
 
+  // The automatic backups of a quorum, with their manifests.
+  for (const self of LEFT)
+    cpSync(join(daemons.cwd, 'backups', self), join(folder, 'backups', self), { recursive: true });
   for (const self of PARTIES) {
     const state = daemons.stateOf(self);
     {
