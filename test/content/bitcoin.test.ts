@@ -196,7 +196,7 @@ test('what could cost more than it shows is refused', async () => {
   const cases: readonly (readonly [message: Uint8Array, why: RegExp])[] = [
     [short.toBuffer(), /without the whole transaction/],
     // One satoshi more in the transaction before.
-    [script(whole.replace('00e1f505', '01e1f505')), /can be read: .* another transaction/],
+    [script(whole.replace('00e1f505', '01e1f505')), /can be read: .* a transaction other than/],
     [psbt((made) => made.updateInput(0, { sighashType: 0x81 })), /signature on a part/],
     [psbt((made) => made.updateInput(0, { sighashType: 3 })), /signature on a part/],
     [psbt((made) => made.setInputSequence(0, 10)), /only after a delay/],

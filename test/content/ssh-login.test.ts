@@ -86,7 +86,7 @@ test('a login may be with a certificate of the key, and of no other key', async 
     `  issued by:   ${authority.fingerprint} (only the server checks this)`,
   ]);
   const other = { algorithm, key: strings('nistp256', p256.Point.BASE.toBytes(false)) };
-  await refused('ssh', login(issued(other)), context, /another key/);
+  await refused('ssh', login(issued(other)), context, /a key other than/);
   for (const certificate of [issued({ ...own, ...FOR_HOST }), certificateContent(authority.blob, own)])
     await refused('ssh', login(certificate), context, /no issued certificate of a user/);
 });

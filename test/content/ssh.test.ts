@@ -56,7 +56,7 @@ test('only logins with this key are read', async () => {
   const neither = /neither a login nor/;
   const cases: readonly (readonly [message: Uint8Array, why: RegExp])[] = [
     [login({ method: string('publickey') }), neither],
-    [login({ key: string(Buffer.concat([blob.subarray(0, -1), Buffer.of(0)])) }), /another key/],
+    [login({ key: string(Buffer.concat([blob.subarray(0, -1), Buffer.of(0)])) }), /a key other than/],
     [login({ user: string('deploy\0root') }), neither],
     [login({ user: string(Buffer.of(0xff)) }), neither],
     [login({ service: string('ssh-userauth') }), neither],

@@ -311,7 +311,7 @@ test('the plug-in says why it asks nobody', async () => {
     [() => plugIn('release', 'signMessage', {}, Uint8Array.of(0xff)), /not valid UTF-8/],
     [
       () => plugIn('release', 'signMessage', withOptions({ messageOptions: { hashFunc: 7 } }), 'a'),
-      /another hash/,
+      /a hash other than/,
     ],
     [() => plugIn('coins', 'publicKey', {}, ''), /on secp256k1/],
     [() => plugIn('release', 'createKey', {}, ''), /ecdsa-mpc keygen/],

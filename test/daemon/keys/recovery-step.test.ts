@@ -119,7 +119,7 @@ test('the lowest number and the latest date of a deletion count, and no number i
 for (const [what, dave, reason] of [
   ['newer attributes', NEWER, /dave reports other attributes/],
   ['newer shares', { confirmed: 2 }, /dave reports newer shares/],
-  ['the removal of this party', { held: 'removed' }, /dave reports that alice is no holder/],
+  ['the removal of this party', { held: 'removed' }, /dave reports that alice is not a holder/],
 ] as const)
   test(`a report of ${what} holds the key, unless credible holders that are not recovering contradict it`, () => {
     released(stepOf(twoOfFour, { bob: { confirmed: 1 }, charlie: {}, dave }));

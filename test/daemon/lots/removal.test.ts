@@ -257,6 +257,6 @@ test('neither a rejection nor a made-up key lets dave block his removal, and a w
   assert.match((await failure(remove(holders))).hint!, /--lost dave/);
   await remove(holders, FORCE);
   open();
-  assert.match((await signing).message, /no quorum/);
+  assert.match((await signing).message, /not a quorum/);
   await assertRemoved(holders);
 });

@@ -130,7 +130,7 @@ test('a waiting request gets a quorum of the new holders, or ends if it names a 
     reshare.requestOf(reshare.order.parse({ remove: ['bob'] }), alice.context),
     nobody(),
   );
-  assert.match((await fixed).message, /no quorum|bob has no key/);
+  assert.match((await fixed).message, /not a quorum|bob has no key/);
   await hasRequests(daemons.at('charlie'), 1);
   await until(
     () => !alice.daemon.initiator.list()[0]!.quorumTracker.asked.has('bob'),

@@ -135,7 +135,7 @@ test('rules are sentences, and a bar shows what is left of each limit', { skip: 
 test('a payee that a form has proposed can be paid', { skip: NO_BROWSER }, async () => {
   await fillIn('Add a payee', { Address: '0x4242', Name: 'Bolt <b>Ltd' });
   await ann.page.keyboard.press('Enter');
-  await ann.page.getByRole('alert').filter({ hasText: 'is no address' }).waitFor();
+  await ann.page.getByRole('alert').filter({ hasText: 'is not an Ethereum' }).waitFor();
   assert.match(faults.splice(0).join(), /^[^,]* 400 .*\/proposals\/preview$/);
   await assertUsable(ann.page);
   await ann.page

@@ -153,7 +153,7 @@ test('a new person needs a passkey that two consoles have seen, and faulty input
   const person = { edit: 'add-person', fingerprint, groups: [], asks: [] };
   await assert.rejects(look(person), /was not used at the consoles of two parties/);
   await assert.rejects(look({ ...person, fingerprint: 'ab' }), /knows no new passkey/);
-  await assert.rejects(look({ edit: 'add-payee', address: '0x12' }), /is no address/);
+  await assert.rejects(look({ edit: 'add-payee', address: '0x12' }), /is not an Ethereum/);
   await assert.rejects(look({ edit: 'add-rule' }), { code: 'USAGE' });
   const contract = { edit: 'add-contract', chain: 1, address: payee(7).address, name: 'Vault' };
   await assert.rejects(look({ ...contract, abi: '{"a": 1}' }), /has no ABI/);
