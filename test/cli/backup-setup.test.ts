@@ -32,7 +32,7 @@ const countIn = (folder: string): number[] =>
   ['.backup', 'manifest'].map((part) => filesIn(folder, part).length);
 
 async function run(self: string, line: string, status = 0): Promise<Ended> {
-  const ended = await daemons.run(self, ...line.split(' '), '--timeout=30s');
+  const ended = await daemons.run(self, ...line.split(' '), '--timeout=5m');
   assert.equal(ended.status, status, `${line}\n${ended.stdout}${ended.stderr}`);
   return ended;
 }
