@@ -124,7 +124,7 @@ test('a payee needs a sound address, one list and a name of its own', () => {
       edits.addPayee(base, payee);
   assert.throws(add({ address: PAYEE.toLowerCase() }), /is in the list payees already/);
   assert.throws(add({ address: OTHER.replace('F', 'f') }), /^MpcError: "0x83f.*" has a wrong checksum/);
-  assert.throws(add({ address: 'Acme' }), /"Acme" is no address/);
+  assert.throws(add({ address: 'Acme' }), /"Acme" is not an Ethereum/);
   assert.throws(add({ address: OTHER, name: 'Acme' }), /"Acme" is the name of 0xa0b8/);
   assert.throws(add({ address: OTHER, list: 'own' }), /no list "own"/);
   const several = fileWith({ lists: { payees: [], staff: [] } });

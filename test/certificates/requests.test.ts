@@ -425,7 +425,7 @@ test('a file that holds no request, or several, is not signed', async () => {
   const pem = await requestFor({ names: [{ type: 'dns', value: 'alice' }] });
   await refusesToSign(pem + pem, { message: /holds 2 CSRs, not one/ });
   for (const text of ['', 'nothing', derOf(pem).toString('base64'), readFileSync(ca.caCertPath, 'utf8')])
-    await refusesToSign(text, { message: /holds 0 certificate requests/ });
+    await refusesToSign(text, { message: /holds 0 CSRs/ });
   const [head] = pem.split('\n');
   for (const text of [head!, pem.slice(0, -40), pem.replace(/\n.{8}/, '\nAAAAAAAA')])
     await refusesToSign(text, { message: /is not a valid CSR/, hint: /certs request/ });
