@@ -75,6 +75,7 @@ describe('the forger', () => {
   if (TORTURE)
     test('changes every field of every message and request, also inside a record', () => {
       const paths = new Set<string>();
+      const dice = new Dice(1);
       for (const [subject, bytes] of MESSAGES) {
         const message = plainOf(bytes);
         const left = new Map(fieldsOf(message, subject));
@@ -83,9 +84,14 @@ describe('the forger', () => {
         for (const name of ['operation', 'terms.deletedAt', 'entries.0.resharing.terms.deletedAt'])
           left.delete(`request.content.${name}`);
         for (const path of left.keys()) paths.add(path);
+        // One forger has fixed habits, and hardly touches some fields. Each history has its own.
         for (let tries = 0; left.size > 0 && tries < 50_000; tries += 1)
           for (const [path, value] of fieldsOf(
-            forger.vary(CONTROL_SCHEMAS[subject as Subject], message, subject),
+            new Forger(dice, seen, (changed) => changed).vary(
+              CONTROL_SCHEMAS[subject as Subject],
+              message,
+              subject,
+            ),
             subject,
           ))
             if (left.get(path) !== value) left.delete(path);
