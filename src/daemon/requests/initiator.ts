@@ -245,7 +245,7 @@ export class Initiator {
     if (own?.step !== 'waiting' || own.ending || own.isReleased || (own.caller.runLot && own.isApproved))
       return undefined;
     return {
-      request: own.request,
+      request: own.toReview,
       isApproved: own.quorumTracker.approvals.has(own.self),
       redecode: (valid) => this.#redecode(own, valid),
       finish: () => own.end(alreadyDone()),
@@ -260,7 +260,7 @@ export class Initiator {
   }
 
   #redecode(own: OwnRequest, valid: ValidRequest): void {
-    const haveHoldersChanged = hasOtherHolders(this.#context, own.request);
+    const haveHoldersChanged = hasOtherHolders(this.#context, own.toReview);
     own.headStart?.callOff();
     own.redecode(valid);
     this.#scheduler.changed(own);

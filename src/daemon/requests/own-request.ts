@@ -167,6 +167,11 @@ export class OwnRequest extends OpenRequest implements Disposable {
     return this.chosen ?? this.quorumTracker.proposal;
   }
 
+  /** What a review checks. An attempt that was cut off is judged by its own holders. */
+  get toReview(): ValidRequest {
+    return (this.#cutOff === undefined ? this.quorumTracker.forFormerHolders : undefined) ?? this.request;
+  }
+
   get since(): Date {
     return new Date(this.request.made);
   }

@@ -3,6 +3,7 @@
  * An approval by the approval policy holds for every quorum. An operator or a program approves the proposed quorum only.
  */
 import { MpcError, type PartyName } from '../../core/errors.js';
+import { formatPolicy } from '../../crypto/access/policy.js';
 import type { KeyHolder } from '../../party/operations/operation.js';
 import { holdersOf, type ValidRequest, withDecoding, withParties } from './validate-request.js';
 
@@ -28,6 +29,8 @@ const partiesIn = ({ participants }: ValidRequest): readonly PartyName[] => part
 
 export class QuorumTracker {
   #proposal: ValidRequest;
+  /** The request as it was last decoded, with the key's holders of that time. */
+  #decoded: ValidRequest;
   readonly #asked = new Map<PartyName, ValidRequest>();
   readonly #approvals = new Map<PartyName, ApprovalScope>();
   readonly #withheld = new Map<PartyName, Withheld>();
@@ -39,12 +42,25 @@ export class QuorumTracker {
   constructor(context: QuorumTrackerContext, request: ValidRequest) {
     this.#context = context;
     this.#proposal = request;
+    this.#decoded = request;
     this.propose(request);
   }
 
   /** The request for the parties that should carry it out. */
   get proposal(): ValidRequest {
     return this.#proposal;
+  }
+
+  /**
+   * The request for the key's former holders, if a removed holder's refusal has led to a proposal for the new ones. That
+   * proposal must not hide the change from the review, which asks all new holders.
+   */
+  get forFormerHolders(): ValidRequest | undefined {
+    const [then, now] = [this.#decoded, this.#proposal].map(
+      ({ participants }) => participants.sharing?.policy,
+    );
+    const differ = then && now && then !== now && formatPolicy(then) !== formatPolicy(now);
+    return differ ? this.#decoded : undefined;
   }
 
   /** The peers that are asked, and the proposal for each. */
@@ -116,6 +132,7 @@ export class QuorumTracker {
   redecode(decoded: ValidRequest): void {
     const before = this.#proposal;
     this.#proposal = withDecoding(before, decoded);
+    this.#decoded = this.#proposal;
     for (const [peer, request] of this.#asked)
       this.#asked.set(peer, request === before ? this.#proposal : withDecoding(request, decoded));
   }

@@ -141,6 +141,24 @@ test('a waiting request gets a quorum of the new holders, or ends if it names a 
   await assertAgreement(daemons);
 });
 
+test('a review notices new holders even if the removed one has refused the request first', async (context) => {
+  const { daemons, sharing, alice } = await start();
+  const { initiator, reviews } = alice.daemon;
+  context.mock.method(reviews, 'keyChanged', () => {});
+  const signed = alice.daemon.ask(signContent(sharing, { receiver: 'alice' }), nobody());
+  const id = await waitingAt(daemons.at('charlie'));
+  const { quorumTracker } = initiator.find(id)!;
+  await alice.daemon.ask(
+    reshare.requestOf(reshare.order.parse({ remove: ['bob'] }), alice.context),
+    nobody(),
+  );
+  await until(() => quorumTracker.withheld.has('bob'), 'bob refuses');
+  reviews.review(id);
+  await until(() => !quorumTracker.asked.has('bob'), 'only the new holders are asked');
+  await approveAt(alice, daemons.at('charlie'));
+  assert.equal((await signed).signatures?.length, 1);
+});
+
 test('approvers decide on a policy change in place of "auto" and a hook, but not of the operator', async () => {
   const { alice, bob } = await start(['alice', 'bob']);
   const useMode = (by: string): void => {
