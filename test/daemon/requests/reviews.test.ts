@@ -1,7 +1,7 @@
 // Waiting requests follow changes of the approval policy, its lists, the suspensions and the key's holders.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
-import { after, test } from 'node:test';
+import { after, type TestContext, test } from 'node:test';
 import { encodeControl } from '#src/daemon/control-messages.js';
 import { AttemptGate } from '#src/daemon/requests/gate.js';
 import { BusyError } from '#src/daemon/requests/key-lock.js';
@@ -141,22 +141,41 @@ test('a waiting request gets a quorum of the new holders, or ends if it names a 
   await assertAgreement(daemons);
 });
 
-test('a review notices new holders even if the removed one has refused the request first', async (context) => {
+/** A waiting request that bob has refused after his removal, and that alice has not reviewed yet. */
+async function refusedBeforeReview(context: TestContext) {
   const { daemons, sharing, alice } = await start();
   const { initiator, reviews } = alice.daemon;
   context.mock.method(reviews, 'keyChanged', () => {});
   const signed = alice.daemon.ask(signContent(sharing, { receiver: 'alice' }), nobody());
   const id = await waitingAt(daemons.at('charlie'));
-  const { quorumTracker } = initiator.find(id)!;
+  const own = initiator.find(id)!;
   await alice.daemon.ask(
     reshare.requestOf(reshare.order.parse({ remove: ['bob'] }), alice.context),
     nobody(),
   );
-  await until(() => quorumTracker.withheld.has('bob'), 'bob refuses');
-  reviews.review(id);
-  await until(() => !quorumTracker.asked.has('bob'), 'only the new holders are asked');
+  await until(() => own.quorumTracker.withheld.has('bob'), 'bob refuses');
+  return { daemons, alice, id, own, signed };
+}
+
+test('a review notices new holders even if the removed one has refused the request first', async (context) => {
+  const { daemons, alice, id, own, signed } = await refusedBeforeReview(context);
+  alice.daemon.reviews.review(id);
+  await until(() => !own.quorumTracker.asked.has('bob'), 'only the new holders are asked');
   await approveAt(alice, daemons.at('charlie'));
   assert.equal((await signed).signatures?.length, 1);
+});
+
+test('a late review keeps an interrupted attempt of the new holders', async (context) => {
+  const { alice, id, own, signed } = await refusedBeforeReview(context);
+  const attempt = own.quorumTracker.proposal;
+  own.storePartialSignature('stored');
+  own.resumeCutOff(attempt);
+  const { mock } = context.mock.method(alice.context.policyApprovals, 'settle');
+  alice.daemon.reviews.review(id);
+  await until(() => mock.callCount() > 0, 'the end of the review');
+  assert.equal(own.cutOff, attempt);
+  alice.daemon.initiator.cancel(id);
+  await failure(signed);
 });
 
 test('approvers decide on a policy change in place of "auto" and a hook, but not of the operator', async () => {
