@@ -1,6 +1,6 @@
 /** Audit logs, spoiled: what is read as a record is one in its only text, and all else is refused or told as a fault. */
 import assert from 'node:assert/strict';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import fc from 'fast-check';
@@ -78,6 +78,8 @@ test('a log', async () => {
   let opened = 0;
   await fc.assert(
     fc.asyncProperty(anythingFor(honest), async (bytes) => {
+      // The marker of an earlier case would show that this log has lost records.
+      rmSync(join(folder, 'last-write'), { force: true });
       writeFileSync(path, bytes, { mode: 0o600 });
       const { logs, faults } = await verifyLogs([path]);
       for (const { fault } of faults) assert.ok(fault.length < 300 && !/\p{Cc}/u.test(fault), fault);

@@ -138,9 +138,14 @@ test('certificates and requests, beside OpenSSL', async () => {
   const party = { name: 'alice', host: '10.0.0.1' } as ClusterParty;
   const leaf = await issueParty(party, privateKey, signer, { now });
   const algorithm = Uint8Array.of(0x30, 0x0a, 6, 8, 0x2a, 0x86, 0x48, 0xce, 0x3d, 4, 3, 2);
-  await fuzz('certificate', context, [authority, leaf].map(signedPart), (message, { facts, grave }) => {
+  // The issuer's common name becomes an unknown attribute whose value is an integer.
+  const unusual = hex(toHex(signedPart(leaf)).replace(/0603550403(?:0c|13)/, '06032a030402'));
+  const honest = [signedPart(authority), signedPart(leaf), unusual];
+  await fuzz('certificate', context, honest, (message, { facts, fields, grave }) => {
     // An irregular name has a prefix, and an unknown extension has no facts.
     if (grave?.length) return;
+    // RFC 5280 allows any value for an unknown attribute of a name, but OpenSSL parses only some.
+    if (fields.some(({ name }) => name.endsWith(';DER'))) return;
     const signature = Uint8Array.of(3, 9, 0, 0x30, 6, 2, 1, 1, 2, 1, 1);
     const content = concatBytes(message, algorithm, signature);
     const head = Uint8Array.of(0x30, 0x82, content.length >> 8, content.length & 255);
