@@ -9,6 +9,7 @@ import { z } from 'zod';
 import { bigintToBytes, bitLength, bytesToBigint, signedToBytes } from './bytes.js';
 import { MpcError } from './errors.js';
 import { memoized } from './memoized.js';
+import { misplacedBytes } from './misplaced-bytes.js';
 
 /**
  * Data that can be encoded. Numbers are integers below 2^53 in magnitude; larger ones are encoded as byte strings. No key
@@ -190,6 +191,9 @@ export function decodeAs<S extends z.ZodType>(
  * issue. An {@link MpcError} comes from a field of ours and is passed on.
  */
 function parse<S extends z.ZodType>(schema: S, value: Plain) {
+  const path = misplacedBytes(schema, value);
+  if (path !== undefined)
+    throw new UndecodableError(`${path.join('.') || 'message'}: bytes instead of a map`);
   try {
     return schema.safeParse(value);
   } catch (error) {

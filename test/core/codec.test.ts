@@ -414,3 +414,35 @@ test('plain data is checked before it is encoded, and gives the same bytes as by
   assert.deepEqual(encodePlain(schema, value), encodeAs(schema, value));
   assert.throws(() => encodePlain(schema, { ...value, id: Uint8Array.of(1) }));
 });
+
+test('a byte string in the place of a map is refused before its bytes are listed as keys', () => {
+  const map = z.strictObject({ note: z.string().optional() });
+  const tagged = z.discriminatedUnion('type', [
+    z.strictObject({ type: z.literal('map'), body: map }),
+    z.strictObject({ type: z.literal('bytes'), body: bytesField(2) }),
+  ]);
+  const places: readonly [z.ZodType, (value: Plain) => Plain, string][] = [
+    [map, (value) => value, 'message'],
+    [map.nullable().readonly(), (value) => value, 'message'],
+    [map.transform((fields) => fields), (value) => value, 'message'],
+    [z.union([z.string(), map]), (value) => value, 'message'],
+    [z.strictObject({ list: z.array(map).optional() }), (value) => ({ list: [{}, value] }), 'list.1'],
+    [z.tuple([z.int(), map]), (value) => [1, value], '1'],
+    [z.tuple([z.int()], map), (value) => [1, {}, value], '2'],
+    [z.record(z.string(), map), (value) => ({ any: value }), 'any'],
+    [z.object({}).catchall(map), (value) => ({ valueOf: value }), 'valueOf'],
+    [tagged, (body) => ({ type: 'map', body }), 'body'],
+  ];
+  for (const [plain, around, path] of places)
+    for (const schema of [plain, compiled(plain)]) {
+      const read = (value: Plain): unknown => decodeAs(schema, encode(around(value)), 2 ** 21);
+      assert.deepEqual(read({}), around({}));
+      for (const length of [0, 2 ** 20])
+        assert.throws(() => read(new Uint8Array(length)), {
+          name: 'UndecodableError',
+          message: `${path}: bytes instead of a map`,
+        });
+    }
+  const valid = { type: 'bytes', body: new Uint8Array(2) };
+  assert.deepEqual(decodeAs(tagged, encode(valid), 100), valid);
+});

@@ -34,6 +34,26 @@ for (const [subject, honest] of MESSAGES)
     );
   });
 
+/** Copies of `value`, each with a byte string in the place of one of its maps. */
+function withBytesForMap(value: Plain): Plain[] {
+  if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return [];
+  if (Array.isArray(value))
+    return value.flatMap((item, at) => withBytesForMap(item).map((other) => value.with(at, other)));
+  const inner = Object.entries(value).flatMap(([key, item]) =>
+    withBytesForMap(item).map((other) => ({ ...value, [key]: other }) as Plain),
+  );
+  return [new Uint8Array(1000), ...inner];
+}
+
+test('no byte string is parsed as a map, at any place of any message', () => {
+  for (const [subject, honest] of MESSAGES)
+    for (const spoiled of withBytesForMap(decode(honest, honest.length)))
+      assert.throws(
+        () => decodeControl(subject, encode(spoiled)),
+        /bytes instead of a map|Invalid discriminator/,
+      );
+});
+
 /** Spoiled data may hold what has no encoding. */
 function encodeOrNothing(plain: Plain): Uint8Array {
   try {

@@ -3,6 +3,13 @@ import type { Mutant } from '../mutant.js';
 
 export const mutants: readonly Mutant[] = [
   {
+    name: 'a byte string is parsed as a map',
+    file: 'core/codec',
+    edits: [['misplacedBytes(schema, value)', 'undefined']],
+    test: 'core/codec',
+    named: 'a byte string in the place of a map',
+  },
+  {
     name: 'the nonce of a hello is fixed',
     file: 'protocol/session/session',
     edits: [['options.random(NONCE_BYTES)', 'new Uint8Array(NONCE_BYTES)']],
