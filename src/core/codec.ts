@@ -13,7 +13,7 @@ import { misplacedBytes } from './misplaced-bytes.js';
 
 /**
  * Data that can be encoded. Numbers are integers below 2^53 in magnitude; larger ones are encoded as byte strings. No key
- * consists of digits only.
+ * is `__proto__` or consists of digits only.
  */
 export type Plain =
   | null
@@ -84,6 +84,8 @@ class PlainTokenizer extends cborg.Tokenizer {
     // V8 takes such a key for the index of an array, and makes room for all lower ones: 12 kB for {"999": 0}.
     if (isKey && typeof value === 'string' && /^\d+$/.test(value))
       throw new UndecodableError('has a key of digits only');
+    // zod silently drops this key from a record, which would give the record a second encoding.
+    if (isKey && value === '__proto__') throw new UndecodableError('has the key __proto__');
     if (around !== undefined) around.lacks -= 1;
 
     const isMap = type === cborg.Type.map;

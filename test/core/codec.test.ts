@@ -32,8 +32,8 @@ const plains: fc.Arbitrary<Plain> = fc.letrec<{ plain: Plain }>((tie) => ({
     fc.array(tie('plain'), { maxLength: 5 }),
     fc.dictionary(
       fc.oneof(
-        fc.string().filter((key) => !/^\d+$/.test(key)),
-        fc.constantFrom('__proto__', 'constructor', 'length'),
+        fc.string().filter((key) => !/^(\d+|__proto__)$/.test(key)),
+        fc.constantFrom('constructor', 'length'),
       ),
       tie('plain'),
       {
@@ -216,13 +216,11 @@ test('a message that would fill the memory is refused before it is read to its e
   }
 });
 
-test('a key named __proto__ is a key like any other', () => {
-  const value = decode(hex(`a1 69 ${utf8('__proto__')} a1 6161 01`), 100) as Readonly<Record<string, Plain>>;
-  assert.deepEqual(Object.keys(value), ['__proto__']);
-  assert.equal(Object.getPrototypeOf(value), Object.prototype);
-  assert.equal(value.a, undefined);
-  const schema = z.strictObject({ a: z.number() });
-  assert.throws(() => decodeAs(schema, encode(value), 100), UndecodableError);
+test('a key named __proto__ is refused instead of dropped, and such a value is not', () => {
+  const schema = z.record(z.string(), z.string());
+  const bytes = hex(`a1 69 ${utf8('__proto__')} 6161`);
+  assert.throws(() => decodeAs(schema, bytes, 100), /has the key __proto__/);
+  assert.deepEqual(decodeAs(schema, encode({ a: '__proto__' }), 100), { a: '__proto__' });
 });
 
 const FIELDS = {
