@@ -68,7 +68,7 @@ export async function benchWaiting(): Promise<void> {
     ]);
   }
   printTable(
-    'Requests that wait for people',
+    'Waiting requests',
     [
       'waiting',
       'memory of the initiator',
