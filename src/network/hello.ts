@@ -5,7 +5,7 @@ import type { PartyName } from '../core/errors.js';
 import { MAX_HELLO_BYTES } from './limits.js';
 
 /** Raise it when frames, the hello or their meaning change, and with the protocol: such daemons must not connect. */
-export const TRANSPORT_VERSION = 3;
+export const TRANSPORT_VERSION = 4;
 
 export const INCARNATION_BYTES = 16;
 

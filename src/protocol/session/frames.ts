@@ -15,7 +15,7 @@ import { invariant } from '../../core/errors.js';
 import { DIGEST_BYTES } from './run.js';
 
 /** The version of docs/security/protocol.md that this program speaks. Parties refuse peers of other versions. */
-export const PROTOCOL_VERSION = 4;
+export const PROTOCOL_VERSION = 5;
 
 export const NONCE_BYTES = 32;
 

@@ -1,7 +1,7 @@
 /**
  * The bytes of a file of the journal. Numbers are big-endian; "sealed" is a random nonce, AES-256-GCM, and the tag.
  *
- *     file   = "ecdsa-mpc journal 2\n", frame…
+ *     file   = "ecdsa-mpc journal 3\n", frame…
  *     frame  = mark (4), length of the frame (4), its complement (4), length of the list (4), sealed list, sealed value…
  *     list   = length of the file before (6), next serial number (6), change…
  *     change = serial number (6), order (6), end of keeping (8), length of the sealed value (4; 0 deletes), table, key
@@ -13,8 +13,8 @@
 import { createCipheriv, createDecipheriv } from 'node:crypto';
 import { randomBytes, type Secret } from '../../core/bytes.js';
 
-/** Version 2 has only gained values and optional fields. Its frames and keys are those of version 1. */
-export const JOURNAL_VERSION = 2;
+/** Versions 2 and 3 have only gained values and optional fields. Frames and keys are those of version 1. */
+export const JOURNAL_VERSION = 3;
 export const FILE_HEAD: Uint8Array = Buffer.from(`ecdsa-mpc journal ${JOURNAL_VERSION}\n`);
 
 export const FRAME_MARK: Uint8Array = Uint8Array.of(0xf5, 0x4a, 0x52, 0xc1);

@@ -251,7 +251,7 @@ test('a file that is missing, shortened, of another folder or of a newer version
     [whole.subarray(0, framesOf(whole)[1]), /00001 has lost its end/],
     [whole.subarray(0, -1), /00001 is damaged/],
     [read('journal-00000002'), /00001 is damaged/],
-    [Buffer.from('ecdsa-mpc journal 3\n'), /newer version/],
+    [Buffer.from('ecdsa-mpc journal 4\n'), /newer version/],
   ] as const)
     without(FIRST, () => {
       write(FIRST, bytes);
