@@ -10,10 +10,12 @@ import type { Approval, ApprovalRequest } from '#src/daemon/approvals/approval-r
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import { decodeControl, encodeControl } from '#src/daemon/control-messages.js';
 import { entryOf } from '#src/daemon/lots/entry-of.js';
+import { AttemptGate } from '#src/daemon/requests/gate.js';
 import type { PartyEvent } from '#src/party/events.js';
 import { MAX_LOT_KEYS } from '#src/party/lots/entry.js';
 import { askedBy } from '#src/party/operations/fields.js';
 import { treeOf } from '#src/party/operations/lot.js';
+import { refresh } from '#src/party/operations/refresh.js';
 import { printId } from '#src/protocol/key-share.js';
 import { encodeFrame } from '#src/protocol/session/frames.js';
 import { scheduleOf } from '#src/service/scheduled-refresh.js';
@@ -296,6 +298,34 @@ for (const what of ['rejection', 'suspension', 'cancellation'])
     assert.deepEqual(Object.values(epochsAt(alice)).sort(), [0, 1]);
     assert.deepEqual(await faultsOf(holders.daemons, HOLDERS), []);
   });
+
+test('the gate stops a request whose batch is rejected, before anything else has ended it', async () => {
+  const holders = await start({ policy: policyWith(TWO, CHANGES) });
+  const [alice, bob] = [holders.at('alice'), holders.at('bob')];
+  const content = refresh.requestOf({ key: 'one' }, alice.context);
+  const opening = openLot(alice, 'refresh-all', [content]);
+  await approveAt(alice, bob);
+  const { own, end } = await opening;
+  const { id } = own.request;
+  const request = await alice.daemon.read(content);
+  const part = { ...request, facts: { ...request.facts, lot: id } };
+  const gate = (): AttemptGate =>
+    new AttemptGate(alice.context, [part], {
+      owners: [own],
+      isAgain: false,
+      signal: new AbortController().signal,
+    });
+  await until(
+    () => alice.context.statements.decisions.approvalsOf(id).length === 2,
+    'both approvals at alice',
+  );
+  using admitted = gate();
+  alice.context.statements.decide(id, decisionAt(alice, 'cleo', id, { decision: 'rejected' }));
+  const rejected = { message: 'cleo has rejected the request' };
+  assert.throws(gate, rejected);
+  await assert.rejects(admitted.pass(), rejected);
+  await end();
+});
 
 test('a peer that is lost leaves the key without waiting, and the next run does the rest', async () => {
   const { approval } = operator();

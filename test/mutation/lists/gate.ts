@@ -114,4 +114,11 @@ export const mutants: readonly Mutant[] = [
     test: 'daemon/freezes/people',
     named: 'hours of its rule',
   },
+  {
+    name: "the gate ignores a batch's rejection",
+    file: 'daemon/requests/gate',
+    edits: [['(facts.lot && decisions.rejectionOf(facts.lot))', 'undefined']],
+    test: 'daemon/lots/approval',
+    named: 'whose batch is rejected',
+  },
 ];
