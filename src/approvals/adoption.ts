@@ -1,6 +1,6 @@
 /**
- * What `approvals setup` decides on the way to the first approval policy: which passkeys are a person's, and which text of a
- * peer is fit to be shown to the operator. No party alone can pass off a passkey: two parties must vouch for each.
+ * Decides which new passkeys a command takes for an approver, and which first policy of a peer is fit to be shown to the
+ * operator. No party alone can pass off a passkey: two parties must vouch for each.
  */
 import { MpcError, type PartyName } from '../core/errors.js';
 import { readApprovalPolicy } from './flaws.js';
@@ -14,27 +14,52 @@ export interface Enrolled {
   readonly fingerprint: string;
   readonly offeredAt: PartyName;
   readonly confirmedAt: readonly PartyName[];
+  readonly invited?: boolean | undefined;
 }
 
 const isConfirmed = ({ confirmedAt }: Enrolled): boolean => confirmedAt.length > 0;
 
+const confirmedOf = (name: string, enrolments: readonly Enrolled[]): readonly Enrolled[] =>
+  enrolments.filter((each) => each.person === name && isConfirmed(each));
+
+/** A name stands for a passkey only if it has no other new one, and operators have invited it. */
+const isBeyondDoubt = (ofOneName: readonly Enrolled[]): boolean =>
+  ofOneName.length < 2 && ofOneName.every(({ invited }) => invited);
+
 /**
- * The new passkeys of `name` that two parties have seen. Anybody with links to two consoles can enrol under any name. So of
- * several passkeys only those count whose fingerprints begin as one of `chosen`. Throws `USAGE` when that leaves none.
+ * The new passkeys of `name` that two parties have seen: those whose fingerprints begin as one of `chosen`, or else the one that
+ * the name stands for. Throws `USAGE` if the name has new passkeys, and stands for none of them.
  */
 export function passkeysOf(
   name: string,
   enrolments: readonly Enrolled[],
   chosen: readonly string[],
 ): readonly Enrolled[] {
-  const all = enrolments.filter((each) => each.person === name && isConfirmed(each));
+  const all = confirmedOf(name, enrolments);
   const named = all.filter(({ fingerprint }) => chosen.some((digits) => fingerprint.startsWith(digits)));
   if (named.length > 0) return named;
-  if (all.length < 2) return all;
-  const fingerprints = all.map(({ fingerprint }) => fingerprint).join(', ');
-  throw new MpcError('USAGE', `${all.length} new passkeys have the name ${name}: ${fingerprints}`, {
-    hint: `ask ${name} which fingerprint the console has shown, and add --passkey FINGERPRINT`,
+  if (isBeyondDoubt(all)) return all;
+  const doubt =
+    all.length > 1
+      ? `${all.length} new passkeys have the name ${name}: ${all.map(({ fingerprint }) => fingerprint).join(', ')}`
+      : `the new passkey of ${name} may be somebody else's: it has no invitation on record, or a proposal with it was rejected`;
+  throw new MpcError('USAGE', doubt, {
+    hint: `ask ${name} which fingerprint the console has shown, and add --passkey FINGERPRINT; if ${name} has not enrolled, two operators first run \`ecdsa-mpc console --invite ${name}\``,
   });
+}
+
+/**
+ * The passkeys that a draft takes without their names: those that operators have invited to be the first approvers. There are
+ * none once the policy in force has `approvers`.
+ */
+export function firstApprovers(
+  approvers: readonly unknown[],
+  enrolments: readonly Enrolled[],
+): readonly Enrolled[] {
+  if (approvers.length > 0) return [];
+  return enrolments.filter(
+    (each) => isConfirmed(each) && isBeyondDoubt(confirmedOf(each.person, enrolments)),
+  );
 }
 
 /** Throws `USAGE` unless each of the fingerprints that the operator has named is among `taken`. */

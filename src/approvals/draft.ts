@@ -1,4 +1,4 @@
-/** A draft of the next approval policy: the one in force, or an example, with the people who have enrolled since. */
+/** A draft of the next approval policy: the one in force, or an example. */
 import { OPERATION_NAMES, OPERATION_ROWS, type OperationName } from '../config/operations.js';
 import type { Catalog } from '../content/catalog.js';
 import type { PartyName } from '../core/errors.js';

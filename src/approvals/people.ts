@@ -3,6 +3,9 @@
  *
  * New passkeys: the party at whose console one was made offers it to all; the person uses it at the console of a second
  * party, which confirms it to all. So no party alone can pass off a passkey of its own as somebody else's.
+ *
+ * A name is only a claim of whoever enrols. So each party also tells whether its operator has invited the passkey. That word can
+ * be withdrawn, and never comes back. Without it, commands take the passkey only by its fingerprint.
  */
 import { z } from 'zod';
 import { toHex } from '../core/bytes.js';
@@ -30,7 +33,7 @@ const suspensionSchema = z.strictObject({
 export const PEOPLE_FILE = 'people.json';
 const MAX_BYTES = 16 * 1024 * 1024;
 
-/** Most first uses of new passkeys that are known at a time, of each party. The oldest make room. */
+/** Most first uses of new passkeys that are known at a time, of each party. */
 const MAX_USES = 100;
 /** Their largest size together. The first uses of 64 parties fill at most half of the file. */
 const MAX_USES_BYTES = 128 * 1024;
@@ -39,18 +42,24 @@ const MAX_USES_BYTES = 128 * 1024;
 export const enrolmentId = (person: string, { id, algorithm, key }: Passkey): string =>
   toHex(hash('enrolment', [person, id, BigInt(-algorithm), key]));
 
-export type FirstUse = z.output<typeof firstUse>;
+/** `invited` is missing in the files of versions up to 0.4, which let every signed-in approver enrol under any name. */
+const storedUse = firstUse.extend({ invited: z.boolean().optional() });
+export type FirstUse = z.output<typeof storedUse>;
 
 /** First uses of a passkey, by the party at whose console they were. */
-const usesField = z.record(z.string(), z.array(firstUse));
+const usesField = z.record(z.string(), z.array(storedUse));
 
 /** The file in the state folder. */
 export const peopleSchema = z.strictObject({
-  version: z.literal(2),
+  version: z.literal(3),
   uses: usesField,
   suspensions: z.array(suspensionSchema),
 });
 type PeopleFile = z.output<typeof peopleSchema>;
+
+const secondVersion = peopleSchema
+  .extend({ version: z.literal(2) })
+  .transform((file): PeopleFile => ({ ...file, version: 3 }));
 
 /** Version 1 has whom each party has suspended, and for whom the operator has lifted that. */
 const firstVersion = z
@@ -62,7 +71,7 @@ const firstVersion = z
   })
   .transform(
     ({ uses, suspended, trusted }): PeopleFile => ({
-      version: 2,
+      version: 3,
       uses,
       suspensions: Object.entries(suspended).flatMap(([by, people]) =>
         people.map((person) => ({
@@ -86,6 +95,8 @@ export interface Enrolment {
   readonly fingerprint: string;
   /** The parties at whose consoles the person has used it, the first one first. */
   readonly seenAt: readonly PartyName[];
+  /** Whether the operators of all these parties have invited it, and no proposal with it has been rejected. */
+  readonly invited: boolean;
 }
 
 export class People {
@@ -93,6 +104,7 @@ export class People {
   readonly #folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>;
   #suspensions: PeopleFile['suspensions'];
   #uses: Map<PartyName, readonly FirstUse[]>;
+  #hasApprovers = false;
 
   /** Throws `FILE` when the file in the state folder cannot be read. */
   constructor(context: PeopleContext, folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>) {
@@ -108,11 +120,12 @@ export class People {
   enrolments(rpId?: string): readonly Enrolment[] {
     const all = new Map<string, Enrolment>();
     for (const [party, uses] of this.#uses)
-      for (const { person, passkey, proof } of uses) {
+      for (const { person, passkey, proof, invited = false } of uses) {
         if (rpId !== undefined && !isForDomain(proof, rpId)) continue;
         const fingerprint = enrolmentId(person, passkey);
-        const seenAt = all.get(fingerprint)?.seenAt ?? [];
-        all.set(fingerprint, { person, passkey, fingerprint, seenAt: [...seenAt, party] });
+        const earlier = all.get(fingerprint) ?? { seenAt: [], invited: true };
+        const seenAt = [...earlier.seenAt, party];
+        all.set(fingerprint, { person, passkey, fingerprint, seenAt, invited: invited && earlier.invited });
       }
     return [...all.values()];
   }
@@ -130,7 +143,11 @@ export class People {
     const { person, passkey, proof } = use;
     const fingerprint = enrolmentId(person, passkey);
     const before = this.#uses.get(party) ?? [];
-    if (before.some((each) => enrolmentId(each.person, each.passkey) === fingerprint)) return fingerprint;
+    if (before.some((each) => enrolmentId(each.person, each.passkey) === fingerprint)) {
+      // This party may have missed the rejection that the other one has seen.
+      if (!use.invited) this.withdrawInvitations(new Set([fingerprint]));
+      return fingerprint;
+    }
     if (keyOf(passkey) === undefined)
       throw new MpcError('FORBIDDEN', `the new passkey of ${person} has no valid public key`);
     const people = new Map([[person, { passkeys: [passkey], asks: [] }]]);
@@ -140,10 +157,21 @@ export class People {
     const console = checkPersonalApproval({ ...policy, ...site, people }, fingerprint, proof);
     if (console !== party)
       throw new MpcError('FORBIDDEN', `${person} has used the new passkey at ${console}, not at ${party}`);
-    const kept = [...before, use].slice(-MAX_USES);
-    while (JSON.stringify(kept).length > MAX_USES_BYTES) kept.shift();
-    this.#write(new Map(this.#uses).set(party, kept));
+    this.#write(new Map(this.#uses).set(party, withUse(before, use)));
     return fingerprint;
+  }
+
+  /** The passkeys with these fingerprints no longer count as invited. Returns the changed first uses at this party's console. */
+  withdrawInvitations(fingerprints: ReadonlySet<string>): readonly FirstUse[] {
+    const isMeant = ({ person, passkey, invited = false }: FirstUse): boolean =>
+      invited && fingerprints.has(enrolmentId(person, passkey));
+    if (![...this.#uses.values()].flat().some(isMeant)) return [];
+    const withdrawn = (use: FirstUse): FirstUse => (isMeant(use) ? { ...use, invited: false } : use);
+    const own = this.usesHere.filter(isMeant).map(withdrawn);
+    // The withdrawal holds in this daemon even if the file cannot be written.
+    this.#uses = new Map(Array.from(this.#uses, ([party, uses]) => [party, uses.map(withdrawn)]));
+    this.#write();
+    return own;
   }
 
   /** Hands the suspensions of an earlier version to `store`, and then takes them out of the file. */
@@ -162,11 +190,15 @@ export class People {
       !people.get(person)?.passkeys.some(({ id }) => id === passkey.id);
     this.#uses = new Map(Array.from(this.#uses, ([party, uses]) => [party, uses.filter(isNew)]));
     if (count() < before) this.#write();
+    // The first draft takes all invited passkeys. A setup that starts over must not inherit those that were never added.
+    if (this.#hasApprovers && people.size === 0)
+      this.withdrawInvitations(new Set(this.enrolments().map(({ fingerprint }) => fingerprint)));
+    this.#hasApprovers = people.size > 0;
   }
 
   #write(all = this.#uses): void {
     const file: PeopleFile = {
-      version: 2,
+      version: 3,
       uses: Object.fromEntries(Array.from(all, ([party, uses]) => [party, [...uses]])),
       suspensions: this.#suspensions,
     };
@@ -175,14 +207,24 @@ export class People {
   }
 }
 
+/** The oldest uses make room, uninvited ones first: otherwise a signed-in approver could push out the passkeys of others. */
+function withUse(before: readonly FirstUse[], use: FirstUse): readonly FirstUse[] {
+  const kept = [...before];
+  while (kept.length >= MAX_USES || JSON.stringify([...kept, use]).length > MAX_USES_BYTES) {
+    const uninvited = kept.findIndex(({ invited }) => !invited);
+    kept.splice(Math.max(uninvited, 0), 1);
+  }
+  return [...kept, use];
+}
+
 const HINT =
   'restore the file; without it new passkeys have to be offered again, and suspensions of earlier versions are lost';
 
 function readFile(text: string, folder: string): PeopleFile {
   const path = `${folder}/${PEOPLE_FILE}`;
   const json = jsonIn(text, path);
-  const file = z.union([peopleSchema, firstVersion]).safeParse(json);
+  const file = z.union([peopleSchema, secondVersion, firstVersion]).safeParse(json);
   if (file.success) return file.data;
-  if (Number((json as { version?: unknown } | undefined)?.version) > 2) throw newerVersion(path);
+  if (Number((json as { version?: unknown } | undefined)?.version) > 3) throw newerVersion(path);
   throw new MpcError('FILE', `${path} is damaged`, { hint: HINT });
 }

@@ -153,8 +153,8 @@ export const CONTROL_SCHEMAS = {
       .max(128 * 1024)
       .nullable(),
   }),
-  /** A person has used a new passkey at the sender's console. */
-  enrolment: firstUse.extend({ proof: receivedApprovalSchema }),
+  /** A person has used a new passkey at the sender's console; `invited`: by an invitation that still stands. */
+  enrolment: firstUse.extend({ proof: receivedApprovalSchema, invited: z.boolean().optional() }),
   /**
    * All have approved these requests, which one session can serve: begin this attempt at each now, alone on their key
    * (`exclusive`) or side by side with others.

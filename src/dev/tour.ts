@@ -1,7 +1,8 @@
 /** `dev --people`: puts a local cluster under an approval policy, and leads one approver from a new passkey to a signed payment. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { setTimeout } from 'node:timers/promises';
-import { type NewPasskey, nextDraft } from '../approvals/draft.js';
+import { firstApprovers } from '../approvals/adoption.js';
+import { nextDraft } from '../approvals/draft.js';
 import { setAt } from '../approvals/json-edits.js';
 import { parseAcceptedPolicy } from '../approvals/parse.js';
 import { toHex } from '../core/bytes.js';
@@ -100,9 +101,13 @@ export async function prepareTour(folder: string): Promise<Links> {
 /** Waits for a passkey that was used at two consoles, and returns the policy with its owner as an approver. */
 async function policyWithApprover(socket: string): Promise<string> {
   for (;;) {
-    const { text, enrolments } = await runCommand({ socket }, 'approval-policy', {});
-    const confirmed: NewPasskey[] = enrolments.filter(({ confirmedAt }) => confirmedAt.length > 0);
-    if (confirmed.length > 0) return nextDraft(parseAcceptedPolicy(text!, 'approvals.json'), confirmed);
+    const { text, people, enrolments } = await runCommand({ socket }, 'approval-policy', {
+      invitations: true,
+    });
+    // The user may have added an approver with a command.
+    if (people.length > 0) return text!;
+    const first = firstApprovers(people, enrolments);
+    if (first.length > 0) return nextDraft(parseAcceptedPolicy(text!, 'approvals.json'), first);
     await setTimeout(500);
   }
 }

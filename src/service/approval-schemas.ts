@@ -17,13 +17,16 @@ const enrolments = z.array(
     /** The party at whose console the passkey was made, and the parties at which it was used since. */
     offeredAt: party,
     confirmedAt: parties,
+    /** Whether the operators of all these parties have invited it, and no proposal with it has been rejected. */
+    invited: z.boolean().optional(),
   }),
 );
 
 export const APPROVAL_COMMANDS = {
   /** The approval policy in force, and what is known of that of the peers. */
   'approval-policy': {
-    order: z.strictObject({}),
+    /** Enrolments have `invited` only with `invitations`, because the SDKs up to 0.4 refuse unknown fields. */
+    order: z.strictObject({ invitations: z.boolean().optional() }),
     result: z.strictObject({
       event: z.literal('approval-policy'),
       party,

@@ -18,20 +18,23 @@ interface Target {
   readonly daemon: Daemon;
 }
 
-export function describeApprovalPolicy({
-  context: { self, cluster, policyApprovals, statements },
-  daemon,
-}: Target): CommandResult<'approval-policy'> {
+export function describeApprovalPolicy(
+  { context: { self, cluster, policyApprovals, statements }, daemon }: Target,
+  { invitations }: CommandOrder<'approval-policy'> = {},
+): CommandResult<'approval-policy'> {
   const { file, people } = policyApprovals;
   const { policy } = file;
   const enrolmentsFor = (rpId: string | undefined): CommandResult<'approval-policy'>['enrolments'] =>
-    people.enrolments(rpId).map(({ person, passkey, fingerprint, seenAt: [offeredAt, ...confirmedAt] }) => ({
-      person,
-      passkey,
-      fingerprint,
-      offeredAt: offeredAt!,
-      confirmedAt,
-    }));
+    people
+      .enrolments(rpId)
+      .map(({ person, passkey, fingerprint, seenAt: [offeredAt, ...confirmedAt], invited }) => ({
+        person,
+        passkey,
+        fingerprint,
+        offeredAt: offeredAt!,
+        confirmedAt,
+        invited: invitations ? invited : undefined,
+      }));
   return {
     event: 'approval-policy',
     party: self,
@@ -116,12 +119,13 @@ export function giveApproval(
   return { event: 'approval-given', party: self, id, decision };
 }
 
-/** A person has used a new passkey at the console of this party. */
+/** A person has used a new passkey at the console of this party. Only its operator has this command, which is as good as an invitation. */
 export function enrol(
   { context: { self }, daemon }: Target,
   order: CommandOrder<'enrol'>,
 ): CommandResult<'enrol'> {
-  return { event: 'enrolled', party: self, person: order.person, fingerprint: daemon.exchange.enrol(order) };
+  const fingerprint = daemon.exchange.enrol({ ...order, invited: true });
+  return { event: 'enrolled', party: self, person: order.person, fingerprint };
 }
 
 export function installApprovals(

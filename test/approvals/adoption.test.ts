@@ -1,13 +1,19 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { checkChosen, type Enrolled, passkeysOf, sortOffers } from '#src/approvals/adoption.js';
+import {
+  checkChosen,
+  type Enrolled,
+  firstApprovers,
+  passkeysOf,
+  sortOffers,
+} from '#src/approvals/adoption.js';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { enrolmentId } from '#src/approvals/people.js';
 import { Authenticator, PEOPLE, policyFile } from '../support/approvals/approvals.js';
 
 const enrolled = (person: string, { passkey }: Authenticator, confirmedAt = ['bob']): Enrolled => ({
   ...{ person, passkey, fingerprint: enrolmentId(person, passkey) },
-  ...{ offeredAt: 'alice', confirmedAt },
+  ...{ offeredAt: 'alice', confirmedAt, invited: true },
 });
 const ALL = Object.entries(PEOPLE).map(([name, device]) => enrolled(name, device));
 const text = JSON.stringify(policyFile());
@@ -44,4 +50,23 @@ test('of several passkeys under one name, only the one that the operator names i
   assert.throws(() => passkeysOf('ann', [ann, other], []), /2 new passkeys have the name ann/);
   assert.deepEqual(passkeysOf('ann', [other, ann], [ann.fingerprint.slice(0, 16)]), [ann]);
   assert.throws(() => checkChosen([other.fingerprint], [ann]), /no new passkey/);
+});
+
+test('an uninvited passkey is taken only by its fingerprint', () => {
+  for (const invited of [false, undefined]) {
+    const ann = { ...ALL[0]!, invited };
+    assert.throws(() => passkeysOf('ann', [ann], []), /the new passkey of ann may be somebody else's/);
+    assert.throws(() => passkeysOf('ann', [ann], [ALL[1]!.fingerprint]), /may be somebody else's/);
+    assert.deepEqual(passkeysOf('ann', [ann], [ann.fingerprint]), [ann]);
+  }
+});
+
+test('only the first approvers enter a draft without their names, each with one invited passkey', () => {
+  const others = [
+    enrolled('cleo', new Authenticator()),
+    enrolled('dora', new Authenticator(), []),
+    { ...enrolled('eve', new Authenticator()), invited: false },
+  ];
+  assert.deepEqual(firstApprovers([], [...ALL, ...others]), ALL.slice(0, 2));
+  assert.deepEqual(firstApprovers(['zoe'], ALL), []);
 });

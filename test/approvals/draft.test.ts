@@ -24,7 +24,7 @@ test('the first draft is sound, also where all consoles are in one domain', () =
   assert.equal(read(firstDraft(new Map([['alice', 'http://localhost:9001']]), {})).rpId, 'localhost');
 });
 
-test('the next draft has everybody who has enrolled, and names the file that it replaces', () => {
+test('the next draft has the given passkeys, and names the file that it replaces', () => {
   const policy = parseApprovalPolicy(JSON.stringify(policyFile()), 'approvals.json');
   const [first, second] = [new Authenticator().passkey, new Authenticator(-8).passkey];
   const text = nextDraft(policy, [

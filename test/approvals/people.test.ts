@@ -11,10 +11,10 @@ const policy = parseApprovalPolicy(JSON.stringify(policyFile()), 'approvals.json
 const newPeople = (): People =>
   new People({ self: 'bob' }, { path: '', read: () => undefined, replace() {} });
 
-function useAtAlice(person: string, phone = new Authenticator()): FirstUse {
+function useAtAlice(person: string, phone = new Authenticator(), origin = CONSOLES.alice): FirstUse {
   const { passkey } = phone;
   const decided = { person, decision: 'approved', until: 1, policy: policy.hash } as const;
-  const proof = phone.approve(enrolmentId(person, passkey), decided, { origin: CONSOLES.alice });
+  const proof = phone.approve(enrolmentId(person, passkey), decided, { origin });
   return { person, passkey, proof };
 }
 
@@ -67,4 +67,53 @@ test('a first use that could not be read again is not stored', () => {
   const people = newPeople();
   assert.throws(() => people.addUse(policy, 'alice', useAtAlice('No Name')), { code: 'BUG' });
   assert.deepEqual(people.enrolments(), []);
+});
+
+const invitedUse = (...args: Parameters<typeof useAtAlice>): FirstUse => ({
+  ...useAtAlice(...args),
+  invited: true,
+});
+const invitedOf = (people: People): boolean[] => people.enrolments().map(({ invited }) => invited);
+
+test('a passkey is invited only if every party that has seen it says so', () => {
+  for (const atAlice of [true, false])
+    for (const atBob of [true, false]) {
+      const [people, phone] = [newPeople(), new Authenticator()];
+      people.addUse(policy, 'alice', { ...useAtAlice('dora', phone), invited: atAlice });
+      people.addUse(policy, 'bob', { ...useAtAlice('dora', phone, CONSOLES.bob), invited: atBob });
+      assert.deepEqual(invitedOf(people), [atAlice && atBob]);
+    }
+});
+
+test('a withdrawn invitation does not come back, by a peer or by a restart', () => {
+  const [folder, use] = [folderInMemory(), invitedUse('dora')];
+  const people = new People({ self: 'bob' }, folder);
+  for (const each of [use, invitedUse('erik')]) people.addUse(policy, 'alice', each);
+  people.withdrawInvitations(new Set([enrolmentId('dora', use.passkey)]));
+  const restarted = new People({ self: 'bob' }, folder);
+  restarted.addUse(policy, 'alice', use);
+  assert.deepEqual(invitedOf(restarted), [false, true]);
+});
+
+test('the first uses in a file of version 2 are kept, and are not invited', () => {
+  const folder = folderInMemory();
+  const file = { version: 2, uses: { alice: [useAtAlice('dora')] }, suspensions: [] };
+  folder.replace(PEOPLE_FILE, Buffer.from(JSON.stringify(file)));
+  assert.deepEqual(invitedOf(new People({ self: 'bob' }, folder)), [false]);
+});
+
+test('uninvited passkeys push out no invited one', () => {
+  const people = newPeople();
+  people.addUse(policy, 'alice', invitedUse('dora'));
+  for (let n = 0; n < 100; n += 1) people.addUse(policy, 'alice', useAtAlice('ann'));
+  assert.deepEqual([people.enrolments().length, people.enrolments()[0]?.person], [100, 'dora']);
+});
+
+test('a setup that starts over inherits no invitation', () => {
+  const [people, empty] = [newPeople(), { ...policy, people: new Map() }];
+  people.addUse(policy, 'alice', invitedUse('dora'));
+  for (const each of [empty, empty, policy, policy]) people.begin(each);
+  assert.deepEqual(invitedOf(people), [true]);
+  people.begin(empty);
+  assert.deepEqual(invitedOf(people), [false]);
 });

@@ -1,5 +1,6 @@
 /** `ecdsa-mpc approvals init`, `install` and `propose`: how a new approval policy is drafted and comes into force. */
 
+import { firstApprovers } from '../../approvals/adoption.js';
 import { withPasskeys } from '../../approvals/draft.js';
 import { APPROVALS_FILE } from '../../approvals/policy.js';
 import { exists, PUBLIC, writeNewFile } from '../../storage/files/files.js';
@@ -14,9 +15,19 @@ import { inStateFolder, knownAtDaemon, newDraft } from './approvals-drafts.js';
 
 export async function write(file: string, options: SharedOptions, context: CommandContext): Promise<void> {
   const known = await knownAtDaemon(options, context);
-  const confirmed = known?.enrolments.filter(({ confirmedAt }) => confirmedAt.length > 0) ?? [];
-  const text = withPasskeys(newDraft(options, known), confirmed);
-  writeNewFile(file, text, PUBLIC);
+  const enrolments = known?.enrolments ?? [];
+  const taken = firstApprovers(known?.people ?? [], enrolments);
+  writeNewFile(file, withPasskeys(newDraft(options, known), taken), PUBLIC);
+  const left = new Set(
+    enrolments
+      .filter((each) => each.confirmedAt.length > 0 && !taken.includes(each))
+      .map(({ person }) => person),
+  );
+  if (left.size > 0)
+    process.stderr.write(
+      `note: the draft leaves out the new passkeys of ${[...left].join(', ')}. To add one, ask its owner for the fingerprint, ` +
+        `and run: ecdsa-mpc approvals add-person NAME --passkey FINGERPRINT --file ${file}\n`,
+    );
   const self = options.self ?? findSelf(options, undefined, 'all');
   if (
     known === undefined &&
@@ -28,7 +39,7 @@ export async function write(file: string, options: SharedOptions, context: Comma
     );
   if (options.json) return printJson({ event: 'approvals-draft', file });
   printLine(`made ${file}`);
-  for (const { person, fingerprint, offeredAt, confirmedAt } of confirmed)
+  for (const { person, fingerprint, offeredAt, confirmedAt } of taken)
     printLine(`new: ${person}, passkey ${fingerprint}, used at ${[offeredAt, ...confirmedAt].join(', ')}`);
   printLine(`change the draft, and then run: ecdsa-mpc approvals check ${file}`);
 }

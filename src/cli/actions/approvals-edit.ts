@@ -92,10 +92,12 @@ export const addPerson = (name: string, options: PersonOptions, context: Command
   change(options, context, (text, known) => {
     const { group: groups, asks, passkey: chosen = [] } = options;
     if (known === undefined) throw noDaemon(requireSelf(options));
-    const enrolled = passkeysOf(name, known.enrolments, chosen);
-    checkChosen(chosen, enrolled);
     const isKnown = parseAcceptedPolicy(text, APPROVALS_FILE).people.has(name);
-    if (enrolled.length === 0 && !(isKnown && (groups ?? asks))) throw notEnrolled(name, known, isKnown);
+    // An operator who changes the groups or parties of an approver has not asked for a passkey.
+    const wantsPasskey = !isKnown || chosen.length > 0 || (groups ?? asks) === undefined;
+    const enrolled = wantsPasskey ? passkeysOf(name, known.enrolments, chosen) : [];
+    checkChosen(chosen, enrolled);
+    if (wantsPasskey && enrolled.length === 0) throw notEnrolled(name, known, isKnown);
     const passkeys = enrolled.map(({ passkey }) => passkey);
     return edits.addPerson(text, { name, passkeys, groups, asks }, 'draft');
   });

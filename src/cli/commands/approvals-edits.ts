@@ -33,7 +33,7 @@ const groupOption = (): Option =>
 const passkeyOption = (): Option =>
   new Option(
     '--passkey <fingerprint>',
-    'passkey fingerprint that the approver gave you, at least 16 digits; required if several new passkeys have the same name',
+    'passkey fingerprint that the approver gave you, at least 16 digits; required unless the name has one new passkey, which operators have invited and nobody has rejected',
   ).argParser((text, earlier: string[] = []) => [...earlier, ...text.split(',').map(hexOption(16))]);
 
 /** A value that may stand as an argument or as a flag. Throws `USAGE` when it stands as both, or is needed and missing. */
@@ -91,7 +91,7 @@ function peopleCommands(context: CommandContext): Command[] {
     'add-person',
     'add an approver who has enrolled a passkey',
     'Add an approver who has created a passkey at one console and confirmed it at another. For an existing ' +
-      'approver, add the new passkey or group memberships.',
+      'approver, add the new passkey; with --group or --asks, only if --passkey names it.',
   )
     .argument('[name]', 'the name that the approver enrolled with')
     .addOption(nameFlag())

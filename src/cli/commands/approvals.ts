@@ -25,7 +25,8 @@ export function approvalsCommand(context: CommandContext): Command {
     .summary('write a draft of the approval policy')
     .description(
       "Write a draft of the approval policy for you to edit. The first draft contains every party's console " +
-        'and starter rules. With --self, later drafts contain the active policy, plus any approvers who have enrolled since.',
+        'and starter rules. With --self, later drafts contain the active policy. While that has no approvers, the draft also ' +
+        'contains those whom the operators have invited. Afterwards only `approvals add-person` adds a passkey.',
     )
     .argument('<file>', 'the file to write')
     .action(async (file: string, _options, self: Command) =>

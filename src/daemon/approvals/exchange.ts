@@ -3,6 +3,8 @@
  * missed, and new passkeys.
  */
 
+import { fingerprintsIn } from '../../approvals/adoption.js';
+import { parseAcceptedPolicy } from '../../approvals/parse.js';
 import type { FirstUse } from '../../approvals/people.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { partiesOf } from '../../config/cluster.js';
@@ -131,6 +133,20 @@ export class ApprovalExchange {
     const fingerprint = policyApprovals.enrol(self, use);
     for (const peer of this.#peersUp()) post(peer, 'enrolment', use);
     return fingerprint;
+  }
+
+  /** The proposal of the policy `text` was rejected, so its new passkeys lose their invitations. Tells all peers. */
+  proposalRejected(text: string): void {
+    const { policyApprovals, post } = this.#options.context;
+    const fingerprints = fingerprintsIn(parseAcceptedPolicy(text, 'the rejected approval policy'));
+    try {
+      for (const use of policyApprovals.people.withdrawInvitations(new Set(fingerprints.keys())))
+        for (const peer of this.#peersUp()) post(peer, 'enrolment', use);
+    } catch (error) {
+      // A full disk must not keep the rejection from ending its request.
+      if (!(error instanceof MpcError)) throw error;
+      this.#options.logger.warn({ reason: error.message }, 'the rejection of new passkeys was not stored');
+    }
   }
 
   async greeted(peer: PartyName, told: ControlBody<'greeting'>): Promise<void> {

@@ -31,12 +31,25 @@ export interface Challenge extends Pick<PersonalApproval, 'decision' | 'until' |
   readonly rpId: string;
 }
 
-/** A decision counts as long as a request waits. Throws `USAGE` for a faulty order, and when there is no approval policy. */
+/** Throws `FORBIDDEN` if `holder`, the approver who has signed in, wants to enrol under another name. */
+export function checkOwnName(person: string, holder: string | undefined): void {
+  if (holder !== undefined && holder !== person)
+    throw new MpcError('FORBIDDEN', `${holder} is signed in, and cannot enrol a passkey for ${person}`, {
+      hint: `ask the operators of two parties for invitations: ecdsa-mpc console --invite ${person}`,
+    });
+}
+
+/**
+ * A decision counts as long as a request waits. Throws `USAGE` for a faulty order, and when there is no approval policy.
+ * Also throws as {@link checkOwnName} does, so that nobody is asked for a passkey in vain.
+ */
 export function challengeFor(
   { policyApprovals, statements, settings, clock }: PublicContext,
   asked: unknown,
+  holder?: string,
 ): Challenge {
   const order = parse(schema, asked);
+  if ('person' in order) checkOwnName(order.person, holder);
   const policy = policyOf(policyApprovals);
   const signed = {
     decision: 'decision' in order ? order.decision : 'approved',

@@ -8,9 +8,11 @@ import { type Enrolment, enrolmentId, firstUse } from '../../approvals/people.js
 import type { ApprovalPolicy, Passkey, Site } from '../../approvals/policy.js';
 import type { Settings } from '../../config/settings.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
+import { APPROVAL_COMMANDS } from '../../service/approval-schemas.js';
 import { parse } from '../../service/parse.js';
+import type { CommandResult } from '../../service/schemas.js';
 import type { Service } from '../../service/service.js';
-import { challengeFor, policyOf } from './challenge.js';
+import { challengeFor, checkOwnName, policyOf } from './challenge.js';
 import type { Invitation, Sessions } from './sessions.js';
 
 /** Where new passkeys are created: at the new addresses while the consoles move to another domain. */
@@ -47,6 +49,22 @@ export interface InvitationView extends Invitation {
   readonly isActive: boolean;
 }
 
+/**
+ * Enrols a passkey in a session. `holder` is the approver who has signed in; an operator's sign-in link has none. Whoever holds
+ * such a link chooses the name, so the link counts as an invitation only for a name that no approver has.
+ */
+export function enrolInSession(
+  { context: { self, policyApprovals }, daemon }: Service,
+  order: unknown,
+  holder: string | undefined,
+): CommandResult<'enrol'> {
+  const { person, passkey, proof } = parse(APPROVAL_COMMANDS.enrol.order, order);
+  checkOwnName(person, holder);
+  const invited = !policyOf(policyApprovals).people.has(person);
+  const fingerprint = daemon.exchange.enrol({ person, passkey, proof, invited });
+  return { event: 'enrolled', party: self, person, fingerprint };
+}
+
 const stepSchema = firstUse.omit({ person: true }).partial().extend({ secret: z.string() });
 
 /** Answers a secret alone with an {@link InvitationView}, a passkey with its challenge, and enrols a passkey with its proof. */
@@ -63,7 +81,7 @@ export function followInvitation({ context, daemon }: Service, sessions: Session
         hint: 'ask an operator for a new one',
       });
     if (proof === undefined) return { ...challengeFor(context, { person, passkey }), rpId };
-    invitation.used = daemon.exchange.enrol({ person, passkey, proof });
+    invitation.used = daemon.exchange.enrol({ person, passkey, proof, invited: true });
   }
   const passkeys = policy.people.get(person)?.passkeys ?? [];
   return {

@@ -25,7 +25,7 @@ import { HttpServer, type TlsIdentity } from '../http/http-server.js';
 import { challengeFor, freezableKeys, freezeChallengeFor } from './challenge.js';
 import { DOCUMENT, ICON } from './document.js';
 import { shownJson } from './escapes.js';
-import { followInvitation } from './invitations.js';
+import { enrolInSession, followInvitation } from './invitations.js';
 import { News } from './news.js';
 import { SECTIONS } from './sections/all.js';
 import { Download } from './sections/section.js';
@@ -46,7 +46,7 @@ const querySchema = z.strictObject({
 });
 
 /** The commands of the page. A person proves each with a passkey. */
-const DECISIONS = ['give-approval', 'give-freeze', 'enrol'] as const;
+const DECISIONS = ['give-approval', 'give-freeze'] as const;
 
 export interface ConsoleOptions {
   /** The field of the settings that has the address. */
@@ -206,7 +206,12 @@ function appOf(options: ConsoleOptions, strangers: Strangers) {
       return call.body(result.stream(), 200, { 'Content-Type': result.type });
     });
   }
-  app.post('/challenge', async (call) => answer(call, challengeFor(service.context, await orderIn(call))));
+  app.post('/challenge', async (call) =>
+    answer(call, challengeFor(service.context, await orderIn(call), checkSession(call))),
+  );
+  app.post('/enrol', async (call) =>
+    answer(call, enrolInSession(service, await orderIn(call), checkSession(call))),
+  );
   app.post('/freeze-challenge', async (call) =>
     answer(call, freezeChallengeFor(service.context, await orderIn(call))),
   );

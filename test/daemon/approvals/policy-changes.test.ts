@@ -141,6 +141,68 @@ test('a new passkey comes into the file when two parties have seen its owner use
   assert.deepEqual(alice.context.policyApprovals.people.enrolments(), []);
 });
 
+const invitedAt = ({ context }: TestDaemon): string[] =>
+  context.policyApprovals.people
+    .enrolments()
+    .flatMap(({ person, seenAt, invited }) => (invited && seenAt.length === 2 ? [person] : []));
+
+/** dora and erik follow invitations of alice and bob. Returns a policy that adds dora. */
+async function withInvited(daemons: Daemons): Promise<string> {
+  const phones = { dora: new Authenticator(), erik: new Authenticator() };
+  for (const [person, phone] of Object.entries(phones))
+    for (const at of [daemons.at('alice'), daemons.at('bob')])
+      at.daemon.exchange.enrol({ ...firstUseAt(at, person, phone), invited: true });
+  for (const self of ['alice', 'bob', 'charlie'])
+    await until(() => invitedAt(daemons.at(self)).length === 2, `both passkeys at ${self}`);
+  const people = { ...policyFile().people, dora: { passkeys: [{ ...phones.dora.passkey }] } };
+  return nextAt(daemons.at('alice'), { people });
+}
+
+for (const charlie of ['is down', 'does not get the proposal'])
+  test(`a rejected passkey loses its invitations at every party, also if charlie ${charlie}`, async (t) => {
+    const { daemons } = await shared.make();
+    await daemons.startAll({ policy: FIRST });
+    const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
+    const text = await withInvited(daemons);
+    if (charlie === 'is down') daemons.kill('charlie');
+    else t.mock.method(daemons.at('charlie').daemon.exchange, 'proposalRejected', () => {});
+    const ended = failure(propose(alice, text));
+    const id = await waitingAt(bob);
+    alice.context.statements.decide(id, decisionAt(alice, 'ann', id));
+    assert.deepEqual(invitedAt(alice), ['dora', 'erik']);
+    bob.context.statements.decide(id, decisionAt(bob, 'bea', id, { decision: 'rejected' }));
+    assert.equal((await ended).code, 'REJECTED');
+    if (charlie === 'is down') await daemons.start('charlie');
+    await settled();
+    await until(() => !invitedAt(daemons.at('charlie')).includes('dora'), 'the withdrawal at charlie');
+    for (const self of ['alice', 'bob', 'charlie']) assert.deepEqual(invitedAt(daemons.at(self)), ['erik']);
+  });
+
+test('a passkey that an operator rejects loses its invitations', async () => {
+  const { daemons } = await shared.make();
+  await daemons.startAll({ approval: async () => ({ decision: 'rejected', by: 'user' }) });
+  for (const self of ['alice', 'bob', 'charlie']) daemons.at(self).context.policyApprovals.install(FIRST);
+  await failure(propose(daemons.at('alice'), await withInvited(daemons)));
+  await until(() => !invitedAt(daemons.at('alice')).includes('dora'), 'the withdrawal at alice');
+  assert.deepEqual(invitedAt(daemons.at('alice')), ['erik']);
+});
+
+test('a rejection ends a proposal even if the withdrawal of its invitations cannot be stored', async (t) => {
+  const { daemons } = await shared.make();
+  const warnings: string[] = [];
+  await daemons.startAll({ policy: FIRST, warned: (reason) => warnings.push(reason) });
+  const alice = daemons.at('alice');
+  const ended = failure(propose(alice, await withInvited(daemons)));
+  const id = await waitingAt(alice);
+  const fail = (): never => {
+    throw new MpcError('FILE', 'the disk is full');
+  };
+  t.mock.method(alice.context.policyApprovals.people, 'withdrawInvitations', fail, { times: 1 });
+  alice.context.statements.decide(id, decisionAt(alice, 'bea', id, { decision: 'rejected' }));
+  assert.equal((await ended).code, 'REJECTED');
+  assert.match(warnings.join(), /the disk is full/);
+});
+
 test('a daemon that was away gets the changes that it has missed', async () => {
   const { daemons } = await shared.make();
   await daemons.startAll({ policy: FIRST });

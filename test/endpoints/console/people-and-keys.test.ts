@@ -5,6 +5,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { before, test } from 'node:test';
 import type { Page } from 'playwright-core';
+import { enrolmentId } from '#src/approvals/people.js';
 import { freePort, HOST } from '../../network/node.js';
 import { Authenticator } from '../../support/approvals/approvals.js';
 import { Approver } from '../../support/approvals/approvers.js';
@@ -202,6 +203,43 @@ test('a person is added with a fingerprint, suspended, and removed', { skip: NO_
   );
   await click('Remove cleo');
   await carryThrough(/emoves the person cleo/, (text) => !text.includes('cleo'));
+});
+
+test('a signed-in approver enrols only for themselves, and the form picks no passkey', {
+  skip: NO_BROWSER,
+}, async () => {
+  const { page } = ann;
+  const spare = new Authenticator();
+  for (const self of ['bob', 'charlie']) {
+    const { hash } = await daemons.order(self, 'approval-policy', {});
+    const decided = { person: 'ben', decision: 'approved', until: Date.now(), policy: hash! } as const;
+    const proof = spare.approve(enrolmentId('ben', spare.passkey), decided, { origin: origins.get(self)! });
+    const link = new URL((await daemons.order(self, 'console', {})).link);
+    const post = (path: string, body: object, session = ''): Promise<Response> =>
+      fetch(link.origin + path, {
+        method: 'POST',
+        headers: { authorization: `Bearer ${session}` },
+        body: JSON.stringify(body),
+      });
+    const { session } = (await (await post('/session', { link: link.hash.slice(1) })).json()) as {
+      session: string;
+    };
+    assert.ok((await post('/enrol', { person: 'ben', passkey: spare.passkey, proof }, session)).ok);
+    await ann.goTo('Approvers and rules');
+    await page.getByText('not invited, or rejected').waitFor();
+    assert.equal(await page.getByRole('button', { name: 'Confirm as ben' }).count(), 0);
+  }
+  const name = page.getByLabel('New passkey for');
+  assert.deepEqual([await name.inputValue(), await name.isEditable()], ['ann', false]);
+  await page.getByRole('button', { name: 'Add ben…' }).waitFor();
+  await assertUsable(page);
+  await click('Add an approver');
+  await click('Preview change');
+  await page.getByText('a field is empty or invalid').waitFor();
+  await page.getByLabel('Approver and new passkey').selectOption(enrolmentId('ben', spare.passkey));
+  await click('Preview change');
+  await page.getByText('This passkey has no invitation on record').waitFor();
+  await carryThrough(/hanges the person ben/, (text) => text.includes(spare.passkey.key));
 });
 
 test('a key is found by its address, is frozen, and is freed by a proposal', {

@@ -13,7 +13,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'all passkeys under one name are adopted',
     file: 'approvals/adoption',
-    edits: [['all.length < 2', 'true']],
+    edits: [['ofOneName.length < 2', 'true']],
     test: 'approvals/adoption',
     named: 'of several passkeys under one name',
   },

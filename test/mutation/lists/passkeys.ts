@@ -175,7 +175,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a party can offer any number of passkeys',
     file: 'approvals/people',
-    edits: [['.slice(-MAX_USES)', '']],
+    edits: [['kept.length >= MAX_USES', 'false']],
     test: 'approvals/people',
     named: 'the oldest make room',
   },

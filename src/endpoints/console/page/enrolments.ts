@@ -1,6 +1,7 @@
 /** New passkeys: the form that makes one, and those that no approval policy names yet. */
 import type { ConsoleState } from '../state.js';
-import { address, button, card, rows, section } from './components.js';
+import { session } from './client.js';
+import { address, badge, button, card, rows, section } from './components.js';
 import { confirm } from './dialogue.js';
 import { element, type Part } from './elements.js';
 import { type Enrolment, enrol, useFirst } from './passkeys.js';
@@ -20,6 +21,9 @@ export function enrolments({ status, approvals }: ConsoleState, canPropose: bool
     autocapitalize: 'none',
     spellcheck: 'false',
     placeholder: 'ann',
+    // An approver who has signed in can enrol only under their own name.
+    value: session.person,
+    readonly: session.person === undefined ? undefined : '',
   });
   const form = element(
     'form',
@@ -39,12 +43,12 @@ export function enrolments({ status, approvals }: ConsoleState, canPropose: bool
 }
 
 function enrolment(each: Enrolment, self: string, canPropose: boolean): HTMLElement {
-  const { person, fingerprint, offeredAt, confirmedAt } = each;
+  const { person, fingerprint, offeredAt, confirmedAt, invited } = each;
   const isReady = confirmedAt.length > 0;
   const where = isReady
-    ? `used at the consoles of ${list([offeredAt, ...confirmedAt])}. Now add it to the approval policy.`
+    ? `used at the consoles of ${list([offeredAt, ...confirmedAt])}. Ask ${person} for its fingerprint before you add it.`
     : `created at the console of ${offeredAt}.`;
-  const isNext = !isReady && offeredAt !== self;
+  const isNext = !isReady && offeredAt !== self && person === (session.person ?? person);
   return element(
     'li',
     { id: `enrolment-${fingerprint}` },
@@ -52,6 +56,7 @@ function enrolment(each: Enrolment, self: string, canPropose: boolean): HTMLElem
       [
         element('p', {}, element('strong', {}, person), ` has a new passkey, ${where}`),
         element('p', { class: 'quiet small' }, 'Fingerprint ', address(fingerprint)),
+        invited ? undefined : element('p', {}, badge('not invited, or rejected', 'caution')),
         isReady || isNext
           ? undefined
           : element('p', {}, 'Now confirm the passkey at the console of another party.'),

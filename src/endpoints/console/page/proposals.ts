@@ -99,7 +99,7 @@ const select = (
     label,
     element(
       'select',
-      { name },
+      { name, required: '' },
       options.map(([value, text]) => element('option', { value }, text)),
     ),
   );
@@ -119,23 +119,26 @@ const choices = (legend: string, name: string, values: readonly string[]): Part 
 const chain = (): Part =>
   input('Chain id (1 is Ethereum)', 'chain', { type: 'number', min: '1', value: '1' });
 
-/** `wanted` is the fingerprint of the passkey that the form begins with. */
+/** `wanted` is the fingerprint of the passkey that the approver has picked. Without it, the form picks none. */
 export function addPerson(wanted: string, visit: Visit, { groups }: PolicyView): Promise<void> {
   const { enrolments, consoles } = visit.state.approvals;
-  const ready = enrolments
-    .filter(({ confirmedAt }) => confirmedAt.length > 0)
-    .toSorted((a, b) => Number(b.fingerprint === wanted) - Number(a.fingerprint === wanted));
+  const ready = enrolments.filter(({ confirmedAt }) => confirmedAt.length > 0);
   if (ready.length === 0)
     throw new Error(
-      'no new passkey is ready: the approver must first create one on a console, and confirm it on another party’s console',
+      'no new passkey is ready: the operators of two parties must first send the approver an invitation',
     );
   const options = ready.map(
     ({ person, fingerprint }) => [fingerprint, `${person}, ${fingerprint.slice(0, 16)}`] as const,
   );
+  const picked = options.filter(([fingerprint]) => fingerprint === wanted);
   return fillIn(
     'Add an approver',
     [
-      select('Approver and new passkey', 'fingerprint', options),
+      select(
+        'Approver and new passkey',
+        'fingerprint',
+        picked.length > 0 ? picked : [['', 'Choose…'], ...options],
+      ),
       choices('Groups', 'groups', groups),
       choices('Operator of (cannot approve these parties’ requests)', 'asks', Object.keys(consoles)),
     ],

@@ -56,7 +56,7 @@ export interface Preview {
   readonly hash: string;
   readonly fields: readonly Field[];
   readonly marks: Reading['marks'];
-  /** What the reader of an ABI has left out. */
+  /** What the reader of an ABI has left out, or why a passkey is doubtful. */
   readonly remarks: readonly string[];
 }
 
@@ -123,6 +123,10 @@ function edited(
         throw new MpcError('USAGE', `${context.self} knows no new passkey with that fingerprint`, {
           hint: 'have the approver create a passkey at one console, and confirm it at another',
         });
+      if (!found.invited)
+        remarks.push(
+          `this passkey has no invitation on record, or a proposal with it was rejected: ask ${found.person} for the fingerprint before you propose it`,
+        );
       return edits.addPerson(text, { ...edit, name: found.person, passkeys: [found.passkey] });
     }
     case 'remove-person':

@@ -1,0 +1,96 @@
+/** Which new passkeys enter a draft of the approval policy. */
+import type { Mutant } from '../mutant.js';
+
+export const mutants: readonly Mutant[] = [
+  {
+    name: 'a name stands for an uninvited passkey',
+    file: 'approvals/adoption',
+    edits: [['ofOneName.every(({ invited }) => invited)', 'true']],
+    test: 'approvals/adoption',
+    named: 'an uninvited passkey',
+  },
+  {
+    name: 'a later draft takes invited passkeys',
+    file: 'approvals/adoption',
+    edits: [['approvers.length > 0', 'false']],
+    test: 'approvals/adoption',
+    named: 'only the first approvers',
+  },
+  {
+    name: 'the first draft takes doubtful passkeys',
+    file: 'approvals/adoption',
+    edits: [['isBeyondDoubt(confirmedOf(each.person, enrolments))', 'true']],
+    test: 'approvals/adoption',
+    named: 'only the first approvers',
+  },
+  {
+    name: 'one invitation is enough',
+    file: 'approvals/people',
+    edits: [['invited && earlier.invited', 'invited']],
+    test: 'approvals/people',
+    named: 'only if every party',
+  },
+  {
+    name: 'stored passkeys of earlier versions count as invited',
+    file: 'approvals/people',
+    edits: [['proof, invited = false }', 'proof, invited = true }']],
+    test: 'approvals/people',
+    named: 'a file of version 2',
+  },
+  {
+    name: 'uninvited passkeys push out invited ones',
+    file: 'approvals/people',
+    edits: [['Math.max(uninvited, 0)', '0']],
+    test: 'approvals/people',
+    named: 'push out no invited one',
+  },
+  {
+    name: 'a setup that starts over inherits invitations',
+    file: 'approvals/people',
+    edits: [['this.#hasApprovers && people.size === 0', 'false']],
+    test: 'approvals/people',
+    named: 'starts over',
+  },
+  {
+    name: "a peer's withdrawal of an invitation is ignored",
+    file: 'approvals/people',
+    edits: [['if (!use.invited)', 'if (false)']],
+    test: 'daemon/approvals/policy-changes',
+    named: 'a rejected passkey loses',
+  },
+  {
+    name: 'a rejected passkey stays invited',
+    file: 'daemon/history/remember',
+    edits: [['daemon.exchange.proposalRejected(content.text)', '']],
+    test: 'daemon/approvals/policy-changes',
+    named: 'a rejected passkey loses',
+  },
+  {
+    name: 'a passkey that an operator has rejected stays invited',
+    file: 'daemon/history/remember',
+    edits: [["event.by === 'user'", 'false']],
+    test: 'daemon/approvals/policy-changes',
+    named: 'that an operator rejects',
+  },
+  {
+    name: 'a signed-in approver enrols under any name',
+    file: 'endpoints/console/invitations',
+    edits: [['checkOwnName(person, holder);', '']],
+    test: 'cli/new-passkeys',
+    named: 'under another name',
+  },
+  {
+    name: 'a session counts as an invitation for an approver',
+    file: 'endpoints/console/invitations',
+    edits: [['!policyOf(policyApprovals).people.has(person)', 'true']],
+    test: 'cli/new-passkeys',
+    named: 'that a session enrols',
+  },
+  {
+    name: 'a change of groups adds a passkey',
+    file: 'cli/actions/approvals-edit',
+    edits: [['(groups ?? asks) === undefined', 'true']],
+    test: 'cli/new-passkeys',
+    named: 'by its name, and by nothing else',
+  },
+];
