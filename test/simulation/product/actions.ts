@@ -3,6 +3,7 @@ import { listRequests } from '#src/service/open-requests.js';
 import { Adversary } from './adversary.js';
 import { approve, approveByTwo, freeze, lift, reject, succeeds, suspend } from './approvers.js';
 import { ask, backUpAll, type Call, newMessage } from './callers.js';
+import { chainHandlers } from './chain/actions.js';
 import type { Cluster } from './cluster.js';
 import { editPolicy, PAYEES } from './fixtures.js';
 import { holdersOf, quorumOf, sharingOf } from './model/state.js';
@@ -91,6 +92,10 @@ export class Actions {
   }
 
   readonly #handlers: Handlers = {
+    ...chainHandlers(
+      () => this.#cluster,
+      (step) => this.#during(step),
+    ),
     pay: async (step) => {
       const { party, amount, cosigner, count, hasIdempotencyKey, byClient } = step;
       const { policy } = sharingOf(this.#cluster.trace, 'treasury')!;

@@ -8,6 +8,7 @@ import type { RequestDescription } from '#src/service/schemas.js';
 import { REFRESH_MILLIS } from './actions.js';
 import { approve, approveByTwo, lift, succeeds } from './approvers.js';
 import { ask, type Call, newMessage } from './callers.js';
+import { settlePayments } from './chain/aftermath.js';
 import type { Cluster } from './cluster.js';
 import { FIRST_KEYS } from './fixtures.js';
 import { deletionOf, holdersOf, intactHolders, quorumOf, satisfies, sharingOf } from './model/state.js';
@@ -28,6 +29,7 @@ export async function aftermath(cluster: Cluster): Promise<void> {
   await world.sleep(MINUTE);
   await liftSuspensions(cluster);
   await finishRequests(cluster);
+  await settlePayments(cluster, () => finishRequests(cluster));
   await alignPolicies(cluster);
   await endSchedules(cluster);
   // Daily limits begin anew, and deleted keys are erased.

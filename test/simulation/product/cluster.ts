@@ -7,6 +7,7 @@ import { parsePolicy } from '#src/crypto/access/policy.js';
 import type { Disk } from '../machine.js';
 import { clusterOf } from '../scenario.js';
 import { Wires, World } from '../world.js';
+import { Endpoint } from './chain/endpoint.js';
 import { RECOVERY_KEY } from './fixtures.js';
 import { type Message, type Observation, Trace } from './model/trace.js';
 import { type Plan, SHAPES } from './plan.js';
@@ -25,6 +26,8 @@ export class Cluster implements Disposable {
   readonly trace: Trace;
   readonly config: ClusterConfig;
   readonly sites: readonly Site[];
+  /** The JSON-RPC endpoint of one party, and the chain behind it. */
+  readonly endpoint: Endpoint;
   /** A temporary folder, which has the backup folders. */
   readonly folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-simulation-'));
   /** The messages that callers have made, by their SHA-256. */
@@ -52,6 +55,7 @@ export class Cluster implements Disposable {
     };
     this.#keyIds = snapshot?.keyIds ?? new Map();
     writeFileSync(join(this.folder, 'recovery.pem'), RECOVERY_KEY.publicPem);
+    this.endpoint = new Endpoint(this);
     this.sites = parties.map((name) => new Site(name, this, snapshot?.disks.get(name)));
   }
 

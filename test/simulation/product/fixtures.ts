@@ -57,7 +57,7 @@ export function firstPolicy({ parties, hasLargePayments, refreshesAllKeys }: Set
     chain: 1,
     asset: 'ETH',
     function: 'transfer',
-    to: '@payees',
+    to: ['@payees', '@own'],
     fee: '0.01',
   };
   return JSON.stringify({

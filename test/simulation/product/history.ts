@@ -61,7 +61,7 @@ export async function simulate(plan: Plan, { told = false } = {}): Promise<Histo
     text
       .replaceAll(`${folder}/`, '')
       .replaceAll(`${displayPath(folder)}/`, '')
-      .replace(/\b([0-9a-f]{8})[0-9a-f]{24,}/g, '$1');
+      .replace(/\b(?:0x)?([0-9a-f]{8})[0-9a-f]{24,}/g, '$1');
   return {
     plan,
     trace,

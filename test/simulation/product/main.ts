@@ -8,7 +8,7 @@ import { describeFinding, explain, type Finding, findingsOf } from './findings.j
 import { simulate } from './history.js';
 import { KNOWN_VIOLATIONS } from './known-violations.js';
 import { overlapReport } from './overlaps.js';
-import { describePlan, planOf } from './plan.js';
+import { ACTIONS, describePlan, planOf } from './plan.js';
 
 interface Outcome {
   readonly findings: readonly Finding[];
@@ -16,6 +16,7 @@ interface Outcome {
 }
 
 const USAGE = `make simulate-product [SEEDS=5000] [FROM=1] [ARGS=--processes=2]   tries seeds, and reports overlaps and violations
+make simulate-product [SEEDS=5000] [FROM=1] ARGS=--with=ACTION     the same, for so many seeds that have this action
 make simulate-product SEED=17 [ARGS="--only=TEXT --log"]           shrinks the violations of one seed, or those with TEXT`;
 
 function refuse(problem: string): never {
@@ -25,11 +26,19 @@ function refuse(problem: string): never {
 
 type Numeric = 'seed' | 'seeds' | 'from' | 'processes';
 
-function readOptions(): Partial<Record<Numeric | 'only', string>> & { log?: boolean } {
+function readOptions(): Partial<Record<Numeric | 'only' | 'with', string>> & { log?: boolean } {
   const text = { type: 'string' } as const;
   try {
     return parseArgs({
-      options: { seed: text, seeds: text, from: text, processes: text, only: text, log: { type: 'boolean' } },
+      options: {
+        seed: text,
+        seeds: text,
+        from: text,
+        processes: text,
+        only: text,
+        with: text,
+        log: { type: 'boolean' },
+      },
     }).values;
   } catch (error) {
     return refuse((error as Error).message);
@@ -39,6 +48,8 @@ function readOptions(): Partial<Record<Numeric | 'only', string>> & { log?: bool
 const values = readOptions();
 if (values.seed === undefined && (values.log || values.only !== undefined))
   refuse('--log and --only need SEED');
+if (values.with !== undefined && !ACTIONS.some((action) => action === values.with))
+  refuse(`--with must be one of ${ACTIONS.join(', ')}`);
 
 function numberOf(option: Numeric, otherwise: number): number {
   const value = values[option] ?? String(otherwise);
@@ -67,10 +78,12 @@ async function replay(seed: number): Promise<boolean> {
 async function search(from: number, count: number, processes: number): Promise<boolean> {
   const overlaps = new Map<string, number>();
   const seedsOf = new Map([...Object.keys(KNOWN_VIOLATIONS), 'NEW'].map((name) => [name, new Set<number>()]));
-  let next = from;
+  const left: number[] = [];
+  for (let seed = from; left.length < count; seed += 1)
+    if (planOf(seed).steps.some(({ action }) => action === (values.with ?? action))) left.push(seed);
   const work = async (): Promise<void> => {
     const worker = fork(fileURLToPath(import.meta.url));
-    let current = next;
+    let current = from;
     worker.on('message', (outcome: Outcome | 'ready') => {
       if (outcome !== 'ready') {
         for (const pair of outcome.overlaps) overlaps.set(pair, (overlaps.get(pair) ?? 0) + 1);
@@ -79,9 +92,9 @@ async function search(from: number, count: number, processes: number): Promise<b
           if (finding.known === undefined) console.log(`seed ${current}: ${describeFinding(finding)}`);
         }
       }
-      current = next++;
-      if (current < from + count) worker.send(current);
-      else worker.disconnect();
+      if (left.length === 0) return worker.disconnect();
+      current = left.shift()!;
+      worker.send(current);
     });
     const [status] = await once(worker, 'exit');
     if (status !== 0) throw new Error(`the simulation of seed ${current} has crashed`);

@@ -3,6 +3,7 @@
  * these meet often (swarm testing). No step refers to another: any of them can be left out.
  */
 import { Dice } from '../world.js';
+import { CALLER_DRAWS, CHAIN_AREAS, CHAIN_NEEDS, NODE_DRAWS } from './chain/draws.js';
 
 export const PARTIES = ['alice', 'bob', 'carol', 'dave', 'erin'] as const;
 export const APPROVERS = ['ann', 'bea', 'cleo'] as const;
@@ -137,6 +138,7 @@ const DRAWS = {
   'lose-and-restore': duration,
   'lose-and-reshare': duration,
   'lose-all': (dice) => ({ ...duration(dice), onlyQuorum: dice.oneIn(2) }),
+  ...CALLER_DRAWS,
   // From here on, faults.
   kill: duration,
   crash: (dice) => ({
@@ -165,6 +167,7 @@ const DRAWS = {
     round: dice.pick([undefined, undefined, 'confirm', 'confirm', 'stored', 'partial signature']),
   }),
   garble: duration,
+  ...NODE_DRAWS,
 } satisfies Record<string, Draw>;
 
 export type Action = keyof typeof DRAWS;
@@ -204,6 +207,7 @@ const AREAS: Readonly<Record<string, readonly Action[]>> = {
     'lose-and-restore',
     'lose-and-reshare',
   ],
+  ...CHAIN_AREAS,
   all: ACTIONS,
 };
 
@@ -216,6 +220,7 @@ const NEEDS: Partial<Record<Action, readonly Action[]>> = {
   reject: ['pay', 'change-policy'],
   reinstate: ['suspend'],
   unfreeze: ['freeze'],
+  ...CHAIN_NEEDS,
 };
 
 /** Pauses between steps. After none, a step often waits for some messages, and so falls into the protocol of the step before. */
@@ -245,8 +250,9 @@ export function planOf(seed: number): Plan {
   let at = 0;
   let party = dice.pick(setup.parties);
   const steps = actions.map((action) => {
-    // A day of scheduled refreshes would take too long.
-    const gap = dice.oneIn(200) && !actions.includes('schedule') ? DAY : dice.pick(GAPS);
+    // A day of scheduled refreshes, or of an outbox that polls its node, would take too long.
+    const gap =
+      dice.oneIn(200) && !actions.includes('schedule') && !actions.includes('send') ? DAY : dice.pick(GAPS);
     at += gap;
     if (!dice.oneIn(3)) party = dice.pick(setup.parties);
     return {

@@ -24,6 +24,8 @@ import { DAY, SECOND } from './plan.js';
 
 /** A daemon with what `serve` puts around it. */
 export interface Running extends Life {
+  readonly requests: ClientRequests;
+  readonly announcements: Announcements;
   readonly service: Service;
   readonly schedule: RefreshSchedule;
   /** An application that may sign with the treasury. Undefined where the party does not hold that key. */
@@ -79,10 +81,13 @@ export class Site {
         syncMillis: plan.latency === undefined ? 20 : 1,
         watcher: {
           started: (_, life) => this.#serve(life),
-          recorded: (_, event) => this.#observer.recorded(event),
+          recorded: (_, event) => {
+            this.#observer.recorded(event);
+            cluster.endpoint.recorded(name, event);
+          },
           heard: (_, from, subject) => world.tell(name, `hears ${subject} from ${from}`),
         },
-        fatal: (_, error) => this.#exit('ends', error),
+        fatal: (_, error) => this.exit('ends', error),
       },
       disk,
     );
@@ -104,7 +109,7 @@ export class Site {
     try {
       this.machine.start();
     } catch (error) {
-      this.#exit('does not start', error);
+      this.exit('does not start', error);
     }
   }
 
@@ -218,14 +223,15 @@ export class Site {
       const [first] = clients.describe();
       return first && new ClientSession(shared, clients.withId(first.accessKeyId)!);
     };
-    this.#running = { ...life, service, schedule, client };
+    this.#running = { ...life, ...shared, schedule, client };
+    this.#cluster.endpoint.started(this.name, this.#running);
     this.#observer.started();
     schedule.start();
     for (const resume of this.#awaitingStart.splice(0)) resume();
   }
 
   /** The daemon sends its last answers and exits. Its supervisor starts it again, unless all faults have stopped. */
-  #exit(how: string, cause: unknown): void {
+  exit(how: string, cause: unknown): void {
     const { world } = this.#cluster;
     const { code, message } = asMpcError(cause);
     world.tell(this.name, `${how}: ${message}`);

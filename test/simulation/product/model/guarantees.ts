@@ -1,4 +1,5 @@
 /** The guarantees G1 to G8 of test/README.md, as checks of a trace. Each check yields the facts that contradict it, with a sentence. */
+import { PAYMENT_CHECKS } from './payment-guarantees.js';
 import {
   allowingAt,
   approvalsAt,
@@ -20,7 +21,7 @@ import {
 } from './state.js';
 import type { Attributes, Fact, Rule, Trace } from './trace.js';
 
-type Check = (trace: Trace) => Iterable<readonly [Fact, string]>;
+export type Check = (trace: Trace) => Iterable<readonly [Fact, string]>;
 
 const textOf = (attributes: Attributes | undefined): string =>
   attributes ? `${attributes.name ?? 'unnamed'}, ${attributes.kinds}, ${attributes.state}` : 'none';
@@ -87,6 +88,8 @@ const totalOf = (requests: readonly Fact<'requested'>[]): number =>
   requests.reduce((sum, { message }) => sum + message!.amount, 0);
 
 export const CHECKS = {
+  ...PAYMENT_CHECKS,
+
   *'G1 quorum'(trace) {
     for (const signing of trace.honest('signing')) {
       const { party, quorum, n } = signing;
@@ -313,7 +316,7 @@ export const CHECKS = {
 
   /** A signed payment counts if only rules with a limit allowed it. It outlasts a lost machine if an honest cosigner does. */
   *'G7 daily limit'(trace) {
-    const counted: (Fact<'signing'> & { amount: number })[] = [];
+    const counted: (Fact<'signing'> & { amount: number; nonce: number | undefined })[] = [];
     for (const signing of trace.cast.approval === 'policy' ? trace.honest('signing') : []) {
       const { party, id, time, n } = signing;
       const request = requestOf(trace, signing);
@@ -321,11 +324,17 @@ export const CHECKS = {
       const signed = trace.last('effect', { id });
       if (!Number.isFinite(limit) || !signed || trace.last('signing', { party, id }, signed.n) !== signing)
         continue;
-      counted.push({ ...signing, amount: request.message!.amount });
+      const { amount, transaction } = request.message!;
+      counted.push({ ...signing, amount, nonce: transaction?.nonce });
       const total = counted
         .filter((each) => each.party === party && each.time > time - DAY)
         .filter((each) => counted.some((other) => other.id === each.id && trace.survives(other, n)))
-        .reduce((sum, { amount }) => sum + amount, 0);
+        // Transactions with one nonce count once, with the largest amount.
+        .toSorted((a, b) => b.amount - a.amount)
+        .filter(
+          ({ nonce }, at, all) => nonce === undefined || all.findIndex((each) => each.nonce === nonce) === at,
+        )
+        .reduce((sum, each) => sum + each.amount, 0);
       if (total > limit)
         yield [signing, `${party} signs ${total / 10} ETH in a day, under a limit of ${limit / 10}`];
     }

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { type Violation, violationsOf } from './guarantees.js';
+import type { PAYMENT_CHECKS } from './payment-guarantees.js';
 import { DAY, intactHolders, quorumOf, satisfies } from './state.js';
 import { type ApprovalPolicy, type Message, type Observation, Trace } from './trace.js';
 
@@ -11,7 +12,7 @@ const POLICY = 'Threshold(2, Leaf(alice), Leaf(bob), Leaf(carol))';
 const WITHOUT_BOB = 'And(Leaf(alice), Leaf(carol))';
 const ENABLED = { name: 'treasury', kinds: ['ethereum'], state: 'enabled' };
 const DISABLED = { ...ENABLED, state: 'disabled' };
-const ETHER = { operation: 'sign', key: 'treasury', kind: 'ethereum', to: '@payees' };
+const ETHER = { operation: 'sign', key: 'treasury', kind: 'ethereum', to: ['@payees'] };
 const FILE: ApprovalPolicy = {
   previous: null,
   people: { ann: {}, bea: {} },
@@ -91,7 +92,10 @@ function traceOf(entries: readonly Entry[]): Trace {
   return trace;
 }
 
-const EXAMPLES: Record<Violation['check'], Record<string, (wrong: boolean) => readonly Entry[]>> = {
+/** payment-guarantees.test.ts has the examples of the other checks. */
+type Check = Exclude<Violation['check'], keyof typeof PAYMENT_CHECKS>;
+
+const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[]>> = {
   'G1 quorum': {
     'too few signers': (wrong) => [requested(), signing(wrong ? { quorum: ['alice'] } : {})],
     'a removed holder': (wrong) => [
@@ -241,6 +245,12 @@ const EXAMPLES: Record<Violation['check'], Record<string, (wrong: boolean) => re
     ],
   },
   'G7 daily limit': {
+    'transactions with different nonces': (wrong) =>
+      ['one', 'two'].flatMap((id, at) => [
+        requested({ id, message: { ...PAYMENT, transaction: { payment: 0, nonce: wrong ? at : 0 } } }),
+        signing({ id }),
+        effect({ id }),
+      ]),
     'two payments in a day': (wrong) => [...paid('one'), wrong ? DAY / 2 : DAY, ...paid('two')],
     'spend that a cosigner remembers': (wrong) => [
       requested(),
@@ -336,5 +346,6 @@ test('the model imports only its own files', () => {
   const imports = readdirSync(folder)
     .filter((name) => /(?<!\.test)\.js$/.test(name))
     .flatMap((name) => readFileSync(new URL(name, folder), 'utf8').match(/(?<=from ['"])[^'"]+/g) ?? []);
-  assert.deepEqual(imports, ['./state.js']);
+  assert.ok(imports.includes('./state.js'));
+  for (const each of imports) assert.match(each, /^\.\/[\w-]+\.js$/);
 });

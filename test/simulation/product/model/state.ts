@@ -96,7 +96,7 @@ export const rulesFor = (
       rule.operation === (operation === 'unfreeze' ? 'approvals' : operation) &&
       (rule.key === undefined || rule.key === keyName) &&
       rule.kind === message?.kind &&
-      (rule.to === undefined || lists.payees.includes(message!.payee!)) &&
+      (rule.to === undefined || [...lists.payees, ...rule.to].includes(message!.payee!)) &&
       (message?.amount ?? 0) <= tenths(rule.amount),
   );
 

@@ -1,4 +1,5 @@
 /** What the model knows of a history: a list of observations. Nothing in this folder imports from `src`. */
+import type { PaymentObservations, Purpose } from './payment-trace.js';
 
 export interface Rule {
   readonly name: string;
@@ -6,7 +7,7 @@ export interface Rule {
   readonly approvals: number;
   readonly key?: string | undefined;
   readonly kind?: string;
-  readonly to?: string;
+  readonly to?: readonly string[];
   /** In ether. */
   readonly amount?: string;
   readonly perDay?: string;
@@ -26,6 +27,8 @@ export interface Message {
   readonly kind: string;
   readonly amount: number;
   readonly payee?: string;
+  /** Set if the daemon has made the message, for a caller of JSON-RPC. */
+  readonly transaction?: Purpose;
 }
 
 export interface Attributes {
@@ -35,7 +38,7 @@ export interface Attributes {
 }
 
 /** Keys are named by their first names, and requests by their ids. */
-interface Observations {
+interface Observations extends PaymentObservations {
   /** A step of the plan has begun. */
   step: { action: string };
   /** A caller asks for an operation. `retry` is what a repeated call has in common with the first. */

@@ -1,0 +1,190 @@
+/** Programs that pay with `eth_sendTransaction`. They retry whatever fails, and follow the advice of errors and of the manual. */
+import type { SentTransaction } from '#src/core/sent-transaction.js';
+import type { Cluster } from '../cluster.js';
+import { PAYEES } from '../fixtures.js';
+import { isSigned, isUnderWay, requestsOf } from '../model/payment-state.js';
+import type { Observation } from '../model/trace.js';
+import type { Step } from '../plan.js';
+import { GWEI } from './chain.js';
+import { PATIENT, type Patience, type RpcAnswer } from './endpoint.js';
+import { hexOf, USUAL_TIP } from './node.js';
+import type { Fees, Payment } from './orders.js';
+
+/** The fields of a call that a caller may leave to the daemon, and where it has the nonce from. */
+interface Choices extends Pick<Observation<'ordered'>, 'nonce' | 'cancels'> {
+  readonly fees?: Fees | undefined;
+}
+
+const FEES = {
+  daemon: undefined,
+  usual: { maxFeePerGas: 21n * GWEI, maxPriorityFeePerGas: USUAL_TIP },
+  low: { maxFeePerGas: 6n * GWEI, maxPriorityFeePerGas: USUAL_TIP },
+} as const;
+
+const doubled = ({ maxFeePerGas, maxPriorityFeePerGas }: Fees): Fees => ({
+  maxFeePerGas: 2n * maxFeePerGas,
+  maxPriorityFeePerGas: 2n * maxPriorityFeePerGas,
+});
+
+/** Whether the error leaves a transaction valid that the daemon does not send, and speaks of its nonce. */
+const advisesNonce = ({ state, stopped }: SentTransaction, message: string): boolean =>
+  state === 'refused' || ((state === 'withdrawn' || stopped === true) && /(that|same) nonce/.test(message));
+
+export class Callers {
+  readonly #cluster: Cluster;
+  /** The last caller that took its nonces from the endpoint. */
+  #tool: { isRunning: boolean; readonly payments: number[] } | undefined;
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+  }
+
+  /** Makes the payments of the step, one after the other. Returns whether the daemon has made a request for any. */
+  async send(asked: Step<'send'>): Promise<boolean> {
+    const { trace, endpoint } = this.#cluster;
+    const { orders } = endpoint;
+    orders.account ??= (await endpoint.call<string[]>('eth_accounts', []))?.result?.[0];
+    if (orders.account === undefined) return false;
+    const step = this.#isToolBusy() ? { ...asked, nonce: 'daemon' as const } : asked;
+    const { amount, reverts, approveAfter } = step;
+    const fields = {
+      to: PAYEES[step.payee]!,
+      value: orders.valueNear(amount),
+      amount,
+      reverts,
+      approveAfter,
+    };
+    const run = { isRunning: true, payments: [] as number[] };
+    if (step.nonce !== 'daemon') this.#tool = run;
+    let hash: string | undefined;
+    do {
+      const payment = orders.add(fields);
+      run.payments.push(payment.number);
+      hash = await this.#pay(step, payment, hash);
+    } while (hash !== undefined && run.payments.length < step.count);
+    run.isRunning = false;
+    return requestsOf(trace, run.payments[0]!).length > 0;
+  }
+
+  /** Sends the payment of a request again, with its nonce and twice its fees. */
+  async speedUp(id: string, approveAfter: number | undefined): Promise<void> {
+    const { payment, nonce } = this.#transactionOf(id);
+    const fees = this.#cluster.endpoint.orders.feesFor({ ...payment, approveAfter }, doubled(payment));
+    await this.#order(payment, { nonce: this.#advised(nonce), fees });
+  }
+
+  /** Sends 0 to the account itself, in the place of the transaction of a request. */
+  async cancel(id: string): Promise<void> {
+    const { payment, nonce } = this.#transactionOf(id);
+    await this.#sendZero(nonce, doubled(payment), payment.number);
+  }
+
+  async closeGap(nonce: number): Promise<void> {
+    await this.#sendZero(nonce, doubled(FEES.usual));
+  }
+
+  /** The manual asks to run one such tool at a time for each account. */
+  #isToolBusy(): boolean {
+    const { trace } = this.#cluster;
+    const { isRunning = false, payments = [] } = this.#tool ?? {};
+    const requests = payments.flatMap((payment) => requestsOf(trace, payment));
+    return isRunning || requests.some(({ id }) => isUnderWay(trace, id) && !isSigned(trace, id));
+  }
+
+  /** Returns the hash, if the caller learns it. `previous` is the hash of the equal payment before this one. */
+  async #pay(
+    step: Step<'send'>,
+    payment: Payment,
+    previous: string | undefined,
+  ): Promise<string | undefined> {
+    const { world, trace, endpoint } = this.#cluster;
+    const newFees = (fees: Fees | undefined): Fees | undefined =>
+      fees && endpoint.orders.feesFor(payment, fees);
+    let choices: Choices = { fees: newFees(FEES[step.fees]) };
+    let needsNonce = step.nonce !== 'daemon';
+    for (let tried = 0; tried < step.tries; tried += 1) {
+      if (tried > 0) await world.sleep(step.pause);
+      if (needsNonce) {
+        const since = trace.facts.length;
+        const pending = await endpoint.call('eth_getTransactionCount', [endpoint.orders.account, 'pending']);
+        // The manual asks to check the requests before a rerun. Nothing protects the rerun of a signed payment.
+        if (requestsOf(trace, payment.number).some(({ id }) => isSigned(trace, id))) return undefined;
+        if (pending?.result === undefined) continue;
+        const nonce = { value: Number(pending.result), from: 'pending', since } as const;
+        choices = { nonce, fees: newFees(FEES[step.fees]) };
+        needsNonce = step.nonce === 'each run';
+      }
+      if (choices.nonce?.from === 'advice')
+        choices = { ...choices, nonce: this.#advised(choices.nonce.value) };
+      const { result, error } = (await this.#order(payment, choices, step)) ?? {};
+      const isPrevious = previous !== undefined && error?.message.includes(previous) === true;
+      // The daemon takes an equal call for a new payment once the client has asked about the hash.
+      const known = isPrevious ? previous : step.asksAboutHash ? result : undefined;
+      if (known !== undefined) await endpoint.call('eth_getTransactionByHash', [known]);
+      if (result !== undefined) return result;
+      const transaction = isPrevious ? undefined : error?.data?.transaction;
+      if (transaction && advisesNonce(transaction, error!.message)) {
+        choices = {
+          nonce: this.#advised(transaction.nonce),
+          fees: newFees(doubled(choices.fees ?? FEES.usual)),
+        };
+        needsNonce = false;
+      }
+    }
+    return undefined;
+  }
+
+  /** A nonce that an error, a record or an alert has named. The caller relies on it at this moment. */
+  #advised(value: number): Choices['nonce'] {
+    return { value, from: 'advice', since: this.#cluster.trace.facts.length };
+  }
+
+  #transactionOf(id: string): { readonly payment: Payment & Fees; readonly nonce: number } {
+    const { trace, endpoint } = this.#cluster;
+    const { number, transaction } = trace.last('requested', { id })!.message!;
+    return { payment: endpoint.orders.ofMessage(number)!, nonce: transaction!.nonce };
+  }
+
+  async #sendZero(nonce: number, fees: Fees, cancels?: number): Promise<void> {
+    const { orders } = this.#cluster.endpoint;
+    const payment = orders.add({
+      to: orders.account!,
+      value: 0n,
+      amount: 0,
+      reverts: false,
+      approveAfter: 500,
+    });
+    await this.#order(payment, { nonce: this.#advised(nonce), fees: orders.feesFor(payment, fees), cancels });
+  }
+
+  async #order(
+    { number: payment, to, value }: Payment,
+    { nonce, fees, cancels }: Choices,
+    patience: Patience = PATIENT,
+  ): Promise<RpcAnswer | undefined> {
+    const cluster = this.#cluster;
+    const { endpoint } = cluster;
+    const { party } = endpoint;
+    const call = cluster.trace.facts.length;
+    const tip = fees && Number(fees.maxPriorityFeePerGas);
+    cluster.note({ type: 'ordered', party, call, payment, nonce, tip, cancels });
+    const numbers = Object.entries({ value, ...fees, ...(nonce && { nonce: nonce.value }) });
+    const fields = Object.fromEntries(numbers.map(([name, number]) => [name, hexOf(number)]));
+    const order = { from: endpoint.orders.account, to, ...fields };
+    const answer = await endpoint.call('eth_sendTransaction', [order], patience);
+    if (answer === undefined) return undefined;
+    const { result: hash, error } = answer;
+    const code = error?.data?.code;
+    const end =
+      error === undefined ? 'done' : error.code === -32005 || code === 'UNDECIDED' ? 'unknown' : 'failed';
+    cluster.note({
+      type: 'returned',
+      party,
+      call,
+      end,
+      hash,
+      reason: error ? `${code}: ${error.message}` : '',
+    });
+    return answer;
+  }
+}

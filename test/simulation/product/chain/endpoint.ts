@@ -1,0 +1,170 @@
+/** The real JSON-RPC endpoint of one party, with the model node behind it, and stand-ins for the sockets of its callers. */
+import { EventEmitter } from 'node:events';
+import { secp256k1 } from '@noble/curves/secp256k1.js';
+import { asMpcError } from '#src/core/errors.js';
+import { preload } from '#src/core/on-demand.js';
+import type { SentTransaction } from '#src/core/sent-transaction.js';
+import { curveByName } from '#src/crypto/curve/curve.js';
+import { EthereumEndpoint, type Posted } from '#src/endpoints/http/ethereum.js';
+import type { AuditEvent } from '#src/storage/audit/record.js';
+import { approveByTwo } from '../approvers.js';
+import type { Cluster } from '../cluster.js';
+import type { Step } from '../plan.js';
+import { Disconnected, type Running, type Site } from '../site.js';
+import { Chain } from './chain.js';
+import { endpointOf } from './draws.js';
+import { urlOf } from './http.js';
+import { Node } from './node.js';
+import { Orders } from './orders.js';
+
+// Loading a library takes real time. That must not happen within a history.
+await preload('chains');
+// The endpoint gets an account's address together with its PEM, which needs both coordinates of a point of the real curve. The
+// treasury's key is chosen to be one.
+Object.assign(curveByName('secp256k1').parameters, {
+  encodeForUsers: (point: { toBytes(): Uint8Array }): Uint8Array => {
+    const bytes = point.toBytes();
+    return secp256k1.utils.isValidPublicKey(bytes) ? secp256k1.Point.fromBytes(bytes).toBytes(false) : bytes;
+  },
+});
+
+export interface RpcAnswer<T = string> {
+  readonly result?: T;
+  readonly error?: {
+    readonly code: number;
+    readonly message: string;
+    readonly data?: { readonly code?: string; readonly transaction?: SentTransaction };
+  };
+}
+
+export type Patience = Pick<Step<'send'>, 'tool' | 'timeout'>;
+
+export const PATIENT: Patience = { tool: 'patient', timeout: 0 };
+
+export class Endpoint {
+  readonly party: string;
+  readonly chain: Chain;
+  readonly node: Node;
+  readonly orders: Orders;
+  /** Set when callers have gone home. */
+  isClosed = false;
+  readonly #cluster: Cluster;
+  readonly #served = new WeakMap<Running, EthereumEndpoint>();
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster;
+    this.party = endpointOf(cluster.plan);
+    this.chain = new Chain(cluster, this.party);
+    this.orders = new Orders(cluster);
+    this.node = new Node(cluster, this.chain, this.orders);
+  }
+
+  get site(): Site {
+    return this.#cluster.at(this.party);
+  }
+
+  /** Opens the endpoint as `serve` does: when the daemon has resumed its durable requests. */
+  started(party: string, running: Running): void {
+    if (party !== this.party) return;
+    const { daemon, end } = running;
+    const [read, resume] = [daemon.read.bind(daemon), daemon.lasting.resume.bind(daemon.lasting)];
+    daemon.read = (content) => {
+      for (const { kind, message } of content.operation === 'sign' ? content.items : [])
+        if (kind === 'ethereum') this.orders.register(message);
+      return read(content);
+    };
+    daemon.lasting.resume = async () => {
+      await resume();
+      if (!end.signal.aborted) this.#open(running);
+    };
+  }
+
+  /** Notes what the party records of its transactions, and calls the approvers. */
+  recorded(party: string, event: AuditEvent): void {
+    const cluster = this.#cluster;
+    if (party !== this.party) return;
+    if (event.event === 'transaction')
+      cluster.note({ type: 'tracked', party, id: event.request, ...event.transaction });
+    const isEnd = event.event === 'failed' || (event.event === 'decided' && event.decision !== 'approved');
+    if (!isEnd && event.event !== 'requested') return;
+    const { id } = event;
+    const payment = this.orders.ofMessage(cluster.trace.last('requested', { id })?.message?.number ?? -1);
+    if (payment === undefined) return;
+    if (isEnd) cluster.note({ type: 'unsigned', party, id });
+    else if (payment.approveAfter !== undefined)
+      cluster.world.after(payment.approveAfter, () => approveByTwo(cluster, id));
+  }
+
+  /** Undefined if the caller gets no answer. A lost machine takes the API client with it, and nobody adds that again. */
+  async call<T = string>(
+    method: string,
+    params: readonly unknown[],
+    { tool, timeout }: Patience = PATIENT,
+  ): Promise<RpcAnswer<T> | undefined> {
+    const { world, trace } = this.#cluster;
+    const { running } = this.site;
+    const endpoint = running && this.#served.get(running);
+    const session = running?.client();
+    if (!endpoint || !session || this.isClosed || trace.last('lost', { party: this.party })) return undefined;
+    const [socket, outgoing] = [new Socket(), new EventEmitter()];
+    const posted = {
+      session,
+      chain: '1',
+      query: tool === 'foundry' ? { wait: [String(timeout / 1_000)] } : {},
+      body: Buffer.from(JSON.stringify({ jsonrpc: '2.0', id: 1, method, params })),
+      incoming: { socket, headers: {} },
+      outgoing,
+    };
+    const answer = this.site
+      .call(() => endpoint.answer(posted as unknown as Posted))
+      .then(
+        (body): RpcAnswer<T> => JSON.parse(body),
+        (cause: unknown) => void (cause instanceof Disconnected || this.#failed(running, cause)),
+      )
+      .finally(() => outgoing.emit('close'));
+    if (tool !== 'ethers' && tool !== 'viem') return await answer;
+    const received = await Promise.race([answer, world.sleep(timeout).then(() => undefined)]);
+    if (tool === 'viem') socket.destroy();
+    return received;
+  }
+
+  #open(running: Running): void {
+    const { party } = this;
+    const { world } = this.#cluster;
+    const { service, requests, announcements, end } = running;
+    try {
+      const endpoint = new EthereumEndpoint({
+        context: { service, requests, announcements },
+        nodes: [{ chain: 1, url: urlOf(this.node.serverFor(party), end.signal) }],
+        most: 1_000,
+        failed: (error) => this.#failed(running, error),
+        warn: ({ message }) => world.tell(party, `warns: ${message}`),
+      });
+      this.#served.set(running, endpoint);
+    } catch (error) {
+      if (!end.signal.aborted) this.site.exit('does not start', error);
+    }
+  }
+
+  #failed({ end }: Running, cause: unknown): void {
+    const { code, message } = asMpcError(cause);
+    if (code === 'BUG' && !end.signal.aborted)
+      this.#cluster.note({ type: 'broke', party: this.party, reason: `reports a bug: ${message}` });
+  }
+}
+
+class Socket extends EventEmitter {
+  destroyed = false;
+
+  get writable(): boolean {
+    return !this.destroyed;
+  }
+
+  setTimeout = (): this => this;
+  setKeepAlive = (): this => this;
+
+  destroy(): void {
+    this.destroyed = true;
+    this.emit('close');
+  }
+}

@@ -1,0 +1,43 @@
+/** Replaces `request` of node:http in this process, so that the daemon's own client calls the model node. No socket is opened. */
+import { EventEmitter } from 'node:events';
+import http from 'node:http';
+import { syncBuiltinESMExports } from 'node:module';
+import { Readable } from 'node:stream';
+
+/** A response, or the code of an error of the connection. */
+export type Reply =
+  | { readonly status: number; readonly headers?: Readonly<Record<string, string>>; readonly body: string }
+  | { readonly code: string };
+
+/** A server that hangs never calls `reply`. */
+export type Server = (body: string, reply: (reply: Reply) => void) => void;
+
+const servers = new Map<string, Server>();
+let count = 0;
+
+/** The URL at which `server` answers until `signal` is aborted. */
+export function urlOf(server: Server, signal: AbortSignal): string {
+  const url = `http://node.invalid/${count++}`;
+  servers.set(url, server);
+  signal.addEventListener('abort', () => servers.delete(url));
+  return url;
+}
+
+function request(url: URL): EventEmitter {
+  const outgoing = new EventEmitter();
+  const reply = (given: Reply): void => {
+    if ('code' in given) outgoing.emit('error', Object.assign(new Error(given.code), given));
+    else
+      outgoing.emit(
+        'response',
+        Object.assign(Readable.from([Buffer.from(given.body)]), {
+          statusCode: given.status,
+          headers: given.headers ?? {},
+        }),
+      );
+  };
+  return Object.assign(outgoing, { end: (body: string) => servers.get(url.href)?.(body, reply) });
+}
+
+Object.assign(http, { request });
+syncBuiltinESMExports();

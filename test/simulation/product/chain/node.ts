@@ -1,0 +1,212 @@
+/**
+ * The node that the endpoint's settings name, with its faults. It answers as geth does. It checks no signature, since the curve is a
+ * stand-in: every transaction is one of the treasury.
+ */
+import { Transaction } from 'micro-eth-signer';
+import type { Cluster } from '../cluster.js';
+import { SECOND, type Step } from '../plan.js';
+import { type Chain, type ChainTransaction, FINAL_DEPTH, GWEI, type MinedTransaction } from './chain.js';
+import type { Reply, Server } from './http.js';
+import type { Orders, RawFields } from './orders.js';
+
+export const USUAL_TIP = GWEI;
+
+export const hexOf = (number: number | bigint): string => `0x${number.toString(16)}`;
+
+type Fault = 'lag-node' | 'forget' | 'refuse' | 'throttle' | 'break-node';
+
+class RpcError extends Error {
+  constructor(
+    message: string,
+    readonly code = -32000,
+  ) {
+    super(message);
+  }
+}
+
+export class Node {
+  readonly #cluster: Cluster;
+  readonly #chain: Chain;
+  readonly #orders: Orders;
+  /** The faults that last, each with the block in which it began. */
+  readonly #faults = new Map<Step<Fault>, number>();
+  /** What the node shows although the sequencer has lost it, by nonce. */
+  readonly #copies = new Map<number, ChainTransaction>();
+  /** What the node has refused, and still passes on when the refusals end. */
+  readonly #kept: ChainTransaction[] = [];
+
+  constructor(cluster: Cluster, chain: Chain, orders: Orders) {
+    this.#cluster = cluster;
+    this.#chain = chain;
+    this.#orders = orders;
+  }
+
+  /** Has the fault last until `end` resolves. */
+  async suffer(fault: Step<Fault>, end: Promise<void>): Promise<void> {
+    this.#faults.set(fault, this.#chain.head);
+    this.#forget();
+    await end;
+    this.#faults.delete(fault);
+    if (this.#fault('refuse') === undefined)
+      for (const each of this.#kept.splice(0)) this.#chain.submit(each);
+  }
+
+  /** The server for one run of a daemon, which must remember the pauses that it was asked for. */
+  serverFor(party: string): Server {
+    const { world } = this.#cluster;
+    const travel = (arrive: () => void): void => void world.after(5 + world.dice.below(60), arrive);
+    let pauseUntil = 0;
+    return (body, reply) => {
+      const { method, params } = JSON.parse(body);
+      if (world.time < pauseUntil) this.#cluster.note({ type: 'hurried', party, method });
+      travel(() => {
+        const given = this.#replyTo(method, params);
+        world.tell(
+          'node',
+          () => `${method} ${JSON.stringify(params).slice(0, 90)}: ${JSON.stringify(given)}`,
+        );
+        if (given === undefined) return;
+        travel(() => {
+          const seconds = 'headers' in given ? Number(given.headers['retry-after'] ?? 0) : 0;
+          pauseUntil = Math.max(pauseUntil, world.time + seconds * SECOND);
+          reply(given);
+        });
+      });
+    };
+  }
+
+  #fault<A extends Fault>(action: A): Step<A> | undefined {
+    return [...this.#faults.keys()].findLast((each) => each.action === action) as Step<A> | undefined;
+  }
+
+  #replyTo(method: string, params: readonly unknown[]): Reply | undefined {
+    const [how, throttle] = [this.#fault('break-node')?.how, this.#fault('throttle')];
+    if (how === 'hangs') return undefined;
+    if (how === 'down') return { code: 'ECONNREFUSED' };
+    if (how === 'status 503') return { status: 503, body: '' };
+    if (throttle !== undefined) {
+      const headers = throttle.retryAfter === undefined ? {} : { 'retry-after': String(throttle.retryAfter) };
+      return { status: 429, headers, body: '' };
+    }
+    const answer = this.#answerTo(method, params);
+    if (how === 'loses answers to sends' && method === 'eth_sendRawTransaction')
+      return { code: 'ECONNRESET' };
+    return { status: 200, body: JSON.stringify({ jsonrpc: '2.0', id: 1, ...answer }) };
+  }
+
+  #answerTo(method: string, params: readonly unknown[]): object {
+    try {
+      return { result: this.#resultOf(method, params) ?? null };
+    } catch (error) {
+      if (!(error instanceof RpcError)) throw error;
+      return { error: { code: error.code, message: error.message } };
+    }
+  }
+
+  #resultOf(method: string, [first, second]: readonly unknown[]): unknown {
+    const head = this.#head();
+    const mined = this.#chain.mined.filter(({ block }) => block <= head);
+    switch (method) {
+      case 'eth_chainId':
+        return '0x1';
+      case 'eth_blockNumber':
+        return hexOf(head);
+      case 'eth_estimateGas':
+        return hexOf(21_000);
+      case 'eth_maxPriorityFeePerGas':
+        return hexOf(USUAL_TIP);
+      case 'eth_sendRawTransaction':
+        return this.#send(String(first));
+      case 'eth_getTransactionCount':
+        return hexOf(this.#count(String(second), head));
+      case 'eth_getTransactionByHash': {
+        const found = [...mined, ...this.#unmined(head)].find(({ hash }) => hash === first);
+        return found && this.#describe(found);
+      }
+      case 'eth_getTransactionReceipt': {
+        const found = mined.find(({ hash }) => hash === first);
+        return (
+          found && {
+            transactionHash: first,
+            blockNumber: hexOf(found.block),
+            status: hexOf(+!found.reverts),
+            logs: [],
+          }
+        );
+      }
+      case 'eth_getBlockByNumber': {
+        const number = numberOf(String(first), head);
+        const inside = mined.filter(({ block }) => block === number);
+        const transactions = inside.map((each) => (second ? this.#describe(each) : each.hash));
+        const fields = { baseFeePerGas: hexOf(this.#chain.baseFee), gasLimit: hexOf(60_000_000) };
+        return number > head ? undefined : { number: hexOf(number), ...fields, transactions };
+      }
+      default:
+        throw new RpcError(`the method ${method} does not exist/is not available`, -32601);
+    }
+  }
+
+  /** The newest block of the machine that answers. */
+  #head(): number {
+    const lag = this.#fault('lag-node');
+    if (lag === undefined || (lag.isBalanced && this.#cluster.world.dice.oneIn(2))) return this.#chain.head;
+    return this.#faults.get(lag)! - lag.blocks;
+  }
+
+  #unmined(head: number): ChainTransaction[] {
+    const next = this.#chain.nonceAt(head);
+    return [...new Map([...this.#copies, ...this.#chain.pool]).values()].filter(({ nonce }) => nonce >= next);
+  }
+
+  #count(tag: string, head: number): number {
+    const block = numberOf(tag, head);
+    if (block > head) throw new RpcError('header not found');
+    const unmined = tag === 'pending' ? this.#unmined(head).map(({ nonce }) => nonce) : [];
+    let count = this.#chain.nonceAt(block);
+    while (unmined.includes(count)) count += 1;
+    return count;
+  }
+
+  #send(signed: string): string {
+    const parsed = Transaction.fromHex(signed);
+    const { nonce, maxFeePerGas, maxPriorityFeePerGas, to, value } = parsed.raw as RawFields;
+    const transaction = {
+      hash: parsed.hash,
+      nonce: Number(nonce),
+      maxFeePerGas,
+      maxPriorityFeePerGas,
+      to,
+      value,
+      reverts: this.#orders.reverts(value),
+    };
+    const refusing = this.#fault('refuse');
+    if (refusing?.keeps) this.#kept.push(transaction);
+    const error = refusing ? 'insufficient funds for gas * price + value' : this.#chain.submit(transaction);
+    if (error !== undefined) throw new RpcError(error);
+    this.#forget();
+    return transaction.hash;
+  }
+
+  #forget(): void {
+    const { pool } = this.#chain;
+    const fault = this.#fault('forget');
+    if (fault?.isReplica) for (const [nonce, each] of pool) this.#copies.set(nonce, each);
+    if (fault !== undefined) pool.clear();
+  }
+
+  #describe(transaction: ChainTransaction | MinedTransaction): object {
+    const { hash, to, nonce, value, maxFeePerGas, maxPriorityFeePerGas } = transaction;
+    const numbers = Object.entries({ nonce, value, maxFeePerGas, maxPriorityFeePerGas });
+    return {
+      hash,
+      from: this.#orders.account,
+      to,
+      input: '0x',
+      blockNumber: 'block' in transaction ? hexOf(transaction.block) : null,
+      ...Object.fromEntries(numbers.map(([name, number]) => [name, hexOf(number)])),
+    };
+  }
+}
+
+const numberOf = (tag: string, head: number): number =>
+  ({ latest: head, pending: head, finalized: head - FINAL_DEPTH })[tag] ?? Number(tag);

@@ -1,0 +1,216 @@
+// The checks in which the chain is the judge, on traces that are written out. Each example has a wrong and a right form.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { PAYMENT_CHECKS } from './payment-guarantees.js';
+import { OWN, type Purpose, type TransactionRecord } from './payment-trace.js';
+import { type Observation, Trace } from './trace.js';
+
+/** A number lets so many milliseconds pass, and `false` is left out. */
+type Entry = Observation | number | false | readonly Entry[];
+
+const make =
+  <T extends Observation['type']>(type: T, defaults: Omit<Observation<T>, 'type' | 'party'>) =>
+  (fields: Partial<Observation<T>> = {}): Observation =>
+    ({ type, party: 'alice', ...defaults, ...fields }) as Observation;
+
+const ordered = make('ordered', { call: 1, payment: 0 });
+const returned = make('returned', { call: 1, end: 'failed', reason: 'DISAGREEMENT: an error' });
+const started = make('started', {});
+const stalled = make('stalled', { nonce: 0, transactions: [], isFrozen: false, alerts: [] });
+
+/** In these examples, the id of a request is also the hash of its transaction. */
+const requested = (id: string, purpose: Partial<Purpose> = {}, payee = 'shop'): Observation =>
+  make('requested', { id, operation: 'sign' })({
+    message: {
+      number: 0,
+      kind: 'ethereum',
+      amount: 1,
+      payee,
+      transaction: { payment: 0, nonce: 0, ...purpose },
+    },
+  });
+const record = (state: string, fields: Partial<TransactionRecord> = {}): TransactionRecord => ({
+  hash: 'one',
+  nonce: 0,
+  state,
+  ...fields,
+});
+const tracked = (id: string, state = 'sent'): Observation =>
+  make('tracked', { id, ...record(state, { hash: id }) })();
+const mined = (hash: string, nonce = 0, reverts = false): Observation =>
+  make('mined', { hash, nonce, reverts })();
+const unmined = (hash: string): Observation => make('unmined', { hash, nonce: 0 })();
+const settled = (transaction: TransactionRecord | undefined): Observation =>
+  make('settled', { id: 'one', transaction })();
+const sent = (id: string, purpose: Partial<Purpose> = {}): Entry => [requested(id, purpose), tracked(id)];
+const paid = (id: string, purpose: Partial<Purpose> = {}): Entry => [
+  sent(id, purpose),
+  mined(id, purpose.nonce),
+];
+/** A call for a second payment, with the nonce 0. By default the caller has learnt it just now. */
+const second = (from: 'pending' | 'advice', since = Infinity, cancels?: number): Observation =>
+  ordered({ call: 2, payment: 1, nonce: { value: 0, from, since }, cancels });
+
+type Check = keyof typeof PAYMENT_CHECKS;
+
+const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[]>> = {
+  'G6 paid once': {
+    'a retry, and an equal payment on purpose': (wrong) => [
+      paid('one'),
+      paid('two', { payment: wrong ? 0 : 1, nonce: 1 }),
+    ],
+    'a first transaction that stays in its block': (wrong) => [
+      paid('one'),
+      !wrong && unmined('one'),
+      paid('two', { nonce: 1 }),
+    ],
+    'a reorganisation excuses only what was reported as replaced': (wrong) => [
+      sent('one'),
+      mined('other'),
+      !wrong && tracked('one', 'replaced'),
+      paid('two', { nonce: 1 }),
+      unmined('other'),
+      mined('one'),
+    ],
+  },
+  'G6 failed payment': {
+    'a refusal that is called definite': (wrong) => [
+      ordered(),
+      sent('one'),
+      returned({ end: wrong ? 'failed' : 'unknown' }),
+      mined('one'),
+    ],
+    'a request from before the failure': (wrong) => [
+      ordered(),
+      wrong ? [sent('one'), returned()] : [returned(), sent('one')],
+      mined('one'),
+    ],
+    'the failure of a replacement says nothing of its original': (wrong) => [
+      sent('one', { tip: 1 }),
+      ordered({ tip: wrong ? 1 : 2 }),
+      returned(),
+      mined('one'),
+    ],
+  },
+  'G6 own hash': {
+    'an equal payment that is taken for a retry': (wrong) => [
+      ordered(),
+      sent('one'),
+      returned({ end: 'done', hash: 'one' }),
+      !wrong && started(),
+      ordered({ call: 2, payment: 1 }),
+      returned({ call: 2, end: 'done', hash: 'one' }),
+    ],
+  },
+  'G6 displacement': {
+    'a nonce that the daemon gives twice': (wrong) => [
+      requested('one'),
+      !wrong && make('unsigned', { id: 'one' })(),
+      paid('two', { payment: 1 }),
+    ],
+    'a refused transaction frees its nonce': (wrong) => [
+      requested('one'),
+      tracked('one', wrong ? 'queued' : 'refused'),
+      paid('two', { payment: 1 }),
+    ],
+    'a pending nonce that was taken before the question': (wrong) => [
+      requested('one'),
+      second('pending', wrong ? Infinity : 0),
+      paid('two', { payment: 1 }),
+    ],
+    'a pending nonce that a caller has given to a signed transaction': (wrong) => [
+      ordered({ nonce: { value: 0, from: 'pending', since: 0 } }),
+      requested('one'),
+      wrong && tracked('one'),
+      second('pending'),
+      paid('two', { payment: 1 }),
+    ],
+    'advice, and a cancellation on purpose': (wrong) => [
+      sent('one'),
+      second('advice', Infinity, wrong ? undefined : 0),
+      requested('two', { payment: 1 }, OWN),
+      tracked('two'),
+      mined('two'),
+    ],
+    'a payment that does not move to another nonce': (wrong) => [
+      requested('one'),
+      second('advice'),
+      paid('two', { payment: 1 }),
+      !wrong && paid('three', { nonce: 1 }),
+    ],
+  },
+  'G6 record': {
+    'a mined transaction that stays refused': (wrong) => [
+      paid('one'),
+      settled(record(wrong ? 'refused' : 'mined')),
+    ],
+    'a reverted transaction': (wrong) => [
+      sent('one'),
+      mined('one', 0, true),
+      settled(record(wrong ? 'mined' : 'reverted')),
+    ],
+    'a reorganisation that goes unnoticed': (wrong) => [
+      paid('one'),
+      unmined('one'),
+      mined('other'),
+      settled(record(wrong ? 'mined' : 'replaced')),
+    ],
+    'the wrong replacement': (wrong) => [
+      mined('other'),
+      settled(record('replaced', { replacedBy: wrong ? 'third' : 'other' })),
+    ],
+    'a signed request without a transaction': (wrong) => [
+      wrong && make('effect', { id: 'one' })(),
+      settled(undefined),
+    ],
+  },
+  'G8 delivery': {
+    'a transaction that is not sent again': (wrong) => [
+      stalled({ transactions: [record('sent', { stopped: wrong ? undefined : true })] }),
+    ],
+    'no freeze': (wrong) => [stalled({ transactions: [record('queued')], isFrozen: !wrong })],
+    'a gap without an alert': (wrong) => [
+      stalled({
+        transactions: [record('sent', { nonce: 1 })],
+        alerts: wrong ? [] : ['it waits for the nonce 0'],
+      }),
+    ],
+  },
+  'G8 used nonce': {
+    'a replacement whose original was mined long ago': (wrong) => [
+      requested('two'),
+      mined('one'),
+      wrong ? 200_000 : 1_000,
+      make('shown', { id: 'two' })({ party: 'bob' }),
+    ],
+  },
+  'G8 own original': {
+    'an error in the place of the hash': (wrong) => [
+      sent('one'),
+      ordered({ nonce: { value: 0, from: 'advice', since: 0 }, tip: 2 }),
+      mined(wrong ? 'one' : 'other'),
+      returned(),
+    ],
+  },
+  'G8 rate limit': {
+    'a call within the pause': (wrong) => [wrong && make('hurried', { method: 'eth_chainId' })()],
+  },
+};
+
+function failedChecks(entries: readonly Entry[]): string[] {
+  const trace = new Trace({ parties: ['alice', 'bob'], dishonest: [], approval: 'policy' });
+  let time = 0;
+  const add = (entry: Entry): void => {
+    if (typeof entry === 'number') time += entry;
+    else if (entry && 'type' in entry) trace.add(entry, time);
+    else if (entry) entry.forEach(add);
+  };
+  add([started(), entries]);
+  return Object.entries(PAYMENT_CHECKS).flatMap(([check, find]) => [...find(trace)].map(() => check));
+}
+
+for (const [check, examples] of Object.entries(EXAMPLES))
+  for (const [name, entries] of Object.entries(examples))
+    test(`${check}: ${name}`, () => {
+      assert.deepEqual([failedChecks(entries(true)), failedChecks(entries(false))], [[check], []]);
+    });
