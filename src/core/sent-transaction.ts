@@ -27,7 +27,7 @@ export interface SentTransaction {
 
 export const behindText = ({ nonce, request }: NonNullable<SentTransaction['behind']>): string =>
   request === undefined
-    ? `waits for the nonce ${nonce}, which this daemon is not sending: close the gap with a transaction that has that nonce`
+    ? `waits for the nonce ${nonce}, which this daemon is not sending: if that nonce is free, the next transaction without a nonce takes it`
     : `waits behind the request ${request}, which has the nonce ${nonce}`;
 
 /** The transaction in one line, and a further line for each remark. */

@@ -3,7 +3,7 @@
  * id, so a cancellation goes on to each successor.
  */
 import { asMpcError, MpcError } from '../core/errors.js';
-import { isOpen, isPending, transactionsOf } from './ethereum/transaction-store.js';
+import { accountOf, holdsNonce, isOpen, isPending, transactionsOf } from './ethereum/transaction-store.js';
 import type { PublicParts } from './parts.js';
 
 type Parts = Pick<PublicParts, 'context' | 'daemon'>;
@@ -46,11 +46,16 @@ function stopSending({ context, daemon }: Parts, id: string, tooLate: MpcError):
   if (state === undefined && isOpen(ordered))
     throw new MpcError('USAGE', `${tooLate.message}; the daemon will not send the transaction`, tooLate);
   if (!isPending(ordered)) throw tooLate;
+  const isShared = store
+    .withNonce(accountOf(ordered.head), BigInt(nonce))
+    .some((each) => holdsNonce(each) && !each.head.stopped);
   throw new MpcError(
     'USAGE',
     `the cancellation is too late: the daemon no longer sends the transaction ${hash}, but a node may have it`,
     {
-      hint: `to keep it from being mined, send another transaction with the nonce ${nonce} and higher fees`,
+      hint: isShared
+        ? `another request has the nonce ${nonce}, too: wait until the chain has taken one of the two`
+        : `to keep it from being mined, send 0 to the account itself with the nonce ${nonce} and higher fees`,
     },
   );
 }

@@ -71,6 +71,7 @@ export class EthereumEndpoint {
     const { context } = this.#options;
     const { session, incoming } = posted;
     const { socket } = incoming;
+    const arrived = session.clock.millis();
     const { chain, choice, signed, millis } = readUrl(posted);
     const { isBatch, calls } = callsIn(posted.body);
 
@@ -99,7 +100,7 @@ export class EthereumEndpoint {
       choice,
       signed,
       node: this.#nodes.get(chain),
-      caller: { session, signal: patient.signal, whenTold: (act) => whenTold.push(act) },
+      caller: { session, signal: patient.signal, arrived, whenTold: (act) => whenTold.push(act) },
       reader: { signal: present.signal, place },
     };
     const answers = (await Promise.all(calls.map((call) => this.#answerTo(call, scene)))).flatMap(

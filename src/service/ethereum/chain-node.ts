@@ -7,6 +7,12 @@ export interface ChainNode {
   call(method: string, ...params: readonly unknown[]): Promise<unknown>;
 }
 
+/** The node that all accounts of a chain share. */
+export interface SharedNode extends ChainNode {
+  /** Waits until the rate limit lets one more account poll. Calls of the result count against that limit. */
+  turnToPoll(): Promise<ChainNode>;
+}
+
 /** The error with which a node has answered a call. */
 export class NodeRefusal extends MpcError {
   constructor(

@@ -19,19 +19,32 @@ const DEFINITE = [
   // Besu (RpcErrorType.java)
   /exceeds (account balance|gas limit|max fee per gas|the maximum allowed size)|(fee|gas limit) cap exceeded/,
   /^(Invalid transaction type|Wrong chainId|Sender account not authorized)/,
+  // Hardhat 2 and 3 (MemPoolAddTransactionError and ProviderError of EDR)
+  /Sender doesn't have enough funds|Transaction requires (at least|gas floor)|exceeds transaction gas cap/,
+  /is too low for the next block|which is below the minimum of|incompatible EIP-155|init code length is|not supported by the current hardfork/,
 ];
 
-/** Whether the node has dropped the transaction. An error about the nonce may come from a node that has just mined it. */
-export const isDefinite = ({ message }: NodeRefusal): boolean =>
-  !/nonce/i.test(message) && DEFINITE.some((words) => words.test(message));
+/** Hardhat names the nonce in this error. Any other error about the nonce may come from a node that has just mined the transaction. */
+const UNDERPRICED = /replacement transaction underpriced/i;
 
-/** Returns the node's error, or `undefined` if the node has the transaction. Throws without an answer. */
-export async function send(node: ChainNode, signed: string, hash: string): Promise<NodeRefusal | undefined> {
+/** Whether the node says that it has dropped the transaction. */
+export const isDefinite = ({ message }: NodeRefusal): boolean =>
+  (!/nonce/i.test(message) || UNDERPRICED.test(message)) && DEFINITE.some((words) => words.test(message));
+
+/** A node can answer with an error and still show the transaction. */
+export type Attempt =
+  | { readonly isTaken: true; readonly error?: NodeRefusal }
+  | { readonly isTaken: false; readonly error: NodeRefusal };
+
+/** Throws without an answer. */
+export async function send(node: ChainNode, signed: string, hash: string): Promise<Attempt> {
   try {
-    return void (await node.call('eth_sendRawTransaction', signed));
+    await node.call('eth_sendRawTransaction', signed);
+    return { isTaken: true };
   } catch (error) {
     if (!(error instanceof NodeRefusal)) throw error;
-    return KNOWN.test(error.message) || (await isKnownTo(node, hash).catch(() => false)) ? undefined : error;
+    if (KNOWN.test(error.message)) return { isTaken: true };
+    return { isTaken: await isKnownTo(node, hash).catch(() => false), error };
   }
 }
 
@@ -39,7 +52,14 @@ const quantity = z
   .string()
   .regex(/^0x[0-9a-f]{1,13}$/i)
   .transform(Number);
-const receiptSchema = z.object({ blockNumber: quantity, status: quantity });
+const hex = z.string().toLowerCase();
+const logSchema = z.object({ address: hex, topics: z.array(hex), data: hex });
+export type Log = z.output<typeof logSchema>;
+const receiptSchema = z.object({
+  blockNumber: quantity,
+  status: quantity,
+  logs: z.array(logSchema).nullish(),
+});
 const headerSchema = z.object({ number: quantity });
 const blockSchema = z.object({ transactions: z.array(z.unknown()) });
 const minedSchema = z.object({
@@ -69,7 +89,7 @@ export async function receiptOf(
     const { data } = receiptSchema.safeParse(
       await unlessRefused(node.call('eth_getTransactionReceipt', hash)),
     );
-    if (data !== undefined) return { hash, blockNumber: data.blockNumber, status: data.status };
+    if (data !== undefined) return { hash, ...data };
   }
   return undefined;
 }

@@ -16,6 +16,8 @@ export interface TransactionOrder extends Omit<TransactionFields, 'nonce' | 'gas
 
 /** The gas of a plain payment, which never changes. */
 const PAYMENT_GAS = 21_000n;
+/** The most gas of a transaction on a chain with EIP-7825. */
+const TRANSACTION_GAS_CAP = 2n ** 24n;
 
 /** The node that is to fill in `field`. Throws `USAGE` without one. */
 export function nodeFor(field: string, node: ChainNode | undefined): ChainNode {
@@ -37,9 +39,14 @@ export async function gasOf(
     ...Object.fromEntries(Object.entries(numbers).map(([name, number]) => [name, hexOf(number)])),
   }));
   const call = { from, to, value: hexOf(value), data, accessList, authorizationList };
-  const gas = await askNumber(nodeFor('gas', node), 'eth_estimateGas', call);
-  // Contracts change while people decide.
-  return gas === PAYMENT_GAS ? gas : gas + gas / 5n;
+  const asked = nodeFor('gas', node);
+  const estimate = await askNumber(asked, 'eth_estimateGas', call);
+  if (estimate === PAYMENT_GAS) return estimate;
+  // Contracts change while people decide, so the estimate gets a margin. A cap below the estimate is not one of this chain.
+  return [TRANSACTION_GAS_CAP, await ofLatestBlock(asked, 'gasLimit')].reduce<bigint>(
+    (gas, cap) => (cap !== undefined && cap >= estimate && cap < gas ? cap : gas),
+    estimate + estimate / 5n,
+  );
 }
 
 export async function feesOf(order: TransactionOrder, given: ChainNode | undefined): Promise<Fees> {
@@ -51,7 +58,7 @@ export async function feesOf(order: TransactionOrder, given: ChainNode | undefin
     isOnePrice ? 'gasPrice' : most === undefined ? 'maxFeePerGas' : 'maxPriorityFeePerGas',
     given,
   );
-  const base = isOnePrice ? undefined : await baseFeeOf(node);
+  const base = isOnePrice ? undefined : await ofLatestBlock(node, 'baseFeePerGas');
   if (base === undefined && type !== 2 && type !== 4)
     return { gasPrice: await askNumber(node, 'eth_gasPrice') };
   if (base === undefined)
@@ -67,13 +74,14 @@ export async function feesOf(order: TransactionOrder, given: ChainNode | undefin
   return { maxFeePerGas, maxPriorityFeePerGas: usual < maxFeePerGas ? usual : maxFeePerGas };
 }
 
-/** `undefined` on a chain without EIP-1559. */
-async function baseFeeOf(node: ChainNode): Promise<bigint | undefined> {
-  const block = (await node.call('eth_getBlockByNumber', 'latest', false)) as {
-    baseFeePerGas?: unknown;
-  } | null;
-  const base = block?.baseFeePerGas ?? undefined;
-  return base === undefined ? undefined : numberFrom(node, base, 'the base fee');
+/** `undefined` if blocks lack the field, as they lack the base fee on a chain without EIP-1559. */
+async function ofLatestBlock(
+  node: ChainNode,
+  field: 'baseFeePerGas' | 'gasLimit',
+): Promise<bigint | undefined> {
+  const block = (await node.call('eth_getBlockByNumber', 'latest', false)) as Record<string, unknown> | null;
+  const value = block?.[field] ?? undefined;
+  return value === undefined ? undefined : numberFrom(node, value, `${field} of the latest block`);
 }
 
 async function tipOf(node: ChainNode, base: bigint): Promise<bigint> {

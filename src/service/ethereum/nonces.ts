@@ -2,39 +2,38 @@
 import { anyOf } from '../../core/abort-signal.js';
 import type { Clock } from '../../core/clock.js';
 import { MpcError } from '../../core/errors.js';
-import { askNumber, type ChainNode, isKnownTo } from './chain-node.js';
-import { isOpen, isWatched, type OrderedTransaction } from './transaction-store.js';
+import { type ChainNode, isKnownTo } from './chain-node.js';
+import { type Head, holdsNonce, isOpen, type OrderedTransaction } from './transaction-store.js';
 
 /** For so long a transaction outside the outbox holds its nonce although the node does not know it. */
 const SPREADING_MILLIS = 10_000;
 /** Rules decide within this time. People take longer, and get the further transactions of the account meanwhile. */
 export const HEAD_START_MILLIS = 2_000;
 
-/** `withNonce` gives the transactions of the account `from`. */
+/** The lowest free nonce from `pending` on, which is the node's count. `withNonce` gives the transactions of the account. */
 export async function freeNonce(
   node: ChainNode,
-  from: string,
+  pending: bigint,
   withNonce: (nonce: bigint) => readonly OrderedTransaction[],
   clock: Clock,
 ): Promise<bigint> {
   const isTaken = async (nonce: bigint): Promise<boolean> => {
     for (const each of withNonce(nonce)) {
       const { head } = each;
-      if (head.ended === undefined || isWatched(each)) return true;
+      if (holdsNonce(each)) return true;
       if (head.hash === undefined || head.state === 'refused' || head.state === 'withdrawn') continue;
-      if (clock.now().getTime() < head.ended + SPREADING_MILLIS || (await isKnownTo(node, head.hash)))
+      if (clock.now().getTime() < head.ended! + SPREADING_MILLIS || (await isKnownTo(node, head.hash)))
         return true;
     }
     return false;
   };
-  let nonce = await askNumber(node, 'eth_getTransactionCount', from, 'pending');
+  let nonce = pending;
   while (await isTaken(nonce)) nonce += 1n;
   return nonce;
 }
 
 /** Throws `USAGE` for a nonce that the chain has used: nobody is to be asked in vain. */
-export async function checkUnused(node: ChainNode, from: string, nonce: bigint): Promise<void> {
-  const next = await askNumber(node, 'eth_getTransactionCount', from, 'latest');
+export function checkUnused(nonce: bigint, next: bigint): void {
   if (nonce < next)
     throw new MpcError(
       'USAGE',
@@ -43,6 +42,30 @@ export async function checkUnused(node: ChainNode, from: string, nonce: bigint):
         hint: 'look at the chain for the transaction with that nonce before you pay again',
       },
     );
+}
+
+/**
+ * Checks a transaction whose client has given the nonce of `rivals`, and returns whether it replaces another payment. Throws
+ * `USAGE` if that is hardly meant: for another client's payment, and for a retry whose nonce has gone to another payment.
+ */
+export function checkReplacement(
+  { owner, payment }: Pick<Head, 'owner' | 'payment'>,
+  isCancellation: boolean,
+  rivals: readonly OrderedTransaction[],
+): boolean {
+  const holders = rivals.filter((each) => holdsNonce(each) && !each.head.stopped);
+  const holder = holders.at(-1);
+  if (holder === undefined || holder.head.payment === payment) return false;
+  const isRetry = rivals.some((each) => each.head.payment === payment && !each.head.replaces);
+  if (!isCancellation && (isRetry || holder.head.owner !== owner))
+    throw new MpcError(
+      'USAGE',
+      `another payment has the nonce ${holder.head.nonce}, and this one would replace it`,
+      {
+        hint: 'wait until the chain has used that nonce, and look at that transaction before you pay with another nonce',
+      },
+    );
+  return true;
 }
 
 /** Lets rules decide on one transaction after the other. So a refusal by rules leaves no gap below a signed transaction. */

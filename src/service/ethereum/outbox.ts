@@ -1,6 +1,6 @@
 /**
  * The outbox of one account. It offers each signed transaction to the node at once, sends it again when its nonce is due, and
- * watches it until its block is final. All that a restart needs is in the journal: see transaction-store.ts.
+ * watches it until its block is final. It also ends the requests whose nonces the chain uses while they wait. All that a restart needs is in the journal: see transaction-store.ts.
  */
 import { fromHex } from '../../core/bytes.js';
 import { Semaphore } from '../../core/condition.js';
@@ -11,14 +11,26 @@ import { freezesOf } from '../../party/freezes/freezes.js';
 import { inForce } from '../../party/sharings.js';
 import { describeFrozen } from '../describe-frozen.js';
 import type { PublicParts } from '../parts.js';
-import { type ChainNode, isKnownTo } from './chain-node.js';
-import { countOf, finalBlock, isDefinite, receiptOf, send, userOfNonce } from './chain-queries.js';
+import { type ChainNode, isKnownTo, type SharedNode } from './chain-node.js';
+import {
+  countOf,
+  finalBlock,
+  isDefinite,
+  type Receipt,
+  receiptOf,
+  send,
+  userOfNonce,
+} from './chain-queries.js';
+import { hasInnerFailure } from './inner-failure.js';
 import { stillQueued } from './signing.js';
+import { lowestOf, stuckText } from './stuck.js';
 import {
   accountOf,
   type Head,
+  holdsNonce,
   isOpen,
   isPending,
+  isUnexplained,
   isWatched,
   type OrderedTransaction,
   type TransactionStore,
@@ -30,6 +42,11 @@ export const TICK_MILLIS = 5_000;
 const MINUTE = 12;
 /** With nothing to send, the node is asked once in so many ticks. */
 const IDLE_TICKS = 3;
+/**
+ * A node can show a transaction that it never passes on, as the replicas of a rollup do. So once in so many ticks, the
+ * transactions with the lowest so many nonces are sent again whatever it shows.
+ */
+const [RESEND_TICKS, RESEND_NONCES] = [6, 16n];
 /** After a start, peers have so many ticks to report a freeze. */
 const START_TICKS = 2;
 
@@ -44,17 +61,30 @@ interface View {
   readonly pending: bigint;
   /** The newest final block. It is asked for once a minute. */
   readonly final: number | undefined;
+  readonly isResendDue: boolean;
+}
+
+/** What is known of the transaction that has used the nonce of an order. */
+export interface NonceUse {
+  readonly nonce: bigint;
+  readonly hash: string | undefined;
+  /** Whether it is the order's payment with other fees. Without a hash: whether it may be. */
+  readonly isSame: boolean;
 }
 
 interface OutboxOptions extends Pick<Head, 'chain' | 'from'> {
   readonly service: PublicParts;
-  readonly node: ChainNode | undefined;
+  readonly node: SharedNode | undefined;
   readonly warn: (error: MpcError) => void;
+  /** Ends an unsigned order, because the chain has used its nonce. */
+  readonly overtaken: (ordered: OrderedTransaction, use: NonceUse) => Promise<void>;
   /** Called when nothing is left to watch. */
   readonly emptied: () => void;
 }
 
 const isToSend = (ordered: OrderedTransaction): boolean => isPending(ordered) && !ordered.head.stopped;
+const isUnsigned = (ordered: OrderedTransaction): boolean =>
+  isOpen(ordered) && ordered.head.state === undefined;
 
 export class Outbox {
   readonly #options: OutboxOptions;
@@ -64,15 +94,23 @@ export class Outbox {
   /** Nonces that were sent again in this tick, and those whose block was searched for in this minute. */
   readonly #resent = new Set<bigint>();
   readonly #searched = new Set<bigint>();
+  /** Since which tick an unsigned order waits for the receipt of its original. */
+  readonly #receiptDue = new WeakMap<OrderedTransaction, number>();
   /** Calls for receipts must leave connections for sending. */
   readonly #settling = new Semaphore(8);
   /** The account's next nonce on the chain, in the last round. */
   #latest = 0n;
   #ticks = 0;
   #isFinalityDue = false;
+  #isResendDue = false;
+  #waitsToPoll = false;
+  /** The node for the next round, if that round is a poll. */
+  #polled: ChainNode | undefined;
+  /** Why the last round has failed. */
+  #nodeFailure: string | undefined;
   #nextRound: Promise<void> | undefined;
   #lastRound = Promise.resolve();
-  /** The lowest transaction after a gap, or else the lowest that is not mined, and since which tick. */
+  /** The transaction that blocks the account, and since which tick. */
   #lowest: { readonly ordered: OrderedTransaction | undefined; readonly since: number } | undefined;
 
   constructor(options: OutboxOptions) {
@@ -85,7 +123,18 @@ export class Outbox {
   wake(): void {
     this.#nextRound ??= this.#lastRound.then(() => {
       this.#nextRound = undefined;
-      this.#lastRound = this.#round().catch((cause: unknown) => this.#failed(this.#active, cause));
+      this.#lastRound = this.#round().catch((cause: unknown) => {
+        this.#nodeFailure = this.#failed(this.#active, cause);
+      });
+    });
+  }
+
+  /** Finds out at once which transaction has used `nonce`. The caller has seen that `node` counts it as used. */
+  async settle(nonce: bigint, node: ChainNode): Promise<void> {
+    this.#searched.delete(nonce);
+    await this.#settle(nonce, this.#store.withNonce(accountOf(this.#options), nonce), {
+      node,
+      final: undefined,
     });
   }
 
@@ -101,7 +150,7 @@ export class Outbox {
     const { clock, signal } = this.#options.service.context;
     clock.after(TICK_MILLIS, () => {
       if (signal.aborted) return;
-      const watched = this.#all.filter(isWatched);
+      const watched = this.#all.filter((each) => isWatched(each) || isOpen(each));
       this.#ticks += 1;
       this.#alert(watched.filter((each) => isToSend(each) && BigInt(each.head.nonce) >= this.#latest));
       if (watched.length === 0) return this.#options.emptied();
@@ -110,35 +159,48 @@ export class Outbox {
         this.#searched.clear();
         this.#isFinalityDue = true;
       }
-      if (watched.some(isToSend) || this.#ticks % IDLE_TICKS === 0) this.wake();
+      if (this.#ticks % RESEND_TICKS === 0) this.#isResendDue = true;
+      // Only the end of the daemon makes a poll fail.
+      if (watched.some((each) => isToSend(each) || isOpen(each)) || this.#ticks % IDLE_TICKS === 0)
+        this.#poll().catch(() => {});
       this.#plan();
     });
   }
 
+  async #poll(): Promise<void> {
+    if (this.#waitsToPoll) return;
+    this.#waitsToPoll = true;
+    this.#polled = await this.#options.node?.turnToPoll();
+    this.#waitsToPoll = false;
+    this.wake();
+  }
+
   async #round(): Promise<void> {
-    const { node, from, service } = this.#options;
+    const { from, service } = this.#options;
+    const node = this.#polled ?? this.#options.node;
+    this.#polled = undefined;
     for (const each of this.#active.filter(isToSend))
       if (service.clients.withId(each.head.owner) === undefined) this.#store.stop(each);
     if (node === undefined) throw new MpcError('UNREACHABLE', 'the settings name no node for its chain');
-    const isFinalityDue = this.#isFinalityDue;
-    this.#isFinalityDue = false;
+    const [isFinalityDue, isResendDue] = [this.#isFinalityDue, this.#isResendDue];
+    [this.#isFinalityDue, this.#isResendDue] = [false, false];
     const [latest, pooled, final] = await Promise.all([
       countOf(node, from, 'latest'),
       this.#active.some(isPending) ? countOf(node, from, 'pending') : 0n,
-      isFinalityDue ? finalBlock(node) : undefined,
+      // Sending does not depend on this answer.
+      isFinalityDue ? finalBlock(node).catch(() => undefined) : undefined,
     ]);
-    const view: View = { node, latest, pending: pooled > latest ? pooled : latest, final };
+    const view: View = { node, latest, pending: pooled > latest ? pooled : latest, final, isResendDue };
+    this.#nodeFailure = undefined;
     // Mined transactions need a look only for their finality, and when the chain has gone back.
     const due = isFinalityDue || latest < this.#latest ? this.#all : this.#active;
     this.#latest = latest;
     const rivalsAt = (nonce: bigint): Rivals => this.#store.withNonce(accountOf(this.#options), nonce);
     for (const nonce of new Set([latest, ...due.map(({ head }) => BigInt(head.nonce))])) {
       const rivals = rivalsAt(nonce);
-      if (!rivals.some(isWatched)) continue;
+      if (!rivals.some((each) => isWatched(each) || (nonce < latest && isOpen(each)))) continue;
       const before = [view.pending, latest].find((each) => each < nonce);
-      const holder = rivalsAt(before ?? -1n).findLast(
-        (each) => !each.head.stopped && (isOpen(each) || isWatched(each)),
-      );
+      const holder = rivalsAt(before ?? -1n).findLast((each) => !each.head.stopped && holdsNonce(each));
       for (const each of rivals)
         each.behind = before === undefined ? undefined : { nonce: Number(before), request: holder?.request };
       if (this.#busy.has(nonce)) continue;
@@ -150,33 +212,64 @@ export class Outbox {
   }
 
   /** The chain has used the nonce. Finds out for which transaction. */
-  async #settle(nonce: bigint, rivals: Rivals, { node, final = -1 }: View): Promise<void> {
-    if (!rivals.some((each) => isWatched(each) && (each.head.block ?? final) <= final)) return;
+  async #settle(
+    nonce: bigint,
+    rivals: Rivals,
+    { node, final = -1 }: Pick<View, 'node' | 'final'>,
+  ): Promise<void> {
+    if (!rivals.some((each) => isUnsigned(each) || (isWatched(each) && (each.head.block ?? final) <= final)))
+      return;
     using _turn = await this.#settling.enter(this.#options.service.context.signal);
     let receipt = await receiptOf(node, hashesOf(rivals));
     if (receipt === undefined && !this.#searched.has(nonce)) {
       this.#searched.add(nonce);
       receipt = await receiptOf(node, [await userOfNonce(node, this.#options.from, nonce)]);
     }
-    const winner = rivals.find(({ head }) => head.hash === receipt?.hash && head.nonceIs === 'given')?.head;
+    if (receipt === undefined) return await this.#settleUnknown(nonce, rivals, node);
+    const { hash, blockNumber: block } = receipt;
+    const winner = rivals.find(({ head }) => head.hash === hash);
+    const outcome = winner && (await this.#outcomeOf(winner, receipt));
+    const place = { block, final: block <= final };
     for (const each of rivals) {
-      const { state, hash, offered, payment } = each.head;
-      const spedUp = payment !== undefined && payment === winner?.payment;
-      const place = {
-        block: receipt?.blockNumber,
-        final: receipt !== undefined && receipt.blockNumber <= final,
-      };
-      if (state !== undefined && receipt !== undefined && receipt.hash === hash)
-        this.#store.advance(each, receipt.status === 0 ? 'reverted' : 'mined', {
-          ...place,
-          replacedBy: undefined,
-        });
+      const spedUp = winner !== undefined && isSamePayment(each, winner, rivals);
+      const lost = { ...place, replacedBy: hash, spedUp };
+      if (isUnsigned(each)) await this.#options.overtaken(each, { nonce, hash, isSame: spedUp });
+      else if (each === winner && each.head.state !== undefined)
+        this.#store.advance(each, outcome!, { ...place, replacedBy: undefined, spedUp: undefined });
       else if (!isWatched(each)) continue;
-      else if (receipt !== undefined)
-        this.#store.advance(each, 'replaced', { ...place, replacedBy: receipt.hash, stopped: true, spedUp });
+      else if (each.head.state === 'refused') this.#store.advance(each, 'refused', lost);
+      else this.#store.advance(each, 'replaced', { ...lost, stopped: true });
+    }
+  }
+
+  async #outcomeOf(winner: OrderedTransaction, { status, logs }: Receipt): Promise<'mined' | 'reverted'> {
+    const signed = this.#store.signedOf(winner);
+    // The bytes are dropped when the block is final, and the outcome stays.
+    if (signed === undefined && winner.head.state === 'reverted') return 'reverted';
+    const hasFailed =
+      status === 0 ||
+      (signed !== undefined && (await hasInnerFailure(signed, logs ?? [], this.#options.chain)));
+    return hasFailed ? 'reverted' : 'mined';
+  }
+
+  /** The chain has used the nonce, and the node does not say for which transaction. */
+  async #settleUnknown(nonce: bigint, rivals: Rivals, node: ChainNode): Promise<void> {
+    for (const each of rivals) {
+      const { state, hash, offered } = each.head;
+      const hasOriginal = rivals.some(
+        (other) =>
+          other !== each && other.head.offered && isWatched(other) && isSamePayment(each, other, rivals),
+      );
+      if (isUnsigned(each)) {
+        // A node's receipts can lag behind its count, and the caller is to get the hash of the original.
+        const since = this.#receiptDue.get(each) ?? this.#ticks;
+        this.#receiptDue.set(each, since);
+        if (!hasOriginal || this.#ticks - since >= MINUTE)
+          await this.#options.overtaken(each, { nonce, hash: undefined, isSame: hasOriginal });
+      } else if (!isWatched(each)) continue;
       // Bytes that never left cannot have used the nonce.
-      else if (!offered) this.#store.advance(each, 'replaced', { final: true });
-      else if (state === 'queued' && (await isKnownTo(node, hash!))) this.#store.advance(each, 'sent');
+      else if (!offered && !hasOriginal) this.#store.advance(each, 'replaced', { final: true });
+      else if (state === 'queued' && (await isKnownTo(node, hash!))) this.#taken(each);
       else {
         this.#delayed(each, 'the node does not say which transaction has that nonce');
         this.#store.abandonIfOld(each);
@@ -185,23 +278,29 @@ export class Outbox {
   }
 
   /** The chain has not used the nonce. Sees to it that the node has the newest transaction with it. */
-  async #deliver(nonce: bigint, rivals: Rivals, { node, latest, pending }: View): Promise<void> {
-    const undone = rivals.filter((each) => isWatched(each) && !isPending(each));
+  async #deliver(nonce: bigint, rivals: Rivals, { node, latest, pending, isResendDue }: View): Promise<void> {
+    const undone = rivals.filter((each) => isWatched(each) && !isPending(each) && !isUnexplained(each));
     // The chain was reorganised, or the count is that of a machine that lags.
     if (undone.length > 0 && (await receiptOf(node, hashesOf(rivals))) !== undefined) return;
-    for (const each of undone)
-      this.#store.advance(each, each.head.offered ? 'sent' : 'withdrawn', {
-        block: undefined,
-        replacedBy: undefined,
-      });
+    for (const each of undone) {
+      const { state, offered } = each.head;
+      const unmined = state === 'refused' ? state : offered ? 'sent' : 'withdrawn';
+      this.#store.advance(each, unmined, { block: undefined, replacedBy: undefined, spedUp: undefined });
+    }
     const newest = rivals.findLast(isToSend);
     if (newest === undefined) return;
     const { offered, state, hash } = newest.head;
     if (offered) {
+      // Version 0.3.0 kept no bytes, so only the node's word counts for its transactions.
+      const isForced =
+        isResendDue &&
+        nonce <= pending &&
+        nonce < latest + RESEND_NONCES &&
+        this.#store.signedOf(newest) !== undefined;
       const isDue = state === 'queued' ? nonce <= pending : nonce === pending || nonce === latest;
-      if (!isDue || this.#resent.has(nonce)) return;
+      if (!isForced && (!isDue || this.#resent.has(nonce))) return;
       this.#resent.add(nonce);
-      if (await isKnownTo(node, hash!)) return this.#store.advance(newest, 'sent');
+      if (!isForced && (await isKnownTo(node, hash!))) return this.#taken(newest);
     }
     await this.#offer(newest, node, nonce <= pending);
   }
@@ -217,13 +316,21 @@ export class Outbox {
       await this.#options.service.context.synced();
       if (!this.#maySend(ordered)) return;
     }
-    const refusal = await send(node, signed, ordered.head.hash!);
-    ordered.nodeError = refusal?.message;
-    if (refusal === undefined) this.#store.advance(ordered, 'sent');
-    else if (isFirst && isDefinite(refusal)) this.#store.advance(ordered, 'refused');
+    const { isTaken, error } = await send(node, signed, ordered.head.hash!);
+    ordered.nodeError = error?.message;
+    if (!isPending(ordered) || (isTaken && ordered.head.state === 'sent')) return;
+    if (isTaken) this.#taken(ordered);
+    else if (isFirst && isDefinite(error))
+      this.#store.advance(ordered, 'refused', { refusal: error.message });
     // ethers and viem would take the node's own words in a message for a definite failure.
-    else if (isDue) return this.#delayed(ordered, `the node answers with the error ${refusal.number}`);
+    else if (isDue)
+      return this.#delayed(ordered, `the node answers with the error ${error.number}`, error.message);
     this.wake();
+  }
+
+  /** The node has the transaction. A repeated call may have found it in a block while the node was asked. */
+  #taken(ordered: OrderedTransaction): void {
+    if (ordered.head.state === 'queued') this.#store.advance(ordered, 'sent');
   }
 
   /** The sending pauses while a freeze would keep this party from signing. */
@@ -249,43 +356,55 @@ export class Outbox {
   #alert(unmined: readonly OrderedTransaction[]): void {
     const { chain, from, warn } = this.#options;
     const [account, { problems }] = [accountOf(this.#options), this.#store];
-    const sorted = unmined.toSorted((one, other) => Number(one.head.nonce) - Number(other.head.nonce));
-    const afterGap = sorted.filter(({ behind }) => behind !== undefined && behind.request === undefined);
-    const ordered = afterGap[0] ?? sorted[0];
+    const { ordered, afterGap = [] } = lowestOf(unmined) ?? {};
     if (this.#lowest === undefined || this.#lowest.ordered !== ordered)
       this.#lowest = { ordered, since: this.#ticks };
-    const behind = ordered?.behind;
 
     if (ordered === undefined || this.#ticks - this.#lowest.since < (afterGap.length > 0 ? 1 : 15) * MINUTE) {
       problems.delete(account);
       return;
     }
-    const what = behind
-      ? behindText(behind)
-      : `is not mined: send it again with the nonce ${ordered.head.nonce} and higher fees`;
+    const what = stuckText(ordered, this.#nodeFailure);
     const problem = `${from} on chain ${chain}: the transaction of the request ${ordered.request} ${what}`;
     if (problems.get(account) !== problem) warn(new MpcError('TIMEOUT', problem));
     problems.set(account, problem);
-    for (const each of afterGap) this.#delayed(each, `it ${what}`);
+    for (const each of afterGap) this.#delayed(each, `it ${behindText(each.behind!)}`);
   }
 
-  #failed(orders: readonly OrderedTransaction[], cause: unknown): void {
-    if (this.#options.service.context.signal.aborted) return;
+  /** Returns what callers are told of `cause`. */
+  #failed(orders: readonly OrderedTransaction[], cause: unknown): string | undefined {
+    if (this.#options.service.context.signal.aborted) return undefined;
     const error = asMpcError(cause);
     const isOwn = error.code === 'BUG' || error.code === 'FILE';
     if (isOwn) this.#options.warn(error);
-    for (const each of orders)
-      this.#delayed(each, isOwn ? 'the daemon has failed to send it' : error.message);
+    const why = isOwn ? 'the daemon has failed to send it' : error.message;
+    for (const each of orders) this.#delayed(each, why);
+    return why;
   }
 
-  /** Tells the callers of a queued transaction to come back. */
-  #delayed(ordered: OrderedTransaction, why: string): void {
-    if (ordered.head.state !== 'queued' || ordered.head.stopped) return;
-    const trouble = stillQueued(ordered.request, ordered.head, why);
-    if (ordered.trouble === undefined) this.#options.warn(trouble);
+  /** Tells the callers of a queued transaction to come back. Only the log gets `nodeError`. */
+  #delayed(ordered: OrderedTransaction, why: string, nodeError?: string): void {
+    const { request, head } = ordered;
+    if (head.state !== 'queued' || head.stopped) return;
+    const trouble = stillQueued(request, head, why);
+    if (ordered.trouble === undefined)
+      this.#options.warn(
+        nodeError === undefined ? trouble : stillQueued(request, head, `${why}: ${nodeError}`),
+      );
     ordered.trouble = trouble;
     ordered.news.changed();
   }
+}
+
+/** Whether two orders with one nonce are one payment. Two clients may order equal payments, and get the same nonce in turn. */
+function isSamePayment(one: OrderedTransaction, other: OrderedTransaction, rivals: Rivals): boolean {
+  const { payment, owner } = one.head;
+  const later = rivals.findLast((each) => each === one || each === other)!;
+  return (
+    payment !== undefined &&
+    payment === other.head.payment &&
+    (later.head.nonceIs === 'given' || owner === other.head.owner)
+  );
 }
 
 const hashesOf = (rivals: Rivals): (string | undefined)[] =>

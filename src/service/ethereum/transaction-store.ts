@@ -31,6 +31,8 @@ const headSchema = z.strictObject({
   nonceIs: z.enum(['given', 'filled', 'movable']),
   /** A hash of what the transaction does, without nonce, gas and fees. */
   payment: z.string().optional(),
+  /** The client has given a nonce that another payment had then. */
+  replaces: z.literal(true).optional(),
   /** Finds the lasting request. */
   idempotencyKey: z.string(),
   /** The id of its latest request, and of those with other nonces before it. */
@@ -40,9 +42,13 @@ const headSchema = z.strictObject({
   since: z.int(),
   ended: z.int().optional(),
   told: z.int().optional(),
+  /** The hash was told so late that the caller may have given up, and the client has not asked about it since. */
+  late: z.literal(true).optional(),
   /** Of the signed transaction. With `state`, it has entered the outbox. */
   hash: z.string().optional(),
   state: z.enum(TRANSACTION_STATES).optional(),
+  /** The node's error, in the state `refused`. */
+  refusal: z.string().optional(),
   /** Whether the signed bytes may have left. Version 0.3.0 did not record that. */
   offered: z.boolean().optional(),
   /** The daemon never sends them again. */
@@ -83,9 +89,11 @@ export class OrderedTransaction {
   behind: SentTransaction['behind'];
   nodeError: string | undefined;
   expiry: Disposable | undefined;
+  /** When its first call has arrived, by `Clock.millis`. Unknown after a restart. */
+  arrived = Number.NEGATIVE_INFINITY;
   /** Why the node does not have the signed transaction yet. */
   trouble: MpcError | undefined;
-  /** Settles when a request with a lower nonce has taken the place of the earlier one, or cannot. */
+  /** Settles when the daemon has withdrawn the request and decided what follows, or cannot withdraw it. */
   moving: Promise<void> | undefined;
   /** Changes with `trouble`, and at the end. */
   readonly news = new Condition();
@@ -108,6 +116,9 @@ export const accountOf = ({ chain, from }: Pick<Head, 'chain' | 'from'>): string
 
 const nonceOf = (head: Head): string => `${accountOf(head)} ${head.nonce}`;
 
+type PaymentFields = Pick<Head, 'owner' | 'chain' | 'from' | 'payment'>;
+const paymentOf = (head: PaymentFields): string => `${head.owner} ${accountOf(head)} ${head.payment}`;
+
 type Index = Map<string, Set<OrderedTransaction>>;
 
 function setIn(index: Index, key: string, ordered: OrderedTransaction, isMember: boolean): void {
@@ -128,6 +139,8 @@ export class TransactionStore {
   readonly #byAccount: Index = new Map();
   readonly #active: Index = new Map();
   readonly #byNonce: Index = new Map();
+  readonly #byPayment: Index = new Map();
+  readonly #lateByHash: Index = new Map();
 
   constructor(context: PublicContext) {
     this.#context = context;
@@ -137,6 +150,9 @@ export class TransactionStore {
       const head = this.#table.get(id)?.head;
       if (head !== undefined) this.#track(this.#index(new OrderedTransaction(id, head)));
     }
+    // Version 0.4.0 did not watch a refused transaction, and let its entry expire.
+    for (const each of this.all.filter(({ head }) => head.state === 'refused' && head.refusal === undefined))
+      this.advance(each, 'refused', { refusal: this.#outcomes.getIfIntact(each.request)?.nodeError ?? '' });
   }
 
   get all(): OrderedTransaction[] {
@@ -154,7 +170,7 @@ export class TransactionStore {
     const { head, behind, nodeError } = ordered;
     return isPending(ordered)
       ? { ...summaryOf(head), stopped: head.stopped, behind, nodeError }
-      : summaryOf(head);
+      : { ...summaryOf(head), nodeError: head.refusal };
   }
 
   /** The latest transaction of that name. */
@@ -167,7 +183,7 @@ export class TransactionStore {
     return [...(this.#byAccount.get(account) ?? [])];
   }
 
-  /** Those that are open or pending. A busy account has far more of the others. */
+  /** Those whose nonce is not known to be used. A busy account has far more of the others. */
   activeOf(account: string): OrderedTransaction[] {
     return [...(this.#active.get(account) ?? [])];
   }
@@ -175,6 +191,16 @@ export class TransactionStore {
   /** The oldest first. */
   withNonce(account: string, nonce: bigint): OrderedTransaction[] {
     return [...(this.#byNonce.get(`${account} ${nonce}`) ?? [])];
+  }
+
+  /** The orders in which a client has had a payment sent, the oldest first. */
+  ofPayment(payment: PaymentFields): OrderedTransaction[] {
+    return [...(this.#byPayment.get(paymentOf(payment)) ?? [])];
+  }
+
+  /** The orders that are `late`, by their own hash or that of their replacement. */
+  lateWithHash(hash: string): OrderedTransaction[] {
+    return [...(this.#lateByHash.get(hash) ?? [])];
   }
 
   /** `undefined` when its time is over. */
@@ -201,10 +227,11 @@ export class TransactionStore {
     const isNews = head.state !== ordered.head.state || head.replacedBy !== ordered.head.replacedBy;
     this.#byRequest.delete(ordered.request);
     if (head.nonce !== ordered.head.nonce) setIn(this.#byNonce, nonceOf(ordered.head), ordered, false);
+    this.#placeLate(ordered, false);
     ordered.head = head;
     this.#place(ordered, true);
     this.#track(ordered);
-    if (isNews)
+    if (isNews && head.state !== undefined)
       this.#context.record({ event: 'transaction', request: ordered.request, transaction: summaryOf(head) });
     ordered.news.changed();
   }
@@ -214,17 +241,32 @@ export class TransactionStore {
     if (state === ordered.head.state && Object.keys(fields).length === 0) return;
     const { request } = ordered;
     const head = { ...ordered.head, ...fields, state };
-    const nodeError = state === 'refused' ? ordered.nodeError : undefined;
-    const error = failureOf(head, nodeError);
+    if (state !== 'refused') head.refusal = undefined;
+    // A caller that was told of a refusal has yet to learn that the payment is made, unless its retry tells it.
+    if (
+      ordered.head.state === 'refused' &&
+      !paidBy(ordered.head) &&
+      paidBy(head) &&
+      !this.#isRetried(ordered)
+    )
+      [head.told, head.ended] = [undefined, undefined];
+    const error = failureOf(head);
     if (!isWatched({ head }))
       this.#outcomes.put(
         request,
-        { ...summaryOf(head), nodeError },
+        { ...summaryOf(head), nodeError: head.refusal },
         this.#now + this.#context.settings.keepResultsMillis,
       );
     const body =
       error === undefined ? { result: head.replacedBy ?? head.hash! } : { request, error, isByRules: false };
     this.change(ordered, { ...head, ended: head.ended ?? this.#now }, body);
+  }
+
+  #isRetried(ordered: OrderedTransaction): boolean {
+    const { head } = ordered;
+    return (
+      this.ofPayment(head).findLast((each) => each.head.nonce === head.nonce && mayPay(each)) !== ordered
+    );
   }
 
   /** Ends the sending. A transaction whose bytes never left is withdrawn, now or when it is signed. */
@@ -259,14 +301,30 @@ export class TransactionStore {
   #place(ordered: OrderedTransaction, isKept: boolean): void {
     const account = accountOf(ordered.head);
     setIn(this.#byAccount, account, ordered, isKept);
-    setIn(this.#active, account, ordered, isKept && (isOpen(ordered) || isPending(ordered)));
+    setIn(
+      this.#active,
+      account,
+      ordered,
+      isKept && (isOpen(ordered) || isPending(ordered) || isUnexplained(ordered)),
+    );
     setIn(this.#byNonce, nonceOf(ordered.head), ordered, isKept);
+    setIn(this.#byPayment, paymentOf(ordered.head), ordered, isKept && ordered.head.sends);
+    this.#placeLate(ordered, isKept);
+  }
+
+  #placeLate(ordered: OrderedTransaction, isKept: boolean): void {
+    const { late, hash, replacedBy } = ordered.head;
+    for (const each of late ? [hash, replacedBy] : [])
+      if (each !== undefined) setIn(this.#lateByHash, each, ordered, isKept);
   }
 
   #keptUntil(head: Head): number | undefined {
     if (head.ended === undefined || isWatched({ head })) return undefined;
-    const isUnheard = head.told === undefined && head.hash !== undefined;
-    return head.ended + Math.max(KEPT_MILLIS, isUnheard ? this.#context.settings.keepResultsMillis : 0);
+    const isUnheard = head.told === undefined && (head.hash ?? paidBy(head)) !== undefined;
+    return (
+      (head.late ? head.told! : head.ended) +
+      Math.max(KEPT_MILLIS, isUnheard ? this.#context.settings.keepResultsMillis : 0)
+    );
   }
 
   /** Keeps the order in memory for as long as the journal has it. */
@@ -299,7 +357,23 @@ export const isPending = ({ head }: Pick<OrderedTransaction, 'head'>): boolean =
 
 /** Whether the transaction is in the outbox. */
 export const isWatched = ({ head: { state, final } }: Pick<OrderedTransaction, 'head'>): boolean =>
-  !final && state !== undefined && state !== 'refused' && state !== 'withdrawn';
+  !final && state !== undefined && state !== 'withdrawn';
+
+/** Whether the node has refused the transaction, and no transaction is known to have used its nonce. A node may have kept it. */
+export const isUnexplained = ({ head }: OrderedTransaction): boolean =>
+  head.state === 'refused' && !head.final && head.block === undefined;
+
+/** Whether the order keeps its nonce from other payments. */
+export const holdsNonce = (ordered: OrderedTransaction): boolean =>
+  isOpen(ordered) || (isWatched(ordered) && !isUnexplained(ordered));
+
+/** Whether the order may still make its payment, or has left the daemon, or has ended with a hash. */
+export const mayPay = (ordered: OrderedTransaction): boolean =>
+  isOpen(ordered) || ordered.head.offered === true || ordered.head.spedUp === true;
+
+/** The hash of the transaction in a block that is the payment of an order: its own, or the same with other fees. */
+export const paidBy = ({ state, hash, spedUp, replacedBy }: Head): string | undefined =>
+  state === 'mined' || state === 'reverted' ? hash : spedUp ? replacedBy : undefined;
 
 /** The store of a daemon. It serves `cancel` and `requests` also while the settings name no API. */
 export const transactionsOf = memoized((context: PublicContext) => new TransactionStore(context));
@@ -312,22 +386,33 @@ const summaryOf = ({ hash, nonce, state, replacedBy }: Head): SentTransaction =>
 });
 
 /** The error that callers get in the place of the hash. */
-export function failureOf(
-  { state, hash, nonce, stopped, spedUp, replacedBy = 'another transaction' }: Head,
-  nodeError?: string,
-): { code: ErrorCode; message: string; hint: string } | undefined {
+export function failureOf(head: Head): { code: ErrorCode; message: string; hint: string } | undefined {
+  const { state, hash, nonce, stopped, refusal, replacedBy } = head;
+  if (paidBy(head) !== undefined) return undefined;
+  // No hint tells the caller to give the nonce: it may be another payment's by then.
   const but = `the transaction ${hash} is signed, but`;
-  const hint = `the transaction stays valid until the account has used the nonce ${nonce}: give that nonce when you submit it again, and higher fees to replace a pending transaction`;
-  if (state === 'refused')
-    return { code: 'UNREACHABLE', message: `${but} the node refuses it: ${nodeError}`, hint };
-  if (state === 'withdrawn')
-    return { code: 'INTERRUPTED', message: `${but} was withdrawn before it was sent`, hint };
-  if (state === 'replaced' && !spedUp)
+  if (state === 'replaced' || replacedBy !== undefined)
     return {
       code: 'DISAGREEMENT',
-      message: `${but} ${replacedBy} has used its nonce ${nonce}`,
+      message: `${but} ${replacedBy ?? 'another transaction'} has used its nonce ${nonce}`,
       hint: 'look at that transaction before you pay again',
     };
-  if (!stopped || (state !== 'queued' && state !== 'sent')) return undefined;
-  return { code: 'UNDECIDED', message: `${but} its sending was stopped, and a node may have it`, hint };
+  if (state === 'refused')
+    return {
+      code: 'UNDECIDED',
+      message: `${but} the node refuses it: ${refusal}`,
+      hint: `a node may keep it until the nonce ${nonce} is used, so do not pay in another way: remove the cause and repeat this call, which pays at most once`,
+    };
+  if (state === 'withdrawn')
+    return {
+      code: 'INTERRUPTED',
+      message: `${but} was withdrawn before it was sent`,
+      hint: 'to pay after all, repeat this call',
+    };
+  if (!stopped) return undefined;
+  return {
+    code: 'UNDECIDED',
+    message: `${but} its sending was stopped, and a node may have it`,
+    hint: `do not pay again: once the chain has used the nonce ${nonce}, the same call gets the outcome`,
+  };
 }

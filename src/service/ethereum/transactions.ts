@@ -1,7 +1,7 @@
 /**
- * The transactions that clients order by their fields. Tools give up while people decide, and call again. So equal calls of a client
- * are one order until a caller has been told its end, and nonce, gas and fees are filled once. An order goes on without its callers,
- * also after a restart: it is in the journal before its lasting request is made. The outbox sends what is signed.
+ * The transactions that clients order by their fields. Tools give up while people decide, and call again. So repeated calls share one
+ * order (repeats.ts), whose nonce, gas and fees are filled once. An order goes on without its callers, also after a restart: it is in
+ * the journal before its lasting request is made. The outbox sends what is signed.
  */
 
 import { createHash, randomUUID } from 'node:crypto';
@@ -16,10 +16,12 @@ import { ClientSession, type ClientsContext } from '../clients/session.js';
 import { notKept, undecided } from '../lasting.js';
 import { successorKey, turnToEnd } from '../successors.js';
 import type { Account } from './accounts.js';
-import type { ChainNode } from './chain-node.js';
+import type { ChainNode, SharedNode } from './chain-node.js';
+import { countOf } from './chain-queries.js';
 import { feesOf, gasOf, nodeFor, type TransactionOrder } from './fill.js';
-import { checkUnused, freeNonce, giveHeadStart } from './nonces.js';
-import { Outbox, TICK_MILLIS } from './outbox.js';
+import { checkReplacement, freeNonce, giveHeadStart } from './nonces.js';
+import { type NonceUse, Outbox, TICK_MILLIS } from './outbox.js';
+import { Repeats, type Verdict } from './repeats.js';
 import { RequestError, signedBy, signingOrder, stillOpen, stillQueued } from './signing.js';
 import {
   accountOf,
@@ -33,14 +35,9 @@ import {
   transactionsOf,
 } from './transaction-store.js';
 
-/** After any error forge repeats a call four times within ten seconds. People are not to be asked each time. */
-const ECHO_MILLIS = 15_000;
-/** How long an end that no caller has received answers equal calls. */
-const UNHEARD_MILLIS = 3_600_000;
-
 export interface TransactionsOptions {
   readonly context: ClientsContext;
-  readonly nodeOf: (chain: number) => ChainNode | undefined;
+  readonly nodeOf: (chain: number) => SharedNode | undefined;
   /** Most open orders of one client for one account. */
   readonly most: number;
   /** Told when a signed transaction does not reach its node, and of faults of this program. There may be no caller to tell. */
@@ -52,6 +49,8 @@ export interface Caller {
   readonly session: ClientSession;
   /** Ends the waiting, and not the order. */
   readonly signal: AbortSignal;
+  /** When the call has arrived, by `Clock.millis`. */
+  readonly arrived: number;
   /** Has `act` called when the answer leaves for a caller that is still there. */
   readonly whenTold: (act: () => void) => void;
 }
@@ -65,6 +64,7 @@ export class Transactions {
   readonly #options: TransactionsOptions;
   readonly #service: ClientsContext['service'];
   readonly #store: TransactionStore;
+  readonly #repeats: Repeats;
   /** By name: orders whose request is not made yet. */
   readonly #beginning = new Map<string, Promise<OrderedTransaction>>();
   /** By account: one at a time chooses a nonce. */
@@ -78,6 +78,9 @@ export class Transactions {
     this.#options = options;
     this.#service = options.context.service;
     this.#store = transactionsOf(this.#service.context);
+    this.#repeats = new Repeats(this.#store, this.#service.context.clock, ({ head }, node) =>
+      this.#outboxOf(head).settle(BigInt(head.nonce), node),
+    );
     for (const ordered of this.#store.all) this.#resume(ordered);
   }
 
@@ -105,10 +108,10 @@ export class Transactions {
     const name = hashOf([owner, from, sends, order]);
     if (sends && order.nonce === undefined) this.#checkBatch(caller, name);
     try {
-      let same = this.#beginning.get(name) ?? this.#answering(name);
+      let same = this.#beginning.get(name) ?? this.#repeats.named(name);
       if (same === undefined) {
-        same = this.#begin({ owner, name, chain, from, key, path, sends }, order).finally(() =>
-          this.#beginning.delete(name),
+        same = this.#begin({ owner, name, chain, from, key, path, sends }, order, caller.arrived).finally(
+          () => this.#beginning.delete(name),
         );
         this.#beginning.set(name, same);
       }
@@ -117,6 +120,24 @@ export class Transactions {
       if (cause instanceof RequestError) throw cause;
       return undecided(this.#store.named(name)?.head.request)(cause);
     }
+  }
+
+  /** Notes that the client of `session` asks about the transaction `hash`. */
+  askedAbout(session: ClientSession, hash: string): void {
+    this.#repeats.asked(session.client.accessKeyId, hash);
+  }
+
+  /**
+   * The nonce that a tool is to take for the account `from`, given the node's count `pending`. It is not one that the daemon has
+   * chosen or is sending. A nonce that a caller has given stays free until it is signed, so that a rerun takes it again.
+   */
+  nextNonce(node: ChainNode, from: string, pending: bigint, keys: readonly string[]): Promise<bigint> {
+    const account = accountOf({ chain: node.chain, from: from.toLowerCase() });
+    const counts = ({ head }: OrderedTransaction): boolean =>
+      keys.includes(head.key) && (head.nonceIs !== 'given' || head.state !== undefined);
+    const withNonce = (nonce: bigint): OrderedTransaction[] =>
+      this.#store.withNonce(account, nonce).filter(counts);
+    return freeNonce(node, pending, withNonce, this.#service.context.clock);
   }
 
   /** Equal calls in one batch are no repetition, and a later repetition could not tell them apart. */
@@ -133,24 +154,7 @@ export class Transactions {
     this.#batches.set(caller, names.add(name));
   }
 
-  /** The earlier order that answers an equal call. */
-  #answering(name: string): OrderedTransaction | undefined {
-    const ordered = this.#store.named(name);
-    if (ordered === undefined) return undefined;
-    const { ended, told, nonceIs, hash } = ordered.head;
-    // A node would refuse a second signature of the same transaction, and mine the first. Nor may a retry undo a cancellation.
-    if (nonceIs === 'given' && isPending(ordered)) return ordered;
-    if (ended === undefined) return ordered;
-    // Two equal calls without a nonce, one after the other, are two payments.
-    const answers =
-      told === undefined
-        ? hash !== undefined || !this.#isOver(ended + UNHEARD_MILLIS)
-        : nonceIs === 'given' && !this.#isOver(told + ECHO_MILLIS);
-    const body = answers ? this.#store.bodyOf(ordered) : undefined;
-    return body === undefined || ('error' in body && body.isByRules) ? undefined : ordered;
-  }
-
-  async #endOf(ordered: OrderedTransaction, { signal, whenTold }: Caller): Promise<string> {
+  async #endOf(ordered: OrderedTransaction, { signal, arrived, whenTold }: Caller): Promise<string> {
     const { trouble } = ordered;
     const isUndecided = (): boolean => isPending(ordered) && ordered.head.stopped === true;
     await ordered.news
@@ -165,13 +169,16 @@ export class Transactions {
       throw ordered.trouble ?? stillQueued(request, head, 'no node has it yet');
     }
     const body = this.#store.bodyOf(ordered);
-    await this.#service.context.synced();
+    const { clock, synced } = this.#service.context;
+    const isHash = head.sends && body !== undefined && 'result' in body;
+    await synced();
     whenTold(() => {
-      if (ordered.head.told === undefined) this.#store.change(ordered, { told: this.#now });
+      // A refused transaction that is mined while its batch waits has a new end.
+      if (ordered.head.ended === head.ended) this.#repeats.told(ordered, isHash, clock.millis() - arrived);
     });
     if (body === undefined || 'message' in body) throw notKept();
     if ('error' in body) throw new RequestError(body.request, body.error);
-    if (head.told === undefined && this.#isOver(head.ended + UNHEARD_MILLIS))
+    if (this.#repeats.isStale(head))
       throw new RequestError(request, {
         code: 'DISAGREEMENT',
         message: `an equal call has made the transaction ${head.replacedBy ?? head.hash} more than an hour ago, and no caller has received its result`,
@@ -183,40 +190,53 @@ export class Transactions {
   async #begin(
     asked: Pick<Head, 'owner' | 'name' | 'chain' | 'from' | 'key' | 'path' | 'sends'>,
     order: TransactionOrder,
+    arrived: number,
   ): Promise<OrderedTransaction> {
     const { clock, signal } = this.#service.context;
     const { owner, chain, from, sends } = asked;
     const { nodeOf, most } = this.#options;
     const [node, account] = [nodeOf(chain), accountOf(asked)];
     using _turn = await this.#turnOf(account);
+    const payment = hashOf([order.to, order.value, order.data, order.authorizationList]);
+    const call = { owner, chain, from, payment };
+    const { earlier, nonce: fixed = order.nonce }: Verdict = sends
+      ? await this.#repeats.judge(call, order.nonce, arrived, nodeFor('nonce', node))
+      : {};
+    if (earlier !== undefined) return earlier;
     const all = this.#store.activeOf(account);
     if (all.filter((each) => isOpen(each) && each.head.owner === owner).length >= most)
       throw new MpcError('UNREACHABLE', `the client has ${most} open transactions of this account`, {
         hint: 'ask again when some have ended, or cancel some',
       });
-    if (order.nonce === undefined) await giveHeadStart(all, clock, signal);
-    else if (sends) await checkUnused(nodeFor('nonce', node), from, order.nonce);
+    const isCancellation = order.to?.toLowerCase() === from && order.value === 0n && order.data === '0x';
+    const replaces =
+      sends &&
+      order.nonce !== undefined &&
+      checkReplacement(call, isCancellation, this.#store.withNonce(account, order.nonce));
+    if (fixed === undefined) await giveHeadStart(all, clock, signal);
     const [nonce, gas, fees] = await Promise.all([
-      order.nonce ??
-        freeNonce(nodeFor('nonce', node), from, (each) => this.#store.withNonce(account, each), clock),
+      fixed ?? this.#freeNonce(nodeFor('nonce', node), asked),
       gasOf(order, from, node),
       feesOf(order, node),
     ]);
     const message = await unsignedTransaction({ ...order, nonce, gas, fees });
-    // A delegation of the sender fits only one nonce of its transaction.
-    const nonceIs = order.nonce !== undefined ? 'given' : order.type === 4 ? 'filled' : 'movable';
+    // A delegation of the sender fits only one nonce of its transaction, and so does the retry of a refused transaction.
+    const nonceIs =
+      order.nonce !== undefined ? 'given' : order.type === 4 || fixed !== undefined ? 'filled' : 'movable';
     const ordered = this.#store.add(
       {
         ...asked,
         nonce: String(nonce),
         nonceIs,
-        payment: hashOf([order.to, order.value, order.data, order.authorizationList]),
+        payment,
+        replaces: replaces || undefined,
         idempotencyKey: `json-rpc-${randomUUID()}`,
         since: clock.now().getTime(),
         offered: false,
       },
       message,
     );
+    ordered.arrived = arrived;
     try {
       await this.#ask(ordered, message);
     } catch (error) {
@@ -226,6 +246,17 @@ export class Transactions {
     }
     this.#follow(ordered);
     return ordered;
+  }
+
+  async #freeNonce(node: ChainNode, account: Pick<Head, 'chain' | 'from'>): Promise<bigint> {
+    const withNonce = (nonce: bigint): OrderedTransaction[] =>
+      this.#store.withNonce(accountOf(account), nonce);
+    return await freeNonce(
+      node,
+      await countOf(node, account.from, 'pending'),
+      withNonce,
+      this.#service.context.clock,
+    );
   }
 
   async #ask(ordered: OrderedTransaction, message: Uint8Array, timeout?: number): Promise<void> {
@@ -243,6 +274,8 @@ export class Transactions {
   /** Brings an order to its end, unless the daemon ends first. */
   #follow(ordered: OrderedTransaction): void {
     const { signal } = this.#service.context;
+    // The outbox notices when the chain uses the nonce of a request that still waits.
+    if (this.#options.nodeOf(ordered.head.chain) !== undefined) this.#outboxOf(ordered.head);
     this.#carryOut(ordered).catch(
       (cause: unknown) => signal.aborted || this.#options.warn(asMpcError(cause)),
     );
@@ -254,6 +287,7 @@ export class Transactions {
       if (ordered.head.state === undefined) await this.#sign(ordered);
     } catch (cause) {
       signal.throwIfAborted();
+      if (!isOpen(ordered)) return;
       const isSigned = this.#service.daemon.lasting.entry(ordered.request)?.state === 'done';
       if (!isSigned || tries === 1) return await this.#fail(ordered, asMpcError(cause));
       // One failed read of the journal must not drop an approved payment.
@@ -276,15 +310,20 @@ export class Transactions {
   /** Hands a signed transaction to the outbox of its account. */
   #watch(ordered: OrderedTransaction): void {
     if (isPending(ordered) && ordered.head.stopped) this.#store.stop(ordered);
-    if (!isWatched(ordered)) return;
-    const [{ chain, from }, account] = [ordered.head, accountOf(ordered.head)];
+    if (isWatched(ordered)) this.#outboxOf(ordered.head).wake();
+  }
+
+  #outboxOf({ chain, from }: Head): Outbox {
+    const account = accountOf({ chain, from });
     const { nodeOf, warn } = this.#options;
+    const overtaken = (ordered: OrderedTransaction, use: NonceUse): Promise<void> =>
+      this.#overtaken(ordered, use);
     const emptied = (): void => void this.#outboxes.delete(account);
     const outbox =
       this.#outboxes.get(account) ??
-      new Outbox({ service: this.#service, chain, from, node: nodeOf(chain), warn, emptied });
+      new Outbox({ service: this.#service, chain, from, node: nodeOf(chain), warn, overtaken, emptied });
     this.#outboxes.set(account, outbox);
-    outbox.wake();
+    return outbox;
   }
 
   async #signed(ordered: OrderedTransaction): Promise<string> {
@@ -315,9 +354,31 @@ export class Transactions {
     await this.#closeGap(ordered.head);
   }
 
+  /** Withdraws a request whose nonce the chain has used, at all parties. One that is being signed ends in the outbox. */
+  async #overtaken(ordered: OrderedTransaction, { nonce, hash, isSame }: NonceUse): Promise<void> {
+    const { request } = ordered;
+    const { lasting } = this.#service.daemon;
+    using _ending = await turnToEnd(this.#service, ordered.head.owner, request);
+    // The order may have moved to another nonce meanwhile.
+    if (ordered.request !== request || BigInt(ordered.head.nonce) !== nonce || !lasting.isOpen(request))
+      return;
+    const reason = `${hash === undefined ? 'another transaction' : `the transaction ${hash}`} has used its nonce ${nonce}`;
+    const error = {
+      code: isSame ? 'UNDECIDED' : 'DISAGREEMENT',
+      message: `the request ${request} was not signed: ${reason}`,
+      hint: 'look at that transaction before you pay again',
+    } as const;
+    const end = (): void =>
+      hash !== undefined && isSame && ordered.head.sends
+        ? this.#store.change(ordered, { ended: this.#now, replacedBy: hash, spedUp: true }, { result: hash })
+        : this.#store.change(ordered, { ended: this.#now }, { request, error, isByRules: false });
+    ordered.moving = lasting.cancel(request, reason).then(end, () => {});
+    await ordered.moving;
+  }
+
   /** A chain takes nonces only in their order. So the open transaction with the highest nonce takes one that has become free. */
   async #closeGap(ended: Head): Promise<void> {
-    const { context, daemon } = this.#service;
+    const { daemon } = this.#service;
     const [node, account] = [this.#options.nodeOf(ended.chain), accountOf(ended)];
     using _turn = await this.#turnOf(account);
     const all = this.#store.activeOf(account);
@@ -328,12 +389,7 @@ export class Transactions {
       .filter(({ head: { predecessors = [] } }) => predecessors.length < MAX_PREDECESSORS)
       .sort((one, other) => Number(BigInt(other.head.nonce) - BigInt(one.head.nonce)));
     if (node === undefined || last === undefined) return;
-    const nonce = await freeNonce(
-      node,
-      ended.from,
-      (each) => this.#store.withNonce(account, each),
-      context.clock,
-    );
+    const nonce = await this.#freeNonce(node, ended);
     using _ending = await turnToEnd(this.#service, last.head.owner, last.request);
     if (nonce >= BigInt(last.head.nonce) || !isWaiting(last)) return;
     last.moving = this.#move(last, nonce);
@@ -384,10 +440,6 @@ export class Transactions {
     const client = this.#service.clients.withId(owner);
     if (client === undefined) throw new MpcError('FORBIDDEN', 'the client of the request was removed');
     return new ClientSession(this.#options.context, client);
-  }
-
-  #isOver(time: number): boolean {
-    return boundsOf(this.#service.context.clock).earliest >= time;
   }
 
   get #now(): number {

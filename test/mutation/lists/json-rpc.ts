@@ -59,7 +59,7 @@ export const mutants: readonly Mutant[] = [
   call(
     'any client uses the node',
     `${ENDPOINT}/methods`,
-    ['keysOf(scene.caller.session);', ';'],
+    ['keysOf(caller.session);', '[];'],
     'a client signs only its kinds',
   ),
   call(
@@ -88,13 +88,13 @@ export const mutants: readonly Mutant[] = [
   ),
   payment(
     'an end that nobody has got answers no call',
-    `${SERVICE}/transactions`,
+    `${SERVICE}/repeats`,
     ['hash !== undefined || !this.#isOver(ended + UNHEARD_MILLIS)', 'false'],
     'a payment goes on without its caller',
   ),
   payment(
     'a second equal payment is the first',
-    `${SERVICE}/transactions`,
+    `${SERVICE}/repeats`,
     [": nonceIs === 'given'", ': true'],
     'a payment goes on without its caller',
   ),
@@ -107,7 +107,7 @@ export const mutants: readonly Mutant[] = [
   payment(
     'an open payment holds no nonce',
     `${SERVICE}/nonces`,
-    ['head.ended === undefined || isWatched(each)', 'isWatched(each)'],
+    ['holdsNonce(each)', 'holdsNonce(each) && !isOpen(each)'],
     'payments at the same time get different nonces',
   ),
   payment(
@@ -143,7 +143,7 @@ export const mutants: readonly Mutant[] = [
   outbox(
     'outbox: a used nonce proves a replacement',
     `${SERVICE}/outbox`,
-    ['if (!offered)', 'if (true)'],
+    ['if (!offered && !hasOriginal)', 'if (true)'],
     'only when the other transaction is seen',
   ),
   outbox(

@@ -1,10 +1,12 @@
 /** The methods of JSON-RPC that the daemon serves. What is in neither list is refused. */
 
 import { signedObject } from '../../../content/ethereum/signed-object.js';
+import { valueIn } from '../../../core/json-parts.js';
 import { quoted } from '../../../core/untrusted.js';
+import { printId } from '../../../protocol/key-share.js';
 import type { ClientsContext } from '../../../service/clients/session.js';
 import { type Accounts, type Choice, type EthereumKind, keysOf } from '../../../service/ethereum/accounts.js';
-import { hexOf } from '../../../service/ethereum/chain-node.js';
+import { hexOf, numberFrom } from '../../../service/ethereum/chain-node.js';
 import { signedBy, signingOrder } from '../../../service/ethereum/signing.js';
 import type { Caller, Transactions } from '../../../service/ethereum/transactions.js';
 import { CallError, NUMBERS } from './calls.js';
@@ -67,6 +69,8 @@ export const READING_METHODS: readonly string[] = [
   'web3_clientVersion',
 ];
 
+const ABOUT_A_HASH: readonly string[] = ['eth_getTransactionByHash', 'eth_getTransactionReceipt'];
+
 type Method = (params: readonly string[], scene: Scene) => unknown;
 
 const METHODS: ReadonlyMap<string, Method> = new Map<string, Method>([
@@ -93,8 +97,19 @@ export async function resultOf(method: string, params: readonly string[], scene:
   if (!READING_METHODS.includes(method))
     throw new CallError(NUMBERS.noMethod, `the method ${quoted(method, 80)} does not exist here`);
   // Only a client that signs for Ethereum may use the node.
-  keysOf(scene.caller.session);
-  return await nodeOf(method, scene).pass(method, `[${params.join(',')}]`, scene.reader);
+  const { caller, transactions } = scene;
+  const keys = keysOf(caller.session);
+  const node = nodeOf(method, scene);
+  const [subject, block] = params
+    .slice(0, 2)
+    .map((each) => (each.startsWith('"') ? valueIn(each) : undefined));
+  if (ABOUT_A_HASH.includes(method) && typeof subject === 'string')
+    transactions.askedAbout(caller.session, subject);
+  const result = await node.pass(method, `[${params.join(',')}]`, scene.reader);
+  if (method !== 'eth_getTransactionCount' || block !== 'pending' || typeof subject !== 'string')
+    return result;
+  const [pending, ids] = [numberFrom(node, valueIn(result), method), keys.map(({ keyId }) => printId(keyId))];
+  return JSON.stringify(hexOf(await transactions.nextNonce(node, subject, pending, ids)));
 }
 
 function nodeOf(method: string, { node, chain }: Scene): HttpNode {

@@ -14,17 +14,26 @@ import { fieldsIn, valueIn } from '../../../core/json-parts.js';
 import { printable } from '../../../core/untrusted.js';
 import type { PublicContext } from '../../../daemon/context.js';
 import type { Place } from '../../../service/clients/quota.js';
-import { type ChainNode, NodeRefusal, numberFrom } from '../../../service/ethereum/chain-node.js';
+import {
+  type ChainNode,
+  NodeRefusal,
+  numberFrom,
+  type SharedNode,
+} from '../../../service/ethereum/chain-node.js';
+import { RateLimit } from './rate-limit.js';
 
 export const NODE_MILLIS = 30_000;
 export const MAX_ANSWER_BYTES = 16 * 1024 * 1024;
 /** For so long the node's word on its chain is believed. */
 const CHECKED_MILLIS = 60_000;
 const MAX_CONNECTIONS = 32;
-/** The codes with which a node says nothing about a call: it has had too many. */
-const TOO_MANY_CALLS = [-32005, 429];
+/** The codes with which a node says nothing about a call: it has had too many. The second one is QuickNode's. */
+const TOO_MANY_CALLS = [429, -32007];
+/** This code says the same, but Besu also has it for a transaction with too much gas, and Infura for too many logs. */
+const LIMIT_EXCEEDED = -32005;
 /** Only the outbox repeats this call: it must know which attempt is the first. */
 const SEND = 'eth_sendRawTransaction';
+const PAUSED = 'limits its calls, and has asked for a pause';
 /** A shorter part of a URL, such as `v3`, is no key. */
 const MIN_SECRET = 8;
 
@@ -35,7 +44,7 @@ export interface Reader {
   readonly place: Place;
 }
 
-export class HttpNode implements ChainNode {
+export class HttpNode implements SharedNode {
   readonly chain: number;
   readonly #url: URL;
   readonly #secrets: readonly string[];
@@ -44,6 +53,7 @@ export class HttpNode implements ChainNode {
   readonly #agents: { readonly own: HttpAgent; readonly clients: HttpAgent };
   /** Aborted when the daemon ends. */
   readonly #signal: AbortSignal;
+  readonly #limit: RateLimit;
   #checked: { readonly until: number; readonly done: Promise<void> } | undefined;
 
   constructor({ chain, url }: NodeAddress, { clock, signal }: Pick<PublicContext, 'clock' | 'signal'>) {
@@ -52,22 +62,28 @@ export class HttpNode implements ChainNode {
     this.#secrets = secretsOf(this.#url);
     this.#clock = clock;
     this.#signal = signal;
+    this.#limit = new RateLimit(clock, signal);
     const Agent = this.#url.protocol === 'https:' ? HttpsAgent : HttpAgent;
     const options = { keepAlive: true, maxSockets: MAX_CONNECTIONS };
     this.#agents = { own: new Agent(options), clients: new Agent(options) };
   }
 
   async call(method: string, ...params: readonly unknown[]): Promise<unknown> {
-    const result = await this.pass(method, JSON.stringify(params)).catch((error: unknown) => {
-      // Besu also has -32005 for a transaction with too much gas.
-      const isBusy = method !== SEND && error instanceof NodeRefusal && TOO_MANY_CALLS.includes(error.number);
-      throw isBusy ? this.#fault(`limits its calls: ${error.message}`) : error;
-    });
-    return valueIn(result);
+    return valueIn(await this.pass(method, JSON.stringify(params)));
+  }
+
+  async turnToPoll(): Promise<ChainNode> {
+    await this.#limit.turnToPoll();
+    const call: ChainNode['call'] = (method, ...params) => {
+      this.#limit.polled();
+      return this.call(method, ...params);
+    };
+    return { chain: this.chain, call };
   }
 
   /** As {@link call}, with the parameters and the result as JSON. */
   async pass(method: string, params: string, reader?: Reader): Promise<string> {
+    this.#checkSendable(method);
     if (this.#checked === undefined || this.#clock.millis() >= this.#checked.until) {
       const done = this.#checkChain();
       this.#checked = { until: this.#clock.millis() + CHECKED_MILLIS, done };
@@ -76,7 +92,13 @@ export class HttpNode implements ChainNode {
       });
     }
     await this.#checked.done;
+    this.#checkSendable(method);
     return await this.#exchange(method, params, reader);
+  }
+
+  /** Other calls wait for the end of a pause. A transaction does not, since it may be cancelled or frozen by then. */
+  #checkSendable(method: string): void {
+    if (method === SEND && this.#limit.isPaused) throw this.#fault(PAUSED);
   }
 
   async #checkChain(): Promise<void> {
@@ -93,20 +115,33 @@ export class HttpNode implements ChainNode {
   async #exchange(method: string, params: string, reader?: Reader): Promise<string> {
     using ending = anyOf(this.#signal, reader?.signal);
     using _timer = this.#clock.after(NODE_MILLIS, () =>
-      ending.abort(this.#fault(`gives no answer within ${NODE_MILLIS / 1000} seconds`)),
+      ending.abort(
+        this.#fault(this.#limit.isPaused ? PAUSED : `gives no answer within ${NODE_MILLIS / 1000} seconds`),
+      ),
     );
+    if (this.#limit.isPaused) await this.#limit.resumed(ending.signal);
     const call = `{"jsonrpc":"2.0","id":1,"method":${JSON.stringify(method)},"params":${params}}`;
-    const { status, text } = await this.#post(call, ending, reader, method !== SEND);
+    const { status, text, retryAfter } = await this.#post(call, ending, reader, method !== SEND);
     const fields = isJson(text) ? fieldsIn(text) : undefined;
     const [result, error] = [fields?.get('result'), fieldsIn(fields?.get('error') ?? 'null')];
     const [number, message] = ['code', 'message'].map((name) => valueIn(error?.get(name) ?? 'null'));
     if (typeof number === 'number' && Number.isSafeInteger(number) && typeof message === 'string') {
       const data = error?.get('data');
       const isClean = data !== undefined && this.#cleaned(data) === data;
-      throw new NodeRefusal(number, printable(this.#cleaned(message), 1_000), isClean ? data : undefined);
+      const words = printable(this.#cleaned(message), 1_000);
+      const isOwnQuery = reader === undefined && method !== SEND;
+      if (
+        TOO_MANY_CALLS.includes(number) ||
+        (number === LIMIT_EXCEEDED && (isOwnQuery || retryAfter !== undefined))
+      ) {
+        this.#limit.exceeded(retryAfter);
+        if (isOwnQuery) throw this.#fault(`limits its calls: ${words}`);
+      }
+      throw new NodeRefusal(number, words, isClean ? data : undefined);
     }
     if (status !== 200) throw this.#fault(`answers with status ${status}`);
     if (result === undefined) throw this.#fault('does not answer in JSON-RPC');
+    this.#limit.served();
     return result;
   }
 
@@ -115,7 +150,7 @@ export class HttpNode implements ChainNode {
     { signal, abort }: CombinedSignal,
     reader: Reader | undefined,
     mayRepeat: boolean,
-  ): Promise<{ readonly status: number; readonly text: string }> {
+  ): Promise<{ readonly status: number; readonly text: string; readonly retryAfter: string | undefined }> {
     return new Promise((resolve, reject) => {
       const send = (): void => {
         let isAnswered = false;
@@ -145,7 +180,10 @@ export class HttpNode implements ChainNode {
         request.on('response', (response) => {
           isAnswered = true;
           const [status, body] = [response.statusCode ?? 0, new CollectedBytes()];
+          const retryAfter = response.headers['retry-after'];
           response.on('error', fail);
+          if (status === 429 || (status === 503 && retryAfter !== undefined))
+            this.#limit.exceeded(retryAfter);
           // Some nodes give an error of JSON-RPC the status 400. Any other status is not the node's word on the call.
           if (status !== 200 && status !== 400) return abort(this.#fault(`answers with status ${status}`));
           response.on('data', (chunk: Buffer) => {
@@ -161,7 +199,9 @@ export class HttpNode implements ChainNode {
               abort(error as MpcError);
             }
           });
-          response.on('end', () => resolve({ status, text: new TextDecoder().decode(body.take()) }));
+          response.on('end', () =>
+            resolve({ status, retryAfter, text: new TextDecoder().decode(body.take()) }),
+          );
         });
         request.end(call);
       };

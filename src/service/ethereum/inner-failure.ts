@@ -1,0 +1,97 @@
+/**
+ * Finds the calls that have failed inside a transaction with status 1. A Safe and the EntryPoint of ERC-4337 catch the failure of
+ * a call, and report it in an event. Any contract can emit such an event, so only those count that the transaction asks to execute.
+ */
+
+import { decodeCall, selectorOf } from '../../content/ethereum/abi.js';
+import type { Scene } from '../../content/ethereum/action.js';
+import { loadLibrary } from '../../content/ethereum/library.js';
+import { MAX_DEPTH, type Move } from '../../content/ethereum/move.js';
+import { isRefusal } from '../../content/ethereum/nested.js';
+import { WRAPPERS } from '../../content/ethereum/wrappers.js';
+import type { Context } from '../../content/kind.js';
+import { fromHex } from '../../core/bytes.js';
+import type { Log } from './chain-queries.js';
+
+type Outcome = 'success' | 'failure';
+
+/** Tells what an event says about one execution, or `undefined` for any other event. */
+type EventReader = (log: Log) => Outcome | undefined;
+
+const byTopic =
+  (outcomes: Readonly<Record<string, Outcome>>): EventReader =>
+  ({ topics: [topic = ''] }) =>
+    new Map(Object.entries(outcomes)).get(topic);
+
+const safeEvent = byTopic({
+  // ExecutionSuccess(bytes32,uint256) and ExecutionFailure(bytes32,uint256), from Safe 1.1 on
+  '0x442e715f626346e8c54381002da614f62bee8d27386535b2521ec8540898556e': 'success',
+  '0x23428b18acfb3ea64b08dc0c1d296ea9c09702c09083ca5272e64d115b687d23': 'failure',
+  // ExecutionFailed(bytes32) of Safe 1.0, which has no event for a success or a module
+  '0xabfd711ecdd15ae3a6b3ad16ff2e9d81aec026a39d16725ee164be4fbf857a7c': 'failure',
+});
+
+const moduleEvent = byTopic({
+  // ExecutionFromModuleSuccess(address) and ExecutionFromModuleFailure(address)
+  '0x6895c13664aa4f67288b25d7a21d7aaa34916e355fb9b6fae0a139a9085becb8': 'success',
+  '0xacd2c8702804128fdb0db2bb49f6d127dd0181c13fd45dbfe16de0930e2bd375': 'failure',
+});
+
+/** The data of `UserOperationEvent` begins with the words `nonce` and `success`. */
+const USER_OPERATION_EVENT = '0x49628fd1471006c1482da88028e9ce4dbb080b815c9b0344d39e5a8e6ec1419f';
+
+const operationEvent: EventReader = ({ topics, data }) =>
+  topics[0] === USER_OPERATION_EVENT && /^0x.{64}0{64}/.test(data) ? 'failure' : undefined;
+
+/** By the names of the wrappers that catch a failure. */
+const EVENTS: ReadonlyMap<string, EventReader> = new Map([
+  ['execTransaction', safeEvent],
+  ['execTransactionFromModule', moduleEvent],
+  ['execTransactionFromModuleReturnData', moduleEvent],
+  ['handleOps', operationEvent],
+]);
+
+interface Execution {
+  /** In lower case. */
+  readonly contract: string;
+  readonly outcomeOf: EventReader;
+}
+
+/** Whether `logs`, the events of the transaction `signed`, show that one of its inner calls has failed. */
+export async function hasInnerFailure(signed: string, logs: readonly Log[], chain: number): Promise<boolean> {
+  const readers = [...EVENTS.values()];
+  if (!logs.some((log) => readers.some((outcomeOf) => outcomeOf(log) === 'failure'))) return false;
+  const library = await loadLibrary();
+  const { to, value, data } = library.Transaction.fromHex(signed).raw;
+  // Wrappers use the context only for names in the fields that approvers see.
+  const scene: Scene = { chain, signer: '', account: '', context: {} as Context, library };
+  const call: Move = { to, value, data: fromHex(data.replace(/^0x/, ''))!, account: '', way: 'entry' };
+  const executions = executionsIn(call, scene, MAX_DEPTH);
+  return executions.some(({ contract, outcomeOf }) => {
+    const asked = executions.filter((each) => each.contract === contract && each.outcomeOf === outcomeOf);
+    const outcomes = logs.filter(({ address }) => address === contract).map(outcomeOf);
+    // A payee can make the same Safe execute a further transaction, whose failure is not that of the payment.
+    return (
+      outcomes.includes('failure') && outcomes.filter((each) => each === 'success').length < asked.length
+    );
+  });
+}
+
+function executionsIn(move: Move, scene: Scene, depth: number): Execution[] {
+  const wrapper = WRAPPERS.get(selectorOf(move.data));
+  if (wrapper === undefined || depth === 0) return [];
+  const outcomeOf = EVENTS.get(wrapper.signature.name);
+  try {
+    const { moves } = wrapper.open(
+      decodeCall(wrapper.signature, move.data, scene.library).values,
+      move,
+      scene,
+    );
+    const inner = moves.flatMap((each) => executionsIn(each, scene, depth - 1));
+    return outcomeOf === undefined ? inner : [{ contract: move.to.toLowerCase(), outcomeOf }, ...inner];
+  } catch (error) {
+    // Another function can have the same selector.
+    if (isRefusal(error)) return [];
+    throw error;
+  }
+}
