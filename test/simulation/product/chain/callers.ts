@@ -1,4 +1,4 @@
-/** Programs that pay with `eth_sendTransaction`. They retry whatever fails, and follow the advice of errors and of the manual. */
+/** Programs that pay with `eth_sendTransaction`. They retry all but rejections, and follow the advice of errors and of the manual. */
 import type { SentTransaction } from '#src/core/sent-transaction.js';
 import type { Cluster } from '../cluster.js';
 import { PAYEES } from '../fixtures.js';
@@ -14,6 +14,9 @@ import type { Fees, Payment } from './orders.js';
 interface Choices extends Pick<Observation<'ordered'>, 'nonce' | 'cancels'> {
   readonly fees?: Fees | undefined;
 }
+
+/** The code of EIP-1193 for a rejection. */
+const REJECTED = 4001;
 
 const FEES = {
   daemon: undefined,
@@ -121,7 +124,7 @@ export class Callers {
       // The daemon takes an equal call for a new payment once the client has asked about the hash.
       const known = isPrevious ? previous : step.asksAboutHash ? result : undefined;
       if (known !== undefined) await endpoint.call('eth_getTransactionByHash', [known]);
-      if (result !== undefined) return result;
+      if (result !== undefined || error?.code === REJECTED) return result;
       const transaction = isPrevious ? undefined : error?.data?.transaction;
       if (transaction && advisesNonce(transaction, error!.message)) {
         choices = {

@@ -18,27 +18,27 @@ const duration = (dice: Dice): { millis: number } => ({
 const choice = (dice: Dice): { choice: number } => ({ choice: dice.pick([0, 0, 1, 2]) });
 /** Two approvers approve each request of the step after this time, if it waits for them. */
 const approval = (dice: Dice): { approveAfter: number | undefined } => ({
-  approveAfter: dice.pick([500, 500, 4_000, 15_000, 15_000, 40_000, 100_000, undefined]),
+  approveAfter: dice.pick([500, 4_000, 15_000, 15_000, 15_000, 40_000, 100_000, undefined]),
 });
 
 export const CALLER_DRAWS = {
   send: atEndpoint((dice) => ({
     ...approval(dice),
     /** In tenths of an ether. 30 needs approvers. */
-    amount: dice.pick([1, 1, 1, 4, 30, 30, 30]),
+    amount: dice.pick([1, 1, 4, 30, 30, 30]),
     payee: dice.oneIn(12) ? 1 : 0,
     /** After `timeout`, ethers leaves its connection open, viem closes it, and the daemon tells Foundry to come back. */
     tool: dice.pick(['ethers', 'ethers', 'viem', 'foundry', 'patient'] as const),
     timeout: dice.pick([10_000, 10_000, 30_000]),
     /** The caller tries so often, with pauses of `pause`. */
-    tries: dice.pick([1, 2, 3, 3, 5]),
-    pause: dice.pick([0, 1_000, 20_000, 20_000, 60_000]),
+    tries: dice.pick([1, 2, 2, 3, 4]),
+    pause: dice.pick([0, 1_000, 20_000, 20_000, 60_000, 60_000]),
     /** Who chooses the nonce: the daemon, or the caller, which asks for `pending` once or in each run. */
     nonce: dice.pick(['daemon', 'daemon', 'daemon', 'daemon', 'once', 'each run'] as const),
     /** Fees that the caller gives differ in each run. The chain takes low ones only when all faults have stopped. */
     fees: dice.pick(['daemon', 'daemon', 'daemon', 'usual', 'low'] as const),
     /** The caller makes so many equal payments on purpose, one after the other. */
-    count: dice.pick([1, 1, 1, 2, 3]),
+    count: dice.pick([1, 1, 1, 2]),
     asksAboutHash: dice.oneIn(2),
     reverts: dice.oneIn(10),
   })),
