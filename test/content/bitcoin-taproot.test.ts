@@ -223,10 +223,35 @@ test('inputs of other keys, without a value or with a delay are refused', async 
   await refuses([{ ...coin, tapInternalKey: foreign.tapInternalKey }], /names an internal key other than/);
   await refuses([coin, { ...coin, claimed: 0n }], /has the value 0/);
   await refuses([coin, { ...coin, claimed: 21n * 10n ** 14n + 1n }], /more than 21 million/);
-  await refuses([{ ...coin, sequence: 5 }], /only after a delay/);
+  // A lock by time, and a lock with bits that no wallet sets.
+  for (const sequence of [2 ** 22 + 5, 2 ** 16 + 5])
+    await refuses([{ ...coin, sequence }], /only after a delay/);
   const silent = psbtOf([coin, coin], [payment]);
   delete silent.data.inputs[1]!.witnessUtxo;
   await refused('bitcoin', silent.toBuffer(), context, /input 2 .* does not state the output that it spends/);
+});
+
+test('BIP-326: a lock by confirmations is signed and shown, and the summary has a long one', async () => {
+  const plain = await read([coin, coin]);
+  for (const [sequence, warning] of [
+    [1, ''],
+    [144, ''],
+    [145, ', locked until a coin is 145 blocks old (about 1 day)'],
+    [65_535, ', locked until a coin is 65535 blocks old (about 455 days)'],
+  ] as const) {
+    const coins = [
+      { ...coin, sequence: 0xfffffffd },
+      { ...coin, sequence },
+    ];
+    const { summary, fields, facts, grave, consumes } = await read(coins);
+    assert.deepEqual([summary, facts, grave], [plain.summary + warning, plain.facts, []]);
+    assert.match(fields.at(-1)!.value, new RegExp(`^${sequence} confirmations? of ${consumes![1]}$`));
+    const { ins } = finalised(await signedBy(own, psbtOf(coins, [payment]).toBuffer(), context));
+    assert.equal(ins[1]!.sequence, sequence);
+  }
+  const both = await read([1000, 2].map((sequence) => ({ ...coin, sequence })));
+  assert.match(both.summary, /1000 blocks old/);
+  assert.equal(both.fields.filter(({ name }) => name === 'not before').length, 2);
 });
 
 test('mixed inputs are refused on both curves', async () => {

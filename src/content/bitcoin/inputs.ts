@@ -27,6 +27,8 @@ export interface Input extends Holder, Digest {
   /** The output that is spent, as block explorers name it. */
   readonly name: string;
   readonly amount: bigint;
+  /** How many confirmations the coin must have before nodes take the transaction (BIP-68); 0 for none. */
+  readonly confirmations: number;
 }
 
 export const FINAL = 2 ** 32 - 1;
@@ -59,11 +61,11 @@ export function inputsOf(transaction: Transaction, keys: OwnKeys, context: Conte
       );
     checkAmount(input, coin, holder.lock, transaction.inputsLength, which);
     checkSighash(input, keys, which);
-    checkDelay(input, transaction.version, which);
+    const confirmations = confirmationsOf(input, transaction.version, keys, which);
     const name = `${toHex(input.txid!)}:${input.index}`;
     if (inputs.some((other) => other.name === name))
       throw refusal('the transaction spends an output twice', 'remove one of the two inputs');
-    inputs.push({ ...holder, name, amount: coin.amount });
+    inputs.push({ ...holder, name, amount: coin.amount, confirmations });
   }
   const coins = inputs.map(({ lock, amount }) => ({ script: lock.script, amount }));
   return inputs.map((input, index) => ({
@@ -187,8 +189,19 @@ function checkSighash({ sighashType }: PsbtInput, { isTaproot }: OwnKeys, which:
 /** The flag that turns off the delay of an input, and the bits that say how long it is (BIP-68). */
 const [NO_DELAY, DELAY] = [2 ** 31, 0xffff];
 
-function checkDelay({ sequence = FINAL }: PsbtInput, version: number, which: string): void {
+/**
+ * Wallets that follow BIP-326, such as Sparrow, lock a Taproot input for as many blocks as its coin has confirmations, which delays
+ * nothing. No party sees the chain, so approvers are shown that number. Every other relative lock is refused.
+ */
+function confirmationsOf(
+  { sequence = FINAL }: PsbtInput,
+  version: number,
+  { isTaproot }: OwnKeys,
+  which: string,
+): number {
   // Nodes read the version without a sign.
-  if (version >>> 0 >= 2 && sequence < NO_DELAY && (sequence & DELAY) !== 0)
-    throw refusal(`${which} can be spent only after a delay`, 'set its sequence number to fffffffd');
+  const isLocked = version >>> 0 >= 2 && sequence < NO_DELAY && (sequence & DELAY) !== 0;
+  if (!isLocked) return 0;
+  if (isTaproot && sequence <= DELAY) return sequence;
+  throw refusal(`${which} can be spent only after a delay`, 'set its sequence number to fffffffd');
 }

@@ -38,19 +38,26 @@ const HIGH_FEE = 100_000n;
 const FAR = 100;
 /** An input is tiny if another one is more than so many times as large. */
 const TINY = 100n;
+/** A block takes ten minutes on average. */
+const BLOCKS_PER_DAY = 144;
 
 export function summaryOf(spending: Spending, context: Context): Summary {
   const { payments, change, data, fee } = spending;
   const isHigh =
     fee > 10n * HIGH_FEE || (fee >= HIGH_FEE && 20n * fee > sum(payments.length > 0 ? payments : change));
-  const [outflows, far] = [outflowsOf(payments, context), farChange(spending)];
+  const outflows = outflowsOf(payments, context);
+  const warnings = [...farChange(spending), ...longLock(spending)];
   const summary = [
     `${isHigh ? 'a HIGH FEE for ' : ''}${paymentText(spending, outflows)}`,
     `fee ${coins(fee, context)}`,
-    ...far,
+    ...warnings,
     ...(data.length > 0 ? ['with data (OP_RETURN)'] : []),
   ].join(', ');
-  return withGist(summary, [isHigh ? `a HIGH FEE of ${coins(fee, context)}` : undefined, ...far], outflows);
+  return withGist(
+    summary,
+    [isHigh ? `a HIGH FEE of ${coins(fee, context)}` : undefined, ...warnings],
+    outflows,
+  );
 }
 
 /** Change that a wallet may not find. Anybody can send a tiny coin to any path, so such an input shows nothing of the wallet. */
@@ -61,6 +68,15 @@ function farChange({ inputs, change }: Spending): readonly string[] {
   if (hidden !== undefined) return [`change at the FAR PATH ${hidden.join('/')}`];
   const farthest = Math.max(...change.map(({ index }) => index));
   return real.every(({ index }) => farthest > index + FAR) ? [`change at the far index ${farthest}`] : [];
+}
+
+/** A relative lock that delays the payment by more than a day if its coin is new. */
+function longLock({ inputs }: Spending): readonly string[] {
+  const blocks = Math.max(...inputs.map(({ confirmations }) => confirmations));
+  if (blocks <= BLOCKS_PER_DAY) return [];
+  return [
+    `locked until a coin is ${blocks} blocks old (about ${countOf(Math.round(blocks / BLOCKS_PER_DAY), 'day')})`,
+  ];
 }
 
 function paymentText({ inputs, change }: Spending, outflows: readonly Outflow[]): string {
@@ -109,6 +125,8 @@ export function fieldsOf(
       `${name}: ${coins(amount, context)}, ${keyText(path)}${lock.isLegacy ? ', P2PKH' : cosigners}`,
     );
   if (lockTime > 0) add('not before', lockTime < 500_000_000 ? `block ${lockTime}` : timeText(lockTime));
+  for (const { name, confirmations } of inputs)
+    if (confirmations > 0) add('not before', `${countOf(confirmations, 'confirmation')} of ${name}`);
   return fields;
 }
 
