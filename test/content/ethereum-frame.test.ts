@@ -33,6 +33,16 @@ test('transactions that differ in their frame have different fields', async () =
   assert.equal(new Set(readings.map(({ fields }) => JSON.stringify(fields))).size, frames.length);
 });
 
+test('a transaction on a chain with a data fee says that its fee is not all', async () => {
+  for (const chainId of [1, 10, 8453, 42161]) {
+    const { fields } = await readSent(ether(1n), CONTEXT, { chainId });
+    assert.equal(
+      fields.some(({ name }) => name === 'data fee'),
+      chainId === 10 || chainId === 8453,
+    );
+  }
+});
+
 test('a summary begins with a fee that is out of proportion', async () => {
   const cases = [
     [ether(1n), 900n * ETHER, `WARNING: a fee of up to 900 ETH for a payment of 1 ETH to ${BOB} on Ethereum`],

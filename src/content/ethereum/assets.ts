@@ -21,6 +21,9 @@ const CHAINS: Readonly<Record<number, readonly [name: string, coin: string]>> = 
 };
 export const COIN_DECIMALS = 18;
 
+/** Whether a built-in chain also charges for a transaction's data. No field of a transaction caps that fee of the OP Stack. */
+export const hasDataFee = (chain: ChainId): boolean => chain === 10 || chain === 8453;
+
 /** What has the list of chains: a reader's context, or a file. */
 type Listing = Partial<Pick<Catalog, 'chains'>>;
 

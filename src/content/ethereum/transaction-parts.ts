@@ -3,7 +3,7 @@ import { keccak_256 } from '@noble/hashes/sha3.js';
 import { equalBytes, fromHex } from '../../core/bytes.js';
 import { type Context, countOf, type Field, refusal } from '../kind.js';
 import type { Library } from './action.js';
-import { chainText, coins, gwei } from './assets.js';
+import { chainText, coins, gwei, hasDataFee } from './assets.js';
 import type { Delegation } from './delegation.js';
 import { MAX_CALLS } from './move.js';
 import { hexText } from './shown.js';
@@ -116,21 +116,22 @@ export function frameFields(transaction: Transaction, context: Context): readonl
   return [
     { name: 'chain', value: chainText(chain, context) },
     { name: 'gas', value: `at most ${coins(chain, gasLimit * price, context)}` },
+    ...(hasDataFee(chain) ? [{ name: 'data fee', value: 'charged in addition, without a limit' }] : []),
     { name: 'nonce', value: String(nonce) },
     { name: 'price', value: `${gasLimit} gas for ${rate} (${TYPES[type]})` },
-    ...accessFields(accessList),
+    ...accessFields(accessList, chain),
   ];
 }
 
-/** Accounts that the transaction names beforehand, which changes what gas it needs and nothing else. */
-function accessFields(list: Transaction['accessList']): readonly Field[] {
+/** Accounts that the transaction names beforehand, which changes what it costs and nothing else. */
+function accessFields(list: Transaction['accessList'], chain: number): readonly Field[] {
   if (list.length === 0) return [];
   const keys = list.reduce((sum, { storageKeys }) => sum + storageKeys.length, 0);
   const json = JSON.stringify(list.map(({ address, storageKeys }) => [address, storageKeys])).toLowerCase();
   return [
     {
       name: 'access list',
-      value: `${countOf(list.length, 'account')} and ${countOf(keys, 'storage key')}; it changes the gas only`,
+      value: `${countOf(list.length, 'account')} and ${countOf(keys, 'storage key')}; it changes the gas ${hasDataFee(chain) ? 'and the data fee ' : ''}only`,
     },
     { name: 'its hash', value: hexText(keccak_256(new TextEncoder().encode(json))) },
   ];
