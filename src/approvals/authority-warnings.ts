@@ -1,4 +1,5 @@
 /** What a rule for certificates, CRLs or JWTs gives a requester beyond what it seems to say. */
+import { isPattern } from './name-patterns.js';
 import type { Rule } from './policy.js';
 
 /** The kinds of a rule. Without `kind`, those for which its conditions were written. */
@@ -16,7 +17,7 @@ function kindsOf(rule: Rule): readonly string[] {
 export function* warningsOfAuthority(rule: Rule): Generator<string> {
   const { approvals, ca, names, purposes, days, minutes, forceCommand, extensions } = rule;
   const has = (...kinds: string[]): boolean => kindsOf(rule).some((kind) => kinds.includes(kind));
-  const seemsLimited = purposes !== undefined || names?.some((name) => name.startsWith('*.'));
+  const seemsLimited = purposes !== undefined || names?.some(isPattern);
   if (ca && has('certificate') && (approvals === 0 || seemsLimited))
     yield 'allows a CA, which can issue certificates for any name and purpose: give ca a rule of its own, with approvers';
   if (forceCommand !== undefined && extensions === undefined)

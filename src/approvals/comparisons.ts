@@ -1,4 +1,4 @@
-/** Compares what a condition allows with what a request has: texts, addresses, names, days and hours. */
+/** Compares what a condition allows with what a request has: texts, addresses, names and hours. */
 import { plainAddress } from '../content/addresses.js';
 import { hasWrongChecksum } from '../content/checksums.js';
 import type { Facts } from '../content/kind.js';
@@ -6,6 +6,7 @@ import { ANY_PURPOSE, purposeName, TLS_PURPOSES } from '../content/x509/purposes
 import { memoized } from '../core/memoized.js';
 import { quoted } from '../core/untrusted.js';
 import type { Hours } from './fields.js';
+import { NamePatterns } from './name-patterns.js';
 
 /** The lists of a policy, or its groups, by name. */
 export type Lists = ReadonlyMap<string, readonly string[]>;
@@ -29,6 +30,8 @@ export function isSubset(some: readonly string[] | undefined, all: readonly stri
 export interface Comparison {
   readonly allowed: (text: string, lists: Lists) => readonly string[];
   readonly forms: (value: string) => readonly string[];
+  /** The allowed texts may be name patterns, such as `*.example.com`. */
+  readonly hasPatterns?: true;
 }
 export const exactly: Comparison = { allowed: (text) => [text], forms: (value) => [value] };
 /** An address with a wrong checksum, which a policy in force may have, allows nothing: it is probably mistyped. */
@@ -38,22 +41,19 @@ export const asAddress: Comparison = {
 };
 /** Computed once for each file, because a hundred rules can name one long list. */
 const isMistyped = memoized((_file: Lists, text: string) => hasWrongChecksum(text));
-/** `*.example.com` stands for one label in place of the asterisk, as in certificates. */
-export const asName: Comparison = {
-  allowed: (text) => [text],
-  forms: (name) => [name, name.replace(/^[\w-]+(?=\.)/, '*')],
-};
-/** `comparison` without regard to the case of texts that have this form. */
-function caseless(form: RegExp, comparison: Comparison): Comparison {
-  const folded = (text: string): string => (form.test(text) ? text.toLowerCase() : text);
-  return { allowed: (text) => [folded(text)], forms: (value) => comparison.forms(folded(value)) };
+/** Names and their patterns, without regard to the case of texts that have the form `caseless`. */
+function asNames(caseless?: RegExp): Comparison {
+  const forms = (text: string): readonly string[] => [caseless?.test(text) ? text.toLowerCase() : text];
+  return { allowed: forms, forms, hasPatterns: true };
 }
-const HOST = /^[\w*.-]+$/;
-/** The name of an SSH server, or its fingerprint. */
-export const asHost: Comparison = caseless(HOST, exactly);
-const asServerName = caseless(HOST, asName);
+const asName = asNames();
+const asServerName = asNames(/^[\w*.-]+$/);
 /** In a certificate for clients, a name without a dot may be that of a user. */
-const asHolderName = caseless(/^[\w*-]+\.[\w.-]+$/, asName);
+const asHolderName = asNames(/^[\w*-]+\.[\w*.-]+$/);
+/** The name of an SSH server, or its fingerprint. Only a fingerprint and a hashed name have a case. */
+export const asHost: Comparison = asNames(/^(?!SHA256:|\|)/);
+/** The site of a login, whose case means nothing. */
+export const asSite: Comparison = asNames(/^/);
 
 /** DNS names have no case (RFC 4343). Users and files have. */
 export function comparisonOfNames(kind: string, { type, purposes }: Facts): Comparison {
@@ -61,11 +61,6 @@ export function comparisonOfNames(kind: string, { type, purposes }: Facts): Comp
   if (kind !== 'certificate' && kind !== 'certificate-request') return asName;
   return purposes?.join() === 'serverAuth' ? asServerName : asHolderName;
 }
-/** The site of a login, whose case means nothing. */
-export const asSite: Comparison = {
-  allowed: (text) => [text.toLowerCase()],
-  forms: (site) => asName.forms(site.toLowerCase()),
-};
 /** The value of an argument. Case means nothing in hex, and an address must have the right checksum. */
 export const asValue: Comparison = {
   allowed: (text, lists) => (isHex(text) && isMistyped(lists, text) ? [] : asValue.forms(text)),
@@ -92,6 +87,21 @@ function allowedBy(condition: readonly string[], lists: Lists, comparison: Compa
   const texts = new Set(itemsOf(condition, lists).flatMap((text) => comparison.allowed(text, lists)));
   known.set(condition, texts);
   return texts;
+}
+
+const patternsOf = memoized((texts: ReadonlySet<string>) => new NamePatterns(texts));
+
+/** Whether one of the texts of a condition allows `value`. */
+export function allows(
+  condition: readonly string[],
+  value: string,
+  lists: Lists,
+  comparison: Comparison,
+): boolean {
+  const texts = allowedBy(condition, lists, comparison);
+  return comparison
+    .forms(value)
+    .some((form) => texts.has(form) || (comparison.hasPatterns && patternsOf(texts).match(form)));
 }
 
 const seen = new WeakMap<readonly string[], ReadonlySet<string>>();
@@ -126,15 +136,12 @@ export function* mustBeOne(
 ): Generator<string> {
   if (allowed === undefined) return;
   if (value === undefined) yield `the ${title} is not known`;
-  else if (
-    !isOwn(value, own, allowed, lists) &&
-    !comparison.forms(value).some((form) => allowedBy(allowed, lists, comparison).has(form))
-  )
+  else if (!isOwn(value, own, allowed, lists) && !allows(allowed, value, lists, comparison))
     yield `the ${title} ${shown(value)} is not ${allowedText(allowed, lists)}`;
 }
 
 /** What a condition allows, in words that can follow "is not". */
-function allowedText(allowed: readonly string[], lists: Lists): string {
+export function allowedText(allowed: readonly string[], lists: Lists): string {
   if (lists === NO_LISTS || allowed.length > 5 || !allowed.some((text) => text.startsWith('@')))
     return shownAll(allowed);
   const wordsOf = (text: string): string =>
@@ -168,25 +175,6 @@ export const shownAll = (texts: readonly string[]): string =>
   texts.length > 5
     ? `${texts.slice(0, 3).map(shown).join(', ')} or any of the rule's ${texts.length - 3} others`
     : texts.map(shown).join(', ');
-
-const DAY_MILLIS = 24 * 60 * 60 * 1000;
-
-/** A certificate that begins now by the clock of its author may begin so much later by the clock of this party. */
-const CLOCK_MILLIS = 5 * 60 * 1000;
-
-/** The time until an end, if both are known. Some verifiers take a JWT whose `exp` rounds down to 0 for one without an end. */
-export const millisLeft = (expires: number | undefined, now: Date | undefined): number | undefined =>
-  expires === undefined || expires <= 1 || now === undefined ? undefined : expires * 1000 - now.getTime();
-
-/** How long a certificate or token is valid: the larger of its lifetime and the time that is left. */
-export function daysOf({ days, expires }: Facts, now: Date | undefined): number | undefined {
-  if (expires === undefined) return days;
-  const left = millisLeft(expires, now);
-  if (left === undefined) return undefined;
-  return days === undefined
-    ? Math.ceil(left / DAY_MILLIS)
-    : Math.max(days, Math.ceil((left - CLOCK_MILLIS) / DAY_MILLIS));
-}
 
 /** By time zone: to make one takes longer than to judge a request. */
 const clocks = new Map<string, Intl.DateTimeFormat>();

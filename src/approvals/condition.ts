@@ -36,6 +36,7 @@ export interface Neighbours extends Viewer {
   readonly days?: number | undefined;
   readonly minutes?: number | undefined;
   readonly names?: readonly string[] | undefined;
+  readonly domain?: readonly string[] | undefined;
   readonly criticalOptions?: readonly string[] | undefined;
   readonly forceCommand?: readonly string[] | undefined;
   readonly sourceAddress?: readonly string[] | undefined;

@@ -11,11 +11,9 @@ import { TLS_PURPOSES } from '../content/x509/purposes.js';
 import { account, allow, callArguments, calledFunction, codeHash } from './call-conditions.js';
 import {
   asAddress,
-  asHost,
   asPurpose,
   asSite,
   comparisonOfNames,
-  daysOf,
   isSubset,
   isWithin,
   mustAllBe,
@@ -34,9 +32,12 @@ import {
   oneText,
 } from './condition.js';
 import { hoursSchema, keyName, oneOf, partyName, personName, purpose, text } from './fields.js';
+import { claimedHost, host } from './host-conditions.js';
 import { messageKind } from './kind-condition.js';
+import { days, minutes } from './lifetimes.js';
+import { isWildcard } from './name-patterns.js';
 import { isAtPath, pathPattern, pathText } from './paths.js';
-import { REVOCATION_KINDS, statuses } from './revocation-conditions.js';
+import { statuses } from './revocation-conditions.js';
 import { isCancellation } from './solana-chain.js';
 import { messageType, SSH_CONDITIONS } from './ssh-conditions.js';
 import { attachedCoin, dailySum, limitedSum } from './sum-conditions.js';
@@ -74,15 +75,15 @@ export const REQUEST_CONDITIONS = {
 };
 
 /**
- * Every fact needs a row of its own name, with the schema by which a test of the policy writes the fact. Only two times have none:
- * `days` judges `expires`, and `statuses` judges `revokedFrom`. Some conditions are about no single fact.
+ * Every fact needs a row of its own name, with the schema by which a test of the policy writes the fact. Only three have none:
+ * `days` judges `expires`, `statuses` judges `revokedFrom`, and `host` judges `servers`. Some conditions are about no single fact.
  */
 export type ContentConditions = {
-  readonly [K in Exclude<keyof Facts, 'expires' | 'revokedFrom'>]: Condition<unknown> & {
+  readonly [K in Exclude<keyof Facts, 'expires' | 'revokedFrom' | 'servers'>]: Condition<unknown> & {
     readonly fact: K;
     readonly example: z.ZodType<Facts[K]>;
   };
-} & Record<'kind' | 'path' | 'allow' | 'perDay' | 'feesPerDay' | 'wildcards', Condition<unknown>>;
+} & Record<'kind' | 'path' | 'allow' | 'perDay' | 'feesPerDay' | 'wildcards' | 'minutes', Condition<unknown>>;
 
 const recipients = allTexts(
   'to',
@@ -177,7 +178,7 @@ export const CONTENT_CONDITIONS = {
     ...oneText(
       'domain',
       'site',
-      'domain of a sign-in message (EIP-4361); the `*` in `*.example.com` matches one label',
+      'domain of a sign-in message (EIP-4361), or a [pattern](#name-patterns) such as `*.example.com`',
       asSite,
     ),
     narrowsUse: true,
@@ -187,7 +188,7 @@ export const CONTENT_CONDITIONS = {
     ...allTexts(
       'names',
       'name',
-      'allowlist of certificate names, SSH principals or attested artifacts; the `*` in `*.example.com` matches one label',
+      'allowlist of certificate names, SSH principals or attested artifacts, with [patterns](#name-patterns) such as `*.example.com`',
     ),
     refusals: (wanted: string[] | undefined, judged: Judged): Iterable<string> =>
       wanted === undefined
@@ -202,11 +203,12 @@ export const CONTENT_CONDITIONS = {
     schema: z
       .boolean()
       .optional()
-      .describe('whether `*.example.com` in `names` also allows a certificate for the wildcard itself'),
+      .describe('whether `names` also allows a certificate for a wildcard, such as `*.example.com` itself'),
     refusals: (allowed, judged) =>
-      ofEach(judged, function* ({ facts }) {
-        if (allowed || judged.rule.names === undefined) return;
-        const wildcard = facts.names?.find((name) => name.startsWith('*.'));
+      ofEach(judged, function* ({ kind, facts: { names = [], domain = '' } }) {
+        if (allowed) return;
+        const matched = [...(judged.rule.names ? names : []), ...(judged.rule.domain ? [domain] : [])];
+        const wildcard = matched.find((name) => isWildcard(name, kind));
         if (wildcard !== undefined)
           yield `the name ${shown(wildcard)} is a wildcard, and the rule allows none`;
       }),
@@ -263,37 +265,13 @@ export const CONTENT_CONDITIONS = {
       covers: (wide, narrow) => wide === true || !narrow,
     }),
   },
-  days: {
-    fact: 'days',
-    example: z.int().min(0).optional(),
-    ...condition({
-      schema: z
-        .int()
-        .min(0)
-        .optional()
-        .describe(
-          'maximum lifetime in days of a certificate, JWT, CRL or OCSP response; it must also expire within this many days from now',
-        ),
-      refusals: (most, judged) =>
-        ofEach(judged, function* ({ kind, facts }) {
-          if (most === undefined) return;
-          const subject = REVOCATION_KINDS.get(kind ?? '') ?? 'certificate or token';
-          const days = daysOf(facts, judged.now);
-          if (days === undefined) yield 'the lifetime is not known';
-          else if (days > most)
-            yield `the ${subject} is valid for ${days} days${days === (facts.days ?? days) ? '' : ' from now'}, and ${most} are allowed`;
-        }),
-      covers: (wide, narrow) => wide === undefined || (narrow !== undefined && narrow <= wide),
-      narrowsUse: true,
-    }),
-  },
+  days,
   statuses,
   user: { ...oneText('user', 'user', 'user of an SSH login'), narrowsUse: true },
-  host: {
-    ...oneText('host', 'server', 'server of an SSH login: its name or fingerprint', asHost),
-    narrowsUse: true,
-  },
+  host,
+  minutes,
   ...SSH_CONDITIONS,
+  claimedHost,
   namespace: {
     ...oneText('namespace', 'namespace', 'namespace of an SSH signature, such as `git`'),
     narrowsUse: true,

@@ -65,12 +65,14 @@ export class RecordedApprovals {
   #last: string | undefined;
   #isWhole = false;
   #format = 1;
+  #version: string | undefined;
 
   /** What is wrong with the record, in words. */
   faultOf(record: AuditRecord): string | undefined {
     if (record.event === 'opened' || record.event === 'continued') {
       this.#begin(record);
       this.#format = record.format ?? 1;
+      if (record.event === 'opened') this.#version = record.version;
     }
     this.#last = record.hash;
     const open = 'id' in record ? this.#open.get(record.id) : undefined;
@@ -86,6 +88,7 @@ export class RecordedApprovals {
   #begin({ event, n, previous }: AuditRecord): void {
     if (event === 'opened' || previous !== this.#last) this.#liftings.clear();
     if (previous === this.#last) return;
+    this.#version = undefined;
     this.#isWhole = event === 'opened' && n === 1;
     this.#open.clear();
     this.#policy = undefined;
@@ -256,7 +259,9 @@ export class RecordedApprovals {
     const other = rules.find((rule) => ruleOperationOf(operation) !== rule.operation);
     if (other !== undefined) return `approves ${id} by "${other.name}", which is not a rule for ${operation}`;
     const unmet =
-      open && hasId(open) ? unmetConditions(rules, policy, toldOf(open, this.#format), Date.parse(time)) : [];
+      open && hasId(open)
+        ? unmetConditions(rules, policy, toldOf(open, this.#format, this.#version), Date.parse(time))
+        : [];
     if (unmet.length > 0) {
       const named = rules.map((rule) => titled(rule.name)).join(' and ');
       return `approves ${id} by ${named}, which ${together ? 'do' : 'does'} not allow it: ${unmet.join(', ')}`;
@@ -315,8 +320,13 @@ export class RecordedApprovals {
 const hasId = ({ request }: Open): boolean => request.nonce !== undefined;
 
 /** A request without a note and without facts has no record of them. */
-const toldOf = ({ request, keyNames, hasFacts, read }: Open, format: number): ToldRequest => ({
+const toldOf = (
+  { request, keyNames, hasFacts, read }: Open,
+  format: number,
+  version: string | undefined,
+): ToldRequest => ({
   format,
+  version,
   request,
   keyNames,
   read: hasFacts ? (read ?? { facts: [] }) : undefined,

@@ -15,6 +15,8 @@ import type { ApprovalPolicy, Rule } from './policy.js';
 export interface ToldRequest {
   /** Of the record that decides. */
   readonly format: number;
+  /** Of the program that wrote that record. `undefined`: its start is in a file that was not given. */
+  readonly version: string | undefined;
   readonly request: AuditEventOf<'requested' | 'carried'>;
   /** The names that its key has had since it was asked for. `undefined`: a part of that time is in a file that was not given. */
   readonly keyNames: readonly (string | undefined)[] | undefined;
@@ -32,7 +34,7 @@ const MAX_REASONS = 20;
 export function unmetConditions(
   rules: readonly Rule[],
   { lists, chains }: ApprovalPolicy,
-  { request: { from, client, operation, key, items = [] }, keyNames, read, format }: ToldRequest,
+  { request: { from, client, operation, key, items = [] }, keyNames, read, format, version }: ToldRequest,
   time: number,
 ): readonly string[] {
   const isSigning = operation === 'sign';
@@ -47,7 +49,7 @@ export function unmetConditions(
         ...rules.flatMap((rule) =>
           rows.flatMap((row) => [...row.refusals(rule[row.field], judgedBy(rule, setting))]),
         ),
-        ...(isSigning ? unmetByContent(rules, setting, read, format) : []),
+        ...(isSigning ? unmetByContent(rules, setting, read, { format, version }) : []),
       ];
       if (reasons.length === 0) return [];
     }
@@ -68,15 +70,16 @@ function unmetByContent(
   rules: readonly Rule[],
   setting: Setting,
   read: ToldRequest['read'],
-  format: number,
+  { format, version }: Pick<ToldRequest, 'format' | 'version'>,
 ): string[] {
   const rows = CONTENT_ROWS.filter(({ field }) => canJudge(field, read));
   const refusals = (rule: Rule, recorded: readonly Part[]): string[] => {
     const parts = format < 5 ? recorded.map((part) => asInFormat4(part, rule, setting)) : recorded;
     const totals = totalsOf(parts, rule, setting);
-    return rows.flatMap((row) => [
-      ...row.refusals(rule[row.field], { ...setting, rule, parts, totals: () => totals }),
-    ]);
+    return rows.flatMap((row) => {
+      const seen = row.field === 'wildcards' && mayBeBefore05(version) ? parts.map(asInVersion04) : parts;
+      return [...row.refusals(rule[row.field], { ...setting, rule, parts: seen, totals: () => totals })];
+    });
   };
   const parts = partsOf(setting.request.messages, rules[0]!);
   if (rules.length === 1) return refusals(rules[0]!, parts);
@@ -98,6 +101,15 @@ const asInFormat4 = (part: Part, rule: Rule, setting: Setting): Part =>
   rule.contract !== undefined && isForCoin(rule, setting) && hasCoin(part.facts)
     ? { ...part, facts: { asset: rule.asset, amount: '0', ...part.facts } }
     : part;
+
+const mayBeBefore05 = (version: string | undefined): boolean =>
+  version === undefined || /^0\.[0-4]\./.test(version);
+
+/** Version 0.4 took only a name that begins with `*.` for a wildcard. Its decisions are no faults. */
+const asInVersion04 = (part: Part): Part => ({
+  ...part,
+  facts: { names: part.facts.names?.filter((name) => name.startsWith('*.')) },
+});
 
 /** A message as the judge saw it. A log may name any word as grave, and no rule allows an unknown one. */
 function messageOf(item: string, facts: Message['facts'] = {}, reading: RecordedReading = {}): Message {

@@ -2,14 +2,16 @@
 
 import type { RuleOperation } from '../config/operations.js';
 import { plainAddress } from '../content/addresses.js';
+import { CLOCK_TOLERANCE, durationText } from '../content/duration.js';
 import { chainText, coinName } from '../content/ethereum/assets.js';
 import type { GraveReading } from '../content/grave.js';
 import { shownName } from '../content/names.js';
 import { ANY } from './call-conditions.js';
 import { approversOf, consolesOf } from './checks.js';
-import { meansOwn } from './comparisons.js';
+import { itemsOf, meansOwn } from './comparisons.js';
 import type { ConditionName } from './conditions.js';
 import type { Hours } from './fields.js';
+import { isPattern } from './name-patterns.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 import { capital, counted, joined, separated, some, word } from './wording.js';
 
@@ -66,6 +68,8 @@ function daysOf(days: Hours['days']): string {
 
 const either = (texts: readonly string[]): string => joined(texts.map(word), 'or');
 
+const TOLERANCE = ` (plus ${durationText(CLOCK_TOLERANCE)} for clock differences)`;
+
 const OWN_ADDRESS = "the key's own address";
 
 /** What `@own` means among recipients and arguments. */
@@ -90,6 +94,13 @@ const is =
   (subject: string) =>
   (texts: readonly string[], place: Place): string =>
     `${subject} is ${listed(texts, place)}`;
+
+/** The same for a name, whose texts may be patterns. */
+const isCalled =
+  (subject: string) =>
+  (texts: readonly string[], place: Place): string =>
+    is(subject)(texts, place) +
+    (itemsOf(texts, place.policy.lists).some(isPattern) ? ' (* is one label)' : '');
 
 /** What the amounts of a rule are counted in. */
 export const unitOf = (rule: Rule, policy: ApprovalPolicy, sum: 'amount' | 'fee'): string =>
@@ -149,16 +160,16 @@ const CLAUSES = {
       hashes.map((hash) => (hash === '*' ? 'any hash' : `the hash ${hash}`)),
       'or',
     )}`,
-  domain: is('the site of the login'),
+  domain: isCalled('the site of the login'),
   type: is('the type'),
-  names: is('each name'),
+  names: isCalled('each name'),
   purposes: (purposes) => `each purpose of the certificate is ${either(purposes)}`,
-  days: (most) => `what is signed is valid for at most ${counted(most, 'day')}`,
-  minutes: (most) => `what is signed ends within ${counted(most, 'minute')}`,
+  days: (most) => `what is signed is valid for at most ${counted(most, 'day')}${TOLERANCE}`,
+  minutes: (most) => `what is signed ends within ${counted(most, 'minute')}${TOLERANCE}`,
   statuses: (statuses) => `each certificate is said to be ${either(statuses)}`,
   user: is('the user of the login'),
-  host: is('the server of the login'),
-  claimedHost: is('the claimed server of the login'),
+  host: isCalled('each server with the host key of the login'),
+  claimedHost: isCalled('each server with the claimed host key of the login'),
   criticalOptions: (options) => `the certificate has the critical option ${joined(options.map(word))}`,
   forceCommand: is('the forced command'),
   sourceAddress: (networks, place) => `each source address lies within ${listed(networks, place)}`,

@@ -1,17 +1,8 @@
-/** The conditions on SSH certificates, and on logins that name no server. */
+/** The conditions on SSH certificates. */
 import { z } from 'zod';
 import { rule as fault } from '../config/json-file.js';
 import { USUAL_CRITICAL_OPTIONS, USUAL_EXTENSIONS } from '../content/ssh/options.js';
-import {
-  asHost,
-  type Comparison,
-  isSubset,
-  itemsOf,
-  millisLeft,
-  mustAllBe,
-  shown,
-  shownAll,
-} from './comparisons.js';
+import { type Comparison, isSubset, itemsOf, mustAllBe, shown, shownAll } from './comparisons.js';
 import { condition, coversTexts, type Neighbours, ofEach, oneText } from './condition.js';
 import { oneOf, text } from './fields.js';
 import { isInNetworks, isNetwork } from './networks.js';
@@ -83,27 +74,7 @@ export function hintForSshWord(field: string): string | undefined {
   return /option|^force.command$|^source.address/i.test(field) ? USE_OPTIONS : undefined;
 }
 
-/** An SSH certificate has its end exactly. The rest allows for the clock of its author. */
-const CLOCK_MILLIS = 60_000;
-
 export const SSH_CONDITIONS = {
-  minutes: condition({
-    schema: z
-      .int()
-      .min(1)
-      .optional()
-      .describe('a certificate or JWT must expire within this many minutes from now'),
-    refusals: (most, judged) =>
-      ofEach(judged, function* ({ facts: { expires } }) {
-        if (most === undefined) return;
-        const left = millisLeft(expires, judged.now);
-        if (left === undefined) yield 'the end is not known';
-        else if (left - CLOCK_MILLIS > most * 60_000)
-          yield `the certificate or token ends in ${Math.ceil(left / 60_000)} minutes, and ${most} are allowed`;
-      }),
-    covers: (wide, narrow) => wide === undefined || (narrow !== undefined && narrow <= wide),
-    narrowsUse: true,
-  }),
   criticalOptions: {
     fact: 'criticalOptions' as const,
     example: options,
@@ -172,14 +143,5 @@ export const SSH_CONDITIONS = {
         wide === undefined ? isSubset(narrow ?? [], USUAL_EXTENSIONS) : isSubset(narrow, wide),
       lists: 'texts',
     }),
-  },
-  claimedHost: {
-    ...oneText(
-      'claimedHost',
-      'claimed server',
-      'the [claimed server](../integrations/ssh.md#logins-that-name-no-server) of an SSH login that names none: its name or fingerprint',
-      asHost,
-    ),
-    narrowsUse: true as const,
   },
 };

@@ -8,10 +8,11 @@ import { approversOf, consolesOf, isForBitcoin, listedOf } from './checks.js';
 import { itemsOf, meansOwn } from './comparisons.js';
 import { CONTENT_ROWS, REQUEST_ROWS } from './conditions.js';
 import { freesOwnNames } from './key-names.js';
+import { hasLiteralAsterisk } from './name-patterns.js';
 import { isForCoin } from './parts.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 import { startWarningsOf } from './start-warnings.js';
-import { titled } from './wording.js';
+import { titled, word } from './wording.js';
 
 export const NO_PEOPLE = 'people is empty: nobody can approve anything';
 
@@ -29,6 +30,7 @@ export function* warningsOf(policy: ApprovalPolicy): Generator<string> {
       ...warningsOfPayments(rule, policy),
       ...warningsOfCalls(rule, policy),
       ...warningsOfSsh(rule),
+      ...warningsOfPatterns(rule, policy),
       ...warningsOfAuthority(rule),
       ...warningsOfAttestations(rule, policy),
       ...warningsWithoutPeople(rule),
@@ -143,6 +145,16 @@ function* warningsOfSsh({
     yield 'has a name with a comma, which no principal has: put several names into a JSON list';
   if (hours !== undefined && (days ?? minutes) === undefined)
     yield 'allows certificates that never end: hours says when to sign; add days or minutes';
+}
+
+function* warningsOfPatterns(rule: Rule, { lists }: ApprovalPolicy): Generator<string> {
+  for (const field of ['names', 'host', 'claimedHost', 'domain'] as const) {
+    // With `wildcards`, the author may want a certificate for just that text.
+    if (field === 'names' && rule.wildcards) continue;
+    const text = itemsOf(rule[field] ?? [], lists).find(hasLiteralAsterisk);
+    if (text !== undefined)
+      yield `has ${word(text)} in ${field}, which is no pattern: * stands only for a whole label, as in *.example.com`;
+  }
 }
 
 function* warningsWithoutPeople(rule: Rule): Generator<string> {

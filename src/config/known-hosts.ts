@@ -16,8 +16,8 @@ const FIELDS: ReadonlyMap<string, number> = new Map([
 const MAX_LINES = 40;
 
 /**
- * Names by fingerprint, as `ssh-keygen -l` prints it. Hashed names are passed over. The fingerprint of an authority or a revoked key
- * stands after its marker, as in `@revoked SHA256:…`, and has the patterns of all its lines, with spaces between them.
+ * The names of each key by its fingerprint, as `ssh-keygen -l` prints it. Each line gives its names as they are written, with spaces
+ * between the lines. The fingerprint of an authority or a revoked key stands after its marker, as in `@revoked SHA256:…`.
  */
 export function parseKnownHosts(text: string): ReadonlyMap<string, string> {
   const hosts = new Map<string, string>();
@@ -28,7 +28,7 @@ export function parseKnownHosts(text: string): ReadonlyMap<string, string> {
   for (const [at, line] of lines.entries()) {
     const [marked = '', marker] = /^(@cert-authority|@revoked)\s+/.exec(line) ?? [];
     const [names = '', type, written] = line.slice(marked.length).split(/\s+/);
-    if ((marker === undefined && /^[#@|]/.test(names)) || FIELDS.has(names)) continue;
+    if ((marker === undefined && /^[#@]/.test(names)) || FIELDS.has(names)) continue;
     const entry = lines
       .slice(at, at + MAX_LINES)
       .join('')
@@ -40,8 +40,7 @@ export function parseKnownHosts(text: string): ReadonlyMap<string, string> {
     if (key === undefined) continue;
     const place = marker === undefined ? fingerprintOf(key) : `${marker} ${fingerprintOf(key)}`;
     const before = hosts.get(place);
-    if (before === undefined) hosts.set(place, names);
-    else if (marker !== undefined) hosts.set(place, `${before} ${names}`);
+    hosts.set(place, before === undefined ? names : `${before} ${names}`);
   }
   return hosts;
 }

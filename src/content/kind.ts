@@ -76,7 +76,7 @@ export interface Facts {
   readonly type?: string | undefined;
   /** Every name that a certificate gives its holder, wherever it stands. */
   readonly names?: readonly string[] | undefined;
-  /** For how many days a certificate is valid, or a revocation list or OCSP answer until its next update, rounded up. */
+  /** For how many days a certificate is valid, or a revocation list or OCSP answer until its next update: see `lifetimeDays`. */
   readonly days?: number | undefined;
   /** Whether the holder of a certificate may issue others. */
   readonly ca?: boolean | undefined;
@@ -90,10 +90,15 @@ export interface Facts {
   readonly revokedFrom?: number | undefined;
   /** Of an SSH login. */
   readonly user?: string | undefined;
-  /** Of an SSH login: the server's name in the list of known hosts, else its fingerprint. */
+  /**
+   * Of an SSH login: the server's names as the list of known hosts has them, else its fingerprint. If several servers share the
+   * host key, all of them stand here, with spaces between them, so that the text equals the name of none.
+   */
   readonly host?: string | undefined;
   /** The same of a login that names no server, where a server has signed its session. */
   readonly claimedHost?: string | undefined;
+  /** Each known server with that host key, as all the names by which rules can call it, with commas between them. */
+  readonly servers?: readonly string[] | undefined;
   /** Of an SSH certificate, each as `name` or `name=value`. */
   readonly criticalOptions?: readonly string[] | undefined;
   readonly extensions?: readonly string[] | undefined;

@@ -45,7 +45,7 @@ test('days limits the lifetime and the time until the next update, and needs one
   const week = { kind: ['crl', 'ocsp'], days: 7 };
   assert.equal(await said(week, 'crl', crlOf()), 'approved');
   assert.equal(await said(week, 'ocsp', ocspOf()), 'approved');
-  assert.match(await said(week, 'crl', crlOf({ until: utcTime('260309090001Z') })), /valid for 8 days,/);
+  assert.match(await said(week, 'crl', crlOf({ until: utcTime('260309090501Z') })), /valid for 8 days,/);
   const later = crlOf({ from: utcTime('260401090000Z'), until: utcTime('260402090000Z') });
   assert.match(await said(week, 'crl', later), /valid for 31 days from now/);
   assert.equal(await said(week, 'crl', crlOf({ until: NOTHING })), 'the lifetime is not known');
@@ -98,9 +98,11 @@ test('a rule without the status good allows no revocation that is still to come'
   // For all of its lifetime, Java takes this answer for good.
   assert.match(await said(rule, 'ocsp', answer('20260303090000Z')), ahead);
   assert.match(await said(rule, 'ocsp', answer('20260302091000Z', '20260302091000Z')), ahead);
-  const list = deltaOf(entry('01'), entry('02', [], utcTime('260302090001Z')));
+  const list = deltaOf(entry('01'), entry('02', [], utcTime('260302090501Z')));
   assert.match(await said(rule, 'crl', list), ahead);
   assert.equal(await said({ statuses: ['revoked', 'good'] }, 'crl', list), 'approved');
+  // The clock of the authority may be ahead.
+  assert.equal(await said(rule, 'ocsp', answer('20260302090500Z', '20260302090500Z')), 'approved');
   // Authorities date their updates back.
   assert.equal(await said(rule, 'ocsp', answer('20260302090000Z', '20260302080000Z')), 'approved');
 });

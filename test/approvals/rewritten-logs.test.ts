@@ -40,6 +40,8 @@ const RULES = [
   free('ether', { allow: ['calls'], chain: 1, asset: 'ETH', amount: '10' }),
   free('stakes', { allow: ['calls'], chain: 1, contract: PAYEE, asset: 'ETH', amount: '1' }),
   free('deposits', { allow: ['calls'], function: 'deposit', arguments: { receiver: '@own' } }),
+  free('hosts', { names: '*.*.example.com' }),
+  free('staging', { host: 'staging' }),
   free('of customers', { path: '7/*' }),
   { name: 'any call', operation: 'sign', allow: ['calls'], approvals: 1 },
 ];
@@ -201,6 +203,29 @@ test('attached coin is the asset of a call only in a log of version 0.3', async 
   assert.equal(await faultsIn(4, '1'), '');
   assert.match(await faultsIn(4, '2'), /the amount 2 is above 1/);
   assert.match(await faultsIn(5, '1'), /the asset is not known/);
+});
+
+test('a wildcard inside a name stands only in a log that version 0.4 may have written', async () => {
+  const logOf = (version: string, name: string): AuditEvent[] =>
+    underRule('hosts', { opened: { version }, facts: { facts: [{ names: [name] }] } });
+  const next: AuditEvent = { event: 'continued', party: 'alice', format: FORMAT_VERSION };
+  const inner = 'db.*.example.com';
+  assert.equal(await faultsOf(logOf('0.4.0', inner)), '');
+  assert.equal(await faultsOf(logOf('0.5.0', 'db.eu.example.com')), '');
+  const upgraded = [...logOf('0.4.0', inner).slice(0, 1), ...logOf('0.5.0', inner)];
+  const continued = inserted('approval-policy', [next], logOf('0.5.0', inner));
+  for (const events of [logOf('0.4.0', '*.*.example.com'), logOf('0.10.0', inner), upgraded, continued])
+    assert.match(await faultsOf(events), /is a wildcard/);
+  // Only the first file names the version.
+  assert.equal((await verdictOf(continued, (paths) => paths.slice(1))).found, '');
+});
+
+test('a login stands only under a rule for all servers with its host key', async () => {
+  const found = (facts: AuditEventOf<'facts'>['facts'][number]) =>
+    faultsOf(underRule('staging', { facts: { facts: [facts] } }));
+  assert.equal(await found({ host: 'staging' }), '');
+  assert.equal(await found({ host: 'web', servers: ['web,staging'] }), '');
+  assert.match(await found({ host: 'staging live', servers: ['staging', 'live'] }), /live is not staging$/);
 });
 
 test('a rule is judged only by what the log can know', async () => {

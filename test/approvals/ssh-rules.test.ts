@@ -99,8 +99,8 @@ test('days and minutes limit a certificate, and one without an end meets neither
     [{ days: 1 }, valid(-300, 86_401), /valid for 2 days/],
     [{ days: 1 }, valid(86_400, 90_000), /2 days from now/],
     [{ days: Number.MAX_SAFE_INTEGER }, forever, /lifetime is not known/],
-    [{ minutes: 60 }, valid(-120, 3660), YES],
-    [{ minutes: 60 }, valid(3600, 3661), /ends in 62 minutes, and 60 are allowed/],
+    [{ minutes: 60 }, valid(-120, 3900), YES],
+    [{ minutes: 60 }, valid(3600, 3901), /ends in 66 minutes, and 60 are allowed/],
     [{ minutes: 60 }, forever, /end is not known/],
   );
 });

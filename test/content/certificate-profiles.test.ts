@@ -100,7 +100,8 @@ test('a certificate tells its true lifetime, and a late start', { skip }, async 
   const time = (text: string) => element(0x17, Buffer.from(`${text}Z`));
   for (const [from, until, words, days] of [
     ['300101000000', '300101000500', '5 minutes', 1],
-    ['300101000000', '300102000100', '1 day 1 minute', 2],
+    ['300101000000', '300102000100', '1 day 1 minute', 1],
+    ['300101000000', '300102000600', '1 day 6 minutes', 2],
     ['300101000000', '300130235959', '30 days', 30],
     ['300101000000', '300101000000', '0 seconds', 0],
     ['300201000000', '300201080001', '8 hours 1 second from 2030-02-01 00:00:00 UTC', 1],

@@ -23,6 +23,7 @@ const point = p256.Point.BASE.multiply(7n).toBytes(false);
 const blob = keyBlob(point);
 const [server, authority, stranger] = [edwardsKey(), edwardsKey(), edwardsKey()];
 const context = { key: keyOn('P-256', 7n), hosts: parseKnownHosts(`build.example ${server.line}`) };
+const servers = [`build.example,${server.fingerprint}`];
 const SESSION = Buffer.alloc(32, 9);
 
 function issued(changes: Parts, signer: Pick<typeof authority, 'sign'> = authority): Buffer {
@@ -50,7 +51,7 @@ test('a claimed server is verified and shown, and the login stays grave', async 
     `  server key:     ssh-ed25519 ${server.fingerprint}`,
     `  session:        ${'09'.repeat(32)}`,
   ]);
-  assert.deepEqual(reading.facts, { user: 'deploy', claimedHost: 'build.example' });
+  assert.deepEqual(reading.facts, { user: 'deploy', claimedHost: 'build.example', servers });
   assert.deepEqual(reading.grave, ['unbound-logins']);
   const digest = createHash('sha256').update(loginContent(blob, undefined)).digest();
   assert.deepEqual(Buffer.from(reading.digests[0]!.digest), digest);
@@ -79,7 +80,7 @@ test('a login may be with a certificate of the key, and of no other key', async 
   const own = { algorithm, key: strings('nistp256', point) };
   const login = (certificate: Uint8Array) => loginContent(certificate, server.blob, { algorithm });
   const reading = await readContent('ssh', login(issued(own)), context);
-  assert.deepEqual(reading.facts, { user: 'deploy', host: 'build.example' });
+  assert.deepEqual(reading.facts, { user: 'deploy', host: 'build.example', servers });
   assert.deepEqual(describe(reading, 120).slice(4, 7), [
     '  certificate: "ann", serial 7, valid from 2026-03-02 09:30:00 UTC until 2026-03-02 10:30:00 UTC',
     '  principal:   deploy',
@@ -99,7 +100,8 @@ test('a server with a certificate is named by its key, or by a known authority',
   };
   const trusts = (patterns: string) => `@cert-authority ${patterns} ${authority.line}`;
   const all = trusts('*');
-  assert.equal(await hostOf(issued(web), `build.example ${server.line}`, all), 'build.example');
+  assert.equal(await hostOf(issued(web), `build.example ${server.line}`), 'build.example');
+  assert.equal(await hostOf(issued(web), `web.example.com ${server.line}`, all), 'web.example.com');
   assert.equal(
     await hostOf(issued(web), trusts('*.example.org'), trusts('a,*.example.com')),
     'web.example.com',

@@ -49,7 +49,8 @@ test('a login tells user and server', async () => {
     `  server key: ssh-ed25519 ${fingerprint}`,
     `  session:    ${'09'.repeat(32)}`,
   ]);
-  assert.deepEqual(known.facts, { user: 'deploy', host: 'build.example' });
+  const servers = [`build.example,${fingerprint}`];
+  assert.deepEqual(known.facts, { user: 'deploy', host: 'build.example', servers });
 });
 
 test('only logins with this key are read', async () => {

@@ -2,7 +2,7 @@
 import { concatBytes, equalBytes } from '../../core/bytes.js';
 import { savedBase64 } from '../../core/saved-text.js';
 import { quoted, visible } from '../../core/untrusted.js';
-import { DAY, durationText, HOUR, lateStartText, MINUTE } from '../duration.js';
+import { CLOCK_TOLERANCE, durationText, HOUR, lateStartText, lifetimeDays, MINUTE } from '../duration.js';
 import { BASE64, HEX } from '../forms.js';
 import {
   type Context,
@@ -147,21 +147,17 @@ function checkPrincipals({ principals, type }: Certificate): void {
   }
 }
 
-/** `ssh-keygen -V +1d` begins up to two minutes in the past, and `-V -5m:+1d` is as usual. Both mean one day. */
-const BACKDATED_SECONDS = 5 * MINUTE;
-
 /** A certificate without an end has neither fact, so it meets no limit. */
 function lifetimeOf({ begins, ends }: Certificate): Pick<Facts, 'days' | 'expires'> {
   if (ends === undefined) return {};
-  const days = Math.max(1, Math.ceil((Number(ends - begins) - BACKDATED_SECONDS) / DAY));
-  return { days, expires: Number(ends) };
+  return { days: lifetimeDays(Number(ends - begins)), expires: Number(ends) };
 }
 
 function lifetimeText({ begins, ends }: Certificate): string {
   if (ends === undefined) return 'FOR EVER';
   const seconds = Number(ends - begins);
   const excess = seconds % HOUR;
-  const isBackdated = seconds >= HOUR && excess <= BACKDATED_SECONDS;
+  const isBackdated = seconds >= HOUR && excess <= CLOCK_TOLERANCE;
   return `for ${durationText(isBackdated ? seconds - excess : Math.ceil(seconds / MINUTE) * MINUTE)}`;
 }
 

@@ -141,8 +141,8 @@ const UNBOUND: Place = {
 
 function readServer({ hostKey }: Login, { hosts }: Context): Place {
   if (hostKey === undefined) return UNBOUND;
-  const { host, words, fields } = serverOf(hostKey, 'server', hosts);
-  return { words: `on ${words}`, fields, facts: { host } };
+  const { host, servers, words, fields } = serverOf(hostKey, 'server', hosts);
+  return { words: `on ${words}`, fields, facts: { host, ...(servers && { servers }) } };
 }
 
 function readClaim(login: Login, { hostKey, signature }: Claim, { hosts }: Context): Place {
@@ -152,11 +152,11 @@ function readClaim(login: Login, { hostKey, signature }: Claim, { hosts }: Conte
       'the claimed server has not signed the session of the login',
       'let ssh ask through the ssh-agent',
     );
-  const { host, words, fields } = serverOf(hostKey, 'claimed server', hosts);
+  const { host, servers, words, fields } = serverOf(hostKey, 'claimed server', hosts);
   return {
     words: `that names no server, claimed to be on ${words}`,
     fields: [...UNBOUND.fields, ...fields],
-    facts: { claimedHost: host },
+    facts: { claimedHost: host, ...(servers && { servers }) },
     grave: UNBOUND.grave,
   };
 }

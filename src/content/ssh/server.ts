@@ -1,14 +1,21 @@
 /** The server of an SSH login, named by its key or by its certificate. */
 import { printable, visible } from '../../core/untrusted.js';
-import type { Context, Field } from '../kind.js';
+import type { Facts, Field } from '../kind.js';
 import { type Certificate, issuedCertificate, validityText } from './certificate-fields.js';
+import {
+  fitsList,
+  type Hosts,
+  isHashed,
+  isHostPattern,
+  type Names,
+  serversOf,
+  withoutPorts,
+} from './host-names.js';
 import { isSignatureOf } from './verify.js';
 import { Fields, fingerprintOf } from './wire.js';
 
-type Hosts = NonNullable<Context['hosts']>;
-
-export interface Server {
-  /** What rules judge: the name, or else the fingerprint. */
+export interface Server extends Pick<Facts, 'servers'> {
+  /** See `Facts.host`. */
   readonly host: string;
   /** For summaries. */
   readonly words: string;
@@ -20,17 +27,46 @@ export function serverOf(hostKey: Uint8Array, title: string, hosts: Hosts = new 
   const certificate = issuedCertificate(hostKey);
   const key = certificate?.holder.blob ?? hostKey;
   const fingerprint = fingerprintOf(key);
-  const certified = certificate && certifiedName(certificate, hosts);
-  const known = hosts.has(`@revoked ${fingerprint}`) ? undefined : (hosts.get(fingerprint) ?? certified);
+  const certified = certificate === undefined ? [] : certifiedNames(certificate, hosts);
+  const lines = hosts.get(fingerprint)?.split(' ') ?? [];
+  const entries = certified.length === 0 ? lines : [...lines, certified.join()];
+  const servers = hosts.has(`@revoked ${fingerprint}`) ? [] : serversOf(entries);
+  const texts = servers.map((names) => (names.every(isHashed) ? HASHED : names.join()));
+  const keyFields: readonly Field[] = [
+    { name: 'server key', value: `${visible(new Fields(key).text())} ${fingerprint}` },
+    ...(certificate === undefined ? [] : [certificateField(certificate, certified.length > 0)]),
+  ];
+  if (servers.length === 0)
+    return {
+      host: fingerprint,
+      words: `an unknown server, ${fingerprint}`,
+      fields: [{ name: title, value: 'not among the known hosts' }, ...keyFields],
+    };
+  // The fingerprint of a shared key is no name of one server: a rule's author may not know of the others.
+  const own = servers.length === 1 && !servers[0]!.some(isHostPattern) ? [fingerprint] : [];
+  const first = lines.find((line) => !isHashed(line)) ?? certified[0];
+  const isShared = servers.length > 1 && new Set(entries).size > 1;
   return {
-    host: known ?? fingerprint,
-    words: known === undefined ? `an unknown server, ${fingerprint}` : printable(known),
+    host: first === undefined ? fingerprint : isShared ? servers.join(' ') : first,
+    servers: servers.map((names) => [...names, ...withoutPorts(names, fingerprint, hosts), ...own].join()),
+    words: first === undefined ? `${wordsOf(texts)}, ${fingerprint}` : wordsOf(texts),
     fields: [
-      { name: title, value: known === undefined ? 'not among the known hosts' : visible(known) },
-      { name: 'server key', value: `${visible(new Fields(key).text())} ${fingerprint}` },
-      ...(certificate === undefined ? [] : [certificateField(certificate, certified !== undefined)]),
+      ...texts.map((text, at) => ({ name: at === 0 ? title : `or ${title}`, value: visible(text) })),
+      ...keyFields,
     ],
   };
+}
+
+const HASHED = 'a server with a hashed name';
+
+/** A summary names so many servers. The fields have all. */
+const MAX_NAMED = 3;
+
+function wordsOf(texts: readonly string[]): string {
+  const named = texts.slice(0, MAX_NAMED).map((text) => printable(text));
+  if (texts.length === 1) return named[0]!;
+  const more = texts.length > MAX_NAMED ? ` or ${texts.length - MAX_NAMED} more` : '';
+  return `ANY of ${texts.length} servers that share a host key: ${named.join(' or ')}${more}`;
 }
 
 /** Anybody can write any name into a certificate, so only those of a known authority are shown. */
@@ -41,26 +77,17 @@ const certificateField = (certificate: Certificate, isCertified: boolean): Field
     : 'by no known authority for its names',
 });
 
-/** The first principal for which an authority of the known hosts has signed, and may sign. */
-function certifiedName(certificate: Certificate, hosts: Hosts): string | undefined {
+/** The principals for which an authority of the known hosts has signed, and may sign. */
+function certifiedNames(certificate: Certificate, hosts: Hosts): Names {
   const { type, authority, content, signature, principals, criticalOptions } = certificate;
   const fingerprint = fingerprintOf(authority);
   const lists = hosts.get(`@cert-authority ${fingerprint}`)?.split(' ');
-  if (lists === undefined || hosts.has(`@revoked ${fingerprint}`)) return undefined;
-  if (type !== 'host' || criticalOptions.length > 0 || signature === undefined) return undefined;
-  if (!isSignatureOf(authority, content, signature)) return undefined;
+  if (lists === undefined || hosts.has(`@revoked ${fingerprint}`)) return [];
+  if (type !== 'host' || criticalOptions.length > 0 || signature === undefined) return [];
+  if (!isSignatureOf(authority, content, signature)) return [];
   // OpenSSH takes no certificate that is signed with SHA-1.
-  if (new Fields(signature).text() === 'ssh-rsa') return undefined;
+  if (new Fields(signature).text() === 'ssh-rsa') return [];
   // A name that looked like a fingerprint would meet the rules for another server.
   const isHostName = (name: string): boolean => /^(?:[\w.-]{1,253}|[\da-f:]{2,39})$/.test(name);
-  return principals.find((name) => isHostName(name) && lists.some((list) => fitsList(name, list)));
-}
-
-/** Whether a name fits a list of patterns such as `*.example.com,!lab.example.com` (ssh_config(5), PATTERNS). */
-function fitsList(name: string, list: string): boolean {
-  const fitting = list.split(',').filter((pattern) => {
-    const escaped = pattern.replace(/^!/, '').replace(/[^\w*?]/g, '\\$&');
-    return new RegExp(`^${escaped.replaceAll('?', '.').replace(/\*+/g, '.*')}$`, 'i').test(name);
-  });
-  return fitting.length > 0 && !fitting.some((pattern) => pattern.startsWith('!'));
+  return principals.filter((name) => isHostName(name) && lists.some((list) => fitsList(name, list)));
 }

@@ -2,7 +2,7 @@
 import type { TBSCertificate } from '@peculiar/asn1-x509';
 import { toHex } from '../../core/bytes.js';
 import { type DerElement, element, sequenceOf } from '../../core/der.js';
-import { lateStartText, periodText } from '../duration.js';
+import { lateStartText, lifetimeDays, periodText } from '../duration.js';
 import { type Kind, one, refusal, sha256, timeText } from '../kind.js';
 import { type Asn1, checkSize, ECDSA_WITH_SHA256, exactly, loadAsn1 } from './asn1.js';
 import { asOther, type Statement } from './extension.js';
@@ -23,7 +23,6 @@ const UNIQUE_IDS = [
   [0x81, 'issuer unique id'],
 ] as const;
 const GENERALIZED_TIME = 0x18;
-const DAY_MILLIS = 24 * 60 * 60 * 1000;
 
 export const certificate: Kind = {
   about: 'a certificate without its signature: the DER of a TBSCertificate',
@@ -43,7 +42,7 @@ export const certificate: Kind = {
     const from = content.validity.notBefore.getTime().getTime();
     const until = content.validity.notAfter.getTime().getTime();
     if (until < from) throw refusal('the certificate ends before it begins', 'correct its dates');
-    const days = Math.ceil((until - from) / DAY_MILLIS);
+    const days = lifetimeDays((until - from) / 1000);
     const length = periodText((until - from) / 1000);
     const key = holderKeyOf(asn1, content.subjectPublicKeyInfo, context);
     const purposes = new Set([

@@ -1,5 +1,5 @@
 /** What revocation lists (RFC 5280 §5) and OCSP answers (RFC 6960 §4.2) have in common: reasons, periods and extensions. */
-import { periodText } from '../duration.js';
+import { DAY, lifetimeDays, periodText } from '../duration.js';
 import { type Facts, type Field, refusal, timeText } from '../kind.js';
 import type { Asn1 } from './asn1.js';
 import { Cursor, ENUMERATED, secondsIn } from './cursor.js';
@@ -82,8 +82,6 @@ export interface Period {
   readonly until: number | undefined;
 }
 
-const DAY_SECONDS = 24 * 60 * 60;
-
 export function periodOf(from: number, until: number | undefined): Period {
   if (until !== undefined && until < from)
     throw refusal('the next update is before this update', 'correct the dates');
@@ -95,7 +93,7 @@ export function lifetimeOf(periods: readonly Period[]): Pick<Facts, 'days' | 'ex
   let [days, expires] = [0, Number.NEGATIVE_INFINITY];
   for (const { from, until } of periods) {
     if (until === undefined) return {};
-    days = Math.max(days, Math.ceil((until - from) / DAY_SECONDS));
+    days = Math.max(days, lifetimeDays(until - from));
     expires = Math.max(expires, Math.ceil(until));
   }
   return { days, expires };
@@ -125,7 +123,7 @@ export function summaryOf(subject: string, claim: string, periods: readonly Peri
  * Whether a revocation lies in the future. Java and Windows take the certificate for good until then. Authorities date their
  * updates back by up to some hours.
  */
-export const isPostdated = (at: number, { from }: Period): boolean => at > from + DAY_SECONDS;
+export const isPostdated = (at: number, { from }: Period): boolean => at > from + DAY;
 
 /** The latest time of these revocations, if there is any. */
 export function revokedFromOf(

@@ -23,7 +23,7 @@ export const mutants: readonly Mutant[] = [
     name: 'a date in the future revokes',
     file: 'content/x509/revocation',
     test,
-    edits: [['at > from + DAY_SECONDS', 'false']],
+    edits: [['at > from + DAY', 'false']],
     named: 'leaves',
   },
   {
@@ -48,7 +48,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a future revocation passes for one',
     ...ofRules,
-    edits: [['isAhead(facts.revokedFrom, judged.now)', 'false']],
+    edits: [['isToCome(facts.revokedFrom, judged.now)', 'false']],
     named: 'still to come',
   },
   {

@@ -158,8 +158,8 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'days is the lifetime alone',
-    file: 'approvals/comparisons',
-    edits: [['Math.max(days,', 'Math.min(days,']],
+    file: 'approvals/lifetimes',
+    edits: [['Math.max(facts.days', 'Math.min(facts.days']],
     test: 'approvals/certificate-rules',
     named: 'days is the larger',
   },

@@ -1,0 +1,60 @@
+/** The conditions on the server of an SSH login. A rule must name every server that has the login's host key, each by any of its names. */
+import { isHashed, isHashOf, isHostPattern } from '../content/ssh/host-names.js';
+import { allowedText, allows, asHost, type Comparison, itemsOf, type Lists, shown } from './comparisons.js';
+import { type Judged, ofEach, oneText } from './condition.js';
+import { some } from './wording.js';
+
+const literally: Comparison = { allowed: asHost.allowed, forms: asHost.forms };
+
+/** Whether a rule names a server, which is given as its names with commas between them. */
+function isNamed(server: string, wanted: readonly string[], lists: Lists): boolean {
+  const isWanted = (name: string): boolean => {
+    if (isHashed(name)) return itemsOf(wanted, lists).some((text) => isHashOf(name, text));
+    // A pattern of known_hosts fits names of any depth, so it can stand for more than a pattern of the rule.
+    return allows(wanted, name, lists, isHostPattern(name) ? literally : asHost);
+  };
+  return allows(wanted, server, lists, literally) || server.split(',').some(isWanted);
+}
+
+/** A server by its first name. */
+const nameOf = (server: string): string =>
+  isHashed(server) ? 'one with a hashed name' : shown(server.split(',')[0]!);
+
+function serverCondition<K extends 'host' | 'claimedHost'>(fact: K, title: string, description: string) {
+  return {
+    ...oneText(fact, title, description),
+    refusals: (wanted: string[] | undefined, judged: Judged): Iterable<string> =>
+      ofEach(judged, function* ({ facts }) {
+        if (wanted === undefined) return;
+        const { lists } = judged;
+        const host: string | undefined = facts[fact];
+        if (host === undefined) {
+          yield `the ${title} is not known`;
+          return;
+        }
+        // A rule may quote a whole line's names, or the fingerprint of a key whose names are all hashed.
+        if (allows(wanted, host, lists, literally)) return;
+        // Tests of the policy and older logs have no `servers`.
+        const servers = facts.servers ?? host.split(' ');
+        const other = servers.find((server) => !isNamed(server, wanted, lists));
+        if (other === undefined) return;
+        const allowed = allowedText(wanted, lists);
+        yield servers.length === 1
+          ? `the ${title} ${isHashed(other) ? shown(host) : nameOf(other)} is not ${allowed}`
+          : `the ${title}s ${some(servers.map(nameOf), 4)} share the host key, and ${nameOf(other)} is not ${allowed}`;
+      }),
+    narrowsUse: true as const,
+  };
+}
+
+export const host = serverCondition(
+  'host',
+  'server',
+  '[server](../integrations/ssh.md#server-names) of an SSH login: any of its names, a [pattern](#name-patterns), or its fingerprint',
+);
+
+export const claimedHost = serverCondition(
+  'claimedHost',
+  'claimed server',
+  'the [claimed server](../integrations/ssh.md#logins-that-name-no-server) of an SSH login that names none, written like `host`',
+);

@@ -1,0 +1,63 @@
+/** The conditions on how long a certificate, JWT, CRL or OCSP response is valid. All have the same tolerance for clocks. */
+import { z } from 'zod';
+import { DAY, MINUTE, withoutTolerance } from '../content/duration.js';
+import { condition, ofEach } from './condition.js';
+import { REVOCATION_KINDS } from './revocation-conditions.js';
+
+/** The time until an end, if both are known. Some verifiers take a JWT whose `exp` rounds down to 0 for one without an end. */
+const secondsLeft = (expires: number | undefined, now: Date | undefined): number | undefined =>
+  expires === undefined || expires <= 1 || now === undefined ? undefined : expires - now.getTime() / 1000;
+
+const subjectOf = (kind: string): string => REVOCATION_KINDS.get(kind) ?? 'certificate or token';
+
+const coversLimit = (wide: number | undefined, narrow: number | undefined): boolean =>
+  wide === undefined || (narrow !== undefined && narrow <= wide);
+
+export const days = {
+  fact: 'days' as const,
+  example: z.int().min(0).optional(),
+  ...condition({
+    schema: z
+      .int()
+      .min(0)
+      .optional()
+      .describe(
+        'maximum [lifetime](#lifetimes) in days of a certificate, JWT, CRL or OCSP response; it must also expire within this many days from now',
+      ),
+    refusals: (most, judged) =>
+      ofEach(judged, function* ({ kind, facts }) {
+        if (most === undefined) return;
+        const left = secondsLeft(facts.expires, judged.now);
+        // A test of the policy states the days, and no end.
+        if ((facts.expires === undefined ? facts.days : left) === undefined) {
+          yield 'the lifetime is not known';
+          return;
+        }
+        const longest = Math.max(facts.days ?? 0, Math.ceil(withoutTolerance(left ?? 0) / DAY));
+        if (longest > most)
+          yield `the ${subjectOf(kind)} is valid for ${longest} days${longest === (facts.days ?? longest) ? '' : ' from now'}, and ${most} are allowed`;
+      }),
+    covers: coversLimit,
+    narrowsUse: true,
+  }),
+};
+
+export const minutes = condition({
+  schema: z
+    .int()
+    .min(1)
+    .optional()
+    .describe(
+      'a certificate, JWT, CRL or OCSP response must [expire](#lifetimes) within this many minutes from now',
+    ),
+  refusals: (most, judged) =>
+    ofEach(judged, function* ({ kind, facts: { expires } }) {
+      if (most === undefined) return;
+      const left = secondsLeft(expires, judged.now);
+      if (left === undefined) yield 'the end is not known';
+      else if (withoutTolerance(left) > most * MINUTE)
+        yield `the ${subjectOf(kind)} ends in ${Math.ceil(left / MINUTE)} minutes, and ${most} are allowed`;
+    }),
+  covers: coversLimit,
+  narrowsUse: true,
+});

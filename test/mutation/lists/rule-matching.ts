@@ -1,0 +1,139 @@
+/** What the names and lifetimes in a rule match: SSH servers, patterns, wildcards, and the tolerance for clocks. */
+import type { Mutant } from '../mutant.js';
+
+type Row = readonly [name: string, file: string, before: string, after: string, named: string];
+
+const killedBy = (test: string, ...rows: readonly Row[]): Mutant[] =>
+  rows.map(([name, file, before, after, named]) => ({ name, file, edits: [[before, after]], test, named }));
+
+export const mutants: readonly Mutant[] = [
+  ...killedBy(
+    'approvals/ssh-hosts',
+    [
+      'a host key has only its first line',
+      'config/known-hosts',
+      'before === undefined ? names :',
+      'true ? (before ?? names) :',
+      'two servers share',
+    ],
+    [
+      'a rule needs only the first server of a key',
+      'approvals/host-conditions',
+      'servers.find(',
+      'servers.slice(0, 1).find(',
+      'two servers share',
+    ],
+    [
+      'servers with one common name are one',
+      'content/ssh/host-names',
+      'identity.every(',
+      'identity.some(',
+      'two servers share',
+    ],
+    [
+      'the fingerprint of a shared key names each server',
+      'content/ssh/server',
+      'servers.length === 1 && ',
+      '',
+      'two servers share',
+    ],
+    [
+      'hooks see one server of a shared key',
+      'content/ssh/server',
+      "servers.join(' ')",
+      'first',
+      'see every server',
+    ],
+    [
+      'a host means its servers at all ports',
+      'content/ssh/host-names',
+      'own.has(port)',
+      'true',
+      'leave out the port',
+    ],
+    [
+      'a hashed name is any name',
+      'content/ssh/host-names',
+      ".digest('base64') === hash",
+      ".digest('base64') !== ''",
+      'a hashed name matches',
+    ],
+    [
+      'a pattern of known_hosts meets a pattern of a rule',
+      'approvals/host-conditions',
+      'isHostPattern(name) ?',
+      'false ?',
+      'is many servers',
+    ],
+  ),
+  ...killedBy(
+    'approvals/name-patterns',
+    [
+      'an asterisk takes any characters',
+      'approvals/name-patterns',
+      'LABEL.test(label)',
+      'true',
+      'exactly one label',
+    ],
+    [
+      'a pattern matches the beginning of a name',
+      'approvals/name-patterns',
+      '=> isEnd)',
+      '=> true)',
+      'exactly one label',
+    ],
+    ['an asterisk alone allows root', 'approvals/name-patterns', 'text !== ANY && ', '', 'a * alone'],
+    [
+      'only a leading asterisk is a wildcard',
+      'approvals/name-patterns',
+      'name.includes(ANY)',
+      'name.startsWith(ANY)',
+      'needs wildcards',
+    ],
+    [
+      'a question mark is no wildcard in SSH',
+      'approvals/name-patterns',
+      '/[*?]/',
+      '/[*]/',
+      'needs wildcards',
+    ],
+  ),
+  ...killedBy('approvals/rewritten-logs', [
+    'every log may have inner wildcards',
+    'approvals/recorded-conditions',
+    '&& mayBeBefore05(version)',
+    '',
+    'a wildcard inside a name',
+  ]),
+  ...killedBy('approvals/lifetimes', [
+    'the tolerance for clocks counts twice',
+    'content/duration',
+    'seconds - CLOCK_TOLERANCE',
+    'seconds - 2 * CLOCK_TOLERANCE',
+    'five minutes ahead',
+  ]),
+  ...killedBy(
+    'content/bitcoin-taproot',
+    [
+      'a Taproot input may be locked by time',
+      'content/bitcoin/inputs',
+      '&& sequence <= DELAY',
+      '',
+      'with a delay are refused',
+    ],
+    [
+      'a long relative lock is not in the summary',
+      'content/bitcoin/words',
+      'blocks <= BLOCKS_PER_DAY',
+      'true',
+      'BIP-326',
+    ],
+  ),
+  ...killedBy('content/bitcoin-single', [
+    'a SegWit input may be locked by blocks',
+    'content/bitcoin/inputs',
+    'isTaproot && sequence <= DELAY',
+    'sequence <= DELAY',
+    'refused only where it delays',
+  ]),
+];
