@@ -2,6 +2,7 @@
  * The files of the journal while a daemon uses them. Changes wait in memory, and each sync appends them as one frame, which a
  * crash leaves whole or not at all. After a failure nothing more is written until the files are opened again.
  */
+import { equalBytes } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
 import type { GrowingFile, GrowingFolder, StagedFile } from '../files/growing-folder.js';
 import { Entries, type Entry } from './entries.js';
@@ -23,6 +24,8 @@ export class JournalFiles implements Disposable {
   #segments: Segment[] = [];
   /** The last file. There is none before the first change. */
   #file: GrowingFile | undefined;
+  /** Whether an earlier version began that file. Its head would let that version misread newer values. */
+  #isOutdated = false;
   #waiting: Waiting[] = [];
   #nextSerial = 0;
   #failure: unknown;
@@ -40,6 +43,7 @@ export class JournalFiles implements Disposable {
     this.entries.sort();
     const last = used.at(-1);
     if (last === undefined) return;
+    this.#isOutdated = !equalBytes(folder.read(last.name, 0, FILE_HEAD.length), FILE_HEAD);
     const file = folder.open(last.name);
     try {
       // This also makes durable what a killed process has written and not synced.
@@ -89,7 +93,8 @@ export class JournalFiles implements Disposable {
   /** Makes a change, which the next sync writes. Without a `value` it deletes. Without an `order` the key is new. */
   change(table: string, key: string, value: Uint8Array | undefined, until: number, order?: number): void {
     this.#guarded(() => {
-      if (this.#file === undefined || this.#file.length >= this.fullBytes) this.beginNext();
+      if (this.#file === undefined || this.#isOutdated || this.#file.length >= this.fullBytes)
+        this.beginNext();
     });
     const serial = this.#nextSerial++;
     const sealed = value === undefined ? NO_VALUE : this.seals.sealValue({ table, key, serial }, value);
@@ -132,6 +137,7 @@ export class JournalFiles implements Disposable {
       const file = this.folder.open(segment.name);
       this.#file?.[Symbol.dispose]();
       this.#file = file;
+      this.#isOutdated = false;
       segment.length = file.length;
       this.#segments.push(segment);
     });

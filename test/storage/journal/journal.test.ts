@@ -235,6 +235,18 @@ test('frames that are dropped, swapped, repeated or wiped in the middle are noti
   assert.equal(notesOf(journal).get('b'), 'the note b');
 });
 
+test('new values are not appended to a file of an earlier version, which that version would misread', () => {
+  const { fill, read, write, names, keys } = newFolder();
+  fill(['a']);
+  const earlier = Buffer.from(read(FIRST));
+  earlier.write('ecdsa-mpc journal 2\n');
+  write(FIRST, earlier);
+  assert.deepEqual([keys(), names()], [['a'], [FIRST]]);
+  fill(['b']);
+  fill(['c']);
+  assert.deepEqual([keys(), names().length, Buffer.from(read(FIRST))], [['a', 'b', 'c'], 2, earlier]);
+});
+
 test('a file that is missing, shortened, of another folder or of a newer version is refused', async () => {
   const { folder, fill, read, write, open, names, keys, assertRefused } = newFolder();
   fill(['a', 'b', 'c'], { fullBytes: 100 });
