@@ -101,7 +101,7 @@ export function assemble(parts: DaemonParts): Assembled {
       approvalMode: () => (assembled?.context.settings ?? settings).approval?.by,
       journal: parts.journal,
       identity: peers.identity,
-      isBehind: (peer) => assembled?.daemon.exchange.isBehind(peer) ?? false,
+      isBehind: (initiator) => assembled?.daemon.exchange.isBehind(initiator) ?? false,
       statements: (): Statements => statements,
     },
     parts.folder,

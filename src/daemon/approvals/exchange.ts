@@ -43,8 +43,8 @@ export interface ExchangeOptions {
   /** The origin of this party's console under a policy. */
   readonly console?: ((policy: ApprovalPolicy | undefined) => string | undefined) | undefined;
   readonly logger: TransportLogger;
-  /** Called when `isBehind(peer)` has become false while this party's policy has stayed the same. */
-  readonly caughtUp: (peer: PartyName) => void;
+  /** Called when `isBehind(party)` has become false while this party's policy has stayed the same. */
+  readonly caughtUp: (party: PartyName) => void;
 }
 
 export class ApprovalExchange {
@@ -55,14 +55,21 @@ export class ApprovalExchange {
   readonly #greetings = new Map<PartyName, Greeting>();
   /** One message of each peer at a time. */
   readonly #turns = new Map<PartyName, Semaphore>();
-  /** Peers with another file, of which the user is to be told. */
+  /** The peers that have named another policy within the last {@link DIFFERENCE_MILLIS}. */
   readonly #differing = new Set<PartyName>();
   /** By peer: the hash of this party's policy, if no successor of it can come from that peer under its present greeting. */
   readonly #exhausted = new Map<PartyName, string | undefined>();
+  /** Whether the peers that are running may not have connected yet. */
+  #isStarting = true;
 
   constructor(options: ExchangeOptions) {
     this.#options = options;
     this.offers = new PolicyOffers(options.context, this.#greetings);
+    options.context.clock.after(DIFFERENCE_MILLIS, () =>
+      this.#catchingUp(() => {
+        this.#isStarting = false;
+      }),
+    );
     options.context.policyApprovals.changed = () => {
       this.rulesNumber += 1;
       for (const peer of this.#peersUp()) this.#greet(peer);
@@ -88,8 +95,25 @@ export class ApprovalExchange {
     return [...this.#greetings].filter(([, told]) => told.policy !== policy?.hash).map(([peer]) => peer);
   }
 
+  /**
+   * Whether this party may have missed a policy change that allows a request of `initiator`. It then denies
+   * nothing. A peer's word alone holds up only that peer's requests, or others for some seconds.
+   */
+  isBehind(initiator: PartyName): boolean {
+    const { self, cluster } = this.#options.context;
+    if (this.#ownHash === undefined) return false;
+    if ([initiator, ...this.#differing].some((peer) => this.#mayHaveSuccessor(peer))) return true;
+    const parties = partiesOf(cluster);
+    const peers = parties.filter((peer) => peer !== self);
+    const unconfirmed = peers.filter((peer) => !this.#greetings.has(peer) || this.#mayHaveSuccessor(peer));
+    // A change needs more than half of all parties, so fewer peers cannot have made one without this party.
+    if (2 * unconfirmed.length <= parties.length) return false;
+    // A minority that can sign may run for days, and must still answer its callers.
+    return this.#isStarting || unconfirmed.length === peers.length;
+  }
+
   /** Whether `peer` has another policy, and may still send a successor of this party's. */
-  isBehind(peer: PartyName): boolean {
+  #mayHaveSuccessor(peer: PartyName): boolean {
     const own = this.#options.context.policyApprovals.file.policy;
     const theirs = this.#greetings.get(peer)?.policy;
     if (own === undefined || theirs === undefined) return false;
@@ -98,9 +122,16 @@ export class ApprovalExchange {
 
   /** `peer` has no change to give that follows the policy with this hash. */
   noChangeAfter(peer: PartyName, hash: string | undefined): void {
-    if (hash !== this.#ownHash || !this.isBehind(peer)) return;
-    this.#exhausted.set(peer, hash);
-    this.#options.caughtUp(peer);
+    if (hash === this.#ownHash && this.#mayHaveSuccessor(peer))
+      this.#catchingUp(() => this.#exhausted.set(peer, hash));
+  }
+
+  /** Runs `change`, and reports the initiators for whose requests this party is no longer behind. */
+  #catchingUp(change: () => void): void {
+    const { context, caughtUp } = this.#options;
+    const behind = partiesOf(context.cluster).filter((party) => this.isBehind(party));
+    change();
+    for (const party of behind) if (!this.isBehind(party) && !context.signal.aborted) caughtUp(party);
   }
 
   get #ownHash(): string | undefined {
@@ -123,7 +154,7 @@ export class ApprovalExchange {
   }
 
   lost(peer: PartyName): void {
-    this.#greetings.delete(peer);
+    this.#catchingUp(() => this.#greetings.delete(peer));
     this.offers.lost(peer);
   }
 
@@ -150,16 +181,19 @@ export class ApprovalExchange {
   }
 
   async greeted(peer: PartyName, told: ControlBody<'greeting'>): Promise<void> {
-    const { policyApprovals } = this.#options.context;
+    const { policyApprovals, clock } = this.#options.context;
     const policy = told.policy === null ? undefined : toHex(told.policy);
     const before = this.#greetings.get(peer);
     const isNews = before?.policy !== policy;
     const { version } = told;
     this.rulesNumber += 1;
-    const wasBehind = this.isBehind(peer);
-    if (isNews) this.#exhausted.delete(peer);
-    this.#greetings.set(peer, { version, policy, console: told.console ?? undefined });
-    if (wasBehind && !this.isBehind(peer)) this.#options.caughtUp(peer);
+    this.#catchingUp(() => {
+      if (isNews) this.#exhausted.delete(peer);
+      this.#greetings.set(peer, { version, policy, console: told.console ?? undefined });
+      if (policy === this.#ownHash || this.#differing.has(peer)) return;
+      this.#differing.add(peer);
+      clock.after(DIFFERENCE_MILLIS, () => this.#tellDifference(peer));
+    });
     await this.#inTurn(peer, () => {
       // A peer can check an enrolment only under the policy that it names, or during a move.
       if (isNews && before !== undefined) this.#tellEnrolments(peer, policy);
@@ -213,16 +247,13 @@ export class ApprovalExchange {
    * file is in force here: it may know what this party has missed.
    */
   #bringTogether(peer: PartyName, policy: string | undefined, isNews: boolean): void {
-    const { post, clock } = this.#options.context;
+    const { post } = this.#options.context;
     const missed = policy && this.#changeFor(peer, policy);
     if (missed) post(peer, 'policy-change', missed);
     else if (policy !== undefined) post(peer, 'no-policy-change', { after: fromHex(policy)! });
     // A peer that is catching up names a new policy after each change, and need not be asked back each time.
     if (missed && policy === this.#greetings.get(peer)?.policy) this.noChangeAfter(peer, this.#ownHash);
     else if (isNews) this.#greet(peer);
-    if (this.#differing.has(peer)) return;
-    this.#differing.add(peer);
-    clock.after(DIFFERENCE_MILLIS, () => this.#tellDifference(peer));
   }
 
   /** The change that `peer` has missed. One that cannot be read is no reason to end: other parties have it, too. */
@@ -240,7 +271,7 @@ export class ApprovalExchange {
   /** Tells the user if `peer` still has another file. */
   #tellDifference(peer: PartyName): void {
     const { self, emit } = this.#options.context;
-    this.#differing.delete(peer);
+    this.#catchingUp(() => this.#differing.delete(peer));
     if (!this.otherAt().includes(peer)) return;
     emit({ event: 'approval-policy-differs', party: self, peer, hash: this.#greetings.get(peer)?.policy });
   }

@@ -19,8 +19,8 @@ export interface PolicyContext extends PolicyFileContext {
   readonly clock: Clock;
   readonly journal: Pick<Journal, 'table'>;
   readonly approvalMode: () => Settings['approval']['by'] | undefined;
-  /** Whether this party may still get a policy change from `peer` that it has missed. */
-  readonly isBehind: (peer: PartyName) => boolean;
+  /** Whether this party may have missed a policy change that allows a request of `initiator`. */
+  readonly isBehind: (initiator: PartyName) => boolean;
   readonly statements: () => Statements;
 }
 

@@ -16,7 +16,7 @@ import { personRefusal, policyRefusal, type Refusal } from './why-not.js';
 export interface VerdictInputs {
   readonly request: ApprovalRequest;
   readonly policy: ApprovalPolicy;
-  /** Whether the initiator may have a successor of `policy`. */
+  /** Whether this party may have missed a successor of `policy`. */
   readonly isBehind: boolean;
   readonly key: KeyNames;
   readonly approvals: readonly Given[];

@@ -1,0 +1,89 @@
+// A party that may have missed a policy change denies nothing, also to its own callers.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { encodeControl } from '#src/daemon/control-messages.js';
+import { approvals } from '#src/party/operations/approvals.js';
+import { approveAt, policyWith, waitingAt } from '../../support/approvals/people.js';
+import { TestClock } from '../../support/daemons/clock.js';
+import {
+  ask,
+  assertSigned,
+  DaemonsWithKey,
+  failure,
+  nobody,
+  settled,
+  type TestDaemon,
+} from '../../support/daemons/daemons.js';
+
+const three = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
+const five = new DaemonsWithKey(['alice', 'bob', 'charlie', 'dave', 'erin'], 2);
+after(() => {
+  three[Symbol.dispose]();
+  five[Symbol.dispose]();
+});
+
+const CHANGES = { name: 'changes', operation: 'approvals', approvals: 2, consoles: 2 };
+const policy = policyWith(CHANGES);
+
+const greet = ({ daemon }: TestDaemon, from: string, policy: Uint8Array): Promise<void> =>
+  daemon.receive(from, 'greeting', encodeControl('greeting', { version: '0', policy, console: null }));
+
+test('a party that returns signs what the change that it has missed allows, also for a caller who asks at once', async () => {
+  const { daemons, sharing } = await three.make();
+  for (const self of ['bob', 'charlie']) await daemons.start(self, { policy });
+  await settled();
+  const [bob, charlie] = [daemons.at('bob'), daemons.at('charlie')];
+  const rules = [CHANGES, { name: 'all', operation: 'sign', kind: 'bytes', approvals: 0 }];
+  const previous = bob.context.policyApprovals.file.policy!.hash;
+  const text = JSON.stringify({ ...JSON.parse(policy), previous, rules });
+  const changed = bob.daemon.ask(approvals.requestOf({ text }, bob.context), nobody());
+  await approveAt(bob, charlie);
+  await changed;
+  await settled();
+  for (const self of ['bob', 'charlie']) daemons.kill(self);
+
+  const alice = await daemons.start('alice', { policy });
+  const signed = ask(daemons, 'alice', sharing);
+  await waitingAt(alice);
+  await daemons.start('bob');
+  assertSigned(sharing, await signed);
+});
+
+test('a party denies a request as soon as a peer has confirmed its policy', async () => {
+  const { daemons, sharing } = await three.make();
+  const clock = new TestClock();
+  const alice = await daemons.start('alice', { policy, clock });
+  clock.pass(20_000);
+  const denied = failure(ask(daemons, 'alice', sharing));
+  await waitingAt(alice);
+  await daemons.start('bob', { policy });
+  assert.equal((await denied).code, 'REJECTED');
+});
+
+test('one peer that names another policy delays the denials of a party for some seconds only', async () => {
+  const { daemons, sharing } = await three.make();
+  const clock = new TestClock();
+  const alice = await daemons.start('alice', { policy, clock });
+  await daemons.start('bob', { policy });
+  await settled();
+  clock.pass(20_000);
+  await greet(alice, 'charlie', new Uint8Array(32));
+  const denied = failure(ask(daemons, 'alice', sharing));
+  await waitingAt(alice);
+  assert.equal(alice.daemon.exchange.isBehind('alice'), true);
+  clock.pass(10_000);
+  assert.equal((await denied).code, 'REJECTED');
+  assert.equal(alice.daemon.exchange.isBehind('charlie'), true);
+});
+
+test('a minority that can sign waits for the others only just after its start', async () => {
+  const { daemons } = await five.make();
+  const clock = new TestClock();
+  const { daemon } = await daemons.start('alice', { policy, clock });
+  await daemons.start('bob', { policy });
+  await settled();
+  assert.equal(daemon.exchange.isBehind('alice'), true);
+  clock.pass(10_000);
+  assert.equal(daemon.exchange.isBehind('alice'), false);
+});
