@@ -194,10 +194,24 @@ export function changesOf(before: ApprovalPolicy, after: ApprovalPolicy): readon
   return [{ section: 'file', headline: 'changes only how the file is written', details }];
 }
 
-/** What is dangerous about the change itself, and what the authors of `after` may not have meant, unless it held before. */
-export function newWarnings(before: ApprovalPolicy, after: ApprovalPolicy): readonly string[] {
+export const stillSuspended = (person: string): string =>
+  `${person} is still suspended, and cannot approve until an operator runs: ecdsa-mpc approvals suspend ${person} --off`;
+
+/**
+ * What is dangerous about the change itself, and what the authors of `after` may not have meant, unless it
+ * held before. `suspended` are the suspended approvers whom the policy in force does not name.
+ */
+export function newWarnings(
+  before: ApprovalPolicy,
+  after: ApprovalPolicy,
+  suspended: readonly string[] = [],
+): readonly string[] {
   const known = new Set(warningsOf(before));
-  return [...dangersOf(before, after), ...[...warningsOf(after)].filter((each) => !known.has(each))];
+  return [
+    ...dangersOf(before, after),
+    ...suspended.filter((name) => after.people.has(name) && !before.people.has(name)).map(stillSuspended),
+    ...[...warningsOf(after)].filter((each) => !known.has(each)),
+  ];
 }
 
 function fewerIn(rule: Rule, old: Rule): 'people' | 'consoles' | undefined {

@@ -104,7 +104,7 @@ export class Daemon implements Disposable {
       version,
       console,
       logger,
-      caughtUp: (peer) => this.reviews.reviewAll(({ from }) => from === peer),
+      caughtUp: (party) => this.reviews.reviewAll(({ from }) => from === party),
     });
     this.confirmations = new Confirmations(context, logger);
     this.holdings = new Holdings(context, this);
@@ -220,6 +220,7 @@ export class Daemon implements Disposable {
       this.#options.context.disks.told(peer, false);
       this.clocks.lost(peer);
       this.exchange.lost(peer);
+      this.#options.context.statements.reports.lost(peer);
       this.epochs.lost(peer);
       this.#options.context.pool.dropPeer(peer);
       this.initiator.answers.lost(peer, error);
@@ -290,6 +291,7 @@ export class Daemon implements Disposable {
       if (this.#options.context.statements.received(from, body)) this.recovery.reconciled(from);
     },
     'statements-wanted': (from) => this.#options.context.statements.wanted(from),
+    suspended: (from, body) => this.#options.context.statements.reports.received(from, body),
     time: (from, body) => this.clocks.heard(from, body),
     greeting: (from, body) => this.exchange.greeted(from, body),
     waits: (from, body) => this.initiator.answers.waits(from, toHex(body.id)),

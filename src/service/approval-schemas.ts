@@ -22,6 +22,9 @@ const enrolments = z.array(
   }),
 );
 
+/** The peers that are not connected. Other approvers may be suspended there. */
+const unreached = parties.optional();
+
 export const APPROVAL_COMMANDS = {
   /** The approval policy in force, and what is known of that of the peers. */
   'approval-policy': {
@@ -44,14 +47,19 @@ export const APPROVAL_COMMANDS = {
           passkeys: z.array(passkeyField),
           /** Whether the person's approvals do not count for now. */
           suspended: z.boolean(),
-          /** The parties that have suspended the person. */
+          /** The parties that have suspended the person, or have relayed a suspension that cannot be checked. */
           suspendedBy: z.array(party).optional(),
+          /** The connected peers that report the person as suspended. */
+          suspendedAt: parties.optional(),
           /** The parties whose suspensions of the person do not count here. */
           ignored: z.array(party).optional(),
           /** The ids of the liftings that the challenge of the person's approvals must cover, hex. */
           liftings: z.array(z.string()).optional(),
         }),
       ),
+      /** The suspended approvers whom the policy does not name. They stay suspended if it names them again. */
+      unnamedSuspended: z.array(z.string()).optional(),
+      unreached,
       /** The names of the rules. */
       rules: z.array(z.string()),
       /** Tests of the file that fail, and addresses with a wrong checksum. */
@@ -96,6 +104,9 @@ export const APPROVAL_COMMANDS = {
       ),
       /** Peers with another approval policy, or none: they judge otherwise. */
       otherAt: parties,
+      /** The approvers whose approvals do not count at these parties. */
+      suspensions: z.array(z.strictObject({ person: z.string(), at: parties })).optional(),
+      unreached,
       earlierRejections,
     }),
   },
@@ -133,6 +144,8 @@ export const APPROVAL_COMMANDS = {
       hash: z.string(),
       /** Hash of the file that was in force before. */
       previous: z.string().optional(),
+      /** The approvers of the file who are suspended here. */
+      suspended: z.array(z.string()).optional(),
     }),
   },
   /** Suspends a person at all daemons, or lifts suspensions: this party's own everywhere, and those of peers here. */
@@ -148,6 +161,9 @@ export const APPROVAL_COMMANDS = {
       party,
       person: z.string(),
       suspended: z.boolean(),
+      /** After a lifting: the connected peers at which another party's suspension still holds. */
+      suspendedAt: parties.optional(),
+      unreached,
     }),
   },
 } as const;

@@ -18,6 +18,8 @@ interface Target {
   readonly daemon: Daemon;
 }
 
+const unlessEmpty = <T>(list: T[]): T[] | undefined => (list.length > 0 ? list : undefined);
+
 export function describeApprovalPolicy(
   { context: { self, cluster, policyApprovals, statements }, daemon }: Target,
   { invitations }: CommandOrder<'approval-policy'> = {},
@@ -48,7 +50,10 @@ export function describeApprovalPolicy(
       passkeys: [...passkeys],
       suspended: statements.suspended.has(name),
       ...statements.prohibitions.describe(name),
+      suspendedAt: unlessEmpty(statements.reports.peersWith(name)),
     })),
+    unnamedSuspended: unlessEmpty(statements.prohibitions.unnamed),
+    unreached: unlessEmpty(statements.reports.unreached),
     warnings: [...file.warnings],
     rules: policy?.rules.map(({ name }) => name) ?? [],
     peers: partiesOf(cluster)
@@ -81,6 +86,10 @@ export function explain(
 ): CommandResult<'explain'> {
   const { decision, verdicts, people } = policyApprovals.judge(openRequest(daemon, self, id));
   const rejection = statements.decisions.rejectionOf(id);
+  const suspensions = [...(policyApprovals.file.policy?.people.keys() ?? [])].flatMap((person) => {
+    const at = [...(statements.suspended.has(person) ? [self] : []), ...statements.reports.peersWith(person)];
+    return at.length > 0 ? { person, at: at.toSorted() } : [];
+  });
   return {
     event: 'explanation',
     party: self,
@@ -97,6 +106,8 @@ export function explain(
       }),
     ),
     otherAt: [...daemon.exchange.otherAt()],
+    suspensions: unlessEmpty(suspensions),
+    unreached: unlessEmpty(statements.reports.unreached),
     earlierRejections: earlierRejections.of(id, findRequest(daemon, self, id)!.request.facts),
   };
 }
@@ -129,12 +140,13 @@ export function enrol(
 }
 
 export function installApprovals(
-  { context: { self, policyApprovals } }: Target,
+  { context: { self, policyApprovals, statements } }: Target,
   { text }: CommandOrder<'install-approvals'>,
 ): CommandResult<'install-approvals'> {
   const previous = policyApprovals.file.policy?.hash;
   const { hash } = policyApprovals.install(text);
-  return { event: 'approvals-installed', party: self, hash, previous };
+  const suspended = unlessEmpty([...statements.suspended]);
+  return { event: 'approvals-installed', party: self, hash, previous, suspended };
 }
 
 export function suspend(
@@ -151,5 +163,12 @@ export function suspend(
       hint: `${didYouMean(stranger, partiesOf(cluster))}see who has suspended the approver: ecdsa-mpc approvals show --json`,
     });
   statements.prohibitions.suspend(person, on, [...new Set(ignore)]);
-  return { event: 'suspended', party: self, person, suspended: on };
+  return {
+    event: 'suspended',
+    party: self,
+    person,
+    suspended: on,
+    suspendedAt: on ? undefined : unlessEmpty(statements.reports.peersWith(person, true)),
+    unreached: unlessEmpty(statements.reports.unreached),
+  };
 }

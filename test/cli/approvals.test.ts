@@ -188,14 +188,18 @@ test('from the first file to a change that people approve', async () => {
   await until(async () => /suspended/.test(await shown()), 'alice learns of the suspension');
   assert.equal(await shown(), '\nhash HASH\nbob: the same\nsuspended: ann\n');
   const again = await says('alice', 'suspend', 'ann', '--off');
-  assert.deepEqual(again, ['approvals of ann count again at alice\n', '']);
-  assert.equal(await shown(), '\nhash HASH\nbob: the same\n');
+  assert.match(
+    again[0]!,
+    /^approvals of ann count again at alice\nwarning: ann is still suspended at bob\. /,
+  );
+  const elsewhere = '\nhash HASH\nbob: the same\nsuspended at bob only: ann\n';
+  assert.equal(await shown(), elsewhere);
   await says('alice', 'suspend', '--off', '--ignore', 'bob,bob', 'ann');
-  assert.equal(await shown(), '\nhash HASH\nbob: the same\nignored: suspensions of ann by bob\n');
+  assert.equal(await shown(), `${elsewhere}ignored: suspensions of ann by bob\n`);
   const { people } = JSON.parse((await says('alice', 'show', '--json'))[0]!);
   assert.deepEqual([people[0].ignored, people[1].ignored], [['bob'], []]);
   assert.deepEqual(await says('bob', 'suspend', 'ann', '--off'), [
-    'new approvals of ann count again at all parties; a suspension by another party ends at bob only\n',
+    'new approvals of ann count again at all parties\n',
     '',
   ]);
   const { stdout: log } = await daemons.run('alice', 'audit', 'show');

@@ -1,6 +1,8 @@
 /** `ecdsa-mpc approvals init`, `install` and `propose`: how a new approval policy is drafted and comes into force. */
 
 import { firstApprovers } from '../../approvals/adoption.js';
+import { stillSuspended } from '../../approvals/changes.js';
+
 import { withPasskeys } from '../../approvals/draft.js';
 import { APPROVALS_FILE } from '../../approvals/policy.js';
 import { exists, PUBLIC, writeNewFile } from '../../storage/files/files.js';
@@ -53,6 +55,8 @@ export async function installFile(
   const installed = await askDaemon('install-approvals', { text: policy.text }, options, context);
   tellStraySpace(file, policy);
   if (options.json) return printJson(installed);
+  for (const person of installed.suspended ?? [])
+    process.stderr.write(`warning: ${stillSuspended(person)}\n`);
   printLine(`installed at ${installed.party}; compare the hash with the other parties:`);
   printLine(installed.hash);
 }

@@ -51,7 +51,7 @@ async function change(options: EditOptions, context: CommandContext, apply: Chan
   );
   const after = parseAcceptedPolicy(await apply(before.text, known), APPROVALS_FILE);
   const changes = changesOf(before, after);
-  const warnings = newWarnings(before, after);
+  const warnings = newWarnings(before, after, known?.unnamedSuspended);
   // With these flags, standard output is for programs.
   const output = options.json || options.detach ? process.stderr : process.stdout;
   for (const line of describe(readingOfChange(changes, warnings))) output.write(`${terminalSafe(line)}\n`);

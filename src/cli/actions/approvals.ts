@@ -26,6 +26,10 @@ export async function showFile(options: SharedOptions, context: CommandContext):
   for (const warning of found.warnings ?? []) tell(`warning: ${warning}`);
   const suspended = people.filter((person) => person.suspended).map(({ name }) => name);
   if (suspended.length > 0) tell(`suspended: ${suspended.join(', ')}`);
+  for (const { name, suspended: isHere, suspendedAt } of people)
+    if (!isHere && suspendedAt !== undefined) tell(`suspended at ${suspendedAt.join(', ')} only: ${name}`);
+  if (found.unnamedSuspended !== undefined)
+    tell(`suspended, and not in the policy: ${found.unnamedSuspended.join(', ')}`);
   for (const { name, ignored = [] } of people)
     if (ignored.length > 0) tell(`ignored: suspensions of ${name} by ${ignored.join(', ')}`);
 }
@@ -36,16 +40,21 @@ export async function suspendPerson(
   context: CommandContext,
 ): Promise<void> {
   const { off = false, ignore, json } = options;
-  const before = off && !json ? (await askDaemon('approval-policy', {}, options, context)).people : [];
   const told = await askDaemon('suspend', { person, on: !off, ignore }, options, context);
   if (json) return printJson(told);
-  const { party } = told;
-  if (!off) return printLine(`approvals of ${person} no longer count`);
-  if (before.some(({ name, suspendedBy }) => name === person && suspendedBy?.includes(party)))
-    printLine(
-      `new approvals of ${person} count again at all parties; a suspension by another party ends at ${party} only`,
-    );
+  const { party, suspendedAt, unreached } = told;
+  const isEverywhere = suspendedAt === undefined && unreached === undefined;
+  if (!off) printLine(`approvals of ${person} no longer count`);
+  else if (isEverywhere) printLine(`new approvals of ${person} count again at all parties`);
   else printLine(`approvals of ${person} count again at ${party}`);
+  if (suspendedAt !== undefined)
+    printLine(
+      `warning: ${person} is still suspended at ${suspendedAt.join(', ')}. Run this command at the party that suspended them, or else at each of these`,
+    );
+  if (unreached !== undefined)
+    printLine(
+      `warning: not connected to ${unreached.join(', ')}, where ${off ? `${person} may still be suspended` : `the suspension holds once it has arrived`}`,
+    );
 }
 
 export async function explainRequest(
@@ -65,6 +74,10 @@ export async function explainRequest(
     printFolded(`"${rule}" ${state}`);
     for (const reason of reasons) printFolded(`  ${reason}`);
   }
+  for (const { person, at } of found.suspensions ?? [])
+    printLine(`${person} is suspended at ${at.join(', ')}, where their approvals do not count`);
+  if (found.unreached !== undefined)
+    printLine(`warning: not connected to ${found.unreached.join(', ')}, where approvers may be suspended`);
   if (found.otherAt.length > 0)
     printLine(`warning: another approval policy, or none, is at ${found.otherAt.join(', ')}`);
 }

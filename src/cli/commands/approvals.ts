@@ -89,7 +89,7 @@ export function approvalsCommand(context: CommandContext): Command {
     .summary('suspend an approver')
     .description(
       'Suspend an approver at every party, for example after a lost phone or when they leave. Their approvals ' +
-        'do not count until the suspension is lifted, or the approver is removed from the policy. --off lifts ' +
+        'do not count until the suspension is lifted, even if the policy removes them and names them again. --off lifts ' +
         "this party's suspension everywhere, and other parties' suspensions at this party only.",
     )
     .argument('<person>', "the approver's name in the approval policy")

@@ -87,8 +87,8 @@ export class PolicyApprovals {
     return operation === 'approvals' || this.decides(operation) ? this.file.policy?.hash : undefined;
   }
 
-  isBehind(peer: PartyName): boolean {
-    return this.#context.isBehind(peer);
+  isBehind(initiator: PartyName): boolean {
+    return this.#context.isBehind(initiator);
   }
 
   /** What the approval policy lists for readers, where it decides. */
@@ -164,7 +164,8 @@ export class PolicyApprovals {
   /** The file `text` as a change of the one in force here, in words. */
   readChange(text: string): ReturnType<typeof readingOfChange> {
     const [before, after] = [this.#policy(), this.file.next(text)];
-    return readingOfChange(changesOf(before, after), newWarnings(before, after));
+    const { unnamed } = this.#context.statements().prohibitions;
+    return readingOfChange(changesOf(before, after), newWarnings(before, after, unnamed));
   }
 
   /** What counts for a limit per day of a rule in force, as a decimal number. */

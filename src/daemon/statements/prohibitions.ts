@@ -3,84 +3,71 @@
  *
  * Of each author and subject only the latest prohibition and the latest lifting are kept. So no author can fill the disk, a replay changes
  * nothing, and parties that were shown different liftings agree once they have relayed them.
+ *
+ * A signature becomes uncheckable when the cluster gets a new CA, or when its author leaves. A prohibition
+ * must outlast both, so it then counts on the word of the peer that relays it. Anybody could invent such a
+ * statement, so it never has more effect than that peer could have in its own name, except for one freeze
+ * of a recovering party. An uncheckable lifting has no effect, and is deferred.
  */
-import { z } from 'zod';
-import {
-  LIFTING_ID_BYTES,
-  liftingsIn,
-  MAX_LIFTINGS,
-  type PersonalApproval,
-} from '../../approvals/assertion.js';
+import { liftingsIn, MAX_LIFTINGS, type PersonalApproval } from '../../approvals/assertion.js';
 import { personField } from '../../approvals/people.js';
 import { partiesOf } from '../../config/cluster.js';
 import { toHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
-import { hash } from '../../core/transcript.js';
 import { quoted } from '../../core/untrusted.js';
+import type { SignatureStatus } from '../../network/party-signature.js';
 import { lossesOf } from '../../party/backups/losses.js';
 import { freezesOf } from '../../party/freezes/freezes.js';
 import type { Table } from '../../storage/journal/journal.js';
 import { holdersOfKey, policyOf, type StatementsContext } from './context.js';
-import { partyLiftingSchema, prohibitionSchema, type StatementOf, type StatementRules } from './statement.js';
+import {
+  covers,
+  digestOf,
+  type Entry,
+  emptyEntry,
+  entrySchema,
+  holds,
+  idOf,
+  isLater,
+  isUnlifted,
+  type Lifting,
+  type Prohibition,
+  type Relayed,
+  type Unsigned,
+} from './prohibition-entry.js';
+import type { StatementOf, StatementRules } from './statement.js';
 
-type Prohibition = StatementOf<'suspension' | 'operator-freeze'>;
-type Lifting = StatementOf<'lifting'>;
-type ByParty = Prohibition | Lifting;
-export type Unsigned = Omit<Prohibition, 'signed'> | Omit<Lifting, 'signed'>;
+type Signed = Prohibition | Lifting;
+type ByParty = Signed | StatementOf<'relayed-suspension'>;
 
 /** An author could fill the log by suspending and lifting in turn. So many changes are taken at once, and then one in each such time. */
 const BURST = 32;
 const CHANGE_MILLIS = 60_000;
 
-/** Most subjects of one author that a party takes while it lacks the approval policy, or the key. */
+/** Most subjects of one party that are stored while the approval policy does not name them, or the key is missing. */
 export const MAX_UNKNOWN = { suspension: 256, 'operator-freeze': 10_000 } as const;
 
-/** What one author has said of one subject. */
-export const entrySchema = z.strictObject({
-  of: partyLiftingSchema.shape.of,
-  author: z.string(),
-  subject: z.string(),
-  /** The number of the latest prohibition, and the highest number that has ended. */
-  number: z.int(),
-  lifted: z.int(),
-  /** `null` also for a peer's suspension from version 0.3, until that peer has signed it. */
-  prohibition: prohibitionSchema.nullable(),
-  lifting: partyLiftingSchema.nullable(),
-  /** The number that this party's operator has overruled with `--off`, and whether `--ignore` was given. */
-  overruled: z.int(),
-  isIgnored: z.boolean(),
-  /** Whether the prohibition was given in this state folder. Then no lifting from an earlier one ends it. */
-  isGivenHere: z.boolean(),
-  /** Whether the approval policy has named the approver. Only then its silence is a removal. */
-  wasNamed: z.boolean(),
-});
-type Entry = z.output<typeof entrySchema>;
+/** Most uncheckable suspensions of one approver from one peer: those that hold, and all that are remembered. */
+export const MAX_RELAYED = { holding: 4, stored: 64 } as const;
 
-/** What the author signs. It is also the id of the statement. */
-export function digestOf(statement: Unsigned): Uint8Array {
-  const { type, author, subject, number } = statement;
-  const [of, nonce] = type === 'lifting' ? [statement.of, statement.nonce] : [type, ''];
-  return hash('statement', [type, of, author, subject, BigInt(number), nonce]);
-}
-
-const idOf = (lifting: Lifting): string => toHex(digestOf(lifting).subarray(0, LIFTING_ID_BYTES));
 const kindOf = (statement: ByParty): Entry['of'] =>
-  statement.type === 'lifting' ? statement.of : statement.type;
-const isUnlifted = ({ number, lifted }: Entry): boolean => number > lifted;
-const holds = (entry: Entry): boolean =>
-  isUnlifted(entry) && entry.number !== entry.overruled && !entry.isIgnored;
-const isLater = (one: Lifting, other: Lifting | null): boolean =>
-  other === null || one.number > other.number || (one.number === other.number && one.nonce > other.nonce);
+  statement.type === 'lifting'
+    ? statement.of
+    : statement.type === 'operator-freeze'
+      ? statement.type
+      : 'suspension';
 const forbidden = (why: string): MpcError => new MpcError('FORBIDDEN', why);
 
 interface Listeners {
   /** This party has signed a statement. */
-  readonly signed: (statement: ByParty) => void;
+  readonly signed: (statement: Signed) => void;
   readonly changed: (of: Entry['of']) => void;
+  /** The liftings of an approver's suspensions that are deferred, by the peer that has sent them. */
+  readonly deferred: (person: string) => ReadonlyMap<PartyName, readonly Lifting[]>;
 }
 
 export class Prohibitions {
-  /** The approvers whose approvals do not count. */
+  /** The suspended approvers whom the approval policy names. Without a policy, all who are suspended. */
   readonly suspended = new Set<string>();
   /** Called when the operator of a peer has frozen a key. The audit log has no record of that. */
   frozenByPeer: (key: string, peer: PartyName) => void = () => {};
@@ -92,8 +79,8 @@ export class Prohibitions {
     suspension: new Map(),
     'operator-freeze': new Map(),
   };
-  /** When each author has its whole burst again, in milliseconds of the clock. */
-  readonly #restedAt = new Map<string, number>();
+  /** When each quota has its whole burst again, in milliseconds of the clock. */
+  readonly #refilledAt = new Map<string, number>();
   #preferred = '';
 
   constructor(context: StatementsContext, listeners: Listeners) {
@@ -106,8 +93,13 @@ export class Prohibitions {
   readonly rules: StatementRules<ByParty> = {
     subject: ({ subject }) => subject,
     slot: (statement) => `${kindOf(statement)} ${statement.author}`,
-    take: (statement, sender) =>
-      statement.type === 'lifting' ? this.#takeLifting(statement, sender) : this.#take(statement, sender),
+    take: (statement, sender) => {
+      if (statement.type === 'relayed-suspension') return this.#takeRelayed(statement, sender);
+      this.#compareSignatures(statement);
+      return statement.type === 'lifting'
+        ? this.#takeLifting(statement, sender)
+        : this.#take(statement, sender);
+    },
     audience: (statement, sender) =>
       (kindOf(statement) === 'suspension'
         ? partiesOf(this.#context.cluster)
@@ -130,49 +122,75 @@ export class Prohibitions {
           overruled: state === 'lifted' ? times : 0,
           isIgnored: state === 'ignored',
           isGivenHere: own,
-          wasNamed: true,
         });
       }
       sync();
     });
-    this.policyChanged();
     for (const key of [...freezesOf(store).keys, ...this.#entries['operator-freeze'].keys()])
       this.keyChanged(key);
   }
 
-  /** All statements of a type, or those about one subject. This party's own are signed again if its certificate was replaced. */
+  /** The statements of a type that this party relays: all, or those about one subject. */
   held(of: Entry['of'], subject?: string): ByParty[] {
     let certificate: string | undefined;
-    const renewed = <S extends ByParty>(statement: S | null): S | null => {
-      if (statement?.author !== this.#context.self || statement.signed.certificate === certificate)
-        return statement;
+    const signedAgain = <S extends Signed>(statement: S): S => {
+      if (statement.signed.certificate === certificate) return statement;
       const signed = this.#sign(statement);
       certificate = signed.signed.certificate;
       return signed;
     };
     return this.#all(of, subject).flatMap((entry) => {
-      if (of === 'suspension' && !this.#mayBeNamed(entry.subject)) return [];
-      entry.prohibition = renewed(entry.prohibition);
-      if (entry.lifting !== null && entry.lifting.number <= entry.lifted)
-        entry.lifting = renewed(entry.lifting);
-      return [entry.prohibition ?? [], entry.lifting ?? []].flat();
+      // The certificate may have been replaced. A statement that only bears this party's name may be a
+      // thief's, so this party signs again only what it has given itself.
+      if (entry.isGivenHere) entry.prohibition &&= signedAgain(entry.prohibition);
+      if (
+        entry.author === this.#context.self &&
+        entry.lifting !== null &&
+        entry.lifting.number <= entry.lifted
+      )
+        entry.lifting = signedAgain(entry.lifting);
+      const { prohibition, lifting } = entry;
+      // An overruled prohibition is passed on only while it proves itself. Otherwise it would count as this party's.
+      const isRelayed = prohibition !== null && (holds(entry) || this.#statusOf(prohibition) !== 'invalid');
+      return [
+        ...(isRelayed ? [prohibition] : []),
+        ...(of === 'suspension' ? this.#unsignedIn(entry) : []),
+        ...(lifting !== null && this.#isMember(entry.author) ? [lifting] : []),
+      ];
     });
   }
 
-  /** The parties whose suspensions of the approver hold here, those that are ignored, and the ids of the latest liftings. */
+  /**
+   * The parties on whose word the approver is suspended here, those that are ignored, and the ids of the
+   * liftings that an approval must cover here or at a peer.
+   */
   describe(person: string): { suspendedBy: PartyName[]; ignored: PartyName[]; liftings: string[] } {
     const all = this.#all('suspension', person);
     return {
-      suspendedBy: all.filter(holds).map(({ author }) => author),
+      suspendedBy: all.filter((entry) => this.#suspends(entry)).map(({ author }) => author),
       ignored: all.filter(({ isIgnored }) => isIgnored).map(({ author }) => author),
-      liftings: all.flatMap(({ lifting }) => (lifting === null ? [] : idOf(lifting))),
+      liftings: this.#liftingIds([person]),
     };
+  }
+
+  /** The parties that have given the approver's suspensions which hold here, or are said to have. */
+  authorsOf(person: string): PartyName[] {
+    return this.#all('suspension', person).flatMap((entry) =>
+      [...(holds(entry) ? [entry] : []), ...this.#holdingIn(entry)].map(({ author }) => author),
+    );
+  }
+
+  /** The suspended approvers whom the approval policy does not name. A policy that names them again does not lift that. */
+  get unnamed(): string[] {
+    return [...this.#entries.suspension.keys()].filter(
+      (person) => !this.#isNamed(person) && this.authorsOf(person).length > 0,
+    );
   }
 
   /** The liftings that a challenge covers. A console may not know who will sign, so these are everybody's, as far as they fit. */
   liftings(): readonly string[] {
-    const people = new Set([this.#preferred, ...policyOf(this.#context).people.keys()]);
-    return [...people].flatMap((person) => this.describe(person).liftings).slice(0, MAX_LIFTINGS);
+    const everybody = this.#liftingIds([...policyOf(this.#context).people.keys()]);
+    return [...new Set([...this.#liftingIds([this.#preferred]), ...everybody])].slice(0, MAX_LIFTINGS);
   }
 
   /** The next challenges cover this approver's liftings for certain. */
@@ -184,9 +202,8 @@ export class Prohibitions {
   whyVoid(approval: PersonalApproval): string | undefined {
     const { person } = approval;
     if (this.suspended.has(person)) return `${person} is suspended`;
-    const later = this.#all('suspension', person).find(
-      ({ lifting, isIgnored }) =>
-        lifting !== null && !isIgnored && !liftingsIn(approval).includes(idOf(lifting)),
+    const later = this.#liftingsOf(person).find(
+      (lifting) => !this.#isIgnored(person, lifting.author) && !liftingsIn(approval).includes(idOf(lifting)),
     );
     return (
       later && `it does not cover the latest lifting of their suspension by ${later.author}; approve again`
@@ -199,18 +216,25 @@ export class Prohibitions {
    */
   suspend(person: string, isOn: boolean, ignored: readonly PartyName[] = [], reason?: string): void {
     const { self, record, sync } = this.#context;
-    if (!policyOf(this.#context).people.has(person))
+    if (!policyOf(this.#context).people.has(person) && (isOn || !this.#entries.suspension.has(person)))
       throw new MpcError('USAGE', `the approval policy names nobody called ${quoted(person, 40)}`, {
         hint: 'list its approvers: ecdsa-mpc approvals show',
       });
+    // Peers that could still check these suspensions from a lost state folder accept their lifting.
+    const earlier = this.#all('suspension', person)
+      .flatMap((entry) => this.#holdingIn(entry))
+      .flatMap(({ author, number }) => (author === self ? this.#plausible(number) : []));
     for (const peer of ignored) this.#store(this.#entry('suspension', person, peer), { isIgnored: true });
-    for (const entry of this.#all('suspension', person))
+    for (const entry of this.#all('suspension', person)) {
       if (entry.author !== self && (isOn ? entry.isIgnored : holds(entry)))
         this.#store(entry, { overruled: entry.number, isIgnored: false });
+      if (!isOn && entry.relayed.length > 0)
+        this.#store(entry, { relayed: entry.relayed.map((each) => ({ ...each, isOverruled: true })) });
+    }
     const own = this.#entry('suspension', person, self);
-    const hasOwn = own.number > Math.min(own.lifted, own.lifting?.number ?? 0);
+    const hasOwn = earlier.length > 0 || own.number > Math.min(own.lifted, own.lifting?.number ?? 0);
     if (isOn) this.#prohibit(own);
-    else if (hasOwn) this.#lift(own);
+    else if (hasOwn) this.#lift(own, Math.max(0, ...earlier));
     record({
       event: 'suspension',
       person,
@@ -224,31 +248,9 @@ export class Prohibitions {
     this.#listeners.changed('suspension');
   }
 
-  /**
-   * A suspension rests while its approver is removed. Its author lifts it when the name comes back. No other party may end it: one that
-   * catches up can pass through a removal that is older than the suspension. Returns the approvers who are named again.
-   */
-  policyChanged(): readonly string[] {
-    const { self, record } = this.#context;
-    const namedAgain = new Set<string>();
-    for (const person of this.#entries.suspension.keys()) {
-      const all = this.#all('suspension', person);
-      const resting = this.#mayBeNamed(person) ? [] : all.filter(({ wasNamed }) => wasNamed);
-      const reason = 'the approval policy no longer names this approver';
-      if (resting.some(holds)) record({ event: 'suspension', person, by: self, suspended: false, reason });
-      for (const entry of resting) this.#store(entry, { isIgnored: false, wasNamed: false });
-      for (const entry of this.#isNamed(person) ? all.filter(({ wasNamed }) => !wasNamed) : []) {
-        namedAgain.add(person);
-        const { author: by, isGivenHere } = entry;
-        if (isGivenHere) this.#lift(entry);
-        else this.#store(entry, {});
-        if (isGivenHere)
-          record({ event: 'suspension', person, by, suspended: false, lifting: idOf(entry.lifting!) });
-        else if (holds(entry)) record({ event: 'suspension', person, by, suspended: true });
-      }
-      this.#index(all[0]!);
-    }
-    return [...namedAgain];
+  /** The approval policy may name other approvers. No change of it ends a suspension. */
+  policyChanged(): void {
+    for (const person of this.#entries.suspension.keys()) this.#update(person);
   }
 
   /** The file `freezes` says what this party's operator has frozen. The statements follow it. */
@@ -260,23 +262,44 @@ export class Prohibitions {
     else if (!isFrozen && isUnlifted(own)) this.#lift(own);
   }
 
-  #prohibit(entry: Entry, above = entry.lifting?.number ?? 0): void {
+  #prohibit(entry: Entry, above = 0): void {
     const { of: type, author, subject } = entry;
     // With the time, the numbers of a new state folder follow those of a lost one.
-    const seconds = Math.floor(this.#context.clock.now().getTime() / 1000);
-    const number = Math.max(entry.number, above, seconds) + 1;
+    const number = Math.max(entry.number, entry.lifting?.number ?? 0, above, this.#seconds) + 1;
     const prohibition = this.#sign({ type, author, subject, number });
     this.#store(entry, { number, prohibition, isGivenHere: true });
     this.#listeners.signed(prohibition);
   }
 
-  #lift(entry: Entry): void {
+  #lift(entry: Entry, upTo = 0): void {
     const { of, author, subject } = entry;
-    const number = Math.max(entry.number, (entry.lifting?.number ?? 0) + 1);
+    const number = Math.max(entry.number, (entry.lifting?.number ?? 0) + 1, upTo);
     const nonce = toHex(this.#context.random(16));
     const lifting = this.#sign({ type: 'lifting', of, author, subject, number, nonce });
     this.#store(entry, { lifted: number, lifting, prohibition: null, isGivenHere: false });
     this.#listeners.signed(lifting);
+  }
+
+  /** Handles a statement whose author has a newer certificate than the stored statement of that author has. */
+  #compareSignatures(statement: Signed): void {
+    const entry = this.#entry(kindOf(statement), statement.subject, statement.author);
+    const { prohibition, lifting } = entry;
+    const isNewerThan = ({ signed }: Signed): boolean =>
+      signed.certificate !== statement.signed.certificate && this.#statusOf(statement) === 'current';
+    const isRenewalOf = (stored: Signed | null): boolean =>
+      stored !== null && toHex(digestOf(stored)) === toHex(digestOf(statement)) && isNewerThan(stored);
+    // The same statement is relayed under the new certificate from now on.
+    if (statement.type === 'lifting' ? isRenewalOf(lifting) : isRenewalOf(prohibition))
+      this.#store(entry, statement.type === 'lifting' ? { lifting: statement } : { prohibition: statement });
+    // After a new CA, a new state folder cannot check the liftings of the lost one, so its numbers may be
+    // lower. Such a lifting gives way. Otherwise it would end prohibitions that were given after it.
+    else if (
+      lifting !== null &&
+      statement.number <= lifting.number &&
+      isNewerThan(lifting) &&
+      this.#statusOf(lifting) === 'invalid'
+    )
+      this.#store(entry, { lifting: null, lifted: 0, number: prohibition?.number ?? 0 });
   }
 
   #take(prohibition: Prohibition, sender: PartyName): boolean {
@@ -284,7 +307,11 @@ export class Prohibitions {
     const { type, author, subject, number } = prohibition;
     const entry = this.#entry(type, subject, author);
     if (number <= Math.max(entry.lifted, entry.prohibition?.number ?? 0)) return false;
-    this.#check(prohibition, sender);
+    const status = this.#statusOf(prohibition);
+    if (status === 'invalid' && type === 'suspension') return this.#takeRelayed(prohibition, sender);
+    if (status !== 'current' && type === 'operator-freeze' && author === self)
+      return this.#takeFormerFreeze(prohibition, sender);
+    this.#check(prohibition, status, sender);
     this.#pace(entry, holds(entry) || entry.isIgnored);
     if (type === 'operator-freeze' && author === self) {
       // This party has lost its state folder. The file comes first: an entry without it would be lifted at the next start.
@@ -298,23 +325,61 @@ export class Prohibitions {
     return true;
   }
 
+  /** An uncheckable suspension counts as one by `sender`, under its quota. Any party can suspend anyway. */
+  #takeRelayed(statement: ByParty, sender: PartyName): boolean {
+    const { author, subject, number } = statement;
+    const isSame = (other: Relayed): boolean => other.author === author && other.number === number;
+    if (
+      covers(this.#entry('suspension', subject, author), number) ||
+      this.#all('suspension', subject).some(({ relayed }) => relayed.some(isSame)) ||
+      [author, sender].some((party) => this.#isIgnored(subject, party))
+    )
+      return false;
+    const entry = this.#entry('suspension', subject, sender);
+    this.#checkSubject(entry, true);
+    const holding = this.#holdingIn(entry);
+    if (holding.length >= MAX_RELAYED.holding)
+      throw forbidden(`${sender} has relayed too many suspensions of ${subject}`);
+    // This quota is apart from the sender's own: an honest sender also relays what a dishonest one has invented.
+    this.#count(`relayed by ${sender}`, sender, holding.length > 0);
+    const ended = entry.relayed.filter((each) => !holding.includes(each));
+    const relayed = [...ended, ...holding, { author, number, isOverruled: false }];
+    this.#store(entry, { relayed: relayed.slice(-MAX_RELAYED.stored) });
+    const reason = `relayed for ${author}, whose signature cannot be checked`;
+    this.#context.record({ event: 'suspension', person: subject, by: sender, suspended: true, reason });
+    return true;
+  }
+
+  /**
+   * Takes a freeze in this party's name that lacks its current signature. The freeze may come from a lost
+   * state folder, or be invented. So each peer is believed once for each key, and only during a recovery.
+   */
+  #takeFormerFreeze({ author, subject, number }: Prohibition, sender: PartyName): boolean {
+    const { store, keys, clock } = this.#context;
+    const entry = this.#entry('operator-freeze', subject, sender);
+    if (!lossesOf(store).isUnheard(sender) || entry.relayed.length > 0)
+      throw forbidden(`the freeze is not signed under the certificate of ${author}`);
+    this.#checkSubject(entry, holdersOfKey(this.#context, subject).length === 0);
+    // The file comes first: an entry without it would be lifted at the next start.
+    keys.freezer.freeze(subject, clock.now());
+    // Peers replace the former freeze only by one with a higher number.
+    const [own, former] = [this.#entry('operator-freeze', subject, author), this.#plausible(number)];
+    if (own.number <= former) this.#prohibit(own, former);
+    this.#store(entry, { relayed: [{ author, number, isOverruled: false }] });
+    return false;
+  }
+
   /** A lifting under a replaced certificate lifts nothing. It still voids approvals, as it does at the parties that took it in time. */
   #takeLifting(lifting: Lifting, sender: PartyName): boolean {
     const { of, author, subject, number } = lifting;
     const entry = this.#entry(of, subject, author);
     const isLatest = isLater(lifting, entry.lifting);
-    if (!isLatest && number <= entry.lifted) {
-      // Relay it under the author's new certificate from now on.
-      const isRenewed =
-        entry.lifting!.signed.certificate !== lifting.signed.certificate && !isLater(entry.lifting!, lifting);
-      if (isRenewed && this.#check(lifting, sender)) entry.lifting = lifting;
-      return false;
-    }
-    const isCurrent = this.#check(lifting, sender);
-    if (!isLatest && !isCurrent) return false;
+    if (!isLatest && (number <= entry.lifted || this.#statusOf(lifting) !== 'current')) return false;
+    const status = this.#statusOf(lifting);
+    this.#check(lifting, status, sender);
     this.#pace(entry, entry.number + (entry.lifting?.number ?? 0) > 0);
     if (entry.isGivenHere && number >= entry.number) this.#prohibit(entry, number);
-    const lifted = Math.max(entry.lifted, isCurrent ? number : 0);
+    const lifted = Math.max(entry.lifted, status === 'current' ? number : 0);
     const latest = entry.lifting !== null && isLater(entry.lifting, lifting) ? entry.lifting : lifting;
     this.#store(entry, {
       lifted,
@@ -332,53 +397,123 @@ export class Prohibitions {
     return true;
   }
 
-  /** Returns whether the author's current certificate has signed. Throws `FORBIDDEN`. */
-  #check(statement: ByParty, sender: PartyName): boolean {
-    const { self, clock, store, identity } = this.#context;
-    const { type, author, subject, number, signed } = statement;
-    const of = kindOf(statement);
+  /** `invalid` stands for every signature that cannot be checked: it may be forged, or older than the CA. */
+  #statusOf(statement: Signed): SignatureStatus {
+    const { author, signed } = statement;
+    const mayHaveSigned = signed.party === author && this.#isMember(author);
+    return mayHaveSigned ? this.#context.identity.verify(signed, digestOf(statement)) : 'invalid';
+  }
+
+  /** Throws `FORBIDDEN` unless the statement counts as its author's. */
+  #check(statement: Signed, status: SignatureStatus, sender: PartyName): void {
+    const { self, clock } = this.#context;
+    const { type, author, subject, number } = statement;
     // Honest numbers count seconds. So nobody can use up the numbers of a party.
     if (number > clock.now().getTime()) throw forbidden(`the number of the ${type} is too high`);
-    const [isKnown, mayComeLater] =
-      of === 'suspension'
-        ? [this.#isNamed(subject), this.#mayBeNamed(subject) && personField.safeParse(subject).success]
-        : [holdersOfKey(this.#context, subject).includes(author), author === self];
+    if (status === 'invalid') throw forbidden(`the signature of ${author} on the ${type} cannot be checked`);
+    const of = kindOf(statement);
+    const mayComeLater = of === 'suspension' ? personField.safeParse(subject).success : author === self;
+    this.#checkSubject(this.#entry(of, subject, author), mayComeLater);
+    // The operator cannot ignore their own party, and the thief of its former TLS key must not stop it again and again.
+    if (status === 'replaced' && author === self && this.#isIgnored(subject, sender))
+      throw forbidden(`the ${type} is signed under a replaced certificate of ${self}`);
+  }
+
+  /**
+   * Throws `FORBIDDEN` unless the entry may be stored. A subject that is unknown here `mayComeLater`: a
+   * removed approver may be named again, and a lost key may come back.
+   */
+  #checkSubject({ of, subject, author }: Entry, mayComeLater: boolean): void {
+    const isKnown =
+      of === 'suspension' ? this.#isNamed(subject) : holdersOfKey(this.#context, subject).includes(author);
     const hasRoom = (): boolean =>
       this.#entries[of].size < MAX_UNKNOWN[of] ||
+      this.#entries[of].get(subject)?.has(author) ||
       this.#all(of).filter((each) => each.author === author).length < MAX_UNKNOWN[of];
-    if (!isKnown && !(mayComeLater && hasRoom())) throw forbidden(`the ${type} names an unknown ${subject}`);
-    const signer = signed.party === author ? identity.verify(signed, digestOf(statement)) : 'invalid';
-    if (signer === 'invalid') throw forbidden(`${author} has not signed the ${type}`);
-    if (signer === 'current' || author !== self) return signer === 'current';
-    // The operator cannot ignore their own party, and the thief of its former TLS key must not stop it again and again.
-    const isHeard =
-      of === 'suspension'
-        ? !this.#entry(of, subject, sender).isIgnored
-        : type === 'lifting' || lossesOf(store).isUnheard(sender);
-    if (isHeard) return false;
-    throw forbidden(`the ${type} is signed under a replaced certificate of ${self}`);
+    if (!isKnown && !(mayComeLater && hasRoom()))
+      throw forbidden(`the statement names an unknown ${subject}`);
   }
 
-  /** Counts a change. Only a lifting or a repetition `mayWait`. */
+  /** Counts a change by the entry's author. Only a lifting or a repetition `mayWait`. */
   #pace({ of, author, subject }: Entry, mayWait: boolean): void {
-    const name = of === 'suspension' ? author : `${author} ${subject}`;
-    const now = this.#context.clock.millis();
-    const restedAt = Math.max(this.#restedAt.get(name) ?? now, now) + CHANGE_MILLIS;
-    if (mayWait && restedAt - now > BURST * CHANGE_MILLIS)
-      throw forbidden(`${author} has made too many changes`);
-    this.#restedAt.set(name, restedAt);
+    this.#count(of === 'suspension' ? author : `${author} ${subject}`, author, mayWait);
   }
 
-  #sign<const S extends Unsigned>(statement: S): S & Pick<ByParty, 'signed'> {
+  #count(quota: string, party: PartyName, mayWait: boolean): void {
+    const now = this.#context.clock.millis();
+    const refilledAt = Math.max(this.#refilledAt.get(quota) ?? now, now) + CHANGE_MILLIS;
+    if (mayWait && refilledAt - now > BURST * CHANGE_MILLIS)
+      throw forbidden(`${party} has made too many changes`);
+    this.#refilledAt.set(quota, refilledAt);
+  }
+
+  /** The latest liftings of the approver's suspensions. A party that has left voids no approval: newer parties never learn its liftings. */
+  #liftingsOf(person: string): Lifting[] {
+    return this.#all('suspension', person).flatMap(({ author, lifting }) =>
+      lifting !== null && this.#isMember(author) ? lifting : [],
+    );
+  }
+
+  /**
+   * The ids of the liftings that count here, and then of those that this party cannot check, since they may
+   * count at their senders. The peers with the fewest come first, so a flood of invented ones displaces none.
+   */
+  #liftingIds(people: readonly string[]): string[] {
+    const bySender = new Map<PartyName, Lifting[]>();
+    for (const person of people)
+      for (const [sender, liftings] of this.#listeners.deferred(person))
+        bySender.set(sender, [...(bySender.get(sender) ?? []), ...liftings]);
+    const deferred = [...bySender.values()].toSorted((one, other) => one.length - other.length).flat();
+    const checked = people.flatMap((person) => this.#liftingsOf(person));
+    return [...new Set([...checked, ...deferred.filter(({ author }) => this.#isMember(author))].map(idOf))];
+  }
+
+  /** The uncheckable suspensions that the entry's party has relayed, and that hold here. */
+  #holdingIn({ subject, relayed }: Entry): Relayed[] {
+    return relayed.filter(
+      ({ author, number, isOverruled }) =>
+        !isOverruled && !covers(this.#entry('suspension', subject, author), number),
+    );
+  }
+
+  /** The entry's suspensions that hold here, and of which this party has no signature. */
+  #unsignedIn(entry: Entry): StatementOf<'relayed-suspension'>[] {
+    const own = entry.prohibition === null && holds(entry) ? [entry] : [];
+    return [...own, ...this.#holdingIn(entry)].map(({ author, number }) => ({
+      type: 'relayed-suspension',
+      author,
+      subject: entry.subject,
+      number,
+    }));
+  }
+
+  #suspends(entry: Entry): boolean {
+    return holds(entry) || this.#holdingIn(entry).length > 0;
+  }
+
+  get #seconds(): number {
+    return Math.floor(this.#context.clock.now().getTime() / 1000);
+  }
+
+  /** Limits a number that a peer has only claimed, so that the peer cannot use up this party's numbers. */
+  #plausible(number: number): number {
+    return Math.min(number, 2 * this.#seconds);
+  }
+
+  #sign<const S extends Unsigned>(statement: S): S & Pick<Signed, 'signed'> {
     return { ...statement, signed: this.#context.identity.sign(digestOf(statement)) };
+  }
+
+  #isMember(party: PartyName): boolean {
+    return partiesOf(this.#context.cluster).includes(party);
   }
 
   #isNamed(person: string): boolean {
     return this.#context.policyApprovals.file.policy?.people.has(person) ?? false;
   }
 
-  #mayBeNamed(person: string): boolean {
-    return this.#context.policyApprovals.file.policy?.people.has(person) ?? true;
+  #isIgnored(person: string, party: PartyName): boolean {
+    return this.#entry('suspension', person, party).isIgnored;
   }
 
   #all(of: Entry['of'], subject?: string): Entry[] {
@@ -387,11 +522,10 @@ export class Prohibitions {
   }
 
   #entry(of: Entry['of'], subject: string, author: PartyName): Entry {
-    return this.#entries[of].get(subject)?.get(author) ?? { of, subject, author, ...EMPTY };
+    return this.#entries[of].get(subject)?.get(author) ?? emptyEntry(of, subject, author);
   }
 
   #store(entry: Entry, changes: Partial<Entry>): void {
-    entry.wasNamed ||= this.#isNamed(entry.subject);
     this.#index(Object.assign(entry, changes));
     this.#table.put(`${entry.of} ${entry.subject} ${entry.author}`, entry);
   }
@@ -399,20 +533,13 @@ export class Prohibitions {
   #index(entry: Entry): void {
     const { of, subject, author } = entry;
     this.#entries[of].set(subject, (this.#entries[of].get(subject) ?? new Map()).set(author, entry));
-    if (of === 'operator-freeze')
-      freezesOf(this.#context.store).setByPeer(author, subject, isUnlifted(entry));
-    else if (this.#mayBeNamed(subject) && this.#all(of, subject).some(holds)) this.suspended.add(subject);
-    else this.suspended.delete(subject);
+    if (of === 'suspension') this.#update(subject);
+    else freezesOf(this.#context.store).setByPeer(author, subject, isUnlifted(entry));
+  }
+
+  #update(person: string): void {
+    const mayApprove = this.#context.policyApprovals.file.policy?.people.has(person) ?? true;
+    if (mayApprove && this.authorsOf(person).length > 0) this.suspended.add(person);
+    else this.suspended.delete(person);
   }
 }
-
-const EMPTY = {
-  number: 0,
-  lifted: 0,
-  prohibition: null,
-  lifting: null,
-  overruled: 0,
-  isIgnored: false,
-  isGivenHere: false,
-  wasNamed: false,
-} as const;

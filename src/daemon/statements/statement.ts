@@ -44,6 +44,10 @@ export const statementSchema = z.discriminatedUnion('type', [
     request: identitySchema.exactOptional(),
   }),
   ...prohibitionSchema.options,
+  /** A suspension whose signature the sender could not check, or has never had. */
+  z
+    .strictObject({ type: z.literal('relayed-suspension'), subject: personField, ...byParty })
+    .omit({ signed: true }),
   partyLiftingSchema,
   z.strictObject({ type: z.literal('freeze'), freeze: personalFreezeSchema }),
   z.strictObject({
@@ -57,6 +61,10 @@ export type StatementOf<T extends Statement['type']> = Extract<Statement, { type
 /** Most statements in one message. */
 export const MAX_STATEMENTS = 128;
 
+/** Most suspended approvers that a party reports. No approval policy has room for more. */
+export const MAX_REPORTED = 1_024;
+const approvers = z.array(personField).max(MAX_REPORTED);
+
 export const STATEMENT_SCHEMAS = {
   /** Statements that the sender holds. `first` and `last` mark the ends of a list of all that concern the receiver. */
   statements: z.strictObject({
@@ -66,6 +74,8 @@ export const STATEMENT_SCHEMAS = {
   }),
   /** The sender had no room to defer some statements, and asks for all of them again. */
   'statements-wanted': z.strictObject({}),
+  /** The approvers who are suspended at the sender: those whom only the receiver has suspended, and the rest. */
+  suspended: z.strictObject({ byReceiver: approvers, byOthers: approvers }),
 } as const;
 
 /** How the set treats one type of statement. */

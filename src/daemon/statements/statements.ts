@@ -20,6 +20,7 @@ import {
   type StatementRules,
   statementSchema,
 } from './statement.js';
+import { SuspensionReports } from './suspension-reports.js';
 
 const RETRY_MILLIS = 60_000;
 
@@ -48,6 +49,7 @@ interface Options {
 export class Statements {
   readonly decisions: Decisions;
   readonly prohibitions: Prohibitions;
+  readonly reports: SuspensionReports;
   /** Each is called at once when a suspension is given or lifted. */
   readonly watchers = new Set<() => void>();
   /** Grows whenever a suspension or a freeze may have changed, here or at a peer. */
@@ -72,8 +74,11 @@ export class Statements {
         if (of !== 'suspension') return;
         for (const watcher of this.watchers) watcher();
         this.retry();
+        this.reports.changed();
       },
+      deferred: (person) => this.#deferredLiftings(person),
     });
+    this.reports = new SuspensionReports(context, this.prohibitions);
     this.decisions = new Decisions(context, options.requests, this.prohibitions);
     this.#freezes = new PersonalFreezes(context, (statement) => {
       const [subject, slot] = this.#placeOf(statement);
@@ -85,6 +90,7 @@ export class Statements {
       approval: this.decisions.approval,
       rejection: this.decisions.rejection,
       suspension: this.prohibitions.rules,
+      'relayed-suspension': this.prohibitions.rules,
       'operator-freeze': this.prohibitions.rules,
       lifting: this.prohibitions.rules,
       freeze: this.#freezes.freeze,
@@ -137,6 +143,7 @@ export class Statements {
     const isFor = (each: Statement): boolean =>
       this.#rules[each.type].audience(each, this.#context.self).includes(peer);
     this.send(peer, all.filter(isFor), true);
+    this.reports.linkUp(peer);
   }
 
   /** Returns whether this party has now got all statements of `peer`. */
@@ -166,8 +173,7 @@ export class Statements {
   }
 
   policyChanged(): void {
-    for (const person of this.prohibitions.policyChanged())
-      this.#relay(this.prohibitions.held('suspension', person));
+    this.prohibitions.policyChanged();
     this.retry();
   }
 
@@ -201,6 +207,14 @@ export class Statements {
       const [first, last] = [isAll && part === parts[0], isAll && part === parts.at(-1)];
       this.#context.post(peer, 'statements', { statements: part, first, last });
     }
+  }
+
+  #deferredLiftings(person: string): Map<PartyName, StatementOf<'lifting'>[]> {
+    const liftingsIn = ({ deferred }: Peer): StatementOf<'lifting'>[] =>
+      [...(deferred.get(person)?.values() ?? [])].flatMap((each) =>
+        each.type === 'lifting' && each.of === 'suspension' ? each : [],
+      );
+    return new Map(Array.from(this.#peers, ([name, peer]) => [name, liftingsIn(peer)]));
   }
 
   #ofKey(key?: string): Statement[] {
@@ -256,7 +270,9 @@ export class Statements {
     const slots = peer.deferred.get(subject) ?? new Map<string, Statement>();
     const bytes = peer.bytes + sizeOf(statement) - (slots.has(slot) ? sizeOf(slots.get(slot)!) : 0);
     // Prohibitions have further room, so that old rejections cannot hold up a recovery.
-    const isProhibition = ['suspension', 'operator-freeze', 'freeze'].includes(statement.type);
+    const isProhibition = ['suspension', 'relayed-suspension', 'operator-freeze', 'freeze'].includes(
+      statement.type,
+    );
     if (bytes > (isProhibition ? 4 : 1) * MAX_DEFERRED_BYTES) {
       peer.hasOverflowed = true;
       peer.hasLostProhibition ||= isProhibition;

@@ -6,10 +6,17 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { MAX_LIFTINGS } from '#src/approvals/assertion.js';
 import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
-import { MAX_UNKNOWN, type Unsigned } from '#src/daemon/statements/prohibitions.js';
+import type { Unsigned } from '#src/daemon/statements/prohibition-entry.js';
+import { MAX_UNKNOWN } from '#src/daemon/statements/prohibitions.js';
 import { challengeFor } from '#src/endpoints/console/challenge.js';
 import { approvals } from '#src/party/operations/approvals.js';
-import { describeApprovalPolicy, giveApproval, suspend } from '#src/service/approvals.js';
+import {
+  describeApprovalPolicy,
+  explain,
+  giveApproval,
+  installApprovals,
+  suspend,
+} from '#src/service/approvals.js';
 import { Authenticator, PEOPLE, policyFile } from '../../support/approvals/approvals.js';
 import {
   approveAt,
@@ -90,7 +97,7 @@ const suspension = (number: number, subject = 'cleo', author = 'alice') =>
 const lifting = (number: number, author = 'alice', digit = '0') =>
   ({ type: 'lifting', of: 'suspension', author, subject: 'cleo', number, nonce: digit.repeat(32) }) as const;
 
-test('a suspension outlasts other files, new passkeys and restarts, and ends with a file without the person', async () => {
+test('a suspension outlasts other files, new passkeys, restarts and the removal of its approver', async () => {
   const { daemons, alice, bob } = await started();
   setAt(alice, true);
   await suspendedAt(daemons, PARTIES);
@@ -106,27 +113,87 @@ test('a suspension outlasts other files, new passkeys and restarts, and ends wit
   const removed = propose(daemons.at('alice'), WITHOUT_CLEO);
   await approveAt(daemons.at('alice'), daemons.at('bob'));
   await removed;
-  await suspendedAt(daemons, []);
-  for (const self of PARTIES)
-    assert.deepEqual(changesAt(daemons, self), ['alice suspends cleo', `${self} lifts cleo`]);
+  for (const self of PARTIES) {
+    const daemon = daemons.at(self);
+    await until(() => !policyOf(daemon).people.has('cleo'), 'the removal');
+    assert.deepEqual(describeApprovalPolicy(daemon).unnamedSuspended, ['cleo']);
+    assert.deepEqual(installApprovals(daemon, { text: FIRST }).suspended, ['cleo']);
+  }
+  await settled();
+  await suspendedAt(daemons, PARTIES);
+  for (const self of PARTIES) assert.deepEqual(changesAt(daemons, self), ['alice suspends cleo']);
   await assertAgreement(daemons);
 });
 
-test('a file without the person ends the suspension also when it was put there while no daemon ran', async () => {
+test('a suspension outlasts files that were put in place while no daemon ran', async () => {
   const { daemons, bob } = await bobAlone();
   setAt(bob, true);
-  daemons.kill('bob');
-  writeFileSync(join(daemons.homes.folderOf('bob'), 'approvals.json'), nextAt(bob, WITHOUT_CLEO));
-  assert.equal(isSuspended(await daemons.start('bob')), false);
+  for (const text of [nextAt(bob, WITHOUT_CLEO), FIRST]) {
+    daemons.kill('bob');
+    writeFileSync(join(daemons.homes.folderOf('bob'), 'approvals.json'), text);
+    await daemons.start('bob');
+  }
+  assert.equal(isSuspended(daemons.at('bob')), true);
+});
+
+test('the suspension of a removed approver reaches a party that was down, and can be lifted', async () => {
+  const { daemons, alice } = await started();
+  daemons.kill('charlie');
+  setAt(alice, true);
+  const policy = nextAt(alice, WITHOUT_CLEO);
+  for (const self of ['alice', 'bob']) daemons.at(self).context.policyApprovals.install(policy);
+  const charlie = await daemons.start('charlie', { policy });
+  await until(() => describeApprovalPolicy(charlie).unnamedSuspended, 'the suspension at charlie');
+  setAt(alice, false);
+  await until(() => !describeApprovalPolicy(charlie).unnamedSuspended, 'the lifting at charlie');
+});
+
+test('a proposal that names a removed approver again says that they are still suspended', async () => {
+  const { bob } = await bobAlone();
+  const { policyApprovals } = bob.context;
+  const warnings = (): string[] =>
+    policyApprovals
+      .readChange(nextAt(bob, {}))
+      .fields.flatMap(({ name, value }) => (name === 'warning' ? value : []));
+  setAt(bob, true);
+  assert.doesNotMatch(warnings().join(), /suspended/);
+  policyApprovals.install(nextAt(bob, WITHOUT_CLEO));
+  assert.match(warnings().join(), /cleo is still suspended, .* approvals suspend cleo --off/);
+  setAt(bob, false);
+  assert.doesNotMatch(warnings().join(), /suspended/);
 });
 
 test('a suspension of a person whom a later file names holds as soon as that file does', async () => {
   const { bob, say } = await bobAlone();
   say(suspension(1, 'dora'));
-  assert.equal(bob.context.statements.prohibitions.describe('dora').suspendedBy.length, 0);
+  assert.equal(bob.context.statements.suspended.size, 0);
   const people = { ...policyFile().people, dora: { passkeys: [new Authenticator().passkey] } };
   bob.context.policyApprovals.install(nextAt(bob, { people }));
   assert.deepEqual([...bob.context.statements.suspended], ['dora']);
+});
+
+test('a lifting, the policy and the explanation of a request say where a suspension still holds', async () => {
+  const { daemons, sharing, alice, bob, charlie } = await started();
+  setAt(bob, true);
+  const reported = () => describeApprovalPolicy(alice).people.at(-1)?.suspendedAt?.join();
+  await until(() => reported() === 'bob,charlie', 'the reports');
+  assert.deepEqual(setAt(alice, false).suspendedAt, ['bob', 'charlie']);
+  ask(daemons, 'alice', sharing).catch(() => {});
+  const id = await waitingAt(alice);
+  assert.deepEqual(explain(alice, { id }).suspensions, [{ person: 'cleo', at: ['bob', 'charlie'] }]);
+  setAt(charlie, false);
+  await until(() => reported() === 'bob', 'the report of charlie');
+  daemons.kill('charlie');
+  const { suspendedAt, unreached } = setAt(alice, false);
+  assert.deepEqual([suspendedAt, unreached], [['bob'], ['charlie']]);
+});
+
+test('a lifting at the party that has suspended names no peer', async () => {
+  const { alice } = await started();
+  setAt(alice, true);
+  await until(() => describeApprovalPolicy(alice).people.at(-1)?.suspendedAt?.length === 2, 'the reports');
+  const { suspendedAt, unreached } = setAt(alice, false);
+  assert.deepEqual([suspendedAt, unreached], [undefined, undefined]);
 });
 
 test('a party without an approval policy keeps suspensions, within a quota for each author', async () => {
@@ -143,9 +210,8 @@ test('a party without an approval policy keeps suspensions, within a quota for e
   );
 });
 
-test('only its author suspends or lifts, and no replay undoes either', async () => {
+test('only its author lifts a suspension, and no replay undoes either', async () => {
   const { bob, say } = await bobAlone();
-  say(suspension(2), testIdentity('charlie'));
   say(suspension(2 * Date.now()));
   assert.equal(isSuspended(bob), false);
   say(suspension(2));

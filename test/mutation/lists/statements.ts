@@ -127,7 +127,18 @@ export const mutants: readonly Mutant[] = [
     ],
   ]),
   ...of('prohibitions', 'approvals/suspensions', [
-    ['every file ends a suspension', 'this.#mayBeNamed(person) ? []', 'false ? []', 'outlasts other files'],
+    [
+      'an approver who is named again is not suspended',
+      'keys()) this.#update(person);',
+      'keys());',
+      'outlasts other files',
+    ],
+    [
+      'a party that was down misses the suspension of a removed approver',
+      'personField.safeParse(subject).success',
+      'false',
+      'the suspension of a removed approver',
+    ],
     [
       'an approval is taken during a suspension',
       'this.suspended.has(person)',
@@ -140,12 +151,21 @@ export const mutants: readonly Mutant[] = [
       'false',
       'a lifting voids the approvals',
     ],
-    ['an ignored party voids approvals', '&& !isIgnored &&', '&&', 'an ignored party voids nothing'],
+    [
+      'an ignored party voids approvals',
+      '!this.#isIgnored(person, lifting.author) &&',
+      '',
+      'an ignored party voids nothing',
+    ],
     ['a party signs for another', 'signed.party === author', 'true', 'only its author'],
-    ['a signature is not checked', "signer === 'invalid'", 'false', 'only its author'],
     ['a party uses up its numbers', 'number > clock.now().getTime()', 'false', 'only its author'],
     ['an old suspension replaces a new one', 'entry.prohibition?.number ?? 0', '0', 'only its author'],
-    ['a replaced certificate lifts', 'isCurrent ? number : 0', 'number', 'a replaced certificate proves'],
+    [
+      'a replaced certificate lifts',
+      "status === 'current' ? number : 0",
+      'number',
+      'a replaced certificate proves',
+    ],
     [
       "a thief's lifting is signed again",
       '&& entry.lifting.number <= entry.lifted',
@@ -158,15 +178,94 @@ export const mutants: readonly Mutant[] = [
       'false &&',
       'from a lost state folder',
     ],
+    ['a peer fills the log', '> BURST * CHANGE_MILLIS', '> Infinity', 'cannot fill the log'],
+    ['a suspension waits like a lifting', 'mayWait && refilledAt', 'refilledAt', 'cannot fill the log'],
+    ['a peer fills a party without an approval policy', '&& hasRoom()', '', 'within a quota'],
+  ]),
+  ...of('prohibition-entry', 'approvals/suspensions', [
     [
       'an ignored peer suspends again',
       'entry.overruled && !entry.isIgnored',
       'entry.overruled',
       'that the operator ignores',
     ],
-    ['a peer fills the log', '> BURST * CHANGE_MILLIS', '> Infinity', 'cannot fill the log'],
-    ['a suspension waits like a lifting', 'mayWait && restedAt', 'restedAt', 'cannot fill the log'],
-    ['a peer fills a party without an approval policy', '&& hasRoom()', '', 'within a quota'],
+  ]),
+  ...of('prohibitions', 'approvals/uncheckable-statements', [
+    [
+      'a signature is not checked',
+      "if (status === 'invalid') throw",
+      'if (false) throw',
+      'displaces no checked one',
+    ],
+    [
+      'an uncheckable suspension is dropped',
+      "status === 'invalid' && type === 'suspension'",
+      'false',
+      'outlasts the removal of its author',
+    ],
+    [
+      'an uncheckable suspension is not relayed',
+      '? this.#unsignedIn(entry)',
+      '? []',
+      'outlasts the removal of its author',
+    ],
+    [
+      'a party that has left still signs',
+      'signed.party === author && this.#isMember(author)',
+      'signed.party === author',
+      'outlasts the removal of its author',
+    ],
+    [
+      'an overruled suspension is relayed as that of its relayer',
+      "this.#statusOf(prohibition) !== 'invalid'",
+      'true',
+      'stops relaying it',
+    ],
+    [
+      'a party that has left voids approvals',
+      'lifting !== null && this.#isMember(author)',
+      'lifting !== null',
+      'voids no approval',
+    ],
+    [
+      'the lifting of a party that has left is relayed',
+      '&& this.#isMember(entry.author)',
+      '',
+      'voids no approval',
+    ],
+    ['invented authors fill the challenge', '=> this.#isMember(author))', '=> true)', 'voids no approval'],
+    ['a flood of liftings comes first', 'one.length - other.length', '0', 'out of the challenge'],
+    [
+      "a thief's suspension is signed again",
+      'if (entry.isGivenHere) entry',
+      'if (true) entry',
+      'does not sign again',
+    ],
+    ['a checkable lifting gives way', "&& this.#statusOf(lifting) === 'invalid'", '', 'with a lower number'],
+    [
+      'an invented statement displaces a lifting',
+      "&& this.#statusOf(statement) === 'current'",
+      '',
+      'with a lower number',
+    ],
+    [
+      'an ignored peer relays suspensions',
+      '[author, sender].some(',
+      '[author].some(',
+      'whom the operator can ignore',
+    ],
+    [
+      'an ignored author suspends through others',
+      '[author, sender].some(',
+      '[sender].some(',
+      'whom the operator can ignore',
+    ],
+    ['a relayed copy undoes a lifting', 'relayed.some(isSame)', 'false', 'whom the operator can ignore'],
+    ['a peer uses up numbers', 'Math.min(number, 2 * this.#seconds)', 'number', 'uses up no numbers'],
+    ['invented authors fill the journal', 'holding.length >= MAX_RELAYED.holding', 'false', 'fill neither'],
+    ['invented approvers fill the journal', 'this.#checkSubject(entry, true);', '', 'fill neither'],
+    ['invented suspensions are not paced', 'sender, holding.length > 0', 'sender, false', 'fill neither'],
+    ['a peer freezes a recovering party again', '|| entry.relayed.length > 0', '', 'once from each peer'],
   ]),
   ...of('prohibitions', 'freezes/operator', [
     [
@@ -212,6 +311,36 @@ export const mutants: readonly Mutant[] = [
       'with the gate records of a majority',
     ],
   ]),
+  ...(
+    [
+      [
+        'a returning party denies its own callers',
+        '2 * unconfirmed.length <= parties.length',
+        'true',
+        'a caller who asks at once',
+      ],
+      [
+        'the newer policy of a peer delays no denial',
+        '[initiator, ...this.#differing]',
+        '[initiator]',
+        'for some seconds only',
+      ],
+      [
+        'a minority denies before its peers have connected',
+        'this.#isStarting ||',
+        '',
+        'just after its start',
+      ],
+    ] as const
+  ).map(
+    ([name, from, to, named]): Mutant => ({
+      name,
+      file: 'daemon/approvals/exchange',
+      edits: [[from, to]],
+      test: 'daemon/approvals/catching-up',
+      named,
+    }),
+  ),
   {
     name: 'the removal of its person voids a rejection on its way',
     file: 'daemon/statements/decisions',

@@ -2,7 +2,7 @@
 import type { PersonalApproval } from '#src/approvals/assertion.js';
 import type { PersonalFreeze } from '#src/approvals/freeze.js';
 import { encodeControl } from '#src/daemon/control-messages.js';
-import { digestOf, type Unsigned } from '#src/daemon/statements/prohibitions.js';
+import { digestOf, type Unsigned } from '#src/daemon/statements/prohibition-entry.js';
 import type { Statement } from '#src/daemon/statements/statement.js';
 import type { TestDaemon } from '../daemons/daemons.js';
 

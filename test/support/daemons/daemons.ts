@@ -80,6 +80,8 @@ export interface DaemonSettings {
   /** Default: refreshed shares are backed up nowhere. */
   readonly backup?: BackupPlace;
   readonly refreshEveryMillis?: number;
+  /** A party that the cluster file of this daemon does not list. */
+  readonly without?: PartyName;
 }
 
 const silent: TransportLogger = { debug() {}, info() {}, warn() {}, error() {} };
@@ -165,7 +167,10 @@ export class Daemons {
       },
       operationMillis: 90_000,
       peers: {
-        cluster: session.cluster,
+        cluster: {
+          ...session.cluster,
+          parties: session.cluster.parties.filter(({ name }) => name !== settings.without),
+        },
         compute: party.compute,
         isUp: (peer) => this.#running.has(peer),
         identity: testIdentity(self, this.certificates),

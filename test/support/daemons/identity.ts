@@ -7,12 +7,16 @@ import type { PartyIdentity, PartySignature } from '#src/network/party-signature
 const signatureOf = (party: string, certificate: string, digest: Uint8Array): string =>
   toHex(hash('test party signature', [party, certificate, digest]));
 
+/** The entry of `certificates` that names the cluster's CA, if that is not the first one. */
+export const AUTHORITY = 'the CA';
+
 /** `certificates` names the current certificate of each party that has replaced its first one. */
 export function testIdentity(
   self: string,
   certificates: ReadonlyMap<string, string> = new Map(),
 ): PartyIdentity {
-  const current = (party: string): string => certificates.get(party) ?? 'first';
+  const issuer = (): string => (certificates.has(AUTHORITY) ? `${certificates.get(AUTHORITY)}_` : '');
+  const current = (party: string): string => issuer() + (certificates.get(party) ?? 'first');
   return {
     sign: (digest) => ({
       party: self,
@@ -21,6 +25,7 @@ export function testIdentity(
     }),
     verify({ party, certificate, signature }, digest) {
       if (signature !== signatureOf(party, certificate, digest)) return 'invalid';
+      if (certificate.slice(0, certificate.indexOf('_') + 1) !== issuer()) return 'invalid';
       return certificate === current(party) ? 'current' : 'replaced';
     },
   };

@@ -1,0 +1,77 @@
+/**
+ * Tells the peers which approvers are suspended here, and keeps what they report. An operator can end a
+ * suspension at their own party alone, so parties can differ, and a request then waits at only some of them.
+ * The reports are claimed, and are only shown.
+ */
+import type { PartyName } from '../../core/errors.js';
+import type { ControlBody } from '../control-messages.js';
+import { peersIn, type StatementsContext } from './context.js';
+import type { Prohibitions } from './prohibitions.js';
+import { MAX_REPORTED } from './statement.js';
+
+type Report = ControlBody<'suspended'>;
+
+export class SuspensionReports {
+  readonly #context: StatementsContext;
+  readonly #prohibitions: Prohibitions;
+  readonly #received = new Map<PartyName, Report>();
+  /** The last report to each peer, as JSON. */
+  readonly #sent = new Map<PartyName, string>();
+
+  constructor(context: StatementsContext, prohibitions: Prohibitions) {
+    this.#context = context;
+    this.#prohibitions = prohibitions;
+  }
+
+  linkUp(peer: PartyName): void {
+    this.#sent.delete(peer);
+    this.#tell(peer);
+  }
+
+  /** Other approvers may be suspended here. */
+  changed(): void {
+    for (const peer of peersIn(this.#context).filter(this.#context.isUp)) this.#tell(peer);
+  }
+
+  received(peer: PartyName, report: Report): void {
+    this.#received.set(peer, report);
+  }
+
+  lost(peer: PartyName): void {
+    this.#received.delete(peer);
+  }
+
+  /**
+   * The connected peers that report the approver as suspended. `isLifted`: this party has just lifted its own
+   * suspension, which the peers have not reported yet.
+   */
+  peersWith(person: string, isLifted = false): PartyName[] {
+    return peersIn(this.#context).filter((peer) => {
+      const report = this.#reportOf(peer);
+      return report?.byOthers.includes(person) || (!isLifted && report?.byReceiver.includes(person));
+    });
+  }
+
+  /** The peers of which this party does not know whom they have suspended. */
+  get unreached(): PartyName[] {
+    return peersIn(this.#context).filter((peer) => this.#reportOf(peer) === undefined);
+  }
+
+  #reportOf(peer: PartyName): Report | undefined {
+    return this.#context.isUp(peer) ? this.#received.get(peer) : undefined;
+  }
+
+  #tell(peer: PartyName): void {
+    const prohibitions = this.#prohibitions;
+    const people = [...prohibitions.suspended, ...prohibitions.unnamed];
+    const report: Report = { byReceiver: [], byOthers: [] };
+    for (const person of [...new Set(people)].slice(0, MAX_REPORTED)) {
+      const isByPeer = prohibitions.authorsOf(person).every((author) => author === peer);
+      (isByPeer ? report.byReceiver : report.byOthers).push(person);
+    }
+    const text = JSON.stringify(report);
+    if (this.#sent.get(peer) === text) return;
+    this.#sent.set(peer, text);
+    this.#context.post(peer, 'suspended', report);
+  }
+}

@@ -1,0 +1,288 @@
+// Suspensions, freezes and liftings whose signatures cannot be checked: after a new CA, or when their author has left.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { MAX_LIFTINGS } from '#src/approvals/assertion.js';
+import { idOf, type Lifting, type Unsigned } from '#src/daemon/statements/prohibition-entry.js';
+import { MAX_RELAYED, MAX_UNKNOWN } from '#src/daemon/statements/prohibitions.js';
+import type { Statement } from '#src/daemon/statements/statement.js';
+import { lossesOf } from '#src/party/backups/losses.js';
+import { freezesOf } from '#src/party/freezes/freezes.js';
+import { printId } from '#src/protocol/key-share.js';
+import { suspend } from '#src/service/approvals.js';
+import { Authenticator, policyFile } from '../../support/approvals/approvals.js';
+import { isFrozen } from '../../support/approvals/freezes.js';
+import { decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
+import { relay, signedBy } from '../../support/approvals/statements.js';
+import { TestClock } from '../../support/daemons/clock.js';
+import {
+  ask,
+  assertAgreement,
+  type DaemonSettings,
+  type Daemons,
+  DaemonsWithKey,
+  recordsOf,
+  settled,
+  type TestDaemon,
+} from '../../support/daemons/daemons.js';
+import { AUTHORITY, testIdentity } from '../../support/daemons/identity.js';
+import { replaceMachine } from '../../support/daemons/recovering.js';
+import { until } from '../../support/until.js';
+
+const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
+after(() => shared[Symbol.dispose]());
+
+const policy = policyWith(TWO_PEOPLE);
+
+async function started(parties = ['alice', 'bob', 'charlie'], settings: DaemonSettings = {}) {
+  const { daemons, sharing } = await shared.make();
+  for (const self of parties) await daemons.start(self, { policy, ...settings });
+  await settled();
+  return { daemons, sharing, key: printId(sharing.keyId), bob: daemons.at('bob') };
+}
+
+/** Resolves when all that the daemons have sent each other has arrived, and is on their disks. */
+async function exchanged(...all: TestDaemon[]): Promise<void> {
+  await settled();
+  for (const { context } of all) await context.synced();
+}
+
+/** The machine of `self` is lost. Its successor gets the share back, unless a holder has left the cluster. */
+async function newMachine(
+  daemons: Daemons,
+  self: string,
+  settings: DaemonSettings = {},
+): Promise<TestDaemon> {
+  await replaceMachine(daemons, self, { from: settings.without ? 'nothing' : 'manifest' });
+  const daemon = await daemons.start(self, { policy, ...settings });
+  await exchanged(daemon);
+  return daemon;
+}
+
+async function set(daemon: TestDaemon, on: boolean, ignore?: string[]): Promise<void> {
+  suspend(daemon, { person: 'cleo', on, ignore });
+  await exchanged(daemon);
+}
+
+const suspendedBy = ({ context }: TestDaemon): string =>
+  context.statements.prohibitions.describe('cleo').suspendedBy.join();
+
+/** A statement with a signature that nobody can check. */
+const invented = (statement: Unsigned): Statement =>
+  signedBy(testIdentity(statement.author, new Map([[AUTHORITY, 'another']])), statement);
+const suspension = (number: number, author = 'dave', subject = 'cleo') =>
+  ({ type: 'suspension', author, subject, number }) as const;
+const lifting = (number: number, author = 'alice', subject = 'cleo') =>
+  ({ type: 'lifting', of: 'suspension', author, subject, number, nonce: '0'.repeat(32) }) as const;
+const freezeOf = (subject: string, number: number, author = 'bob'): Statement =>
+  invented({ type: 'operator-freeze', author, subject, number });
+
+test('a suspension outlasts the removal of its author, and then the loss of all machines that could check it', async () => {
+  const { daemons, bob } = await started();
+  await set(daemons.at('charlie'), true);
+  await exchanged(bob);
+  daemons.kill('charlie');
+  const without = 'charlie';
+  await daemons.restart('bob', { without });
+  assert.equal(suspendedBy(await newMachine(daemons, 'alice', { without })), 'bob');
+  assert.match(recordsOf(daemons, 'alice', 'suspension').join(), /"by":"bob".*relayed for charlie/);
+  await daemons.restart('alice', { without });
+  assert.equal(suspendedBy(await newMachine(daemons, 'bob', { without })), 'alice');
+});
+
+test('each operator lifts the suspension by a party that has left, and their party stops relaying it', async () => {
+  const { daemons, bob } = await started();
+  await set(daemons.at('charlie'), true);
+  await exchanged(bob);
+  daemons.kill('charlie');
+  const without = 'charlie';
+  await daemons.restart('bob', { without });
+  await set(await newMachine(daemons, 'alice', { without }), false);
+  const alice = await daemons.restart('alice', { without });
+  await exchanged(alice);
+  assert.deepEqual([suspendedBy(alice), suspendedBy(daemons.at('bob'))], ['', 'charlie']);
+  assert.deepEqual(alice.context.statements.prohibitions.held('suspension'), []);
+  await set(daemons.at('bob'), false);
+  assert.equal(suspendedBy(await newMachine(daemons, 'alice', { without })), '');
+});
+
+test('a lifting by a party that has left voids no approval, and is not relayed', async () => {
+  const { daemons, bob } = await started();
+  for (const on of [true, false]) await set(daemons.at('charlie'), on);
+  await exchanged(bob);
+  daemons.kill('charlie');
+  const { context } = await daemons.restart('bob', { without: 'charlie' });
+  assert.deepEqual(context.statements.prohibitions.held('suspension'), []);
+  const alice = await newMachine(daemons, 'alice', { without: 'charlie' });
+  relay('bob', alice, invented(lifting(1, 'charlie')));
+  assert.deepEqual(alice.context.statements.prohibitions.liftings(), []);
+  assert.equal(
+    context.statements.prohibitions.whyVoid(decisionAt(alice, 'cleo', 'ab'.repeat(32))),
+    undefined,
+  );
+});
+
+test('a party that is recovered under a new CA gets its suspension and its freeze back, and lifts both everywhere', async () => {
+  const { daemons, key, bob } = await started(['alice', 'bob']);
+  daemons.at('alice').context.keys.freezer.freeze(key, new Date());
+  // The numbers of the lost state folder are ahead of the clock.
+  for (let n = 0; n < 20; n += 1) suspend(daemons.at('alice'), { person: 'cleo', on: true });
+  await exchanged(bob);
+  daemons.certificates.set(AUTHORITY, 'second');
+  const alice = await newMachine(daemons, 'alice');
+  assert.deepEqual([suspendedBy(alice), isFrozen(alice, key)], ['bob', true]);
+  const types = alice.context.statements.prohibitions.held('suspension').map(({ type }) => type);
+  assert.deepEqual(types, ['relayed-suspension'], 'alice signs no suspension that she has only been told of');
+  alice.context.keys.freezer.unfreeze(key);
+  await set(alice, false);
+  assert.deepEqual([suspendedBy(bob), freezesOf(bob.keystore).isByPeer('alice', key)], ['', false]);
+});
+
+test('a party does not sign again a suspension that the thief of its former TLS key has signed', async () => {
+  const { daemons, bob } = await started(['bob']);
+  const stolen = signedBy(bob.context.identity, suspension(1, 'bob'));
+  daemons.certificates.set('bob', 'second');
+  relay('charlie', bob, stolen);
+  assert.deepEqual(bob.context.statements.prohibitions.held('suspension'), [stolen]);
+});
+
+test('a statement that its author has signed again is relayed under the new CA', async () => {
+  const { daemons, bob } = await started(['alice', 'bob']);
+  for (const on of [true, false, true]) await set(daemons.at('alice'), on);
+  const records = recordsOf(daemons, 'bob', 'suspension');
+  daemons.certificates.set(AUTHORITY, 'second');
+  await exchanged(await daemons.restart('alice'), bob);
+  daemons.kill('alice');
+  const charlie = await daemons.start('charlie', { policy });
+  await exchanged(charlie);
+  assert.equal(suspendedBy(charlie), 'alice');
+  assert.equal(charlie.context.statements.prohibitions.held('suspension').length, 2);
+  assert.deepEqual(recordsOf(daemons, 'bob', 'suspension'), records);
+});
+
+test('an approver whose lifting a new machine cannot check can approve at its console', async () => {
+  const { daemons, sharing, bob } = await started();
+  for (const on of [true, false]) await set(daemons.at('alice'), on);
+  await exchanged(bob);
+  daemons.certificates.set(AUTHORITY, 'second');
+  const alice = await newMachine(daemons, 'alice');
+  const signed = ask(daemons, 'alice', sharing);
+  const id = await waitingAt(bob);
+  alice.context.statements.decide(id, decisionAt(alice, 'cleo', id));
+  bob.context.statements.decide(id, decisionAt(bob, 'bea', id));
+  await signed;
+  await assertAgreement(daemons);
+});
+
+test('a lifting that has become uncheckable ends no later suspension with a lower number', async () => {
+  const { daemons, bob } = await started(['bob']);
+  const say = (statement: Unsigned): void =>
+    relay('charlie', bob, signedBy(testIdentity('alice', daemons.certificates), statement));
+  say(lifting(100));
+  daemons.certificates.set('alice', 'second');
+  say(suspension(5, 'alice'));
+  assert.equal(suspendedBy(bob), '', 'a lifting that can still be checked stays');
+  daemons.certificates.set(AUTHORITY, 'second');
+  relay('charlie', bob, invented(suspension(5, 'alice')));
+  assert.equal(suspendedBy(bob), '', 'only a checked statement displaces it');
+  say(suspension(5, 'alice'));
+  assert.equal(suspendedBy(bob), 'alice');
+  say(lifting(5));
+  assert.equal(suspendedBy(bob), '');
+});
+
+test('an uncheckable lifting lifts nothing, and displaces no checked one', async () => {
+  const { bob } = await started(['bob']);
+  const { prohibitions } = bob.context.statements;
+  const checked = [suspension(2, 'alice'), lifting(1)].map((each) => signedBy(testIdentity('alice'), each));
+  relay('charlie', bob, ...checked, invented(lifting(9)), signedBy(testIdentity('charlie'), lifting(9)));
+  assert.deepEqual([suspendedBy(bob), prohibitions.held('suspension')], ['alice', checked]);
+});
+
+test('invented liftings push no lifting of an honest peer out of the challenge', async () => {
+  const names = Array.from({ length: MAX_LIFTINGS }, (_, n) => `a${n}`);
+  const many = names.map((name) => [name, { passkeys: [new Authenticator().passkey] }]);
+  const people = { ...Object.fromEntries(many), ...policyFile().people };
+  const { bob } = await started(['bob'], { policy: JSON.stringify({ ...JSON.parse(policy), people }) });
+  const [checked, unchecked] = [
+    signedBy(testIdentity('alice'), lifting(1, 'alice', 'ann')),
+    invented(lifting(1)),
+  ];
+  relay('charlie', bob, ...names.map((name) => invented(lifting(1, 'alice', name))));
+  relay('alice', bob, checked, unchecked);
+  const ids = bob.context.statements.prohibitions.liftings();
+  assert.deepEqual(ids.slice(0, 2), [idOf(checked as Lifting), idOf(unchecked as Lifting)]);
+  assert.equal(ids.length, MAX_LIFTINGS);
+});
+
+test('an invented suspension counts as that of its sender, whom the operator can ignore', async () => {
+  const { bob } = await started(['bob']);
+  relay('charlie', bob, invented(suspension(1, 'alice')));
+  assert.equal(suspendedBy(bob), 'charlie');
+  await set(bob, false, ['charlie']);
+  relay('charlie', bob, invented(suspension(2, 'alice')), invented(suspension(2, 'bob')));
+  relay('alice', bob, invented(suspension(1, 'alice')), invented(suspension(2, 'charlie')));
+  assert.equal(suspendedBy(bob), '');
+  relay('alice', bob, invented(suspension(2)));
+  assert.equal(suspendedBy(bob), 'alice');
+});
+
+test('an invented suspension hides no real one, and uses up no numbers', async () => {
+  const { bob } = await started(['bob']);
+  for (const author of ['alice', 'bob']) relay('charlie', bob, invented(suspension(Date.now(), author)));
+  await set(bob, false);
+  const [own] = bob.context.statements.prohibitions.held('suspension');
+  assert.ok(own!.number < Date.now() / 100);
+  relay('charlie', bob, invented(suspension(1, 'alice')));
+  assert.equal(suspendedBy(bob), 'charlie');
+  relay('charlie', bob, signedBy(testIdentity('alice'), suspension(1, 'alice')));
+  assert.equal(suspendedBy(bob), 'alice');
+});
+
+test('invented suspensions fill neither the journal nor the log, and leave other peers their room', async () => {
+  const { daemons, bob } = await started(['bob'], { clock: new TestClock() });
+  const count = (): number => recordsOf(daemons, 'bob', 'suspension').length;
+  for (let n = 1; n <= 20; n += 1) relay('charlie', bob, invented(suspension(n, `party-${n}`)));
+  assert.equal(count(), MAX_RELAYED.holding);
+  for (let n = 0; n < 2 * MAX_UNKNOWN.suspension; n += 1)
+    relay('charlie', bob, invented(suspension(1, 'dave', `nobody-${n}`)));
+  const full = MAX_RELAYED.holding + MAX_UNKNOWN.suspension - 1;
+  assert.equal(count(), full);
+  // After so many changes, a second suspension of one approver waits.
+  relay('charlie', bob, invented(suspension(2, 'dave', 'nobody-0')));
+  relay('alice', bob, invented(suspension(1, 'dave', 'dora')));
+  assert.equal(count(), full + 1);
+  // The sender's own quota is untouched.
+  for (const each of [suspension(1, 'charlie', 'ann'), lifting(1, 'charlie', 'ann')])
+    relay('charlie', bob, signedBy(testIdentity('charlie'), each));
+  assert.deepEqual([...bob.context.statements.suspended], ['cleo']);
+});
+
+test('an uncheckable freeze holds only at its author, during a recovery, and once from each peer', async () => {
+  const { daemons, key } = await started(['alice', 'bob']);
+  const bob = await newMachine(daemons, 'bob');
+  assert.deepEqual(
+    [lossesOf(bob.keystore).isUnheard('alice'), lossesOf(bob.keystore).isUnheard('charlie')],
+    [false, true],
+  );
+  relay('alice', bob, freezeOf(key, 1));
+  relay('charlie', bob, freezeOf(key, 1, 'alice'));
+  assert.deepEqual([isFrozen(bob, key), freezesOf(bob.keystore).isByPeer('alice', key)], [false, false]);
+  relay('charlie', bob, freezeOf(key, 1));
+  assert.equal(isFrozen(bob, key), true);
+  bob.context.keys.freezer.unfreeze(key);
+  await exchanged(bob);
+  const again = await daemons.restart('bob');
+  relay('charlie', again, freezeOf(key, Date.now()));
+  assert.equal(isFrozen(again, key), false);
+});
+
+test('a new machine takes the freeze of a key that it has not got back yet', async () => {
+  const { daemons, key, bob } = await started(['alice', 'bob']);
+  daemons.at('alice').context.keys.freezer.freeze(key, new Date());
+  await exchanged(bob);
+  daemons.certificates.set(AUTHORITY, 'second');
+  await replaceMachine(daemons, 'alice', { from: 'nothing' });
+  const alice = await daemons.start('alice');
+  await until(() => isFrozen(alice, key), 'the freeze at alice');
+});
