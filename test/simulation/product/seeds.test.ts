@@ -13,6 +13,7 @@ import { assertNothingNew, findingsOf } from './findings.js';
 import { simulate } from './history.js';
 import { KNOWN_VIOLATIONS } from './known-violations.js';
 import type { Violation } from './model/guarantees.js';
+import { HANGING_DISKS } from './pinned-plans.js';
 import { type Action, planOf } from './plan.js';
 
 const LAST = either(300, 2_000);
@@ -22,7 +23,7 @@ test(`the seeds up to ${LAST} show only known violations`, async () => {
 });
 
 test('durable requests outlast a hanging disk of a peer, and of their initiator', async () => {
-  for (const seed of [4599, 7370]) await assertNothingNew(seed);
+  for (const plan of HANGING_DISKS) assert.deepEqual(findingsOf(await simulate(plan)), []);
 });
 
 describe('its seed still shows', () => {

@@ -29,9 +29,12 @@ const doubled = ({ maxFeePerGas, maxPriorityFeePerGas }: Fees): Fees => ({
   maxPriorityFeePerGas: 2n * maxPriorityFeePerGas,
 });
 
-/** Whether the error leaves a transaction valid that the daemon does not send, and speaks of its nonce. */
-const advisesNonce = ({ state, stopped }: SentTransaction, message: string): boolean =>
-  state === 'refused' || ((state === 'withdrawn' || stopped === true) && /(that|same) nonce/.test(message));
+/**
+ * Whether the caller gives the transaction's nonce in its next call: because the error says so, or after a refusal, as the manual of
+ * version 0.4 told programs that set their own fees.
+ */
+const takesNonce = ({ fees }: Step<'send'>, { state }: SentTransaction, message: string): boolean =>
+  /give that nonce|same nonce/.test(message) || (state === 'refused' && fees !== 'daemon');
 
 export class Callers {
   readonly #cluster: Cluster;
@@ -126,7 +129,7 @@ export class Callers {
       if (known !== undefined) await endpoint.call('eth_getTransactionByHash', [known]);
       if (result !== undefined || error?.code === REJECTED) return result;
       const transaction = isPrevious ? undefined : error?.data?.transaction;
-      if (transaction && advisesNonce(transaction, error!.message)) {
+      if (transaction && takesNonce(step, transaction, error!.message)) {
         choices = {
           nonce: this.#advised(transaction.nonce),
           fees: newFees(doubled(choices.fees ?? FEES.usual)),

@@ -1,0 +1,83 @@
+// Seeds of the simulation of the whole product that pay through JSON-RPC, and bugs that are planted in the outbox on purpose.
+import assert from 'node:assert/strict';
+import { describe, type TestContext, test } from 'node:test';
+import { RateLimit } from '#src/endpoints/http/ethereum/rate-limit.js';
+import { Repeats } from '#src/service/ethereum/repeats.js';
+import { Transactions } from '#src/service/ethereum/transactions.js';
+import { describeFinding, findingsOf } from '../findings.js';
+import { type History, simulate } from '../history.js';
+import type { Violation } from '../model/guarantees.js';
+import { type Plan, planOf, type Step } from '../plan.js';
+import { CALLER_DRAWS, NODE_DRAWS } from './draws.js';
+
+/** The first history that `isWanted`. To save time, only seeds with a fitting step are tried. */
+async function firstHistory(
+  fits: (step: Step, plan: Plan) => boolean,
+  isWanted: (history: History) => boolean,
+): Promise<History> {
+  for (let seed = 1; seed <= 2_000; seed += 1) {
+    const plan = planOf(seed);
+    if (!plan.steps.some((step) => fits(step, plan))) continue;
+    const history = await simulate(plan);
+    if (isWanted(history)) return history;
+  }
+  return assert.fail('2,000 seeds have no such history');
+}
+
+describe('a payment is under way, and the guarantees hold, during', () => {
+  for (const action of Object.keys({ ...CALLER_DRAWS, ...NODE_DRAWS }))
+    test(action, async () => {
+      const history = await firstHistory(
+        (step) => step.action === action,
+        ({ overlaps, trace }) =>
+          overlaps.includes([action, 'send'].sort().join(' + ')) && trace.last('mined') !== undefined,
+      );
+      assert.deepEqual(findingsOf(history).map(describeFinding), [], `seed ${history.plan.seed}`);
+    });
+});
+
+test('a seed with payments has one history', async () => {
+  const { plan } = await firstHistory(
+    ({ action }) => action === 'speed-up',
+    ({ trace }) => trace.last('tracked', { state: 'replaced' }) !== undefined,
+  );
+  const { log } = await simulate(plan, { told: true });
+  assert.deepEqual((await simulate(plan, { told: true })).log, log);
+});
+
+describe('random seeds find', () => {
+  const finds = (
+    what: string,
+    check: Violation['check'],
+    fits: (step: Step, plan: Plan) => boolean,
+    plant: (mock: TestContext['mock']) => unknown,
+  ): void =>
+    void test(what, async ({ mock }) => {
+      plant(mock);
+      await firstHistory(fits, ({ violations }) => violations.some((each) => each.check === check));
+    });
+
+  finds(
+    'a retry after a timeout of ethers that is taken for a new payment',
+    'G6 paid once',
+    (step) => step.action === 'send' && step.tool === 'ethers' && (step.approveAfter ?? 0) > step.timeout,
+    (mock) => mock.method(Repeats.prototype, 'judge', async () => ({})),
+  );
+  finds(
+    'a pending nonce that a waiting payment has',
+    'G6 displacement',
+    (step) => step.action === 'send' && step.nonce !== 'daemon',
+    (mock) =>
+      mock.method(
+        Transactions.prototype,
+        'nextNonce',
+        async (...[, , pending]: Parameters<Transactions['nextNonce']>) => pending,
+      ),
+  );
+  finds(
+    'a daemon that ignores Retry-After',
+    'G8 rate limit',
+    (step) => step.action === 'throttle' && step.retryAfter !== undefined,
+    (mock) => mock.method(RateLimit.prototype, 'exceeded', () => {}),
+  );
+});

@@ -1,0 +1,104 @@
+/** Histories that have once found a bug. They are written out, since each new action changes what a seed draws. */
+import type { Plan, Step } from './plan.js';
+
+const pay = (party: string, at: number, fields: Partial<Step<'pay'>>): Step => ({
+  action: 'pay',
+  party,
+  at,
+  afterMessages: 0,
+  approver: 'ann',
+  approveAfter: undefined,
+  isDurable: true,
+  amount: 30,
+  payee: 0,
+  count: 1,
+  hasIdempotencyKey: false,
+  byClient: false,
+  cosigner: undefined,
+  ...fields,
+});
+
+const SETUP = {
+  dishonest: [],
+  approval: 'policy',
+  hasLargePayments: true,
+  presignatures: 0,
+  hasRealSessions: false,
+  latency: undefined,
+} as const;
+
+/** Durable payments meet hanging disks, of peers and of their initiators. */
+export const HANGING_DISKS: readonly Plan[] = [
+  {
+    ...SETUP,
+    seed: 4599,
+    shape: '2 of 3',
+    parties: ['alice', 'bob', 'carol'],
+    refreshesAllKeys: true,
+    steps: [
+      pay('alice', 0, { afterMessages: 7, approveAfter: 4000, amount: 6, byClient: true }),
+      pay('bob', 6000, { hasIdempotencyKey: true }),
+      { action: 'repeat', party: 'bob', at: 6000, afterMessages: 13, choice: 0, isDurable: false },
+      pay('alice', 6000, {
+        afterMessages: 28,
+        approver: 'cleo',
+        approveAfter: 500,
+        isDurable: false,
+        hasIdempotencyKey: true,
+      }),
+      { action: 'stall-disk', party: 'alice', at: 6000, afterMessages: 15, millis: 300000 },
+      { action: 'repeat', party: 'alice', at: 6000, afterMessages: 54, choice: 1, isDurable: true },
+      pay('carol', 6000, {
+        afterMessages: 37,
+        approveAfter: 15000,
+        payee: 1,
+        hasIdempotencyKey: true,
+        byClient: true,
+      }),
+      pay('carol', 6000, { afterMessages: 11, approver: 'bea', amount: 1, byClient: true }),
+      pay('alice', 6000, {
+        afterMessages: 57,
+        approver: 'cleo',
+        approveAfter: 15000,
+        amount: 6,
+        payee: 1,
+        hasIdempotencyKey: true,
+      }),
+      pay('alice', 12000, { approver: 'cleo', byClient: true }),
+      pay('carol', 18000, { approver: 'cleo', approveAfter: 4000, amount: 90 }),
+    ],
+  },
+  {
+    ...SETUP,
+    seed: 7370,
+    shape: 'nested',
+    parties: ['alice', 'bob', 'carol', 'dave'],
+    refreshesAllKeys: false,
+    steps: [
+      pay('alice', 0, { approver: 'bea', amount: 4, count: 3, hasIdempotencyKey: true, byClient: true }),
+      { action: 'stall-disk', party: 'dave', at: 0, afterMessages: 25, millis: 300000 },
+      pay('dave', 0, { afterMessages: 21, approver: 'bea', approveAfter: 500, count: 3 }),
+      { action: 'stall-disk', party: 'dave', at: 70000, afterMessages: 0, millis: 300000 },
+      pay('dave', 70300, { approveAfter: 500, amount: 10, hasIdempotencyKey: true }),
+      { action: 'stall-disk', party: 'bob', at: 70300, afterMessages: 0, millis: 10000 },
+      pay('bob', 72300, {
+        approver: 'bea',
+        approveAfter: 500,
+        isDurable: false,
+        amount: 10,
+        hasIdempotencyKey: true,
+        cosigner: 'bob',
+      }),
+      pay('carol', 78300, { approveAfter: 500 }),
+      { action: 'stall-disk', party: 'carol', at: 78300, afterMessages: 58, millis: 10000 },
+      pay('carol', 80300, {
+        approver: 'cleo',
+        approveAfter: 4000,
+        amount: 6,
+        payee: 1,
+        byClient: true,
+        cosigner: 'dave',
+      }),
+    ],
+  },
+];
