@@ -11,6 +11,8 @@ import { CommandLog } from '../party/key-log.js';
 import { KeyRing } from '../party/key-ring.js';
 import { needsDaemon } from '../party/operations/fields.js';
 import type { LotOrder } from '../party/operations/lot.js';
+import { fingerprint } from '../protocol/backup/recipient.js';
+import { recipientFromText } from '../protocol/backup/trustees-file.js';
 import { WorkerPool } from '../protocol/compute/pool.js';
 import { printId } from '../protocol/key-share.js';
 import { ownBackupStatus } from '../service/backup-status.js';
@@ -23,6 +25,7 @@ import { CREATE_SHARES } from './backup-warnings.js';
 import { partyOptions } from './party-command.js';
 import { settingsSource } from './party-files.js';
 import type { KeyCommand, PartyAccess, PartyKeys } from './party-keys.js';
+import { replacedKeyOfSettings } from './replaced-key.js';
 import { withKeystore } from './store.js';
 import { programVersion } from './version.js';
 
@@ -41,7 +44,9 @@ const HANDLERS: Handlers = {
     ...describeKeys(store, store.list(), after),
   }),
   'public-key': async (store, { key, path }) => describePublicKey(store.party, chooseKey(store, key), path),
-  async backup(store, order, { context: { signal }, emit = () => {} }) {
+  async backup(store, order, { options, self, context: { signal }, emit = () => {} }) {
+    const replaced = replacedKeyOfSettings(store, options, self);
+    if (replaced?.recipient === fingerprint(recipientFromText(order.backup.to))) throw replaced.error;
     const pool = new WorkerPool();
     try {
       return await createBackup(order, { store, compute: pool.compute, signal, emit, clock: systemClock });

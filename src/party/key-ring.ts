@@ -110,7 +110,14 @@ export class KeyRing {
   /** All parties have confirmed this sharing, which this party has stored or noted: what it replaces is erased. */
   confirm(sharing: Sharing, confirmation?: Confirmation): void {
     this.#recordHolders(sharing);
+    this.#outdateTerms(sharing);
     this.#erasing(sharing.keyId, () => this.#eraser.replaced(sharing, confirmation));
+  }
+
+  /** The attributes in a recovered manifest count only as long as its sharing does: a thief may have an old share. */
+  #outdateTerms({ keyId, shid }: Sharing): void {
+    const present = this.store.key(keyId)?.sharings.find(({ confirmed }) => confirmed);
+    if (present && !equalBytes(present.sharing.shid, shid)) lossesOf(this.store).outdate(printId(keyId));
   }
 
   /** Runs what may erase this party's last share of a key. */
@@ -145,6 +152,7 @@ export class KeyRing {
   /** Puts a recovered sharing in force of which no confirmation has survived. Only an earlier confirmed sharing is erased for it. */
   useUnconfirmed(sharing: Sharing): void {
     const hasConfirmed = this.stored(sharing.keyId).sharings.some(({ confirmed }) => confirmed);
+    this.#outdateTerms(sharing);
     if (hasConfirmed) this.#eraser.overruled(sharing);
     else this.store.preferSharing(sharing.keyId, sharing.shid);
     this.#changed(sharing.keyId);
@@ -161,6 +169,13 @@ export class KeyRing {
   recoverTerms(keyId: Uint8Array, terms: KeyTerms, parties?: readonly PartyName[]): void {
     this.#storeTerms(keyId, terms, parties);
     lossesOf(this.store).setStage(printId(keyId), 'unverified');
+    this.#changed(keyId);
+  }
+
+  /** Stores the attributes from the manifest of a sharing that this party does not hold. */
+  recoverOutdatedTerms(keyId: Uint8Array, terms: KeyTerms): void {
+    this.#storeTerms(keyId, terms);
+    lossesOf(this.store).setStage(printId(keyId), 'outdated');
     this.#changed(keyId);
   }
 

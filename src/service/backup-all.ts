@@ -3,6 +3,7 @@ import { setImmediate } from 'node:timers/promises';
 import { asMpcError, MpcError, throwIfAborted } from '../core/errors.js';
 import { withHint } from '../core/with-hint.js';
 import type { AutoBackup } from '../party/backups/auto-backup.js';
+import { lossesOf } from '../party/backups/losses.js';
 import { manifestsOf } from '../party/backups/manifests.js';
 import type { BackupContext } from '../party/backups/stored-backup.js';
 import { inForce } from '../party/sharings.js';
@@ -31,18 +32,25 @@ export async function backUpAllAtDaemon(
       cause,
     });
   }
-  return await backUpAll(auto, { ...context, signal, beforeBackup }, (keyId) =>
+  const result = await backUpAll(auto, { ...context, signal, beforeBackup }, (keyId) =>
     daemon.coverage.changed(keyId),
   );
+  // The peers may have been told that no backup can be made here.
+  await daemon.backups.checkFolder();
+  return result;
 }
 
-/** A key that fails does not stop the others. `done` is called after each key that has a backup. */
+/**
+ * The operator has named the recovery key of `auto`, so it counts also after a recovery with another one. A key
+ * that fails does not stop the others. `done` is called after each key that has a backup.
+ */
 export async function backUpAll(
   auto: AutoBackup,
   context: BackupContext,
   done?: (keyId: Uint8Array) => void,
 ): Promise<Result> {
   const { store, signal } = context;
+  lossesOf(store).acceptRecoveryKey();
   const keys = store.list();
   const backedUp: Result['backedUp'] = [];
   const left: Result['left'] = store.faults.map((fault) => ({ reason: withHint(fault) }));

@@ -1,6 +1,9 @@
 /** The commands that fix missing backups, as `status`, the console and warnings name them. */
-import type { PartyName } from '../core/errors.js';
+import { MpcError, type PartyName } from '../core/errors.js';
 import type { FolderState } from '../daemon/keys/backup-coverage.js';
+import { inForce } from '../party/sharings.js';
+import type { ListedKey, PublicStore } from '../storage/keystore/keystore.js';
+import { nameOf } from '../storage/keystore/terms.js';
 
 const HINTS = {
   none: (at, there) => `backups are not set up at ${at}: run \`ecdsa-mpc backup setup PUBLIC-KEY\`${there}`,
@@ -22,4 +25,30 @@ export function backupHints(
     const at = distinct.filter((party) => (folderOf(party) ?? 'unknown') === state);
     return at.length === 0 ? [] : [hint(at.join(', '), at.every((party) => party === self) ? '' : ' there')];
   });
+}
+
+/** The most keys that a hint names. */
+const MAX_NAMED = 10;
+
+/** Asks for a refresh of those `keys` whose shares version 0.1.0 has made: their manifests are unconfirmed. */
+export function refreshHints(store: PublicStore, keys: readonly ListedKey[]): string[] {
+  const names = keys.filter((key) => lacksHistory(store, key)).map(nameOf);
+  if (names.length === 0) return [];
+  const more = names.length > MAX_NAMED ? `, and ${names.length - MAX_NAMED} more` : '';
+  return [
+    `a recovery may not restore the attributes of keys whose shares are from version 0.1.0 (${names.slice(0, MAX_NAMED).join(', ')}${more}): run \`ecdsa-mpc refresh --key KEY\` for each`,
+  ];
+}
+
+function lacksHistory(store: PublicStore, key: ListedKey): boolean {
+  const { madeAt, origin } = inForce(key);
+  // Reading a key is slow, and version 0.1.0 has dated no share.
+  if (key.terms.deletedAt !== null || (madeAt !== undefined && origin !== 'backup')) return false;
+  try {
+    return inForce(store.key(key.keyId)!).sharing.history === undefined;
+  } catch (error) {
+    // A damaged key has its own report.
+    if (error instanceof MpcError && error.code === 'FILE') return false;
+    throw error;
+  }
 }

@@ -31,7 +31,7 @@ import { factsOf } from '../party/sharing-facts.js';
 import { inForce, isPending } from '../party/sharings.js';
 import { printId, type Sharing } from '../protocol/key-share.js';
 import type { ListedKey, ListedSharing, PublicStore, StoredKey } from '../storage/keystore/keystore.js';
-import { backupHints } from './backup-hints.js';
+import { backupHints, refreshHints } from './backup-hints.js';
 import { describeFrozen } from './describe-frozen.js';
 import { transactionsOf } from './ethereum/transaction-store.js';
 import { awaitsApprovers, findRequest, type ListedRequest, listRequests, notOpen } from './open-requests.js';
@@ -368,10 +368,10 @@ export function describeStale(
 /** The backups of `keys`, as the operator sees them. */
 export function describeBackupStatus(
   {
-    context: { self, backups },
+    context: { self, store, backups },
     daemon,
   }: {
-    readonly context: Pick<DaemonContext, 'self' | 'backups'>;
+    readonly context: Pick<DaemonContext, 'self' | 'store' | 'backups'>;
     readonly daemon: Pick<Daemon, 'coverage' | 'backups' | 'epochs'>;
   },
   keys: readonly ListedKey[],
@@ -385,8 +385,11 @@ export function describeBackupStatus(
       (party) => coverage.folderOf(party) !== 'ready' || !epochs.differs(party, printId(key.keyId)),
     ),
   );
-  if (coverage.folderOf(self) !== 'ready') concerned.push(self);
-  const hints = backupHints(self, concerned, (party) => coverage.folderOf(party));
+  if (coverage.folderOf(self) !== 'ready' && daemon.backups.whyReplaced() === undefined) concerned.push(self);
+  const hints = [
+    ...backupHints(self, concerned, (party) => coverage.folderOf(party)),
+    ...refreshHints(store, keys),
+  ];
   return {
     ...describeBackups(missing, keys.length),
     folder: backups.auto?.folder,

@@ -14,6 +14,7 @@ import { validManifest } from '../../party/backups/manifests.js';
 import { readRecipientText } from '../../party/backups/recipient-text.js';
 import { fingerprint } from '../../protocol/backup/recipient.js';
 import { recipientFromText } from '../../protocol/backup/trustees-file.js';
+import { isSameSharing } from '../../protocol/stored-sharing.js';
 import type { KeyDescription } from '../../service/schemas.js';
 import { checkWritable, displayPath, exists, makeFolder } from '../../storage/files/files.js';
 import { warn } from '../backup-warnings.js';
@@ -108,7 +109,7 @@ async function backUpAll(
   for (const [at, key] of keys.entries()) {
     const { keyId, name } = key;
     const step = `${at + 1}/${keys.length} ${keyLabel(key)}`;
-    if (hasBackup(key, place) && hasManifest(self, key, place)) {
+    if (hasBackup(self, key, place) && hasManifest(self, key, place)) {
       present.push(keyId);
       say(`✓ ${step}: has its backup already`);
       continue;
@@ -159,19 +160,24 @@ async function listKeys(party: PartyKeys): Promise<{ keys: KeyDescription[]; dam
   }
 }
 
-/** Whether the folder has a whole backup of the share in force, to this recovery key. */
-const hasBackup = ({ keyId, epoch, backups }: KeyDescription, { recipient, folder }: Place): boolean =>
-  backups.some((each) => {
+/** Whether the folder has a whole backup of the share in force, to this recovery key, and its manifest names it. */
+function hasBackup(self: PartyName, key: KeyDescription, place: Place): boolean {
+  const { epoch, backups } = key;
+  const { recipient, folder } = place;
+  const named = validManifest(manifestFile(self, key, place))?.sharing;
+  return backups.some((each) => {
     if (each.void || each.epoch !== epoch || each.recipient !== recipient || dirname(each.file) !== folder)
       return false;
     try {
       const { subject } = readBackup(each.file);
-      return subject.label === each.label && Buffer.from(subject.keyId).toString('hex') === keyId;
+      const isOwn = subject.label === each.label && Buffer.from(subject.keyId).toString('hex') === key.keyId;
+      return isOwn && (named === undefined || key.awaitsTerms === true || isSameSharing(named, subject));
     } catch (error) {
       if (error instanceof MpcError) return false;
       throw error;
     }
   });
+}
 
 const manifestFile = (self: PartyName, { keyId }: KeyDescription, { folder }: Place): string =>
   join(folder, manifestName(self, fromHex(keyId)!));

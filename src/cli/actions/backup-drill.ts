@@ -4,13 +4,15 @@ import { randomBytes, toHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
 import { isSatisfied } from '../../crypto/access/policy.js';
-import { type BackupManifest, hasLeft } from '../../party/backups/manifest-file.js';
+import { type BackupManifest, hasLeft, isConfirmed } from '../../party/backups/manifest-file.js';
+import { isNewer, manifestThatCounts } from '../../party/backups/manifest-rank.js';
+import type { KeyUse } from '../../party/backups/replaced-key.js';
 import type { BackupFile } from '../../party/backups/restore.js';
 import { verifyBackup } from '../../protocol/backup/backup.js';
 import { quorumOf } from '../../protocol/backup/whole-key.js';
 import { inlineCompute } from '../../protocol/compute/inline.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
-import { recordOf } from '../../protocol/stored-sharing.js';
+import { isSameSharing, recordOf } from '../../protocol/stored-sharing.js';
 import { displayPath } from '../../storage/files/files.js';
 import { isDue } from '../../storage/keystore/terms.js';
 import { printJson, printLine } from '../ui.js';
@@ -18,7 +20,6 @@ import {
   allOf,
   epochOf,
   type FileProblem,
-  isNewer,
   isSuperseded,
   manifestFacts,
   ownerInName,
@@ -30,6 +31,8 @@ interface FoundKey {
   readonly sharing: Sharing;
   readonly files: BackupFile[];
   readonly manifests: BackupManifest[];
+  /** The recovery keys of the backups of each party. */
+  readonly uses: Map<PartyName, readonly KeyUse[]>;
 }
 
 interface Verdict {
@@ -103,7 +106,7 @@ function readFolders(folders: readonly string[], problems: Map<string, FileProbl
   const keys = new Map<string, FoundKey>();
   const keyOf = (sharing: Sharing): FoundKey => {
     const id = printId(sharing.keyId);
-    if (!keys.has(id)) keys.set(id, { sharing, files: [], manifests: [] });
+    if (!keys.has(id)) keys.set(id, { sharing, files: [], manifests: [], uses: new Map() });
     return keys.get(id)!;
   };
   for (const folder of folders) {
@@ -121,6 +124,8 @@ function readFolders(folders: readonly string[], problems: Map<string, FileProbl
       for (const each of found.damaged) problems.set(each.file, each);
       for (const manifest of found.manifests) keyOf(manifest.sharing).manifests.push(manifest);
       for (const each of found.keys.flatMap(allOf)) keyOf(each.backup.subject).files.push(each);
+      for (const [id, uses] of found.uses)
+        keys.get(id)?.uses.set(party, [...(keys.get(id)!.uses.get(party) ?? []), ...uses]);
     }
   }
   return [...keys.keys()].toSorted().map((id) => keys.get(id)!);
@@ -128,7 +133,10 @@ function readFolders(folders: readonly string[], problems: Map<string, FileProbl
 
 async function judge(key: FoundKey, problems: Map<string, FileProblem>, isNamed: boolean): Promise<Verdict> {
   const { sharing, files, manifests } = key;
-  const newest = manifests.reduce<BackupManifest | undefined>((a, b) => (isNewer(b, a) ? b : a), undefined);
+  const newest = manifestThatCounts(
+    manifests,
+    files.map(({ backup }) => backup.subject),
+  );
   const keyId = printId(sharing.keyId);
   const whyNotNeeded = newest && !isNamed ? whyUnused(newest, key) : undefined;
   const verdict = {
@@ -160,22 +168,22 @@ async function judge(key: FoundKey, problems: Map<string, FileProblem>, isNamed:
       rebuilds: true,
       epoch: subject.epoch,
       parties,
-      warnings: warningsOn(key, subject, parties, newest),
+      warnings: [...warningsOn(key, subject, parties, newest), ...replacedKeysOf(key)],
     };
   }
   return { ...verdict, reason: reason ?? 'no backup of its current shares is valid' };
 }
 
 function whyUnused(newest: BackupManifest, { files, manifests }: FoundKey): string | undefined {
-  // One party's manifest must not exempt a key.
+  // One party's manifest must not exempt a key, and neither must those that old shares have signed.
+  const current = manifests.filter(({ sharing }) => isSameSharing(sharing, newest.sharing));
   const isDeleted = ({ attributes }: BackupManifest): boolean =>
     attributes !== null && isDue(attributes, new Date());
-  const witnesses = new Set(manifests.filter(isDeleted).map(({ party }) => party));
+  const witnesses = new Set(current.filter(isDeleted).map(({ party }) => party));
   if (isDeleted(newest) && isSatisfied(newest.sharing.policy, witnesses))
     return `the manifest of ${newest.written} says that the key is deleted`;
   if (hasLeft(newest) && files.length === 0) return `${newest.sharing.parties.join(', ')} hold it now`;
-  const isUnfinished =
-    newest.pending !== null && files.every((each) => epochOf(each) <= newest.sharing.epoch);
+  const isUnfinished = !isConfirmed(newest) && current.every(({ pending }) => pending !== null);
   return isUnfinished ? `its ${newest.pending} was not finished` : undefined;
 }
 
@@ -220,7 +228,23 @@ function warningsOn(
     if (!files.some(({ backup }) => backup.subject.party === party)) return [];
     if (!parties.includes(party)) return [`${party} has no valid backup of epoch ${epoch}`];
     if (own.length === 0)
-      return [`${party} has no manifest, so its folder does not restore the key's attributes`];
-    return own.every((each) => isNewer(newest!, each)) ? [`the manifest of ${party} is outdated`] : [];
+      return [`${party} has no manifest that counts, so its folder does not restore the key's attributes`];
+    return own.every((each) => newest && isNewer(newest, each))
+      ? [`the manifest of ${party} is outdated`]
+      : [];
+  });
+}
+
+/** Says which parties have changed their recovery key, since their copies of the settings may be older. */
+function replacedKeysOf({ uses }: FoundKey): string[] {
+  return [...uses].flatMap(([party, all]) => {
+    const [last, ...earlier] = all
+      .toSorted((a, b) => b.madeAt.localeCompare(a.madeAt))
+      .map(({ recipient }) => recipient);
+    const other = earlier.find((each) => each !== last);
+    if (other === undefined) return [];
+    return earlier.lastIndexOf(last!) > earlier.indexOf(other)
+      ? `${party} has gone back to the recovery key SHA-256 ${last}, which SHA-256 ${other} had replaced`
+      : `${party} has replaced the recovery key SHA-256 ${other} with SHA-256 ${last}: check that your copy of its settings names the new one`;
   });
 }

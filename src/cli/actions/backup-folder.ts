@@ -1,15 +1,17 @@
 /** Reads a folder of backups, and finds those of each key that may hold the share in force. */
 import { basename, join } from 'node:path';
-import { equalBytes } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { isPartyName } from '../../crypto/access/policy.js';
 import {
   type BackupManifest,
   confirmedEpoch,
   hasLeft,
+  isConfirmed,
   isManifestName,
   readManifest,
 } from '../../party/backups/manifest-file.js';
+import { lacksChainCodeOf, manifestThatCounts } from '../../party/backups/manifest-rank.js';
+import { type KeyUse, useOf } from '../../party/backups/replaced-key.js';
 import type { BackupFile } from '../../party/backups/restore.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
 import { isSameSharing } from '../../protocol/stored-sharing.js';
@@ -25,9 +27,11 @@ const MAX_TAKEN = 256;
 /** Party, first digits of the key id, and epoch in the name that a daemon gives a file. */
 const DAEMON_NAME = /^(.+)-([0-9a-f]{8})(?:-epoch-(\d+)-.*\.backup|[0-9a-f]{24}\.manifest)$/;
 
+export type ManifestFile = BackupManifest & { readonly file: string };
+
 export interface KeyBackups {
   readonly keyId: string;
-  readonly manifest: BackupManifest | undefined;
+  readonly manifest: ManifestFile | undefined;
   /** The backups of the manifest's sharing, and then of all later ones. Without a manifest: those of the highest epoch. */
   readonly newest: readonly BackupFile[];
   /** Without a manifest: all others. A share is backed up before it comes into force, so any of them may be the valid one. */
@@ -44,11 +48,13 @@ export interface FileProblem {
 export interface BackupFolder {
   /** Sorted by key id. */
   readonly keys: readonly KeyBackups[];
-  /** The newest manifest of each key, also if the party has left the key, or its backup is missing. */
-  readonly manifests: readonly BackupManifest[];
+  /** The manifest that counts for each key, also if the party has left the key, or its backup is missing. */
+  readonly manifests: readonly ManifestFile[];
+  /** By key id in hex: the recovery keys of all its backups, also of superseded ones. */
+  readonly uses: ReadonlyMap<string, readonly KeyUse[]>;
   /** Files that cannot be used, and may be needed. */
   readonly damaged: readonly FileProblem[];
-  /** Files that are not needed, and that the user may not expect: superseded damaged ones, and one of each other party. */
+  /** Files that are not needed, and that the user may not expect: superseded damaged ones, manifests that do not count, and one of each other party. */
   readonly skipped: readonly FileProblem[];
   /** The other parties that have backups here. */
   readonly others: readonly PartyName[];
@@ -85,34 +91,50 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
     }
   };
 
-  const manifests = new Map<string, BackupManifest & { readonly file: string }>();
   const others = new Map<PartyName, string>();
+  const isOwn = (file: string, owner: PartyName, what: string): boolean => {
+    if (owner === party) return true;
+    if (ownerInName(file) === party) unread.push({ file, reason: `it is ${what} of ${owner}` });
+    else others.set(owner, file);
+    return false;
+  };
+  const allManifests = new Map<string, ManifestFile[]>();
+  const foreign: Sharing[] = [];
   for (const file of files.filter(isManifestName)) {
     const manifest = read(file, readManifest);
     if (manifest === undefined) continue;
-    const keyId = printId(manifest.sharing.keyId);
-    if (manifest.party === party) {
-      if (isNewer(manifest, manifests.get(keyId))) manifests.set(keyId, { ...manifest, file });
-    } else if (ownerInName(file) === party)
-      unread.push({ file, reason: `it is the manifest of ${manifest.party}` });
-    else others.set(manifest.party, file);
+    if (isOwn(file, manifest.party, 'the manifest'))
+      addTo(allManifests, manifest.sharing, { ...manifest, file });
+    else foreign.push(manifest.sharing);
   }
-  const byKey = new Map<string, BackupFile[]>();
+  const manifests = new Map<string, ManifestFile>();
+  for (const [keyId, all] of allManifests) {
+    const manifest = manifestThatCounts(all, []);
+    if (manifest !== undefined) manifests.set(keyId, manifest);
+  }
+  /** Drops an unconfirmed manifest if any party's file names another sharing that `party` holds. */
+  const compare = (sharing: Sharing): void => {
+    const keyId = printId(sharing.keyId);
+    const manifest = manifests.get(keyId);
+    if (manifest && sharing.parties.includes(party) && !manifestThatCounts([manifest], [sharing]))
+      manifests.delete(keyId);
+  };
+  foreign.forEach(compare);
+  const [allBackups, uses] = [new Map<string, BackupFile[]>(), new Map<string, KeyUse[]>()];
   for (const file of files.filter((each) => !isManifestName(each))) {
     const backup = read(file, readBackup);
     if (backup === undefined) continue;
     const { subject } = backup;
-    const keyId = printId(subject.keyId);
-    if (subject.party !== party) {
-      if (ownerInName(file) === party) unread.push({ file, reason: `it is a backup of ${subject.party}` });
-      else others.set(subject.party, file);
-    } else if (!isSuperseded(subject, manifests.get(keyId))) {
-      if (!byKey.has(keyId)) byKey.set(keyId, []);
-      byKey.get(keyId)!.push({ file, backup });
-    }
+    compare(subject);
+    if (!isOwn(file, subject.party, 'a backup')) continue;
+    addTo(uses, subject, useOf(backup));
+    if (!isSuperseded(subject, manifests.get(printId(subject.keyId))))
+      addTo(allBackups, subject, { file, backup });
   }
 
-  const keys = [...byKey.keys()].toSorted().map((id) => keyBackups(id, byKey.get(id)!, manifests.get(id)));
+  const keys = [...allBackups.keys()]
+    .toSorted()
+    .map((id) => keyBackups(id, allBackups.get(id)!, manifests.get(id)));
   const confirmed = new Map(Array.from(manifests, ([id, each]) => [id.slice(0, 8), confirmedEpoch(each)]));
   const mayBeNeeded = ({ file }: FileProblem): boolean => {
     const [, owner = party, key = '', epoch = Infinity] = DAEMON_NAME.exec(basename(file)) ?? [];
@@ -127,20 +149,38 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
     })),
   ];
   const used = keys.flatMap(allOf).length + manifests.size + damaged.length;
-  for (const [keyId, manifest] of manifests) {
-    const { file, sharing } = manifest;
-    if (hasLeft(manifest)) skipped.push({ file, keyId, reason: `${party} no longer holds this key` });
-    else if (!byKey.get(keyId)?.some(({ backup }) => isSameSharing(backup.subject, sharing)))
-      damaged.push({ file, keyId, reason: `its backup of epoch ${sharing.epoch} is missing or damaged` });
+  for (const [keyId, all] of allManifests) {
+    const counted = manifests.get(keyId);
+    for (const manifest of all) {
+      const { file, sharing } = manifest;
+      const hasBackup = allBackups.get(keyId)?.some(({ backup }) => isSameSharing(backup.subject, sharing));
+      // Without a manifest that counts, any of them may name the share in force.
+      if (!hasLeft(manifest) && !hasBackup && (counted ?? manifest) === manifest)
+        damaged.push({ file, keyId, reason: `its backup of epoch ${sharing.epoch} is missing or damaged` });
+      else if (counted === undefined || !(isConfirmed(manifest) || isSameSharing(sharing, counted.sharing)))
+        skipped.push({ file, keyId, reason: isConfirmed(manifest) ? CONTRADICTED : UNCONFIRMED });
+    }
+    if (counted && hasLeft(counted))
+      skipped.push({ file: counted.file, keyId, reason: `${party} no longer holds this key` });
   }
   return {
     keys,
     manifests: [...manifests.values()],
+    uses,
     damaged,
     skipped,
     others: [...others.keys()].toSorted(),
     ignored: files.length - used,
   };
+}
+
+const UNCONFIRMED = 'it is unconfirmed, and the folder has other shares of its key';
+const CONTRADICTED = 'another manifest of its key contradicts it';
+
+function addTo<T>(byKey: Map<string, T[]>, { keyId }: Sharing, item: T): void {
+  const id = printId(keyId);
+  if (!byKey.has(id)) byKey.set(id, []);
+  byKey.get(id)!.push(item);
 }
 
 export const epochOf = ({ backup }: BackupFile): number => backup.subject.epoch;
@@ -149,49 +189,31 @@ export const allOf = ({ newest, earlier }: KeyBackups): BackupFile[] => [...newe
 
 export const ownerInName = (file: string): string | undefined => DAEMON_NAME.exec(basename(file))?.[1];
 
-export function isNewer(one: BackupManifest, other: BackupManifest | undefined): boolean {
-  if (other === undefined) return true;
-  const numberIn = ({ attributes }: BackupManifest): number => attributes?.number ?? -1;
-  return (confirmedEpoch(one) - confirmedEpoch(other) || numberIn(one) - numberIn(other)) > 0;
-}
-
-/** Whether the manifest proves that `sharing` can never be in force again. Another chain code is that of an earlier import. */
+/** Whether the manifest proves that `sharing` can never be in force again. */
 export function isSuperseded(sharing: Sharing, manifest: BackupManifest | undefined): boolean {
-  if (!manifest?.confirmation || isSameSharing(sharing, manifest.sharing)) return false;
-  const { epoch, history } = manifest.sharing;
-  if (history && !(sharing.history && equalBytes(history.chainCode, sharing.history.chainCode))) return true;
+  if (!manifest || !isConfirmed(manifest) || isSameSharing(sharing, manifest.sharing)) return false;
+  if (lacksChainCodeOf(sharing, manifest.sharing)) return true;
+  const { epoch } = manifest.sharing;
   return sharing.epoch === epoch ? !manifest.siblings.includes(printId(sharing.shid)) : sharing.epoch < epoch;
 }
 
-/**
- * The manifest, if it counts for these backups. Anybody can make up a sharing with one known share, but not its confirmation. So a
- * manifest without one says nothing about the shares of other sharings.
- */
-export const manifestFor = (
-  files: readonly BackupFile[],
-  manifest: BackupManifest | undefined,
-): BackupManifest | undefined =>
-  manifest &&
-  !hasLeft(manifest) &&
-  (manifest.confirmation !== null ||
-    files.every(({ backup }) => isSameSharing(backup.subject, manifest.sharing)))
-    ? manifest
-    : undefined;
+/** A record without a history may have taken the shid of a real one, and never follows one that has a history. */
+const hasHistory = ({ backup }: BackupFile): number => Number(backup.subject.history !== undefined);
 
 function keyBackups(
   keyId: string,
   files: readonly BackupFile[],
-  found: BackupManifest | undefined,
+  found: ManifestFile | undefined,
 ): KeyBackups {
-  const manifest = manifestFor(files, found);
+  const manifest = found && !hasLeft(found) ? found : undefined;
   const own = files.filter(({ backup }) => manifest && isSameSharing(backup.subject, manifest.sharing));
   const rest = files
     .filter((each) => !own.includes(each))
-    .toSorted((a, b) => epochOf(b) - epochOf(a))
+    .toSorted((a, b) => hasHistory(b) - hasHistory(a) || epochOf(b) - epochOf(a))
     .slice(0, MAX_TAKEN);
   if (manifest !== undefined) return { keyId, manifest, newest: [...own, ...rest.toReversed()], earlier: [] };
   const newest = rest.filter((each) => epochOf(each) === epochOf(rest[0]!));
-  return { keyId, manifest, newest, earlier: rest.slice(newest.length) };
+  return { keyId, manifest, newest, earlier: rest.filter((each) => !newest.includes(each)) };
 }
 
 /** The date and the attributes of a manifest, for people. */

@@ -1,26 +1,31 @@
 /** `ecdsa-mpc backup recover FOLDER`: recovers all shares of a party. One bad file does not stop the others. */
 import { setImmediate } from 'node:timers/promises';
 import { type ClusterConfig, clusterParty, loadCluster, partiesOf } from '../../config/cluster.js';
-import { equalBytes, type Secret } from '../../core/bytes.js';
+import { type Secret, toHex } from '../../core/bytes.js';
 import { MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
 import { withHint } from '../../core/with-hint.js';
 import { lossesOf } from '../../party/backups/losses.js';
 import type { BackupManifest } from '../../party/backups/manifest-file.js';
+import { type KeyUse, lastUseIn, lastUseOf, laterOf } from '../../party/backups/replaced-key.js';
 import { type BackupFile, type Opened, restoreManifest, restoreShare } from '../../party/backups/restore.js';
+import { replaces } from '../../party/backups/stored-backup.js';
 import { CommandLog, type KeyLog, NO_LOG } from '../../party/key-log.js';
 import { KeyRing } from '../../party/key-ring.js';
 import { recoverShare } from '../../protocol/backup/backup.js';
 import type { Backup } from '../../protocol/backup/backup-file.js';
 import { isTrusteeBackup } from '../../protocol/backup/opening.js';
 import { fingerprint, type RecipientPrivateKey } from '../../protocol/backup/recipient.js';
-import { printId } from '../../protocol/key-share.js';
+import type { Compute } from '../../protocol/session/run.js';
+import { isSameSharing, recordOf } from '../../protocol/stored-sharing.js';
 import { displayPath, exists } from '../../storage/files/files.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
 import { Answers } from '../answers.js';
+import { warn } from '../backup-warnings.js';
 import { findDaemon } from '../daemon.js';
 import type { CommandContext } from '../options.js';
 import { requireSelf } from '../party-command.js';
+import { replacedKeyOfSettings } from '../replaced-key.js';
 import { withStore } from '../store.js';
 import { printJson, printLine } from '../ui.js';
 import { programVersion } from '../version.js';
@@ -42,8 +47,11 @@ import { onlyParty, openAllWithTrustees } from './backup-trustees.js';
 interface Destination {
   /** Whether this share, or one that has replaced it, is there. */
   readonly has: (backup: Backup) => boolean;
+  /** The newest backup that is known there. */
+  readonly lastUse?: KeyUse | undefined;
   readonly store: (opened: Opened) => void;
-  readonly restore: (manifest: BackupManifest) => void;
+  /** Returns why the manifest does not count there, if it does not. */
+  readonly restore: (manifest: BackupManifest) => string | undefined;
 }
 
 interface Job {
@@ -52,6 +60,8 @@ interface Job {
   /** Missing where trustees open the backups. */
   readonly key: RecipientPrivateKey | undefined;
   readonly signal: AbortSignal;
+  /** Verifies backups that are not opened. */
+  readonly compute?: Compute;
   readonly tell: (key: KeyBackups, opened: BackupFile, count: number, total: number) => void;
 }
 
@@ -110,7 +120,7 @@ export async function recoverFolder(
   if (check)
     return finish(
       party,
-      await recoverAll(job, { has: () => false, store() {}, restore() {} }),
+      await recoverAll(job, { has: () => false, store() {}, restore: () => undefined }),
       found,
       options,
       {},
@@ -124,7 +134,8 @@ export async function recoverFolder(
     using log = new CommandLog(store, programVersion(), () => {});
     const outcome = await recoverInto(store, cluster, job, options.trust, log);
     const request = await requestCertificate(cluster, party);
-    finish(party, outcome, found, options, { state: displayPath(store.folder), request });
+    const warning = warnOfReplacedKey(store, options, party);
+    finish(party, outcome, found, options, { state: displayPath(store.folder), request, warning });
   });
 }
 
@@ -141,6 +152,18 @@ export async function recoverInto(
   return outcome;
 }
 
+/** Warns if the settings name another recovery key than the recovered backups. Returns the warning. */
+export function warnOfReplacedKey(
+  store: Keystore,
+  options: RecoverOptions,
+  self: PartyName,
+): string | undefined {
+  const replaced = replacedKeyOfSettings(store, options, self);
+  const warning = replaced && withHint(replaced.error);
+  if (warning !== undefined) warn(warning);
+  return warning;
+}
+
 /** Throws `USAGE` unless `trust` names other parties of the cluster. */
 export function checkTrusted(cluster: ClusterConfig, self: PartyName, trust: readonly string[] = []): void {
   const peers = partiesOf(cluster).filter((name) => name !== self);
@@ -152,10 +175,12 @@ export function checkTrusted(cluster: ClusterConfig, self: PartyName, trust: rea
 }
 
 const destinationOf = (store: Keystore, cluster: ClusterConfig, log: KeyLog): Destination => ({
-  has: ({ subject: { keyId, shid, epoch } }) =>
-    (store.key(keyId)?.sharings ?? []).some(
-      ({ sharing, confirmed }) => equalBytes(sharing.shid, shid) || (confirmed && sharing.epoch >= epoch),
+  has: ({ subject }) =>
+    (store.key(subject.keyId)?.sharings ?? []).some(
+      ({ sharing, confirmed }) =>
+        isSameSharing(sharing, subject) || (confirmed && replaces(sharing, subject)),
     ),
+  lastUse: lastUseIn(store),
   store: (opened) => restoreShare(store, cluster, opened),
   restore: (manifest) => restoreManifest(new KeyRing(store, log), manifest),
 });
@@ -172,7 +197,7 @@ function whyClosed(backup: Backup, key: RecipientPrivateKey | undefined): string
 }
 
 async function recoverAll(
-  { folder, found, key, signal, tell }: Job,
+  { folder, found, key, signal, compute, tell }: Job,
   destination: Destination,
 ): Promise<Outcome> {
   const errors = new Map<Backup, MpcError>();
@@ -186,10 +211,10 @@ async function recoverAll(
       return undefined;
     }
   };
-  // Several files may hold the same share.
+  // Several files may hold the same share. A forged one may have the same shid.
   const opened = new Set<string>();
   const isThere = ({ backup }: BackupFile): boolean =>
-    opened.has(printId(backup.subject.shid)) || attempt(backup, () => destination.has(backup)) === true;
+    opened.has(toHex(recordOf(backup.subject))) || attempt(backup, () => destination.has(backup)) === true;
   const wanted = found.keys.filter((each) => !allOf(each).every(isThere));
   const openable = new Map(
     wanted.flatMap((backups) =>
@@ -198,11 +223,18 @@ async function recoverAll(
         .map((each) => [each.backup, { backups, each }] as const),
     ),
   );
+  const lastKeys = new Map<Backup, string>();
+  for (const [backup, { backups }] of openable) {
+    throwIfAborted(signal);
+    const others = allOf(backups).map((each) => each.backup);
+    lastKeys.set(backup, laterOf(await lastUseOf(backup, others, compute), destination.lastUse).recipient);
+  }
   const recovered = new Set<string>();
   const take = (backup: Backup, share: Secret): void => {
     const { backups, each } = openable.get(backup)!;
-    if (!isThere(each)) destination.store({ ...each, share, manifest: backups.manifest });
-    opened.add(printId(backup.subject.shid));
+    if (!isThere(each))
+      destination.store({ ...each, share, manifest: backups.manifest, lastKey: lastKeys.get(backup)! });
+    opened.add(toHex(recordOf(backup.subject)));
     // A key counts only with the share that is most likely in force.
     const { epoch } = backups.manifest?.sharing ?? backups.newest[0]!.backup.subject;
     const hasThatShare = backups.newest.some((file) => epochOf(file) === epoch && isThere(file));
@@ -233,7 +265,8 @@ async function recoverAll(
   const present: string[] = [];
   for (const backups of found.keys.toSorted(byClaimToName)) {
     const { keyId, manifest, newest, earlier } = backups;
-    if (manifest !== undefined && newest.some(isThere)) destination.restore(manifest);
+    const overruled = manifest && newest.some(isThere) ? destination.restore(manifest) : undefined;
+    if (overruled !== undefined) skipped.push({ file: manifest!.file, keyId, reason: overruled });
     if (!recovered.has(keyId) && newest.every(isThere)) present.push(keyId);
     for (const each of allOf(backups).filter((file) => !isThere(file))) {
       const [closed, error] = [whyClosed(each.backup, key), errors.get(each.backup)];
@@ -273,7 +306,7 @@ function finish(
   { recovered, present, left, skipped }: Outcome,
   { keys, ignored }: BackupFolder,
   { json }: RecoverOptions,
-  { state, request }: { readonly state?: string; readonly request?: string | undefined },
+  { state, request, warning }: Partial<Record<'state' | 'request' | 'warning', string | undefined>>,
 ): void {
   const count = `${recovered.length} of ${keys.length} ${keys.length === 1 ? 'key' : 'keys'}`;
   const lines = [
@@ -305,6 +338,7 @@ function finish(
       ignored,
       state,
       request,
+      warning,
     });
   else for (const line of lines) printLine(terminalSafe(line));
   if (left.length === 0) return;

@@ -5,12 +5,9 @@ import { loadCluster } from '../../config/cluster.js';
 import { equalBytes, type Secret } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { lossesOf } from '../../party/backups/losses.js';
-import {
-  type BackupManifest,
-  hasLeft,
-  manifestName,
-  readManifest,
-} from '../../party/backups/manifest-file.js';
+import { hasLeft, manifestName, readManifest } from '../../party/backups/manifest-file.js';
+import { manifestThatCounts } from '../../party/backups/manifest-rank.js';
+import { lastUseIn, lastUseOf, laterOf } from '../../party/backups/replaced-key.js';
 import { type BackupFile, restoreManifest, restoreShare } from '../../party/backups/restore.js';
 import { checkOwner } from '../../party/backups/stored-backup.js';
 import { CommandLog } from '../../party/key-log.js';
@@ -36,9 +33,16 @@ import {
   readBackup,
   readRecoveryKey,
 } from './backup-files.js';
-import { describeManifest, isSuperseded, manifestFacts, manifestFor } from './backup-folder.js';
+import {
+  allOf,
+  describeManifest,
+  isSuperseded,
+  type ManifestFile,
+  manifestFacts,
+  readBackupFolder,
+} from './backup-folder.js';
 import { openWithTrustees } from './backup-open.js';
-import { checkTrusted, recoverFolder } from './backup-recover-all.js';
+import { checkTrusted, recoverFolder, warnOfReplacedKey } from './backup-recover-all.js';
 
 export async function recover(file: string, options: RecoverOptions, context: CommandContext): Promise<void> {
   if (isFolder(file)) return await recoverFolder(file, options, context);
@@ -90,7 +94,8 @@ async function recoverIntoStore(
   options: RecoverOptions,
   context: CommandContext,
 ): Promise<void> {
-  const manifest = await manifestBeside({ file, backup });
+  const { manifest: beside, others } = await filesBeside({ file, backup });
+  const lastUse = await lastUseOf(backup, others);
   await withStore(options, { self, create: true, ...context }, async (keystore, cluster) => {
     using log = new CommandLog(keystore, programVersion(), () => {});
     const { trust } = options;
@@ -98,14 +103,23 @@ async function recoverIntoStore(
     const isRepeated = keystore
       .key(backup.subject.keyId)
       ?.sharings.some(({ sharing }) => isSameSharing(sharing, backup.subject));
+    const lastKey = laterOf(lastUse, lastUseIn(keystore)).recipient;
     if (!(trust && isRepeated))
-      restoreShare(keystore, cluster, { file, backup, share, manifest, isSingle: true });
-    if (manifest !== undefined) restoreManifest(new KeyRing(keystore, log), manifest);
+      restoreShare(keystore, cluster, { file, backup, share, manifest: beside, isSingle: true, lastKey });
+    const overruled = beside && restoreManifest(new KeyRing(keystore, log), beside);
+    if (overruled !== undefined) warn(`${beside!.file} is skipped: ${overruled}`);
+    const manifest = overruled === undefined ? beside : undefined;
+    const warning = warnOfReplacedKey(keystore, options, self);
     if (trust !== undefined) lossesOf(keystore).trust(trust);
     const keyId = printId(backup.subject.keyId);
     const state = displayPath(keystore.folder);
     const next = `stored in ${state}; next, refresh the key: ecdsa-mpc refresh --key ${keyId.slice(0, 8)} --self ${self}`;
-    printOutcome(backup, options, { recovered: true, keyId, state, manifest: manifestFacts(manifest) }, next);
+    printOutcome(
+      backup,
+      options,
+      { recovered: true, keyId, state, manifest: manifestFacts(manifest), warning },
+      next,
+    );
     if (manifest === undefined) return;
     if (!options.json) printLine(`  ${describeManifest(manifest)}`);
     if (isSuperseded(backup.subject, manifest))
@@ -113,19 +127,35 @@ async function recoverIntoStore(
   });
 }
 
-/** The manifest in the folder of the backup, if there is one that counts for it. Throws `BACKUP` if it is damaged. */
-async function manifestBeside({ file, backup }: BackupFile): Promise<BackupManifest | undefined> {
+interface Beside {
+  /** The manifest that counts for the backup. */
+  readonly manifest: ManifestFile | undefined;
+  /** The other backups of its party and key. */
+  readonly others: readonly Backup[];
+}
+
+/** What the folder of a backup says about it, if it has a manifest of the key. Throws `BACKUP` if that is damaged. */
+async function filesBeside({ file, backup }: BackupFile): Promise<Beside> {
   const { party, keyId } = backup.subject;
   const path = join(dirname(file), manifestName(party, keyId));
-  if (!isPlainFile(path)) return undefined;
-  const manifest = await inFile(path, () => {
+  if (!isPlainFile(path)) return { manifest: undefined, others: [] };
+  await inFile(path, () => {
     const read = readManifest(path);
-    if (read.party === party && equalBytes(read.sharing.keyId, keyId)) return read;
+    if (read.party === party && equalBytes(read.sharing.keyId, keyId)) return;
     throw new MpcError('BACKUP', 'the manifest is of another party or key', { hint: 'move the file away' });
   });
-  if (hasLeft(manifest) && isSuperseded(backup.subject, manifest))
+  const { manifests, keys } = readBackupFolder(dirname(file), party);
+  const ofKey = manifests.filter(({ sharing }) => equalBytes(sharing.keyId, keyId));
+  const manifest = manifestThatCounts(ofKey, [backup.subject]);
+  const others = keys
+    .filter((key) => key.keyId === printId(keyId))
+    .flatMap(allOf)
+    .map((each) => each.backup);
+  if (manifest === undefined) warn(`${path} is skipped: other files of its key contradict it`);
+  if (manifest === undefined || !hasLeft(manifest)) return { manifest, others };
+  if (isSuperseded(backup.subject, manifest))
     warn(`this backup is superseded: its manifest says that ${party} no longer holds the key`);
-  return manifestFor([{ file, backup }], manifest);
+  return { manifest: undefined, others };
 }
 
 function writeShare(file: string, share: Secret): void {

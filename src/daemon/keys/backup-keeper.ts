@@ -7,6 +7,7 @@ import { pause } from '../../core/clock.js';
 import { asMpcError } from '../../core/errors.js';
 import { withHint } from '../../core/with-hint.js';
 import { manifestsOf, revisionOf } from '../../party/backups/manifests.js';
+import { replacedKeyError } from '../../party/backups/replaced-key.js';
 import { storedName } from '../../party/choose-key.js';
 import { printId } from '../../protocol/key-share.js';
 import { folderIdentity } from '../../storage/files/files.js';
@@ -95,12 +96,23 @@ export class BackupKeeper implements Disposable {
   /** Why backups or manifests are not current, in sentences. */
   problems(): string[] {
     const { store, backups } = this.#options.context;
-    if (this.#folderError !== undefined)
-      return [`the backup folder cannot be used, so backups and refreshes fail: ${this.#folderError}`];
+    const obstacles = [
+      this.whyReplaced(),
+      this.#folderError &&
+        `the backup folder cannot be used, so backups and refreshes fail: ${this.#folderError}`,
+    ].filter((each) => each !== undefined);
+    if (obstacles.length > 0) return obstacles;
     const failures = [...(backups.auto?.failures ?? [])]
       .slice(0, MAX_PROBLEMS)
       .map(([key, error]) => `the backup of ${storedName(store, key) ?? key} failed: ${withHint(error)}`);
     return [...failures, ...manifestsOf(store).problems.values()].slice(0, MAX_PROBLEMS);
+  }
+
+  /** Why the recovery key of the settings gets no share. */
+  whyReplaced(): string | undefined {
+    const { store, backups } = this.#options.context;
+    const error = backups.auto && replacedKeyError(store, backups.auto.fingerprint);
+    return error && withHint(error);
   }
 
   [Symbol.dispose](): void {
@@ -160,7 +172,7 @@ export class BackupKeeper implements Disposable {
         this.#queue.delete(key);
         const { auto, before: beforeBackup } = context.backups;
         const keyId = fromHex(key)!;
-        if (auto === undefined) manifestsOf(store).update(keyId);
+        if (auto === undefined || this.whyReplaced() !== undefined) manifestsOf(store).update(keyId);
         else if (this.#folderError === undefined) {
           const made = await auto.backUpKey(keyId, { store, compute, emit, clock, signal, beforeBackup });
           if (made.length > 0) backedUp(keyId);
@@ -178,7 +190,7 @@ export class BackupKeeper implements Disposable {
   #report(): void {
     const { context, stateChanged, warn } = this.#options;
     if (this.#signal.aborted) return;
-    const isAway = this.#folderError !== undefined;
+    const isAway = this.#folderError !== undefined || this.whyReplaced() !== undefined;
     stateChanged(context.backups.auto === undefined ? 'none' : isAway ? 'failing' : 'ready');
     const problems = this.problems();
     for (const problem of problems) if (!this.#warned.includes(problem)) warn(problem);

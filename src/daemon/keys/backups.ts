@@ -3,9 +3,11 @@ import type { ClusterConfig } from '../../config/cluster.js';
 import type { BackupPlace } from '../../config/settings.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { AutoBackup } from '../../party/backups/auto-backup.js';
+import { checkNotReplaced } from '../../party/backups/replaced-key.js';
 import type { BackupTarget } from '../../party/backups/stored-backup.js';
 import { fingerprint, type Recipient } from '../../protocol/backup/recipient.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
+import type { PublicStore } from '../../storage/keystore/keystore.js';
 import type { Recording } from '../recorder.js';
 
 export class Backups {
@@ -38,8 +40,9 @@ export class Backups {
   }
 
   /** Checks and records that a share is about to be backed up. If it throws, there must be no backup. */
-  readonly before = ({ keyId, epoch }: Sharing, recipient: Recipient): void => {
+  readonly before = ({ keyId, epoch }: Sharing, recipient: Recipient, store: PublicStore): void => {
     this.check({ recipient });
+    checkNotReplaced(store, fingerprint(recipient));
     this.#log.record({ event: 'backup', key: printId(keyId), epoch, recipient: fingerprint(recipient) });
     this.#log.sync();
   };

@@ -42,7 +42,23 @@ export function nextStep(evidence: Evidence): Step {
   const newer = newerTerms(evidence);
   if (newer !== undefined) return newer;
   const reason = whyHeld(evidence);
-  return reason === undefined ? { do: 'release' } : { do: 'wait', reason };
+  if (reason !== undefined) return { do: 'wait', reason };
+  return evidence.stage === 'outdated' ? witnessedTerms(evidence) : { do: 'release' };
+}
+
+/** The holders that report the same attributes as this party has stored. */
+const witnessesOf = (evidence: Evidence): PartyName[] =>
+  holdersOf(evidence).filter((peer) => {
+    const terms = termsOf(evidence, peer);
+    return terms !== undefined && textOf(terms) === textOf(evidence.key.terms);
+  });
+
+/** Outdated attributes have turned out to be right, but their number may be made up. */
+function witnessedTerms(evidence: Evidence): Step {
+  const { terms } = evidence.key;
+  const parties = witnessesOf(evidence);
+  const highest = Math.max(...parties.map((peer) => termsOf(evidence, peer)!.number));
+  return { do: 'take', terms: { ...terms, number: Math.min(terms.number, highest) }, parties };
 }
 
 /** Whether all other holders say that they do not share the key with this party. */
@@ -57,9 +73,12 @@ const holdersOf = ({ self, key }: Evidence): PartyName[] =>
     .sharing.parties.filter((name) => name !== self)
     .toSorted();
 
-function termsOf({ reports }: Evidence, peer: PartyName): KeyTerms | undefined {
-  const held = reports.get(peer)?.held;
-  return typeof held === 'object' ? held.terms : undefined;
+function termsOf({ key, reports }: Evidence, peer: PartyName): KeyTerms | undefined {
+  const { held, unverified, confirmed } = reports.get(peer) ?? {};
+  const { sharing, confirmation } = inForce(key);
+  // A peer that has recovered an earlier sharing only repeats a manifest, which an old share has signed.
+  const isOutdated = unverified && confirmation && sharing.history && (confirmed ?? -1) < sharing.epoch;
+  return typeof held === 'object' && !isOutdated ? held.terms : undefined;
 }
 
 const textOf = ({ name, kinds, state }: KeyTerms): string =>
@@ -155,7 +174,9 @@ function objectionOf(evidence: Evidence, peer: PartyName): string | undefined {
     return `${peer} reports that ${self} is not a holder; if that is right, run \`ecdsa-mpc keys forget KEY\``;
   if (isAhead(evidence, peer))
     return `${peer} reports newer shares; recover the newest backups, or run \`ecdsa-mpc reshare --all --lost ${self}\` at ${peer}`;
-  const terms = newerAt(evidence, peer);
+  // Anybody can have made up an unconfirmed manifest, so its number does not outrank a healthy holder.
+  const isOutranked = stage === 'unverified' && !inForce(key).confirmed && !reports.get(peer)?.unverified;
+  const terms = isOutranked ? termsOf(evidence, peer) : newerAt(evidence, peer);
   if (terms === undefined || textOf(terms) === textOf(key.terms)) return undefined;
   const allowsDefaults =
     terms.state === 'enabled' && key.terms.kinds.every((kind) => terms.kinds.includes(kind));
@@ -178,19 +199,17 @@ function whyHeld(evidence: Evidence): string | undefined {
     return noAnswer;
 
   // A peer that is recovering, too, may have a manifest that is just as old.
-  const supporters = sharers.filter((peer) => {
-    const terms = termsOf(evidence, peer);
-    return (
-      terms && textOf(terms) === textOf(key.terms) && !reports.get(peer)!.unverified && !objections.get(peer)
-    );
-  });
+  const witnesses = witnessesOf(evidence);
+  const supporters = witnesses.filter(
+    (peer) => sharers.includes(peer) && !reports.get(peer)!.unverified && !objections.get(peer),
+  );
   const objection = [...objections.values()].find((each) => each !== undefined);
   if (objection !== undefined && !isCredible(evidence, supporters)) return `${objection}, or ${TRUST}`;
   if (!isSatisfied(inForce(key).sharing.policy, new Set([self, ...sharers])))
     return silent.length > 0
       ? noAnswer
       : `too few holders have shares that fit those of ${self}; recover the newest backups of each, or ${TRUST}`;
-  if (stage === 'unknown' || stage === 'usable')
+  if (stage === 'unknown' || stage === 'usable' || (stage === 'outdated' && witnesses.length === 0))
     return `too few holders know the attributes; set them with \`ecdsa-mpc keys terms KEY --name NAME --kinds KINDS\`; if a holder has no share, first ${TRUST}`;
   return undefined;
 }

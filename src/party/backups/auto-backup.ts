@@ -13,6 +13,7 @@ import { checkWritable, exists, isPlainFile, makeFolder, readText } from '../../
 import type { Keystore } from '../../storage/keystore/keystore.js';
 import { manifestsOf } from './manifests.js';
 import { readRecipientText } from './recipient-text.js';
+import { checkNotReplaced } from './replaced-key.js';
 import { type BackupContext, backUpStored, type MadeBackupFile } from './stored-backup.js';
 
 /** The folder for backups when the settings name none. */
@@ -57,9 +58,10 @@ export class AutoBackup {
     checkWritable(this.folder);
   }
 
-  /** Throws `FILE`, and notes that among the {@link failures}, unless the folder can take a backup of the key now. */
+  /** Throws `FILE` or `CONFIG`, and notes that among the {@link failures}, unless a backup of the key can be made now. */
   checkFolder(store: Keystore, keyId: Uint8Array): void {
     try {
+      checkNotReplaced(store, this.fingerprint);
       if (manifestsOf(store).hanging === this.folder)
         throw new MpcError('FILE', `${this.folder} does not answer`, { hint: 'check its mount' });
       this.prepareFolder();
@@ -100,6 +102,7 @@ export class AutoBackup {
     const { store } = context;
     const made: MadeBackupFile[] = [];
     try {
+      checkNotReplaced(store, this.fingerprint);
       for (const { sharing, origin, confirmed } of store.key(keyId)?.sharings.toReversed() ?? []) {
         // A recovered share has a backup, and may turn out to be superseded.
         if ((origin === 'backup' && !confirmed) || this.find(store, sharing)) continue;
@@ -137,6 +140,6 @@ export class AutoBackup {
   }
 }
 
-/** `CONFIG`: a reload has replaced the recovery key in the meantime. */
+/** `CONFIG`: the recovery key was replaced, by a reload in the meantime or before a recovery. */
 const isBackupFailure = (error: unknown): error is MpcError =>
   error instanceof MpcError && ['FILE', 'BACKUP', 'CONFIG'].includes(error.code);

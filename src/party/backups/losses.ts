@@ -17,7 +17,9 @@ const STAGES = {
   /** From a single backup without a manifest. The key becomes `usable` if the other holders allow its default attributes. */
   single: { lacksTerms: true, isHeld: true },
   usable: { lacksTerms: true, isHeld: false },
-  /** The attributes may be outdated. */
+  /** The attributes were not signed with the share in force, so their number binds nobody. */
+  outdated: { lacksTerms: true, isHeld: true },
+  /** The attributes may have changed since their manifest was written. */
   unverified: { lacksTerms: false, isHeld: true },
   /** This party has approved the attributes since. The freezes and suspensions of its peers are still to come. */
   agreed: { lacksTerms: false, isHeld: true },
@@ -41,15 +43,22 @@ const folderFields = {
 };
 
 export const lossesSchema = z.strictObject({
-  version: z.literal(2),
+  version: z.literal(3),
   /** By key id in hex. */
   keys: z.record(z.string(), z.enum(Object.keys(STAGES) as Stage[])),
   /** The peers whose common word is enough, as the operator has said for the last recovery. */
   trusted: z.array(z.string()),
   /** Set for a new state folder, which may replace a lost one. */
   folder: z.strictObject(folderFields).nullable(),
+  /** The recovery keys of the newest backups of recovered shares, until the settings are known to be current. */
+  recoveryKeys: z.array(z.string().regex(/^[0-9a-f]{64}$/)),
 });
 type LossesFile = Readonly<z.output<typeof lossesSchema>>;
+
+const version2 = lossesSchema
+  .omit({ recoveryKeys: true })
+  .extend({ version: z.literal(2) })
+  .transform((file): LossesFile => ({ ...file, version: 3, recoveryKeys: [] }));
 
 const version1 = z
   .strictObject({
@@ -60,12 +69,13 @@ const version1 = z
   })
   .transform(
     ({ terms, trusted, folder }): LossesFile => ({
-      version: 2,
+      version: 3,
       keys: Object.fromEntries(
         Object.entries(terms).map(([key, state]) => [key, state === 'usable' ? state : 'unknown']),
       ),
       trusted,
       folder,
+      recoveryKeys: [],
     }),
   );
 
@@ -81,12 +91,14 @@ export class Losses {
     using content = store.readOwn('losses');
     const read =
       content &&
-      lossesSchema.or(version1).safeParse(jsonIn(new TextDecoder().decode(content.bytes), 'losses'));
+      z
+        .union([lossesSchema, version2, version1])
+        .safeParse(jsonIn(new TextDecoder().decode(content.bytes), 'losses'));
     if (read?.success === false)
       throw new MpcError('FILE', `the file losses in ${displayPath(store.folder)} is of a newer version`, {
         hint: 'install the newest version of ecdsa-mpc',
       });
-    this.#file = read?.data ?? { version: 2, keys: {}, trusted: [], folder: null };
+    this.#file = read?.data ?? { version: 3, keys: {}, trusted: [], folder: null, recoveryKeys: [] };
   }
 
   /** The keys that {@link isRecovering}. All keys here are ids in hex. */
@@ -100,6 +112,11 @@ export class Losses {
 
   get folder(): LossesFile['folder'] {
     return this.#file.folder;
+  }
+
+  /** Fingerprints: see replaced-key.ts. */
+  get recoveryKeys(): readonly string[] {
+    return this.#file.recoveryKeys;
   }
 
   stageOf(key: string): Stage | undefined {
@@ -136,6 +153,11 @@ export class Losses {
     if (stage !== present) this.#change({ keys: stage === undefined ? keys : { ...keys, [key]: stage } });
   }
 
+  /** Another sharing is about to come into force than the one whose share has signed the attributes. */
+  outdate(key: string): void {
+    if (this.stageOf(key) === 'unverified') this.setStage(key, 'outdated');
+  }
+
   /** This party has approved all attributes of the key. */
   agreed(key: string): void {
     this.setStage(key, this.isHeld(key) ? 'agreed' : undefined);
@@ -155,6 +177,16 @@ export class Losses {
 
   trust(peers: readonly PartyName[]): void {
     if (peers.join() !== this.trusted.join()) this.#change({ trusted: [...peers] });
+  }
+
+  noteRecoveryKey(recipient: string): void {
+    if (!this.recoveryKeys.includes(recipient))
+      this.#change({ recoveryKeys: [...this.recoveryKeys, recipient] });
+  }
+
+  /** The settings name the recovery key that the operator wants. */
+  acceptRecoveryKey(): void {
+    if (this.recoveryKeys.length > 0) this.#change({ recoveryKeys: [] });
   }
 
   /** `peer` has told what it knows of the earlier state folder. */

@@ -44,6 +44,7 @@ export interface BackupManifest {
   readonly written: string;
   /** The sharing in force. If `party` is none of its holders, the party has left the key. */
   readonly sharing: Sharing;
+  /** Always null in a manifest that was read, if its shid cannot be recomputed. */
   readonly confirmation: Confirmation | null;
   /** Null if the party has left the key, or has not got them back after a recovery. */
   readonly attributes: KeyTerms | null;
@@ -60,9 +61,16 @@ export const isManifestName = (name: string): boolean => /\.manifest$/i.test(nam
 
 export const hasLeft = ({ party, sharing }: BackupManifest): boolean => !sharing.parties.includes(party);
 
+/**
+ * Whether the manifest proves that its sharing is a real one. Proofs are bound to the shid alone, and a record
+ * without a history can have any shid. Published proofs would then fit made-up shares, holders and epochs.
+ */
+export const isConfirmed = ({ sharing, confirmation }: BackupManifest): boolean =>
+  confirmation !== null && sharing.history !== undefined;
+
 /** The epoch that the manifest proves to be confirmed, or -1. */
-export const confirmedEpoch = ({ sharing, confirmation }: BackupManifest): number =>
-  confirmation === null ? -1 : sharing.epoch;
+export const confirmedEpoch = (manifest: BackupManifest): number =>
+  isConfirmed(manifest) ? manifest.sharing.epoch : -1;
 
 /** The text of the file. A party that has left has no `share`: the confirmation alone proves its manifest. */
 export function manifestText(manifest: BackupManifest, share?: KeyShare): string {
@@ -104,12 +112,12 @@ export function readManifest(file: string): BackupManifest {
   if (confirmation !== null && !verifyConfirmation(sharing, confirmation))
     throw invalid('its confirmation is wrong');
   const manifest = { party, written, sharing, confirmation, attributes, pending, siblings };
-  // Without a history, real proofs would fit a record with any epoch and holders.
+  // Anybody can write the manifest of a party that has left, so it may say nothing but what its proofs show.
   const isProved = hasLeft(manifest)
-    ? confirmation !== null && sharing.history !== undefined && attributes === null
+    ? isConfirmed(manifest) && attributes === null && pending === null && siblings.length === 0
     : isSigned(fields, sharing);
   if (!isProved) throw invalid('its signature is wrong');
-  return manifest;
+  return isConfirmed(manifest) ? manifest : { ...manifest, confirmation: null };
 }
 
 const contextOf = (fields: Fields, { curve, shid }: Sharing): ReturnType<typeof proofContext> => {

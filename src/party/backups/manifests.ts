@@ -5,11 +5,12 @@
 
 import { dirname, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { equalBytes } from '../../core/bytes.js';
+import { equalBytes, toHex } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
 import { withHint } from '../../core/with-hint.js';
 import { printId } from '../../protocol/key-share.js';
+import { isSameSharing, recordOf } from '../../protocol/stored-sharing.js';
 import {
   displayPath,
   exists,
@@ -50,7 +51,8 @@ export class Manifests {
   changed(keyId: Uint8Array): void {
     const [key] = this.#store.list([keyId]);
     if (key?.backups.length === 0) return;
-    if (key === undefined || this.#revisions.get(printId(keyId)) !== revisionOf(key)) this.update(keyId);
+    if (key === undefined || this.#revisions.get(printId(keyId)) !== this.#revisionOf(key))
+      this.update(keyId);
   }
 
   /** Rewrites those manifests of the key that are missing, damaged or outdated. */
@@ -69,7 +71,7 @@ export class Manifests {
         });
       return;
     }
-    this.#revisions.set(id, revisionOf(key));
+    this.#revisions.set(id, this.#revisionOf(key));
     const { sharing, confirmed, confirmation, origin } = inForce(key);
     const attributes = lossesOf(this.#store).lacksTerms(id) ? null : key.terms;
     if (attributes === null && confirmation === null) return;
@@ -79,6 +81,11 @@ export class Manifests {
     const pending = confirmed || origin === 'refresh' || origin === 'backup' ? null : origin;
     const backups = key.backups.filter(({ shid }) => equalBytes(shid, sharing.shid));
     this.#write({ ...key, backups }, { sharing, confirmation, attributes, pending, siblings });
+  }
+
+  /** A recovered key can get back the very attributes that it has stored, and its manifest has lacked. */
+  #revisionOf(key: ListedKey): string {
+    return `${revisionOf(key)} ${lossesOf(this.#store).lacksTerms(printId(key.keyId))}`;
   }
 
   #write(
@@ -124,8 +131,11 @@ export class Manifests {
     if (origin !== 'backup' && Date.parse(present.written) < Date.parse(madeAt)) return true;
     const changesOf = ({ attributes }: BackupManifest): number =>
       attributes === null ? -1 : numberOf(attributes, this.#store.clock);
-    const ahead =
-      confirmedEpoch(present) - confirmedEpoch(manifest) || changesOf(present) - changesOf(manifest);
+    // The maker of another sharing's manifest can have chosen any number.
+    const changes = isSameSharing(present.sharing, manifest.sharing)
+      ? changesOf(present) - changesOf(manifest)
+      : 0;
+    const ahead = confirmedEpoch(present) - confirmedEpoch(manifest) || changes;
     if (ahead <= 0) return ahead < 0 || !lossesOf(this.#store).awaitsTerms(printId(keyId));
     throw new MpcError('BACKUP', `${displayPath(file)} is newer than the state folder`, {
       hint: `stop the daemon, and run \`ecdsa-mpc backup recover ${displayPath(dirname(file))}\``,
@@ -135,7 +145,7 @@ export class Manifests {
 
 const contentOf = (manifest: BackupManifest): unknown[] => {
   const { sharing, attributes, pending, siblings } = manifest;
-  return [printId(sharing.shid), confirmedEpoch(manifest), attributes, pending, siblings];
+  return [toHex(recordOf(sharing)), confirmedEpoch(manifest), attributes, pending, siblings];
 };
 
 /** Undefined if the file is missing or invalid. Throws transient errors. */

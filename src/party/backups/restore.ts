@@ -10,7 +10,8 @@ import type { Keystore } from '../../storage/keystore/keystore.js';
 import { numberOf } from '../../storage/keystore/terms.js';
 import type { KeyRing } from '../key-ring.js';
 import { lossesOf } from './losses.js';
-import type { BackupManifest } from './manifest-file.js';
+import { type BackupManifest, isConfirmed } from './manifest-file.js';
+import { whyOverruled } from './manifest-rank.js';
 import { dateInLabel, storeRecovered } from './stored-backup.js';
 
 export interface BackupFile {
@@ -23,32 +24,46 @@ export interface Opened extends BackupFile {
   readonly manifest: BackupManifest | undefined;
   /** Whether the user has named this file, and not its folder. */
   readonly isSingle?: boolean;
+  /** The fingerprint of the recovery key that the party has used last: see replaced-key.ts. */
+  readonly lastKey: string;
 }
 
 /** Stores the share, and notes the file as its backup. Throws as {@link storeRecovered} does. */
 export function restoreShare(store: Keystore, cluster: ClusterConfig, opened: Opened): void {
-  const { file, backup, share, manifest, isSingle } = opened;
+  const { file, backup, share, manifest, isSingle, lastKey } = opened;
   const { keyId, label, epoch, shid } = backup.subject;
-  storeRecovered(store, cluster, backup.subject, share, !isSingle, manifest?.pending ?? 'backup');
+  const counts = manifest !== undefined && whyOverruled(manifest, store.key(keyId)) === undefined;
+  const origin = (counts && manifest.pending) || 'backup';
+  storeRecovered(store, cluster, backup.subject, share, !isSingle, origin, lastKey);
   const madeAt = dateInLabel(label) ?? store.clock.now().toISOString();
   const recipient = fingerprint(backup.recipient);
   store.recordBackup(keyId, { label, epoch, shid, file: resolve(file), recipient, madeAt });
 }
 
-/** Takes attributes and confirmation from the manifest of a stored key, unless the store has newer ones. */
-export function restoreManifest(keys: KeyRing, { sharing, confirmation, attributes }: BackupManifest): void {
+/**
+ * Takes confirmation and attributes from the manifest of a stored key, unless the store has newer ones. Returns
+ * why the manifest does not count, if it does not.
+ */
+export function restoreManifest(keys: KeyRing, manifest: BackupManifest): string | undefined {
   const { store } = keys;
+  const { sharing, confirmation, attributes } = manifest;
   const { keyId } = sharing;
   const key = store.key(keyId);
-  if (key === undefined) return;
+  const overruled = whyOverruled(manifest, key);
+  if (key === undefined || overruled !== undefined) return overruled;
+  const isStored = key.sharings.some((info) => isSameSharing(info.sharing, sharing));
+  // The confirmation comes first, because it outdates the attributes from the manifest of an earlier sharing.
+  if (isStored && isConfirmed(manifest)) keys.confirm(sharing, confirmation!);
   const lacksTerms = lossesOf(store).lacksTerms(printId(keyId));
-  if (attributes && (lacksTerms || numberOf(attributes, store.clock) > numberOf(key.terms, store.clock))) {
-    // A deleted key may have passed its name on.
-    const { name } = attributes;
-    const isTaken =
-      name !== null && name !== key.terms.name && store.find(name).some(({ terms }) => terms.name === name);
-    keys.recoverTerms(keyId, { ...attributes, name: isTaken ? null : name });
-  }
-  if (confirmation !== null && key.sharings.some((info) => isSameSharing(info.sharing, sharing)))
-    keys.confirm(sharing, confirmation);
+  if (attributes === null) return undefined;
+  const isLater = isStored && numberOf(attributes, store.clock) > numberOf(key.terms, store.clock);
+  if (!lacksTerms && !isLater) return undefined;
+  // A deleted key may have passed its name on.
+  const { name } = attributes;
+  const isTaken =
+    name !== null && name !== key.terms.name && store.find(name).some(({ terms }) => terms.name === name);
+  const terms = { ...attributes, name: isTaken ? null : name };
+  if (isStored) keys.recoverTerms(keyId, terms);
+  else keys.recoverOutdatedTerms(keyId, terms);
+  return undefined;
 }

@@ -11,6 +11,7 @@ import { fingerprint, type Recipient } from '../../protocol/backup/recipient.js'
 import { recipientFromText } from '../../protocol/backup/trustees-file.js';
 import { type KeyShare, makeKeyShare, printId, type Sharing } from '../../protocol/key-share.js';
 import type { Compute } from '../../protocol/session/run.js';
+import { isSameSharing } from '../../protocol/stored-sharing.js';
 import { checkNewFile, displayPath, PUBLIC, writeNewFile } from '../../storage/files/files.js';
 import type { Keystore, SharingInfo, StoredKey } from '../../storage/keystore/keystore.js';
 import { checkComplete, checkParties } from '../choose-key.js';
@@ -42,7 +43,7 @@ export interface BackupContext {
   readonly signal: AbortSignal;
   readonly emit: EventSink;
   /** Called before a share is backed up to `recipient`. If it throws, there is no backup. */
-  readonly beforeBackup?: ((sharing: Sharing, recipient: Recipient) => void) | undefined;
+  readonly beforeBackup?: ((sharing: Sharing, recipient: Recipient, store: Keystore) => void) | undefined;
 }
 
 /** A backup that was written to a file. */
@@ -60,7 +61,7 @@ export async function backUpStored(
 ): Promise<MadeBackupFile> {
   const { sharing, self } = share;
   const { keyId, epoch, shid } = sharing;
-  beforeBackup?.(sharing, recipient);
+  beforeBackup?.(sharing, recipient, store);
   const now = clock.now();
   const label = `backup-${self}-${Math.floor(now.getTime() / 1000)}`;
   const maker = new BackupMaker({ key: Promise.resolve({ recipient }), compute, label: () => label, signal });
@@ -88,7 +89,7 @@ export function confirmedOf(key: StoredKey): Sharing {
 
 /**
  * Stores the share `x` that the backup of `subject` was opened to, for use with the parties of the cluster.
- * With `needsTerms` a daemon never signs under the default terms.
+ * With `needsTerms` a daemon never signs under the default terms. `lastKey`: see replaced-key.ts.
  * Throws `BACKUP` when the backup is another party's or of no use any more, `CONFIG` when it is of other parties.
  */
 export function storeRecovered(
@@ -98,6 +99,7 @@ export function storeRecovered(
   x: Secret,
   needsTerms = false,
   origin: SharingInfo['origin'] = 'backup',
+  lastKey?: string,
 ): void {
   checkOwner(subject, keystore.party);
   const sharing = sharingOf(subject, cluster);
@@ -107,10 +109,16 @@ export function storeRecovered(
   const { keyId, shid, curve } = sharing;
   const [losses, id] = [lossesOf(keystore), printId(keyId)];
   const hasTerms = keystore.key(keyId) !== undefined && !losses.lacksTerms(id);
-  const withoutTerms = needsTerms || losses.stageOf(id) === 'unknown' ? 'unknown' : 'single';
+  const stage = losses.stageOf(id);
+  const withoutTerms =
+    stage === 'unknown' || stage === 'outdated' ? stage : needsTerms ? 'unknown' : 'single';
   losses.noteIfEmpty(keystore.clock.now());
   losses.trust([]);
+  if (lastKey !== undefined) losses.noteRecoveryKey(lastKey);
   losses.setStage(id, hasTerms ? 'unverified' : withoutTerms);
+  // An unconfirmed manifest counts only as long as its sharing is the only one.
+  if (stage === 'unverified' && !keystore.key(keyId)?.sharings.some(({ confirmed }) => confirmed))
+    losses.outdate(id);
   keystore.addSharing(share, origin, undefined, recoveredTerms(curve.name));
   // The share is no younger than its backup.
   const madeAt = dateInLabel(subject.label);
@@ -142,15 +150,25 @@ function sharingOf(subject: BackupSubject, cluster: ClusterConfig): Sharing {
   });
 }
 
+/** Whether a `confirmed` sharing is later than another. A record without a history can claim any epoch. */
+export const replaces = (confirmed: Sharing, { epoch, history }: Sharing): boolean =>
+  confirmed.epoch >= epoch || (confirmed.history !== undefined && history === undefined);
+
 /** Throws `BACKUP` when the share is stored already, or all parties have gone on to a newer one. */
-function checkUseful(keystore: Keystore, { keyId, epoch, shid }: Sharing): void {
+function checkUseful(keystore: Keystore, recovered: Sharing): void {
+  const { keyId, epoch, shid } = recovered;
   const sharings = keystore.key(keyId)?.sharings ?? [];
   const folder = displayPath(keystore.folder);
-  if (sharings.some(({ sharing }) => equalBytes(sharing.shid, shid)))
+  const namesake = sharings.find(({ sharing }) => equalBytes(sharing.shid, shid));
+  if (namesake !== undefined && !isSameSharing(namesake.sharing, recovered))
+    throw new MpcError('BACKUP', `${folder} holds another share with the same sharing id, so one is forged`, {
+      hint: 'compare the backups with those of another holder, using `ecdsa-mpc backup inspect`',
+    });
+  if (namesake !== undefined)
     throw new MpcError('BACKUP', `the share of epoch ${epoch} in this backup is in ${folder} already`, {
       hint: 'nothing has to be recovered, and nothing was changed',
     });
-  const inForce = sharings.find((info) => info.confirmed && info.sharing.epoch >= epoch);
+  const inForce = sharings.find((info) => info.confirmed && replaces(info.sharing, recovered));
   if (inForce === undefined) return;
   throw new MpcError(
     'BACKUP',

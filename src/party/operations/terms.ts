@@ -148,7 +148,8 @@ export const terms: OrderedOperation<z.output<typeof order>, TermsRequest, typeo
 
 /** Throws `USAGE` for a recovered key that waits for its terms: the default terms would replace those of all holders. */
 function checkTermsKnown(store: KeyHolder['store'], { keyId }: StoredKey): void {
-  if (lossesOf(store).stageOf(printId(keyId)) !== 'unknown') return;
+  const stage = lossesOf(store).stageOf(printId(keyId));
+  if (stage !== 'unknown' && stage !== 'outdated') return;
   throw new MpcError(
     'USAGE',
     `${store.party} has recovered the key ${printId(keyId)}, and does not know its name and message types yet`,

@@ -6,6 +6,7 @@ import { policyWords } from '../../crypto/access/policy-words.js';
 import { coefficients } from '../../crypto/access/sharing.js';
 import { SCALAR_BYTES } from '../../crypto/curve/curve.js';
 import { printId } from '../key-share.js';
+import { isSameSharing } from '../stored-sharing.js';
 import type { Backup, BackupSubject } from './backup-file.js';
 
 /**
@@ -51,12 +52,6 @@ function checkOneSharing(subjects: readonly BackupSubject[]): void {
       'give backups that were made after the same refresh: shares of different sharings do not fit together',
     );
 }
-
-/** Compares the public shares, too: the maker of a file of version 1 may have chosen its shid. */
-const isSameSharing = (a: BackupSubject, b: BackupSubject): boolean =>
-  equalBytes(a.shid, b.shid) &&
-  formatPolicy(a.policy) === formatPolicy(b.policy) &&
-  [...a.publicShares].every(([party, X]) => b.publicShares.get(party)!.equals(X));
 
 /**
  * The private key x, 32 bytes: x·G = X. `shares` are what the backups of the {@link quorumOf} opened to, one for each of

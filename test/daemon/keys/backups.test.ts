@@ -6,10 +6,12 @@ import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { MpcError } from '#src/core/errors.js';
 import { BackupKeeper } from '#src/daemon/keys/backup-keeper.js';
 import { Backups } from '#src/daemon/keys/backups.js';
 import { hasLeft, manifestName } from '#src/party/backups/manifest-file.js';
 import { validManifest } from '#src/party/backups/manifests.js';
+import { BackupMaker } from '#src/party/backups/recovery.js';
 import { operationOf } from '#src/party/operations/table.js';
 import { recoverShare } from '#src/protocol/backup/backup.js';
 import { parseBackup } from '#src/protocol/backup/backup-file.js';
@@ -87,6 +89,22 @@ test('a backup that fails ends the refresh, and the old shares stay in force', a
   const { keystore } = await daemons.start('bob', { backup: { to, folder: place } });
   rmSync(place, { recursive: true });
   assert.equal((await failure(refresh(daemons, sharing))).code, 'PEER_ABORTED');
+  const epochs = keystore.key(sharing.keyId)!.sharings.map(({ sharing: { epoch } }) => epoch);
+  assert.deepEqual(epochs, [0]);
+  assertSigned(sharing, await ask(daemons, 'alice', sharing));
+});
+
+test('a refresh whose backup fails after the folder was checked stores no new share', async (t) => {
+  const { daemons, sharing } = await shared.make();
+  await daemons.start('alice');
+  await daemons.start('charlie');
+  const place = mkdtempSync(join(folder, 'late-'));
+  const { keystore, context } = await daemons.start('bob', { backup: { to, folder: place } });
+  await until(() => context.backups.auto!.find(keystore, sharing), 'the backup at the start');
+  t.mock.method(BackupMaker.prototype, 'verify', async () => {
+    throw new MpcError('BACKUP', 'the proof in the backup is wrong');
+  });
+  await failure(refresh(daemons, sharing));
   const epochs = keystore.key(sharing.keyId)!.sharings.map(({ sharing: { epoch } }) => epoch);
   assert.deepEqual(epochs, [0]);
   assertSigned(sharing, await ask(daemons, 'alice', sharing));

@@ -199,13 +199,13 @@ test('the share of an unfinished operation is offered only to a trusted peer, an
   assert.equal(reportFor('bob', store, store.key(keyId)).unverified, true);
 });
 
-test('a file of losses of version 1 opens whole, one of a later version is refused, and none is written that would be', () => {
+test('a file of losses of version 1 or 2 opens whole, one of a later version is refused, and none is written that would be', () => {
   const store = Keystore.inMemory('alice');
   const open = (file: object): Losses => {
     store.writeOwn('losses', Secret.own(new TextEncoder().encode(JSON.stringify(file))));
     return new Losses(store);
   };
-  assert.throws(() => open({ version: 3 }), /of a newer version/);
+  assert.throws(() => open({ version: 4 }), /of a newer version/);
   const sums = { bob: [{ rule: 'pay', amount: '1', until: 5 }] };
   const terms = { a: 'held', b: 'usable', c: 'erased' };
   const losses = open({ version: 1, terms, trusted: ['bob'], folder: { at: 7, isHeld: true, sums } });
@@ -217,6 +217,11 @@ test('a file of losses of version 1 opens whole, one of a later version is refus
   losses.heard('charlie', [{ rule: 'x'.repeat(2 ** 24), amount: '1', until: 5 }]);
   const again = new Losses(store);
   assert.deepEqual([again.trusted, again.folder], [['bob'], { at: 7, isHeld: true, sums }]);
+  const second = open({ version: 2, keys: { a: 'unverified' }, trusted: ['bob'], folder: again.folder });
+  assert.deepEqual(
+    [second.stageOf('a'), second.trusted, second.folder, second.recoveryKeys],
+    ['unverified', ['bob'], again.folder, []],
+  );
 });
 
 test('a change of the state does not make the other attributes of an old manifest look current', () => {

@@ -163,3 +163,27 @@ test('a quorum that trusts each other uses its newest common sharing, if no conf
   const sibling = unconfirmed(1, 2, 4);
   waits(stepOf([twoOfThree, sibling], { dave: holding(sibling) }, { trusted: ['dave'] }), /no answer/);
 });
+
+test('the number of attributes that an old share has signed binds nobody, and a holder must know them', () => {
+  const forged = { stage: 'outdated' as Stage, terms: { ...OWN, name: 'petty-cash', number: 99 } };
+  takes(stepOf(twoOfThree, { bob: {}, charlie: {} }, forged), {}, 'bob', 'charlie');
+  waits(stepOf(allThree, { bob: {}, charlie: {} }, forged), /bob reports other attributes/);
+  const lost: Says = { held: 'lost' };
+  waits(stepOf(allThree, { bob: lost, charlie: lost }, forged), /too few holders know the attributes/);
+  const right = { ...forged, terms: { ...OWN, number: 99 } };
+  takes(stepOf(allThree, { bob: {}, charlie: lost }, right), {}, 'bob');
+});
+
+test('the attributes of an unconfirmed manifest do not outrank those of a healthy holder', () => {
+  const terms = { ...OWN, name: 'petty-cash', number: 99 };
+  waits(stepOf(unconfirmed(1), { bob: {}, charlie: {} }, { terms }), /bob reports other attributes/);
+  const recovering = { unverified: true };
+  released(stepOf(unconfirmed(1), { bob: recovering, charlie: recovering }, { terms }));
+});
+
+test('a trusted holder that has recovered an earlier sharing brings no attributes', () => {
+  const proved = stored(2, 3, 1, { confirmation: { sid: new Uint8Array(32), proofs: [] } });
+  const bob = { ...NEWER, unverified: true };
+  released(stepOf(proved, { bob: { ...bob, confirmed: 0 } }, { trusted: ['bob'] }));
+  takes(stepOf(proved, { bob: { ...bob, confirmed: 1 } }, { trusted: ['bob'] }), NEWER, 'bob');
+});

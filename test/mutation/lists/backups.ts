@@ -149,4 +149,11 @@ export const mutants: readonly Mutant[] = [
     test: 'protocol/backup/whole-key',
     named: 'the shares of a quorum give the private key',
   },
+  {
+    name: 'a refresh goes on after its backup failed',
+    file: 'party/operations/refresh',
+    edits: [['isRequired: true', 'isRequired: false']],
+    test: 'daemon/keys/backups',
+    named: 'fails after the folder was checked',
+  },
 ];

@@ -35,7 +35,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a recovered party proposes the default terms',
     file: 'party/operations/terms',
-    edits: [["lossesOf(store).stageOf(printId(keyId)) !== 'unknown'", 'true']],
+    edits: [["stage !== 'unknown'", 'true']],
     test,
     named: 'no default terms',
   },

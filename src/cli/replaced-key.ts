@@ -1,0 +1,36 @@
+/** Whether the settings of a recovered party name a replaced recovery key, for commands without a daemon. */
+import { loadSetting } from '../config/settings.js';
+import { MpcError, type PartyName } from '../core/errors.js';
+import { lossesOf } from '../party/backups/losses.js';
+import { readRecipientText } from '../party/backups/recipient-text.js';
+import { replacedKeyError } from '../party/backups/replaced-key.js';
+import { fingerprint } from '../protocol/backup/recipient.js';
+import { recipientFromText } from '../protocol/backup/trustees-file.js';
+import type { PublicStore } from '../storage/keystore/keystore.js';
+import type { SharedOptions } from './options.js';
+import { settingsSource } from './party-files.js';
+
+export interface ReplacedKey {
+  /** The fingerprint of the recovery key in the settings. */
+  readonly recipient: string;
+  readonly error: MpcError;
+}
+
+export function replacedKeyOfSettings(
+  store: PublicStore,
+  options: SharedOptions,
+  self: PartyName,
+): ReplacedKey | undefined {
+  if (lossesOf(store).recoveryKeys.length === 0) return undefined;
+  try {
+    const place = loadSetting({ ...settingsSource(options, self), replacesRecoveryKey: true }, 'backup');
+    if (place === undefined) return undefined;
+    const recipient = fingerprint(recipientFromText(readRecipientText(place.to)));
+    const error = replacedKeyError(store, recipient);
+    return error && { recipient, error };
+  } catch (error) {
+    // Settings that cannot be read get no share either, and the daemon checks them when it starts.
+    if (error instanceof MpcError) return undefined;
+    throw error;
+  }
+}

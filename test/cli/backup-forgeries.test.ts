@@ -1,0 +1,329 @@
+// A manifest that was made without the current share neither erases that share nor changes the key's attributes.
+import '../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { verifyFolders } from '#src/cli/actions/backup-drill.js';
+import type { RecoverOptions } from '#src/cli/actions/backup-files.js';
+import { readBackupFolder } from '#src/cli/actions/backup-folder.js';
+import { recover } from '#src/cli/actions/backup-recover.js';
+import { loadCluster } from '#src/config/cluster.js';
+import { randomBytes } from '#src/core/bytes.js';
+import { lossesOf } from '#src/party/backups/losses.js';
+import { manifestName, manifestText, readManifest } from '#src/party/backups/manifest-file.js';
+import { manifestsOf } from '#src/party/backups/manifests.js';
+import { parseBackup } from '#src/protocol/backup/backup-file.js';
+import { quorumOf } from '#src/protocol/backup/whole-key.js';
+import { printId } from '#src/protocol/key-share.js';
+import { verifyConfirmation } from '#src/protocol/share-proof.js';
+import { isSameSharing } from '#src/protocol/stored-sharing.js';
+import { refreshHints } from '#src/service/backup-hints.js';
+import { Keystore } from '#src/storage/keystore/keystore.js';
+import {
+  backupFile,
+  backupFolders,
+  captureOutput,
+  FORGED,
+  type Known,
+  manifestFile,
+  manifestOf,
+  newKey,
+  PARTIES,
+  REAL,
+  recoverFolder,
+  shareOf,
+  withHistory,
+  withoutSecret,
+  withShareOfCharlie,
+} from '../support/backups/folders.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { newRecoveryKey } from '../support/protocol/backups.js';
+import { openKeystore, PASSPHRASE, testBackup } from '../support/storage/stored-keys.js';
+
+const config = join((await clusterFolders()('forgeries', PARTIES)).cwd, 'cluster.json');
+const cluster = loadCluster(config);
+const folderOf = backupFolders();
+const { recipient, privateKey, privatePem } = await newRecoveryKey('hpke-p256');
+const secrets = folderOf({ passphrase: PASSPHRASE, 'key.pem': privatePem });
+
+const sharingAt = newKey();
+const [old, current] = [sharingAt(0), sharingAt(1)];
+const [first, second] = [sharingAt(0, null), sharingAt(1, null)];
+const { keyId } = current.sharing;
+const NAME = manifestName('alice', keyId);
+const backup = (known: Known): Promise<string> => backupFile(known, recipient);
+const realFiles = { [NAME]: manifestFile(current), 'real.backup': await backup(current) };
+
+/** A forged manifest and its backup, under names that are read first. */
+const forgedFiles = async (known: Known, name = '0.manifest') => ({
+  [name]: manifestFile(known, { attributes: FORGED, siblings: [printId(current.sharing.shid)] }),
+  '0.backup': await backup(known),
+});
+
+const FORGERIES = {
+  "another party's old share and an invented epoch": withShareOfCharlie(old, 2),
+  "another party's current share and the current shid": withShareOfCharlie(current, 1),
+  'no secret and the current shid': withoutSecret(current, 1),
+  'no secret and an invented epoch': withoutSecret(current, 7),
+  'a made-up sharing that has a history': withHistory(withShareOfCharlie(old, 2), current),
+  "this party's old share": old,
+  "this party's share of version 0.1.0": { ...first, sharing: { ...first.sharing, epoch: 5 } },
+  "this party's share of an earlier import": sharingAt(4, { chainCode: randomBytes(32) }),
+  "this party's share of a superseded sibling": sharingAt(1),
+};
+
+function holding(known: Known, store = Keystore.inMemory('alice')): Keystore {
+  store.addSharing(shareOf(known), 'keygen', undefined, REAL);
+  store.confirmSharing(keyId, known.sharing.shid, known.confirmation);
+  return store;
+}
+
+async function recovered(files: Record<string, string>, store = Keystore.inMemory('alice')) {
+  const outcome = await recoverFolder(store, cluster, folderOf(files), privateKey);
+  return {
+    ...outcome,
+    store,
+    state: [store.key(keyId)?.terms.name, lossesOf(store).stageOf(printId(keyId))],
+  };
+}
+
+const has = (store: Keystore, { sharing }: Known): boolean =>
+  store.key(keyId)!.sharings.some((each) => isSameSharing(each.sharing, sharing));
+
+function assertIntact(store: Keystore, known: Known): void {
+  const { sharings, terms } = store.key(keyId)!;
+  const inForce = sharings.filter(({ confirmed }) => confirmed);
+  assert.deepEqual(
+    [inForce.map(({ sharing }) => isSameSharing(sharing, known.sharing)), terms],
+    [[true], REAL],
+  );
+}
+
+const recoverFile = (file: string, state: string): Promise<void> =>
+  recover(
+    file,
+    {
+      ...{ self: 'alice', config, state },
+      ...{ passphraseFile: join(secrets, 'passphrase'), recoveryKey: join(secrets, 'key.pem') },
+    } as RecoverOptions,
+    { signal: new AbortController().signal, becomeService() {} },
+  );
+
+test('published proofs fit a record without a history, so its manifest is unconfirmed', () => {
+  for (const known of [withShareOfCharlie(old, 2), withoutSecret(current, 1), first]) {
+    assert.ok(verifyConfirmation(known.sharing, known.confirmation!));
+    assert.equal(readManifest(join(folderOf({ [NAME]: manifestFile(known) }), NAME)).confirmation, null);
+  }
+});
+
+test('all forgeries are well-formed and signed', async () => {
+  for (const forged of Object.values(FORGERIES))
+    assert.deepEqual(
+      readBackupFolder(folderOf(await forgedFiles(forged)), 'alice').manifests[0]?.attributes,
+      FORGED,
+    );
+});
+
+test('the unsigned manifest of a departure needs a history, and says nothing else', () => {
+  const read = (known: Known, fields = {}) => {
+    const text = manifestText(manifestOf(known, { party: 'dave', attributes: null, ...fields }));
+    return readManifest(join(folderOf({ [NAME]: text }), NAME));
+  };
+  assert.equal(read(current).party, 'dave');
+  assert.throws(
+    () => read({ ...current, sharing: { ...current.sharing, epoch: 9, history: undefined } }),
+    /signature is wrong/,
+  );
+  for (const fields of [
+    { attributes: FORGED },
+    { pending: 'keygen' },
+    { siblings: [printId(old.sharing.shid)] },
+  ])
+    assert.throws(() => read(current, fields), /signature is wrong/);
+});
+
+for (const [how, forged] of Object.entries(FORGERIES)) {
+  test(`a filled store keeps its share and attributes against a manifest made with ${how}`, async () => {
+    for (const files of [
+      { ...realFiles, ...(await forgedFiles(forged)) },
+      { ...realFiles, ...(await forgedFiles(forged, NAME)) },
+      await forgedFiles(forged, NAME),
+    ])
+      assertIntact((await recovered(files, holding(current))).store, current);
+  });
+
+  test(`an empty store gets the real share, and no false attributes, beside a manifest made with ${how}`, async () => {
+    const { store, state, skipped } = await recovered({ ...realFiles, ...(await forgedFiles(forged)) });
+    assert.ok(has(store, current));
+    // Nothing shows which of two imports, or of two siblings, is the later one.
+    if (/import|sibling/.test(how)) assert.deepEqual([state, skipped.length], [[null, 'unknown'], 2]);
+    else assertIntact(store, current);
+  });
+
+  test(`a running party overwrites a manifest made with ${how}, unless that proves a later epoch`, async () => {
+    const folder = folderOf({ ...realFiles, ...(await forgedFiles(forged, NAME)) });
+    const store = holding(current);
+    store.recordBackup(keyId, { ...testBackup(shareOf(current)), file: join(folder, 'real.backup') });
+    const written = '2999-01-01T00:00:00.000Z';
+    writeFileSync(join(folder, NAME), manifestFile(forged, { attributes: FORGED, written }));
+    manifestsOf(store).update(keyId);
+    const expected = /import/.test(how) ? [FORGED, 1] : [REAL, 0];
+    assert.deepEqual(
+      [readManifest(join(folder, NAME)).attributes, manifestsOf(store).problems.size],
+      expected,
+    );
+  });
+}
+
+test('a manifest is replaced if only its record is false', () => {
+  const folder = folderOf({ 'real.backup': '', [NAME]: manifestFile(withoutSecret(first, 0)) });
+  const store = holding(first);
+  store.recordBackup(keyId, { ...testBackup(shareOf(first)), file: join(folder, 'real.backup') });
+  manifestsOf(store).update(keyId);
+  assert.ok(isSameSharing(readManifest(join(folder, NAME)).sharing, first.sharing));
+});
+
+test('an unconfirmed manifest counts only if neither folder nor store has another record', async () => {
+  const files = { [NAME]: manifestFile(first), 'real.backup': await backup(first) };
+  assert.deepEqual((await recovered(files)).state, ['treasury', 'unverified']);
+  const forged = await forgedFiles(withShareOfCharlie(old, 2));
+  for (const other of [
+    { '0.manifest': forged['0.manifest']! },
+    { '0.backup': forged['0.backup'] },
+    { 'later.backup': await backup(second) },
+    { 'bob.backup': await backupFile(second, recipient, { party: 'bob' }) },
+    { 'bob.manifest': manifestFile(second, { party: 'bob' }) },
+  ]) {
+    const { store, state, skipped } = await recovered({ ...files, ...other });
+    assert.deepEqual([has(store, first), state], [true, [null, 'unknown']]);
+    assert.match(skipped.find(({ file }) => file.endsWith(NAME))!.reason, /it is unconfirmed/);
+  }
+  const { store, skipped } = await recovered(forged, holding(first));
+  assertIntact(store, first);
+  assert.match(skipped[0]!.reason, /the state folder has other shares/);
+});
+
+test('the attributes of an unconfirmed manifest stop counting when another share is recovered', async () => {
+  const { store } = await recovered(await forgedFiles(withShareOfCharlie(old, 2)));
+  assert.equal((await recovered({ 'real.backup': await backup(second) }, store)).state[1], 'outdated');
+  assert.deepEqual((await recovered(realFiles, store)).state, ['treasury', 'unverified']);
+});
+
+test('a folder with shares of version 0.1.0 beside refreshed ones recovers', async () => {
+  const { store, left, skipped } = await recovered({ ...realFiles, '0.backup': await backup(first) });
+  assertIntact(store, current);
+  assert.deepEqual([left, skipped, has(store, first)], [[], [], false]);
+  assertIntact((await recovered(realFiles, holding(first))).store, current);
+});
+
+test('a forged backup with the real shid does not pass for the real one', async () => {
+  const forged = { '0.backup': await backup(withShareOfCharlie(current, 1)) };
+  const { store, left } = await recovered({ ...forged, 'real.backup': realFiles['real.backup'] });
+  assert.ok(has(store, current));
+  assert.match(left[0]!.reason, /another share with the same sharing id/);
+});
+
+test('a backup without a history is not stored beside a confirmed share that has one', async () => {
+  const { store, state } = await recovered(
+    { '0.backup': await backup(withShareOfCharlie(old, 2)) },
+    holding(current),
+  );
+  assert.deepEqual([store.key(keyId)!.sharings.length, state], [1, ['treasury', undefined]]);
+});
+
+test('the manifest of a later sharing replaces the attributes that an old share has signed', async () => {
+  const { store, state } = await recovered(await forgedFiles(old));
+  assert.deepEqual(state, ['petty-cash', 'unverified']);
+  assertIntact((await recovered(realFiles, store)).store, current);
+});
+
+test('an earlier import with the same chain code does not erase the share of a later one', async () => {
+  const imported = sharingAt(0, { onceWhole: true });
+  const { store, skipped } = await recovered(
+    await forgedFiles(sharingAt(3, { onceWhole: true })),
+    holding(imported),
+  );
+  assertIntact(store, imported);
+  assert.match(skipped[0]!.reason, /earlier import/);
+});
+
+test('recovery from a single file takes no forged manifest', async (t) => {
+  const output = captureOutput(t);
+  for (const forged of [withShareOfCharlie(old, 2), withHistory(withShareOfCharlie(old, 2), current)]) {
+    const files = await forgedFiles(forged, NAME);
+    const [filled, empty] = [folderOf(), folderOf()];
+    holding(first, await openKeystore(filled))[Symbol.dispose]();
+    await recoverFile(join(folderOf(files), '0.backup'), filled);
+    assert.match(output(), /manifest is skipped: it is unconfirmed/);
+    await recoverFile(join(folderOf({ ...realFiles, ...files }), '0.backup'), empty);
+    assert.match(output(), /manifest is skipped: other files/);
+    using before = await openKeystore(filled);
+    using after = await openKeystore(empty);
+    assertIntact(before, first);
+    assert.equal(after.key(keyId)!.terms.name, null);
+  }
+});
+
+test('a single file gets only outdated attributes from the manifest of an old share', async (t) => {
+  captureOutput(t);
+  const file = join(folderOf({ ...realFiles, ...(await forgedFiles(old, NAME)) }), 'real.backup');
+  const [empty, filled] = [folderOf(), folderOf()];
+  {
+    using store = await openKeystore(filled);
+    store.addSharing(shareOf(sharingAt(2)), 'reshare', undefined, REAL);
+  }
+  for (const state of [empty, filled]) await recoverFile(file, state);
+  using one = await openKeystore(empty);
+  using other = await openKeystore(filled);
+  assert.deepEqual([lossesOf(one).stageOf(printId(keyId)), other.key(keyId)!.terms], ['outdated', REAL]);
+});
+
+test('no forged manifest makes the drill skip a key, or overlook its backups', async (t) => {
+  const output = captureOutput(t);
+  const proved = (party: string) => backupFile(current, recipient, { party, hasProof: true });
+  const alice = { ...realFiles, 'real.backup': await proved('alice') };
+  const bob = { 'real.backup': await proved('bob') };
+  const deleted = { ...FORGED, state: 'pending-deletion', deletedAt: '2021-01-01T00:00:00.000Z' } as const;
+  const madeUp = withShareOfCharlie(old, 2);
+  const signed = (known: Known, party: string, fields: object) => ({
+    [`${party}.manifest`]: manifestFile(known, { party, ...fields }),
+  });
+  for (const forged of [
+    signed(madeUp, 'charlie', { attributes: deleted }),
+    signed(current, 'charlie', { attributes: FORGED, pending: 'keygen' }),
+    {
+      ...signed(current, 'charlie', { attributes: deleted }),
+      ...signed(old, 'bob', { attributes: deleted }),
+    },
+  ]) {
+    await verifyFolders([folderOf(alice), folderOf({ ...bob, ...forged })], {}).catch((error) =>
+      // The drill also names a manifest whose backup is missing.
+      assert.match(error.message, /^cannot use/),
+    );
+    assert.match(output(), /the backups of alice, bob rebuild it \(epoch 1\)/);
+  }
+  const pending = signed(madeUp, 'alice', { pending: 'keygen' });
+  const folders = [folderOf(bob), folderOf({ ...pending, '0.backup': await backup(madeUp) })];
+  await assert.rejects(verifyFolders(folders, {}), /do not rebuild/);
+});
+
+test('a manifest that does not count still tells of a missing backup', async () => {
+  const folder = folderOf({ [NAME]: manifestFile(second), '0.backup': await backup(first) });
+  assert.match(readBackupFolder(folder, 'alice').damaged[0]!.reason, /backup of epoch 1 is missing/);
+});
+
+test('an export takes no backup that has dropped the history of its sharing', async () => {
+  const stripped = { ...current, sharing: { ...current.sharing, history: undefined } };
+  const backups = [await backupFile(stripped, recipient, { party: 'bob' }), realFiles['real.backup']];
+  assert.throws(() => quorumOf(backups.map(parseBackup)), /do not belong together/);
+});
+
+test('status asks for the refresh of a key of version 0.1.0', async () => {
+  const hintsAfter = async (known: Known): Promise<string> => {
+    const { store } = await recovered({ [NAME]: manifestFile(known), '0.backup': await backup(known) });
+    return refreshHints(store, store.list()).join();
+  };
+  assert.match(await hintsAfter(first), /version 0\.1\.0 \(treasury\): run `ecdsa-mpc refresh/);
+  assert.equal(await hintsAfter(current), '');
+});

@@ -1,0 +1,165 @@
+// Which recovery key a recovery notes, and what commands without a daemon say and do if the settings name another.
+import '../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { readdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { test } from 'node:test';
+import { verifyFolders } from '#src/cli/actions/backup-drill.js';
+import { loadCluster } from '#src/config/cluster.js';
+import { randomBytes } from '#src/core/bytes.js';
+import { systemClock } from '#src/core/clock.js';
+import { AutoBackup } from '#src/party/backups/auto-backup.js';
+import { lossesOf } from '#src/party/backups/losses.js';
+import { manifestName } from '#src/party/backups/manifest-file.js';
+import { fingerprint } from '#src/protocol/backup/recipient.js';
+import { recipientFromText } from '#src/protocol/backup/trustees-file.js';
+import { inlineCompute } from '#src/protocol/compute/inline.js';
+import { Keystore } from '#src/storage/keystore/keystore.js';
+import {
+  backupFile,
+  backupFolders,
+  captureOutput,
+  manifestFile,
+  newKey,
+  PARTIES,
+  publicPemOf,
+  recoverFolder,
+  shareOf,
+} from '../support/backups/folders.js';
+import { DaemonProcesses } from '../support/daemons/daemon-processes.js';
+import { clusterFolders } from '../support/processes/cluster-folder.js';
+import { reuseProcesses } from '../support/processes/reused-processes.js';
+import { newRecoveryKey, type RecoveryKey } from '../support/protocol/backups.js';
+
+reuseProcesses();
+
+const makeCluster = clusterFolders();
+const cluster = loadCluster(join((await makeCluster('replaced', PARTIES)).cwd, 'cluster.json'));
+const folderOf = backupFolders();
+const [A, B] = [await newRecoveryKey('hpke-p256'), await newRecoveryKey('hpke-p256')];
+const [a, b] = [fingerprint(A.recipient), fingerprint(B.recipient)];
+const sharingAt = newKey();
+const [old, current] = [sharingAt(0), sharingAt(1)];
+const manifest = { [manifestName('alice', current.sharing.keyId)]: manifestFile(current) };
+const toA = await backupFile(current, A.recipient, { second: 1, hasProof: true });
+const toB = await backupFile(current, B.recipient, { second: 2, hasProof: true });
+
+async function noted(files: Record<string, string>, key: RecoveryKey, store = Keystore.inMemory('alice')) {
+  await recoverFolder(store, cluster, folderOf(files), key.privateKey);
+  return lossesOf(store).recoveryKeys;
+}
+
+test('a recovery notes the key of the newest backup of the share, also if an older one was opened', async () => {
+  assert.deepEqual(await noted({ ...manifest, 'a.backup': toA }, A), [a]);
+  for (const key of [A, B])
+    assert.deepEqual(await noted({ ...manifest, 'a.backup': toA, 'b.backup': toB }, key), [b]);
+});
+
+test('nobody without the current share can make the replaced key look like the newest', async () => {
+  const files = { ...manifest, 'b.backup': toB };
+  const later = { second: 9, hasProof: true };
+  const unproved = await backupFile(current, A.recipient, { second: 9 });
+  for (const forged of [unproved, await backupFile(sharingAt(2), A.recipient, later)])
+    assert.deepEqual(await noted({ ...files, 'forged.backup': forged }, B), [b]);
+  const invented = newKey()(0);
+  const ofInvented = {
+    'x.backup': await backupFile(invented, B.recipient),
+    'y.backup': await backupFile(invented, A.recipient, later),
+  };
+  assert.ok((await noted({ ...files, ...ofInvented }, B)).includes(b));
+});
+
+test('a state folder with later backups keeps its key when an old backup is recovered, and a repetition notes nothing', async () => {
+  const store = Keystore.inMemory('alice');
+  await noted({ ...manifest, 'b.backup': toB }, B, store);
+  assert.deepEqual(await noted({ 'a.backup': await backupFile(newKey()(0), A.recipient) }, A, store), [b]);
+  lossesOf(store).acceptRecoveryKey();
+  assert.deepEqual(await noted({ ...manifest, 'b.backup': toB }, B, store), []);
+});
+
+test('an operation without a daemon makes no automatic backup to another key than the noted one', async () => {
+  const store = Keystore.inMemory('alice');
+  await noted({ ...manifest, 'b.backup': toB }, B, store);
+  const folder = folderOf();
+  const auto = new AutoBackup({ to: join(folderOf({ a: publicPemOf(A) }), 'a'), folder }, cluster, 'alice');
+  const { signal } = new AbortController();
+  const context = { store, signal, clock: systemClock, compute: inlineCompute(randomBytes), emit() {} };
+  await assert.rejects(auto.backUp(shareOf(current), context), /may have been replaced/);
+  assert.deepEqual(readdirSync(folder), []);
+});
+
+/** A new machine of alice, whose settings name the recovery key in the file `to`. */
+async function machine(name: string, to: string) {
+  const { cwd } = await makeCluster(name, PARTIES);
+  const trustees = { policy: { or: ['ann', 'ben'] }, keys: { ann: 'a.pub.pem', ben: 'b.pub.pem' } };
+  for (const [file, text] of Object.entries({
+    ...{ 'a.pub.pem': publicPemOf(A), 'b.pub.pem': publicPemOf(B) },
+    ...{ 'a.key.pem': A.privatePem, 'b.key.pem': B.privatePem, 'trustees.json': JSON.stringify(trustees) },
+  }))
+    writeFileSync(join(cwd, file), text, { mode: 0o600 });
+  const folder = folderOf();
+  const daemons = await DaemonProcesses.prepare(cwd, ['alice'], () => ({
+    backup: { to: join(cwd, to), folder },
+  }));
+  const run = async (line: string, status = 0): Promise<string> => {
+    const ended = await daemons.run('alice', ...line.split(' '));
+    assert.equal(ended.status, status, `${line}\n${ended.stdout}${ended.stderr}`);
+    return ended.stdout + ended.stderr;
+  };
+  return { run, backups: () => readdirSync(folder).filter((file) => file.endsWith('.backup')).length };
+}
+
+const REPLACED =
+  /for the recovery key SHA-256 (\w+), so the one in the settings \(SHA-256 (\w+)\) may have been replaced/;
+
+test('recover warns of settings with another key, which gets no share until `backup setup`', async () => {
+  const { run, backups } = await machine('folder', 'a.pub.pem');
+  const output = await run(
+    `backup recover ${folderOf({ ...manifest, 'b.backup': toB })} --recovery-key=b.key.pem`,
+  );
+  assert.deepEqual(REPLACED.exec(output)?.slice(1), [b, a]);
+  assert.match(await run('backup create --all', 2), REPLACED);
+  assert.equal(backups(), 0);
+  await run('backup create --to=b.pub.pem --out=extra.backup');
+  // The team may have recovered with an old key on purpose.
+  await run('backup setup a.pub.pem');
+  assert.equal(backups(), 1);
+  await run('backup create --out=another.backup');
+});
+
+test('recovery from a single file warns, too, and trustees are another recovery key than each of theirs', async () => {
+  const { run } = await machine('file', 'trustees.json');
+  const file = join(folderOf({ 'b.backup': toB }), 'b.backup');
+  const keys = { ann: publicPemOf(A), ben: publicPemOf(B) };
+  const trustees = fingerprint(recipientFromText(JSON.stringify({ policy: { or: ['ann', 'ben'] }, keys })));
+  const [line] = (await run(`backup recover ${file} --recovery-key=b.key.pem --json`)).split('\n');
+  assert.deepEqual(REPLACED.exec(JSON.parse(line!).warning)?.slice(1), [b, trustees]);
+});
+
+test('a recovery with the old key draws no warning if the settings name the key of the newer backups', async () => {
+  const { run } = await machine('newer', 'b.pub.pem');
+  const file = join(folderOf({ ...manifest, 'a.backup': toA, 'b.backup': toB }), 'a.backup');
+  assert.doesNotMatch(await run(`backup recover ${file} --recovery-key=a.key.pem`), /warning/);
+  await run('backup create --all');
+});
+
+test('the drill passes, and says that a party has replaced its recovery key, or has gone back to it', async (t) => {
+  const output = captureOutput(t);
+  const bob = folderOf({
+    'bob.backup': await backupFile(current, A.recipient, { party: 'bob', hasProof: true }),
+  });
+  const drill = async (files: Record<string, string>): Promise<string> => {
+    await verifyFolders([folderOf({ ...manifest, ...files }), bob], {});
+    return output();
+  };
+  assert.doesNotMatch(await drill({ 'b.backup': toB }), /recovery key/);
+  const first = { 'old.backup': await backupFile(old, A.recipient) };
+  const replaced = await drill({ ...first, 'b.backup': toB });
+  assert.ok(
+    replaced.includes(`alice has replaced the recovery key SHA-256 ${a} with SHA-256 ${b}`),
+    replaced,
+  );
+  const again = await backupFile(current, A.recipient, { second: 3, hasProof: true });
+  const back = await drill({ ...first, 'b.backup': toB, 'a.backup': again });
+  assert.ok(back.includes(`alice has gone back to the recovery key SHA-256 ${a}`), back);
+});

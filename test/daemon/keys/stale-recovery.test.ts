@@ -1,0 +1,132 @@
+// A daemon that was recovered with an old share's manifest, or with settings that name a replaced recovery key.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { readdirSync, readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, test } from 'node:test';
+import { lossesOf } from '#src/party/backups/losses.js';
+import { manifestName, readManifest } from '#src/party/backups/manifest-file.js';
+import { inForce } from '#src/party/sharings.js';
+import { parseBackup } from '#src/protocol/backup/backup-file.js';
+import { fingerprint } from '#src/protocol/backup/recipient.js';
+import { printId } from '#src/protocol/key-share.js';
+import { backUpAllAtDaemon } from '#src/service/backup-all.js';
+import { createBackup } from '#src/service/create-backup.js';
+import { describeBackupStatus } from '#src/service/describe.js';
+import type { ServiceParts } from '#src/service/parts.js';
+import {
+  backupFile,
+  backupFolders,
+  FORGED,
+  type Known,
+  manifestFile,
+  publicPemOf,
+  REAL,
+  recoverFolder,
+} from '../../support/backups/folders.js';
+import { failure, nobody } from '../../support/daemons/daemons.js';
+import { HOLDERS, type Holders, HoldersOfKey } from '../../support/daemons/holders.js';
+import { newRecoveryKey } from '../../support/protocol/backups.js';
+import { until } from '../../support/until.js';
+
+const shared = new HoldersOfKey();
+after(() => shared[Symbol.dispose]());
+const folderOf = backupFolders();
+const [A, B] = [await newRecoveryKey('hpke-p256'), await newRecoveryKey('hpke-p256')];
+const keys = folderOf({ a: publicPemOf(A), b: publicPemOf(B) });
+
+async function start(): Promise<Holders> {
+  const holders = await shared.start();
+  for (const self of HOLDERS) holders.at(self).keystore.changeTerms(holders.sharing.keyId, REAL);
+  return holders;
+}
+
+function knownAtAlice(holders: Holders): Known {
+  const { sharing, confirmation } = inForce(holders.key('alice')!);
+  using share = holders.at('alice').keystore.loadShare(sharing.keyId, sharing.shid);
+  return { sharing, confirmation, shares: new Map([['alice', share.x.toBigint()]]) };
+}
+
+/** Alice loses her machine, recovers `folder` with the recovery key B, and starts with settings that name `to`. */
+async function replaceAlice(holders: Holders, folder: string, to: string, configured = folderOf()) {
+  const { daemons, sharing } = holders;
+  const { cluster } = holders.at('alice').context;
+  daemons.kill('alice');
+  await daemons.lose('alice');
+  rmSync(daemons.homes.folderOf('alice'), { recursive: true });
+  {
+    using store = await daemons.homes.open('alice');
+    await recoverFolder(store, cluster, folder, B.privateKey);
+  }
+  const alice = await daemons.start('alice', { backup: { to: join(keys, to), folder: configured } });
+  await until(() => !lossesOf(alice.keystore).isRecovering(printId(sharing.keyId)), 'the release');
+  const recipients = (): string[] =>
+    readdirSync(configured)
+      .filter((name) => name.endsWith('.backup'))
+      .map((name) => fingerprint(parseBackup(readFileSync(join(configured, name), 'utf8')).recipient));
+  return { alice, configured, recipients };
+}
+
+for (const [what, attributes] of Object.entries({ false: FORGED, right: REAL }))
+  test(`${what} attributes that an old share has signed give way to those of the holders`, async () => {
+    const holders = await start();
+    const old = knownAtAlice(holders);
+    await holders.order('alice', 'refresh', {});
+    const name = manifestName('alice', old.sharing.keyId);
+    const folder = folderOf({
+      [name]: manifestFile(old, { attributes }),
+      '0.backup': await backupFile(old, B.recipient),
+      '1.backup': await backupFile(knownAtAlice(holders), B.recipient),
+    });
+    await replaceAlice(holders, folder, 'b', folder);
+    assert.deepEqual([holders.epochs('alice'), holders.key('alice')!.terms], ['1', REAL]);
+    const manifest = readManifest(join(folder, name));
+    assert.deepEqual([manifest.sharing.epoch, manifest.attributes], [1, REAL]);
+  });
+
+async function recoveredWith(to: string) {
+  const holders = await start();
+  const known = knownAtAlice(holders);
+  const folder = folderOf({
+    'a.manifest': manifestFile(known),
+    'a.backup': await backupFile(known, B.recipient),
+  });
+  return { holders, ...(await replaceAlice(holders, folder, to)) };
+}
+
+test('a recovery key that may have been replaced gets no share until the operator has chosen it', async () => {
+  const { holders, alice, configured, recipients } = await recoveredWith('a');
+  const status = () => describeBackupStatus(alice, alice.keystore.list());
+  const folderAtBob = () => holders.at('bob').daemon.coverage.folderOf('alice');
+  assert.match(status().problems!.join(), /may have been replaced.*backup setup/);
+  await until(() => folderAtBob() === 'failing', 'the report');
+  await holders.assertSigns();
+  await failure(holders.order('bob', 'refresh', {}));
+  assert.deepEqual(
+    HOLDERS.map((self) => holders.epochs(self)),
+    ['0', '0', '0'],
+  );
+  const backup = { to: publicPemOf(A), file: join(configured, 'asked.backup') };
+  const context = { ...alice.context, beforeBackup: alice.context.backups.before };
+  await assert.rejects(createBackup({ backup }, context), /may have been replaced/);
+  await holders.order('bob', 'reshare', {});
+  assert.deepEqual([holders.epochs('alice'), recipients()], ['1', []]);
+
+  const again = await holders.daemons.restart('alice', {
+    backup: { to: join(keys, 'a'), folder: configured },
+  });
+  assert.match(again.daemon.backups.problems().join(), /may have been replaced/);
+  const order = { recipient: fingerprint(A.recipient), folder: configured };
+  await until(() => again.context.isUp('bob') && folderAtBob() === 'failing', 'the second report');
+  const { left } = await backUpAllAtDaemon(again as unknown as ServiceParts, order, nobody());
+  assert.deepEqual([left, again.daemon.backups.problems(), recipients()], [[], [], [order.recipient]]);
+  await until(() => folderAtBob() === 'ready', 'the last report');
+  await holders.order('bob', 'refresh', {});
+});
+
+test('settings that name the recovery key of the backups need no decision, and neither does a later change', async () => {
+  const { holders, configured, recipients } = await recoveredWith('b');
+  await until(() => recipients().length === 1, 'the backup');
+  await holders.daemons.restart('alice', { backup: { to: join(keys, 'a'), folder: configured } });
+  await until(() => recipients().includes(fingerprint(A.recipient)), 'the backup to the next key');
+});

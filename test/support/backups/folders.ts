@@ -1,0 +1,196 @@
+/** Backup folders that a test composes file by file, with real and with forged sharings of one key. */
+
+import { createPublicKey } from 'node:crypto';
+import { mkdtempSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { after, type TestContext } from 'node:test';
+import { readBackupFolder } from '#src/cli/actions/backup-folder.js';
+import { recoverInto } from '#src/cli/actions/backup-recover-all.js';
+import type { ClusterConfig } from '#src/config/cluster.js';
+import { concatBytes, randomBytes, Secret } from '#src/core/bytes.js';
+import type { PartyName } from '#src/core/errors.js';
+import { leaves, parsePolicy } from '#src/crypto/access/policy.js';
+import { publicShares, share } from '#src/crypto/access/sharing.js';
+import { curveByName } from '#src/crypto/curve/curve.js';
+import { proofContext } from '#src/crypto/zk/context.js';
+import { prove } from '#src/crypto/zk/dlog.js';
+import { type BackupManifest, manifestText } from '#src/party/backups/manifest-file.js';
+import { createBackup } from '#src/protocol/backup/backup.js';
+import { backupToText } from '#src/protocol/backup/backup-file.js';
+import type { Recipient, RecipientPrivateKey } from '#src/protocol/backup/recipient.js';
+import { inlineCompute } from '#src/protocol/compute/inline.js';
+import {
+  type Confirmation,
+  type KeyShare,
+  makeKeyShare,
+  makeSharing,
+  type Sharing,
+  type SharingHistory,
+} from '#src/protocol/key-share.js';
+import type { Keystore } from '#src/storage/keystore/keystore.js';
+import { DEFAULT_TERMS, type KeyTerms } from '#src/storage/keystore/terms.js';
+import { withoutBackupProofs } from '../../simulation/stand-ins.js';
+import type { RecoveryKey } from '../protocol/backups.js';
+import { temporaryFolder, testHistory } from '../storage/stored-keys.js';
+
+export const PARTIES = ['alice', 'bob', 'charlie'];
+export const REAL: KeyTerms = { ...DEFAULT_TERMS, name: 'treasury', kinds: ['bytes', 'text'], number: 1 };
+export const FORGED: KeyTerms = { ...DEFAULT_TERMS, name: 'petty-cash', number: 99 };
+
+const curve = curveByName('P-256');
+/** The forgeries keep bob and charlie in their places. */
+const POLICY = parsePolicy({ threshold: 2, of: ['bob', 'charlie', 'alice'] }, PARTIES);
+
+/** A sharing, and those of its shares that the maker of a file knows. */
+export interface Known {
+  readonly sharing: Sharing;
+  readonly shares: ReadonlyMap<PartyName, bigint>;
+  readonly confirmation: Confirmation | null;
+}
+
+export const shareOf = ({ sharing, shares }: Known, party: PartyName = 'alice'): KeyShare =>
+  makeKeyShare(sharing, party, Secret.fromBigint(shares.get(party)!, 32));
+
+/** Proves the known shares. The other proofs are copied from `published`. */
+function confirmed(sharing: Sharing, shares: Known['shares'], published?: Known): Known {
+  const sid = published?.confirmation?.sid ?? randomBytes(32);
+  const proofs = sharing.parties.map((party) => {
+    const x = shares.get(party);
+    if (x === undefined) return published!.confirmation!.proofs[published!.sharing.parties.indexOf(party)]!;
+    const context = proofContext({ sid }, { step: 'holding', curve }, party, '*', sharing.shid);
+    const { A, z } = prove(context, { X: sharing.publicShares.get(party)! }, { x }, randomBytes);
+    return concatBytes(A.toBytes(), curve.scalarBytes(z));
+  });
+  return { sharing, shares, confirmation: { sid, proofs } };
+}
+
+/** A new key. The function makes its confirmed sharings; with `null` in the format of version 0.1.0. */
+export function newKey(): (epoch: number, history?: Partial<SharingHistory> | null) => Known {
+  const secret = curve.randomScalar(randomBytes);
+  const first = testHistory();
+  return (epoch, history = {}) => {
+    const { shares, commitments } = share(curve, POLICY, secret, randomBytes);
+    const parts = { curve, policy: POLICY, epoch, publicKey: curve.multiplyBase(secret) };
+    const sharing = makeSharing(
+      { ...parts, publicShares: publicShares(curve, POLICY, commitments) },
+      { ...first, sid: randomBytes(32), ...history },
+    );
+    return confirmed(history === null ? { ...sharing, history: undefined } : sharing, shares);
+  };
+}
+
+function madeUp(real: Known, tree: object, shares: Known['shares'], epoch: number): Known {
+  const policy = parsePolicy(tree, [...new Set([...PARTIES, ...shares.keys()])]);
+  const parties = leaves(policy);
+  const pointOf = (party: PartyName) =>
+    shares.has(party) ? curve.multiplyBase(shares.get(party)!) : real.sharing.publicShares.get(party)!;
+  const points = new Map(parties.map((party) => [party, pointOf(party)]));
+  const sharing = { ...real.sharing, policy, parties, publicShares: points, epoch, history: undefined };
+  return confirmed(sharing, shares, real);
+}
+
+/** A record without a history, to which the published proofs of `real` fit. A gate of three has the value 3a − 3b + c. */
+export const withoutSecret = (real: Known, epoch: number): Known =>
+  madeUp(
+    real,
+    { and: ['alice', 'nobody', { threshold: 2, of: ['bob', 'charlie'] }] },
+    new Map([
+      ['alice', 7n],
+      ['nobody', 7n],
+    ]),
+    epoch,
+  );
+
+/** The same with charlie's share, and only the parties of the cluster. A gate of two has the value 2a − b. */
+export function withShareOfCharlie(real: Known, epoch: number): Known {
+  const x = real.shares.get('charlie')!;
+  const shares = new Map([
+    ['alice', curve.mod(x + 1n)],
+    ['charlie', curve.mod(x + 2n)],
+  ]);
+  return madeUp(real, { threshold: 2, of: ['bob', { and: ['alice', 'charlie'] }] }, shares, epoch);
+}
+
+/** A made-up sharing whose shid can be recomputed, so that no published proof fits it. */
+export const withHistory = ({ sharing, shares }: Known, { sharing: real }: Known): Known => ({
+  sharing: makeSharing(sharing, real.history!),
+  shares,
+  confirmation: null,
+});
+
+export const manifestOf = (
+  { sharing, confirmation }: Known,
+  fields: Partial<BackupManifest> = {},
+): BackupManifest => ({
+  ...{ party: 'alice', written: '2026-01-01T00:00:00.000Z', sharing, confirmation },
+  ...{ attributes: REAL, pending: null, siblings: [], ...fields },
+});
+
+export const manifestFile = (known: Known, fields: Partial<BackupManifest> = {}): string =>
+  manifestText(manifestOf(known, fields), shareOf(known, fields.party));
+
+export interface BackupOptions {
+  readonly party?: PartyName;
+  /** The date in the label, in seconds after some day in the past. */
+  readonly second?: number;
+  /** A proof takes long, and a backup opens without one. */
+  readonly hasProof?: boolean;
+}
+
+export async function backupFile(
+  known: Known,
+  recipient: Recipient,
+  { party = 'alice', second = 0, hasProof = false }: BackupOptions = {},
+): Promise<string> {
+  const subject = { ...known.sharing, party, label: `backup-${party}-${1_700_000_000 + second}` };
+  const compute = (hasProof ? inlineCompute : withoutBackupProofs)(randomBytes);
+  return backupToText(await createBackup(compute, subject, shareOf(known, party).x, recipient));
+}
+
+/** Makes folders with the given files, below one that is removed when the test file has ended. */
+export function backupFolders(): (files?: Readonly<Record<string, string>>) => string {
+  const { folder: root, remove } = temporaryFolder();
+  after(remove);
+  return (files = {}) => {
+    const folder = mkdtempSync(join(root, 'folder-'));
+    for (const [name, text] of Object.entries(files))
+      writeFileSync(join(folder, name), text, { mode: 0o600 });
+    return folder;
+  };
+}
+
+/** `backup recover FOLDER` into an open store. */
+export const recoverFolder = (
+  store: Keystore,
+  cluster: ClusterConfig,
+  folder: string,
+  key: RecipientPrivateKey,
+): ReturnType<typeof recoverInto> =>
+  recoverInto(store, cluster, {
+    ...{ folder, found: readBackupFolder(folder, store.party), key },
+    ...{ signal: new AbortController().signal, tell() {} },
+  });
+
+/** Collects what commands print in this process, until the test ends. */
+export function captureOutput(t: TestContext): () => string {
+  let printed = '';
+  for (const stream of [process.stdout, process.stderr]) {
+    const write = stream.write.bind(stream);
+    // The test runner reports in bytes, and commands print strings.
+    t.mock.method(stream, 'write', (...args: Parameters<typeof write>) => {
+      if (typeof args[0] !== 'string') return write(...args);
+      printed += args[0];
+      return true;
+    });
+  }
+  return () => {
+    const text = printed.replace(/\s+/g, ' ');
+    printed = '';
+    return text;
+  };
+}
+
+export const publicPemOf = ({ recipient }: RecoveryKey): string =>
+  createPublicKey({ key: Buffer.from(recipient.encoded), format: 'der', type: 'spki' })
+    .export({ type: 'spki', format: 'pem' })
+    .toString();
