@@ -183,16 +183,18 @@ export class People {
   }
 
   /** This file is in force. The passkeys that it names are not new. */
-  begin({ people }: ApprovalPolicy): void {
+  begin({ people, hash }: ApprovalPolicy): void {
     const count = (): number => [...this.#uses.values()].flat().length;
     const before = count();
     const isNew = ({ person, passkey }: FirstUse): boolean =>
       !people.get(person)?.passkeys.some(({ id }) => id === passkey.id);
     this.#uses = new Map(Array.from(this.#uses, ([party, uses]) => [party, uses.filter(isNew)]));
     if (count() < before) this.#write();
-    // The first draft takes all invited passkeys. A setup that starts over must not inherit those that were never added.
-    if (this.#hasApprovers && people.size === 0)
-      this.withdrawInvitations(new Set(this.enrolments().map(({ fingerprint }) => fingerprint)));
+    // The first draft takes all invited passkeys. A setup that starts over must not inherit those of other policies.
+    if (this.#hasApprovers && people.size === 0) {
+      const stale = [...this.#uses.values()].flat().filter(({ proof }) => proof.policy !== hash);
+      this.withdrawInvitations(new Set(stale.map(({ person, passkey }) => enrolmentId(person, passkey))));
+    }
     this.#hasApprovers = people.size > 0;
   }
 

@@ -109,10 +109,10 @@ test('uninvited passkeys push out no invited one', () => {
   assert.deepEqual([people.enrolments().length, people.enrolments()[0]?.person], [100, 'dora']);
 });
 
-test('a setup that starts over inherits no invitation', () => {
-  const [people, empty] = [newPeople(), { ...policy, people: new Map() }];
+test('a setup that starts over inherits no invitation of another policy', () => {
+  const [people, empty] = [newPeople(), { ...policy, people: new Map(), hash: '0'.repeat(64) }];
   people.addUse(policy, 'alice', invitedUse('dora'));
-  for (const each of [empty, empty, policy, policy]) people.begin(each);
+  for (const each of [empty, empty, policy, { ...empty, hash: policy.hash }, policy]) people.begin(each);
   assert.deepEqual(invitedOf(people), [true]);
   people.begin(empty);
   assert.deepEqual(invitedOf(people), [false]);
