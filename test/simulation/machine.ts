@@ -8,13 +8,14 @@ import type { Settings } from '#src/config/settings.js';
 import { whenAborted } from '#src/core/abort-signal.js';
 import { Secret, toHex } from '#src/core/bytes.js';
 import { type Clock, pause } from '#src/core/clock.js';
-import { MpcError, type PartyName } from '#src/core/errors.js';
+import { invariant, MpcError, type PartyName } from '#src/core/errors.js';
 import { hash } from '#src/core/transcript.js';
 import { isEcdsa } from '#src/crypto/curve/names.js';
 import { approvalOf } from '#src/daemon/approvals/approval.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import { type Assembled, assemble, cutOff, type DaemonParts } from '#src/daemon/assemble.js';
+import { Backups } from '#src/daemon/keys/backups.js';
 import { Recorder } from '#src/daemon/recorder.js';
 import { SteadyClock } from '#src/daemon/steady-clock.js';
 import type { PartyEvent } from '#src/party/events.js';
@@ -33,6 +34,7 @@ import { Journal } from '#src/storage/journal/journal.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
 import { testIdentity } from '../support/daemons/identity.js';
 import { FolderInMemory } from '../support/storage/growing-folder.js';
+import { type Bundle, identityOf } from './certificates.js';
 import { Sessions } from './sessions.js';
 import type { Listener, Wires, World } from './world.js';
 
@@ -82,8 +84,10 @@ export interface Deployment {
   /** The origin of the console. */
   readonly console: string;
   readonly compute: Compute;
-  /** Read at each start. */
+  /** These three are read at each start and reload. `cluster` lists the parties of the bundle. */
   settings: DaemonParts['settings'] & Pick<Settings, 'approval'>;
+  cluster: ClusterConfig;
+  bundle: Bundle;
 }
 
 /** After `successes` more reads or writes, each of them fails for `millis`. */
@@ -126,6 +130,8 @@ export interface Life extends Assembled {
   readonly waiting: ManualApprovals;
   readonly clock: Clock;
   readonly end: AbortController;
+  /** Reads the files of the deployment again, as src/daemon/host.ts does. Returns false if they need a restart. */
+  readonly reload: () => boolean;
 }
 
 export class Machine {
@@ -194,9 +200,10 @@ export class Machine {
   }
 
   #serve(end: AbortController): Life {
-    const { self, cluster, world, wires, multiplication, presignatures, hasRealSessions, fatal, watcher } =
+    const { self, world, wires, multiplication, presignatures, hasRealSessions, fatal, watcher } =
       this.#options;
     const { deployment } = this.#options;
+    let { cluster } = deployment ?? this.#options;
     const isAlive = () => !end.signal.aborted;
     const clock = new SteadyClock({
       now: this.#now,
@@ -261,7 +268,17 @@ export class Machine {
       handlers: new Set(),
       sessions,
       link: (peer, up) => up && daemon.linkUp(peer),
+      bundle: deployment?.bundle,
     };
+    /** The real transport has a link only to each peer in the cluster file. */
+    const linked = (peer: PartyName): PartyName => {
+      const isPeer = peer !== self && cluster.parties.some(({ name }) => name === peer);
+      invariant(isPeer || deployment === undefined, `${peer} is not a peer of this party`);
+      return peer;
+    };
+    const fingerprintOf = (party: PartyName): string =>
+      listener.bundle?.parties.find(({ name }) => name === party)?.fingerprint ??
+      toHex(hash('certificate', [party]));
     const router = new SessionRouter(wires.join(self, listener), {
       control: (from, subject, body) => {
         if (!isAlive()) return;
@@ -286,6 +303,12 @@ export class Machine {
       policyRequest: requests.policyRequest,
       isVoid: (setup: string) => requests.isVoid(setup),
     };
+    let configured: Approval | undefined;
+    const configure = (policyApprovals: Assembled['context']['policyApprovals']): void => {
+      const { approval, approveAlso } = deployment!.settings;
+      policyApprovals.isInForce = approval.by === 'policy';
+      configured = approvalOf(approval, { manualApprovals: waiting, policyApprovals, also: approveAlso });
+    };
     const { daemon, context } = assemble({
       ...{ self, store, audit, journal, recorder, clock },
       folder: this.#folder(isAlive),
@@ -300,9 +323,8 @@ export class Machine {
       waiting,
       approval: (policyApprovals) => {
         if (deployment !== undefined) {
-          const { approval, approveAlso } = deployment.settings;
-          policyApprovals.isInForce = approval.by === 'policy';
-          return approvalOf(approval, { manualApprovals: waiting, policyApprovals, also: approveAlso });
+          configure(policyApprovals);
+          return (...asked) => configured!(...asked);
         }
         policyApprovals.isInForce = policyApprovals.file.policy !== undefined;
         return policyApprovals.isInForce
@@ -310,15 +332,20 @@ export class Machine {
           : this.#options.approval!(self, clock);
       },
       peers: {
-        cluster,
+        get cluster(): ClusterConfig {
+          return cluster;
+        },
         compute,
-        isUp: (peer) => wires.isUp(self, peer),
-        roundTripTo: () => wires.roundTrip,
-        identity: testIdentity(self),
+        isUp: (peer) => wires.isUp(self, linked(peer)),
+        roundTripTo: (peer) => {
+          linked(peer);
+          return wires.roundTrip;
+        },
+        identity: deployment === undefined ? testIdentity(self) : identityOf(() => listener.bundle!),
         fingerprintOf: (name) =>
-          name === self || wires.isUp(self, name) ? toHex(hash('certificate', [name])) : undefined,
+          name === self || wires.isUp(self, linked(name)) ? fingerprintOf(name) : undefined,
         send: async (to, subject, body) => {
-          if (isAlive()) await router.sendControlMessage(to, subject, body);
+          if (isAlive()) await router.sendControlMessage(linked(to), subject, body);
         },
         during: async ({ curve, policy }, signal, act) => {
           const timeout = new AbortController();
@@ -349,7 +376,27 @@ export class Machine {
       if (world.time < readsAt) await pause(clock, readsAt - world.time, end.signal);
       return await read(content);
     };
-    return { daemon, context, waiting, clock, end };
+    const reload = (): boolean => {
+      const { settings, bundle, cluster: next } = deployment!;
+      const isListed = (party: { name: PartyName }): boolean =>
+        next.parties.some(({ name }) => name === party.name);
+      if (bundle.authority !== listener.bundle!.authority || !cluster.parties.every(isListed)) return false;
+      world.tell(self, 'reloads');
+      const backups = new Backups(settings.backup, next, self, context);
+      cluster = next;
+      listener.bundle = bundle;
+      wires.reconsider(self);
+      context.policyApprovals.read();
+      configure(context.policyApprovals);
+      context.settings = settings;
+      context.backups = backups;
+      daemon.backups.start();
+      context.policyApprovals.changed();
+      daemon.reviews.reviewAll();
+      context.kept.sweep();
+      return true;
+    };
+    return { daemon, context, waiting, clock, end, reload };
   }
 
   readonly #now = (): Date => new Date(1.8e12 + this.#options.world.time + this.clockOff);

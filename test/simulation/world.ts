@@ -5,6 +5,7 @@
 import type { Random } from '#src/core/bytes.js';
 import { MpcError, type PartyName } from '#src/core/errors.js';
 import type { Network, NetworkHandler } from '#src/protocol/session/network.js';
+import { accepts, type Bundle } from './certificates.js';
 import type { Message, Sessions } from './sessions.js';
 
 /** Numbers that a seed determines: the generator sfc32. */
@@ -141,6 +142,8 @@ export interface Listener {
   readonly handlers: Set<NetworkHandler>;
   link(peer: PartyName, up: boolean): void;
   readonly sessions: Pick<Sessions, 'receive' | 'lost'>;
+  /** The certificates in use. Machines without them accept each other. */
+  bundle?: Bundle | undefined;
 }
 
 /** Changes what a party says, and what it hears. */
@@ -212,6 +215,20 @@ export class Wires {
     this.#dial(one, other);
   }
 
+  /** The daemon of `self` has reloaded its bundle. Some peers may be refused from now on, and others admitted. */
+  reconsider(self: PartyName): void {
+    for (const peer of this.#parties) {
+      if (peer === self) continue;
+      if (!this.#areAdmitted(self, peer)) this.#disconnect(self, peer);
+      else if (!this.isUp(self, peer)) this.#dial(self, peer);
+    }
+  }
+
+  #areAdmitted(one: PartyName, other: PartyName): boolean {
+    const [ours, theirs] = [one, other].map((party) => this.#listeners.get(party)?.bundle);
+    return ours === undefined || theirs === undefined || (accepts(ours, theirs) && accepts(theirs, ours));
+  }
+
   #side(self: PartyName, peer: PartyName): Side {
     return this.#sides.get(`${self} ${peer}`)!;
   }
@@ -225,7 +242,8 @@ export class Wires {
   #connect(one: PartyName, other: PartyName): void {
     const pair = pairOf(one, other);
     const listeners = [this.#listeners.get(one), this.#listeners.get(other)];
-    if (listeners.includes(undefined) || this.#connections.has(pair)) return;
+    if (listeners.includes(undefined) || this.#connections.has(pair) || !this.#areAdmitted(one, other))
+      return;
     if ((this.#cut.get(pair) ?? 0) > this.#world.time) {
       this.#dial(one, other);
       return;

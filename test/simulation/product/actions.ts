@@ -1,15 +1,15 @@
 /** Carries out the steps of a plan, and notes from when until when each was under way. */
 import { listRequests } from '#src/service/open-requests.js';
 import { Adversary } from './adversary.js';
-import { approve, approveByTwo, freeze, lift, reject, succeeds, suspend } from './approvers.js';
+import { approve, approveByTwo, freeze, lift, reject, standing, succeeds, suspend } from './approvers.js';
 import { ask, backUpAll, type Call, newMessage } from './callers.js';
 import { chainHandlers } from './chain/actions.js';
 import type { Cluster } from './cluster.js';
 import { editPolicy, PAYEES } from './fixtures.js';
 import { holdersOf, quorumOf, sharingOf } from './model/state.js';
-import type { Fact } from './model/trace.js';
 import type { Span } from './overlaps.js';
 import { type Action, DAY, MINUTE, SECOND, type Step } from './plan.js';
+import * as procedures from './procedures.js';
 import type { Site } from './site.js';
 
 /** The period of scheduled refreshes. */
@@ -32,6 +32,8 @@ export class Actions {
   readonly #begun = new Map<Step, { action: Action; from: number; until: number; outcome: unknown }>();
   /** When the last fault so far ends. */
   #faultsUntil = 0;
+  /** The procedures and recoveries that are under way. */
+  readonly #procedures = new Set<Promise<unknown>>();
 
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
@@ -39,7 +41,7 @@ export class Actions {
     for (const [party, adversary] of this.#adversaries) cluster.wires.liars.set(party, adversary);
   }
 
-  /** Resolves when all steps have begun, and the faults with a duration are over. */
+  /** Resolves when all steps have begun, and the procedures and the faults with a duration are over. */
   async play(): Promise<void> {
     const { plan, world, wires } = this.#cluster;
     const waiting = new Map<Step, number>();
@@ -57,6 +59,7 @@ export class Actions {
         world.after(step.afterMessages === 0 ? 0 : PATIENCE_MILLIS, () => release(step));
       });
     await world.sleep(Math.max(0, ...plan.steps.map(({ at }) => at)) + PATIENCE_MILLIS + 20 * SECOND);
+    while (this.#procedures.size > 0) await Promise.all(this.#procedures);
     while (world.time <= this.#faultsUntil) await world.sleep(this.#faultsUntil - world.time + 20 * SECOND);
   }
 
@@ -81,7 +84,7 @@ export class Actions {
   async #do(step: Step): Promise<void> {
     const cluster = this.#cluster;
     const { action, party } = step;
-    if (cluster.at(party).isLost) return;
+    if (cluster.at(party).isLost || !cluster.at(party).isMember) return;
     cluster.note({ type: 'step', party, action });
     const begun = { action, from: cluster.world.time, until: Infinity, outcome: undefined as unknown };
     this.#begun.set(step, begun);
@@ -113,6 +116,15 @@ export class Actions {
       });
       return (await Promise.all(outcomes))[0];
     },
+    'pay-at-start': async (step, site) => {
+      const cluster = this.#cluster;
+      await Promise.all([site.machine.stop(), this.#during(step)]);
+      site.start();
+      const payee = JSON.parse(cluster.agreedPolicy).lists.payees.at(-1);
+      const message = newMessage(cluster, { kind: 'ethereum', amount: 1, payee });
+      const call = { operation: 'sign', key: 'treasury', message } as const;
+      return await this.#ask({ party: step.party, approveAfter: SECOND, isDurable: true }, call);
+    },
     repeat: (step) => {
       const call = chosen(this.#payments, step);
       return call !== undefined && this.#ask({ ...step, party: call.party, approveAfter: SECOND }, call);
@@ -142,22 +154,25 @@ export class Actions {
       return cluster.at(open.party).command('cancel', { id: open.id });
     },
     suspend: ({ approver, by }, site) => suspend(this.#cluster, site, approver, by),
-    reinstate: (step) => {
-      const standing = chosen(this.#standing('suspension'), step);
-      return standing !== undefined && lift(this.#cluster, this.#cluster.at(standing.party), standing);
+    reinstate: (step, site) => {
+      const given = chosen(standing(this.#cluster, 'suspension'), step);
+      return (
+        given !== undefined && lift(this.#cluster, step.isHere ? site : this.#cluster.at(given.party), given)
+      );
     },
     freeze: ({ key, by }, site) => freeze(this.#cluster, site, key, by),
     unfreeze: (step) => {
-      const standing = chosen(this.#standing('freeze'), step);
-      if (standing === undefined) return false;
-      if (standing.by === undefined) return lift(this.#cluster, this.#cluster.at(standing.party), standing);
-      return this.#ask(step, { operation: 'unfreeze', key: standing.subject, fields: { id: standing.name } });
+      const given = chosen(standing(this.#cluster, 'freeze'), step);
+      if (given === undefined) return false;
+      if (given.by === undefined) return lift(this.#cluster, this.#cluster.at(given.party), given);
+      return this.#ask(step, { operation: 'unfreeze', key: given.subject, fields: { id: given.name } });
     },
     'change-policy': async (step, site) => {
       const { text, hash } = await site.command('approval-policy');
+      if (text === undefined) return false;
       return await this.#ask(step, {
         operation: 'approvals',
-        fields: { text: editPolicy(text!, hash!, step.edit) },
+        fields: { text: editPolicy(text, hash!, step.edit) },
       });
     },
     'change-attributes': (step) =>
@@ -175,7 +190,18 @@ export class Actions {
       this.#ask({ ...step, isDurable: false }, { operation: 'reshare-all', fields: step.change }),
     'back-up': (_, site) => backUpAll(this.#cluster, site),
 
+    'install-policy': (step, site) => this.#follow(procedures.installPolicy(this.#cluster, site, step)),
+    'readd-approver': (step, site) =>
+      this.#follow(procedures.removeAndAddApprover(this.#cluster, site, step)),
+    'add-party': (step, site) => this.#follow(procedures.addParty(this.#cluster, site, step)),
+    'remove-party': (step, site) => this.#follow(procedures.removeParty(this.#cluster, site, step)),
+    'renew-certificate': (step, site) => this.#follow(procedures.renewCertificate(this.#cluster, site, step)),
+    'new-ca': (step, site) => this.#follow(procedures.replaceAuthority(this.#cluster, site, step)),
+    'replace-recovery-key': (step, site) =>
+      this.#follow(procedures.replaceRecoveryKey(this.#cluster, site, step)),
+
     'lose-and-restore': (step, site) => this.#lose(step, site, true),
+    'lose-and-restore-stale': (step, site) => this.#lose(step, site, true),
     'lose-and-reshare': async (step, site) => {
       await this.#lose(step, site, false);
       const peer = this.#cluster.sites.find((each) => each !== site && each.running);
@@ -193,7 +219,9 @@ export class Actions {
       const trustedBy = ({ name }: Site): string[] | undefined =>
         saved?.filter((each) => each !== name && trace.isHonest(each));
       return Promise.all(
-        sites.map((site) => this.#lose(step, site, saved?.includes(site.name) ?? true, trustedBy(site))),
+        sites.map((site) =>
+          this.#lose({ ...step, trust: trustedBy(site) }, site, saved?.includes(site.name) ?? true),
+        ),
       );
     },
 
@@ -282,11 +310,11 @@ export class Actions {
     })[0];
   }
 
-  #standing(what: Fact<'prohibited'>['what']): Fact<'prohibited'>[] {
-    const { trace } = this.#cluster;
-    return trace
-      .all('prohibited', { what })
-      .filter(({ name }) => trace.last('heard', { name }) && !trace.last('lifted', { name, isLocal: false }));
+  /** The history goes on until the procedure is over. */
+  #follow<T>(procedure: Promise<T>): Promise<T> {
+    const followed = procedure.finally(() => this.#procedures.delete(followed));
+    this.#procedures.add(followed);
+    return followed;
   }
 
   /** A fault that waits for its moment counts only from then on. */
@@ -303,16 +331,18 @@ export class Actions {
     return world.sleep(millis);
   }
 
-  /** The new machine gets the newest approval policy of the honest parties, and some seconds to hear from its peers. */
-  async #lose(
-    step: { readonly millis: number },
+  /** The new machine is ready after `millis`, and gets some seconds to hear from its peers. */
+  #lose(
+    step: procedures.Recovery & { readonly millis: number },
     site: Site,
     hasBackups: boolean,
-    trust?: readonly string[],
   ): Promise<void> {
     site.lose(hasBackups);
-    await this.#during(step);
-    await site.recover(this.#cluster.newestPolicy(), trust);
-    await this.#during({ millis: 3 * SECOND });
+    const recover = async (): Promise<void> => {
+      await this.#during(step);
+      await procedures.recover(this.#cluster, site, step);
+      await this.#during({ millis: 3 * SECOND });
+    };
+    return this.#follow(recover());
   }
 }

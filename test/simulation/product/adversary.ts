@@ -1,19 +1,20 @@
 /**
  * The dishonest parties. They run the real daemon, approve everything, and ignore freezes and rejections. They can also tell the same
- * lies together, withhold their messages, or garble them as ../liar.ts does.
+ * lies together, invent statements, withhold their messages, or garble them as ../liar.ts does.
  */
 
 import { gateDigest } from '#src/approvals/gate-records.js';
 import { toHex } from '#src/core/bytes.js';
-import { type ControlMessage, encodeRequest } from '#src/daemon/control-messages.js';
+import { type ControlBody, type ControlMessage, encodeRequest } from '#src/daemon/control-messages.js';
 import { describeRequest } from '#src/daemon/requests/validate-request.js';
 import type { Statement } from '#src/daemon/statements/statement.js';
 import { decodeFrame } from '#src/protocol/session/frames.js';
 import { signedBy } from '../../support/approvals/statements.js';
+import { credentialsOf } from '../certificates.js';
 import { controlIn, frameOf, Liar } from '../liar.js';
 import type { Distortion, Sent } from '../world.js';
 import type { Cluster } from './cluster.js';
-import { APPROVERS, CLAIMS, type Step } from './plan.js';
+import { APPROVERS, CLAIMS, type Claim, foundersOf, KEYS, type Step } from './plan.js';
 
 const IGNORED: ReadonlySet<string> = new Set(['freeze', 'rejection']);
 
@@ -23,10 +24,48 @@ function roundIn(sent: Sent): string {
   return frame.kind === 'round' ? frame.round : '';
 }
 
+/**
+ * Statements in the names of the other parties and of one that never was, signed under a CA that never was. They look like
+ * those from before a new CA or a removal. Their numbers are above those of all earlier statements.
+ */
+function inventions(cluster: Cluster, liar: string, claims: readonly Claim[]): Statement[] {
+  const number = Math.floor(1.8e9 + cluster.world.time / 1000) + 100;
+  const keys = KEYS.map((key) => cluster.idOf(key));
+  return [...cluster.plan.parties.filter((party) => party !== liar), 'mallory'].flatMap((author) => {
+    const suspensions = APPROVERS.map(
+      (subject) => ({ type: 'suspension', subject, author, number }) as const,
+    );
+    const freezes = keys.map((subject) => ({ type: 'operator-freeze', subject, author, number }) as const);
+    const liftings = [...suspensions, ...freezes].map(
+      (each): Parameters<typeof signedBy>[1] => ({
+        ...each,
+        type: 'lifting',
+        of: each.type,
+        number: number - 1,
+        nonce: '3'.repeat(32),
+      }),
+    );
+    const { sign } = credentialsOf({ authority: -1, name: author, key: 0, serial: 0 });
+    return [
+      ...(claims.includes('invented suspensions') ? suspensions : []),
+      ...(claims.includes('invented freezes') ? freezes : []),
+      ...(claims.includes('invented liftings') ? liftings : []),
+    ].map((each) => signedBy({ sign, verify: () => 'invalid' }, each));
+  });
+}
+
+/** The liar sends its peers the statements that the claims invent. */
+export function invent(cluster: Cluster, liar: string, claims: readonly Claim[]): void {
+  const statements = inventions(cluster, liar, claims);
+  const context = cluster.at(liar).running?.context;
+  for (const { name } of statements.length > 0 ? (context?.cluster.parties ?? []) : [])
+    if (name !== liar) context!.post(name, 'statements', { statements, first: false, last: false });
+}
+
 export class Adversary implements Distortion {
   /** False values, by the names of their fields. */
   readonly lies = new Map<string, unknown>();
-  readonly #claims = new Set<keyof typeof CLAIMS>();
+  readonly #claims = new Set<Claim>();
   /** All statements that it has heard, to replay them. */
   readonly #heard: Statement[] = [];
   /** Proposed policy changes, by the id that they have with each possible initiator. */
@@ -43,12 +82,13 @@ export class Adversary implements Distortion {
     this.#liar = new Liar(cluster.world.dice, cluster.plan.parties);
   }
 
-  claim(party: string, claims: readonly (keyof typeof CLAIMS)[]): void {
+  claim(party: string, claims: readonly Claim[]): void {
     this.#party = party;
     for (const claim of claims) {
       this.#claims.add(claim);
       for (const [name, value] of Object.entries(CLAIMS[claim])) this.lies.set(name, value);
     }
+    invent(this.#cluster, party, claims);
   }
 
   /** Resolves when the silence begins: now, or in place of the first message of that round. */
@@ -77,7 +117,7 @@ export class Adversary implements Distortion {
         return [
           frameOf({
             ...message,
-            body: { ...message.body, statements: this.#falseStatements(message.body.statements) },
+            body: { ...message.body, statements: this.#falseStatements(message.body) },
           }),
         ];
       return [frameOf({ ...message, body: this.#falsified(message.body) } as ControlMessage)];
@@ -112,7 +152,10 @@ export class Adversary implements Distortion {
   /** A minority claims that a policy change is in force which has ended otherwise, with its approvals and a forged record. */
   #handOn(id: string): void {
     const change = this.#changes.get(id);
-    const { parties, dishonest } = this.#cluster.plan;
+    const { plan, trace } = this.#cluster;
+    const { dishonest } = plan;
+    // The smallest cluster that any party may have in its file.
+    const parties = foundersOf(plan).filter((party) => !trace.last('left', { party }));
     if (change === undefined) return;
     const approvals = this.#heard.flatMap((each) =>
       each.type === 'approval' && each.id === id ? [each.approval] : [],
@@ -132,11 +175,11 @@ export class Adversary implements Distortion {
   }
 
   /** Withholds prohibitions, forges their liftings, shows each peer another lifting of its own, and replays an old statement. */
-  #falseStatements(truth: readonly Statement[]): Statement[] {
+  #falseStatements({ statements: truth, first }: ControlBody<'statements'>): Statement[] {
     const { dice } = this.#cluster.world;
     const { identity } = this.#cluster.at(this.#party).running!.context;
     const isDenied = ({ type }: Statement): boolean =>
-      type === 'suspension'
+      type.endsWith('suspension')
         ? this.#claims.has('nobody is suspended')
         : type.endsWith('freeze') && this.#claims.has('nothing is frozen');
     const told = truth.filter((each) => !isDenied(each));
@@ -151,6 +194,7 @@ export class Adversary implements Distortion {
       if (this.#claims.has('nobody is suspended'))
         told.push(signedBy(identity, { type: 'lifting', of: 'suspension', subject, nonce, ...own }));
     }
+    if (first) told.push(...inventions(this.#cluster, this.#party, [...this.#claims]));
     return this.#heard.length === 0 ? told : [...told, dice.pick(this.#heard)];
   }
 

@@ -6,11 +6,12 @@ import { Awaited } from '#src/endpoints/console/awaited.js';
 import { listRequests } from '#src/service/open-requests.js';
 import type { RequestDescription } from '#src/service/schemas.js';
 import { REFRESH_MILLIS } from './actions.js';
+import { invent } from './adversary.js';
 import { approve, approveByTwo, lift, succeeds } from './approvers.js';
 import { ask, type Call, newMessage } from './callers.js';
 import { settlePayments } from './chain/aftermath.js';
 import type { Cluster } from './cluster.js';
-import { FIRST_KEYS } from './fixtures.js';
+import { editPolicy, FIRST_KEYS, withConsoles } from './fixtures.js';
 import { deletionOf, holdersOf, intactHolders, quorumOf, satisfies, sharingOf } from './model/state.js';
 import { DAY, KEYS, MINUTE, SECOND } from './plan.js';
 import type { Site } from './site.js';
@@ -24,13 +25,16 @@ export async function aftermath(cluster: Cluster): Promise<void> {
   // The trace has the reason.
   if (sites.some(({ running }) => running === undefined)) return;
   await noteStatus(cluster);
+  await confirmRecoveryKeys(cluster);
   await alignPolicies(cluster);
   await approveShown(cluster, 0);
   await world.sleep(MINUTE);
+  const ignored = await overruleLiars(cluster);
   await liftSuspensions(cluster);
   await finishRequests(cluster);
   await settlePayments(cluster, () => finishRequests(cluster));
   await alignPolicies(cluster);
+  await probeApprovers(cluster, ignored);
   await endSchedules(cluster);
   // Daily limits begin anew, and deleted keys are erased.
   await world.sleep(trace.actions().includes('delete') ? 8 * DAY : 1.1 * DAY);
@@ -45,7 +49,7 @@ async function stopFaults(cluster: Cluster): Promise<void> {
     if (trace.isHonest(site.name)) continue;
     site.machine.kill();
     site.approveBy(plan.approval);
-    site.installPolicy(cluster.newestPolicy());
+    site.installPolicy(cluster.agreedPolicy);
   }
   await world.sleep(31 * SECOND);
   cluster.isRepaired = true;
@@ -74,19 +78,57 @@ async function noteStatus(cluster: Cluster): Promise<void> {
           .map(({ keyId }) => cluster.nameOf(keyId))
           .filter((key) => holdersOf(sharingOf(cluster.trace, key)?.policy ?? '').includes(site.name)),
       ],
+      suspendedAt: Object.fromEntries(
+        people.map((person) => [
+          person.name,
+          [...(person.suspended ? [site.name] : []), ...(Reflect.get(person, 'suspendedAt') ?? [])],
+        ]),
+      ),
       differs: [...approvalPolicy.otherAt, ...flagged.map((keyId) => cluster.nameOf(keyId))],
     });
   }
 }
 
-/** Where `status` names a difference, the operator installs the newest approval policy by hand. */
+/** Where `status` names a problem with the recovery key, the operator runs `backup setup`. */
+async function confirmRecoveryKeys(cluster: Cluster): Promise<void> {
+  for (const site of cluster.sites)
+    if ((await site.command('status')).backups.problems?.some((problem) => problem.includes('recovery key')))
+      await site.setUpBackups();
+}
+
+/**
+ * Where `status` names a difference, the operator installs the agreed approval policy by hand. If that lacks the console
+ * of a party, because a procedure was given up or undone, all operators install one that has it.
+ */
 async function alignPolicies(cluster: Cluster): Promise<void> {
-  const text = cluster.newestPolicy();
-  for (const site of cluster.sites) {
+  const { sites, agreedPolicy } = cluster;
+  const names = sites.map(({ name }) => name);
+  const { consoles, previous } = JSON.parse(agreedPolicy);
+  const text = names.every((name) => name in consoles)
+    ? agreedPolicy
+    : withConsoles(agreedPolicy, previous, names);
+  for (const site of sites) {
     const { otherAt } = (await site.command('status')).approvalPolicy;
-    if (otherAt.length > 0 && (await site.command('approval-policy')).text !== text)
+    const lacksConsole = !names.every((name) => site.policy?.consoles.has(name));
+    if ((otherAt.length > 0 || lacksConsole) && site.policy?.text !== text)
       await site.command('install-approvals', { text });
   }
+  cluster.agreedPolicy = text;
+}
+
+/** The honest operators ignore the parties that have invented suspensions. Returns these parties. */
+async function overruleLiars(cluster: Cluster): Promise<string[]> {
+  const { sites, plan, trace, world } = cluster;
+  const liars = sites.map(({ name }) => name).filter((name) => !trace.isHonest(name));
+  const hasInvented = plan.steps.some(
+    (step) => step.action === 'lie' && step.claims.includes('invented suspensions'),
+  );
+  if (!hasInvented || liars.length === 0) return [];
+  for (const site of sites.filter(({ name }) => trace.isHonest(name)))
+    for (const subject of site.policy!.people.keys())
+      await lift(cluster, site, { what: 'suspension', subject }, liars);
+  await world.sleep(10 * SECOND);
+  return liars;
 }
 
 /** Lifts each suspension where it was given, and then at each party what is left. */
@@ -97,6 +139,39 @@ async function liftSuspensions(cluster: Cluster): Promise<void> {
   for (const site of cluster.sites)
     for (const { name, suspended } of (await site.command('approval-policy')).people)
       if (suspended) await lift(cluster, site, { what: 'suspension', subject: name });
+}
+
+/** Each approver whom a suspension or a lifting has named approves a proposal at every console. It is then cancelled.
+ * The `ignored` parties first try again to suspend everybody. */
+async function probeApprovers(cluster: Cluster, ignored: readonly string[]): Promise<void> {
+  const { sites, trace, world } = cluster;
+  const asker = sites.find(({ name }) => trace.isHonest(name));
+  const hasLies = trace.actions().includes('lie');
+  const approvers = [...(asker?.policy?.people.keys() ?? [])].filter(
+    (subject) => hasLies || trace.last('prohibited', { subject }),
+  );
+  if (asker === undefined || approvers.length === 0) return;
+  for (const liar of ignored) invent(cluster, liar, ['invented suspensions']);
+  await world.sleep(10 * SECOND);
+  for (const approver of approvers) {
+    const { text, hash } = asker.policy!;
+    const fields = { text: editPolicy(text, hash, 'double the limit') };
+    const id = await new Promise<string>((accepted, reject) => {
+      void ask(cluster, { party: asker.name, operation: 'approvals', fields, accepted }).then(reject);
+    });
+    await world.sleep(10 * SECOND);
+    for (const site of sites) await succeeds(cluster, site.name, approve(cluster, site, approver, id));
+    await world.sleep(10 * SECOND);
+    for (const site of sites) {
+      const { given } = await site.command('explain', { id });
+      const uncounted = sites
+        .map(({ name }) => name)
+        .filter((name) => !given.some((each) => each.console === name));
+      cluster.note({ type: 'reinstated', party: site.name, approver, uncounted });
+    }
+    cluster.note({ type: 'cancelled', party: asker.name, id });
+    await asker.command('cancel', { id });
+  }
 }
 
 /** Approvers come back until the requests have ended, since a policy change voids their approvals. The rest is cancelled. */
@@ -175,15 +250,15 @@ async function endSchedules(cluster: Cluster): Promise<void> {
 /** Brings the key back into service, unless it was deleted, or too many shares were lost without backups. */
 async function probe(cluster: Cluster, key: (typeof KEYS)[number]): Promise<void> {
   const { trace, world } = cluster;
-  const { policy } = sharingOf(trace, key)!;
+  const before = sharingOf(trace, key)!.policy;
   const intact = intactHolders(trace, key);
   const isDeleted =
     deletionOf(trace, key) &&
-    holdersOf(policy).some((party) => {
+    holdersOf(before).some((party) => {
       const own = trace.all('key', { party, key });
       return own.at(-1)?.isToBeDeleted || own.findLast(({ id }) => id)?.isToBeDeleted;
     });
-  if (isDeleted || !satisfies(intact, policy)) return;
+  if (isDeleted || !satisfies(intact, before)) return;
   const failures = new Set<string>();
   /** Asks at one of `parties` after the other, until the operation is done. */
   const tryAt = async (parties: readonly string[], call: Omit<Call, 'party'>): Promise<boolean> => {
@@ -225,11 +300,15 @@ async function probe(cluster: Cluster, key: (typeof KEYS)[number]): Promise<void
       (party) => JSON.stringify(trace.last('key', { party, key })?.attributes) !== JSON.stringify(wanted),
     ) && (await tryAt(intact, { operation: 'terms', fields: wanted }));
   await restoreAttributes();
-  const lost = holdersOf(policy).filter((party) => !intact.includes(party));
-  if (lost.length > 0 && (await tryAt(intact, { operation: 'reshare', fields: { lost } })))
+  const lost = holdersOf(before).filter((party) => !intact.includes(party));
+  // A party can get a key until it has left all cluster files.
+  const left = lost.filter((party) => !cluster.at(party).isMember);
+  const repair = { lost, remove: left.length > 0 ? left : undefined };
+  if (lost.length > 0 && (await tryAt(intact, { operation: 'reshare', fields: repair })))
     await restoreAttributes();
+  const { policy } = sharingOf(trace, key)!;
   // The freeze of an operator comes back with the share.
-  for (const party of lost) {
+  for (const party of lost.filter((each) => !left.includes(each))) {
     const { keys } = await cluster.at(party).command('keys');
     if (keys.find(({ keyId }) => keyId === cluster.idOf(key))?.frozen?.operators.includes(party))
       await lift(cluster, cluster.at(party), { what: 'freeze', subject: key });

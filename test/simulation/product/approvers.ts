@@ -56,9 +56,9 @@ export const approve = (cluster: Cluster, site: Site, approver: string, id: stri
 
 /** Two approvers, from `first` on, approve at two consoles where the request waits. */
 export function approveByTwo(cluster: Cluster, id: string, first = ''): void {
-  const consoles = cluster.sites.filter(({ running, name }) => {
+  const consoles = cluster.sites.filter(({ running, name, policy }) => {
     const listed = running && findRequest(running.daemon, name, id);
-    return listed && awaitsApprovers(running.context, listed);
+    return listed && awaitsApprovers(running.context, listed) && policy?.consoles.has(name);
   });
   const approvers = Object.keys(cluster.trace.honest('policy').at(-1)!.file.people);
   const start = Math.max(0, approvers.indexOf(first));
@@ -67,6 +67,21 @@ export function approveByTwo(cluster: Cluster, id: string, first = ''): void {
     void succeeds(cluster, site.name, approve(cluster, site, approvers[i % approvers.length]!, id));
   }
 }
+
+/** The approver uses their passkey at a console for the first time, as far as the approval policy there knows. */
+export const enrol = (site: Site, person: string): Promise<unknown> =>
+  site.call(({ context }) => {
+    const { passkey } = PASSKEYS.get(person)!;
+    const { challenge, decision, until, policy } = challengeFor(context, { person, passkey });
+    const proof = { decision, until, policy, ...signedBy(person, site, challenge) };
+    return site.command('enrol', { person, passkey, proof });
+  });
+
+/** The suspensions or freezes that some party has stored, and that nobody has lifted everywhere. */
+export const standing = ({ trace }: Cluster, what: Fact<'prohibited'>['what']): Fact<'prohibited'>[] =>
+  trace
+    .all('prohibited', { what })
+    .filter(({ name }) => trace.last('heard', { name }) && !trace.last('lifted', { name, isLocal: false }));
 
 /** Returns the name of the prohibition. Throws if the daemon does not accept it. */
 async function prohibit(
@@ -126,12 +141,13 @@ export const lift = (
   cluster: Cluster,
   site: Site,
   { what, subject }: Pick<Fact<'prohibited'>, 'what' | 'subject'>,
+  ignore?: readonly string[],
 ): Promise<unknown> =>
   site.call<unknown>(() => {
     for (const { name, party, by } of cluster.trace.all('prohibited', { what, subject }))
       if (what === 'suspension' || by === undefined)
         cluster.note({ type: 'lifted', party: site.name, name, isLocal: party !== site.name });
     return what === 'suspension'
-      ? site.command('suspend', { person: subject, on: false })
+      ? site.command('suspend', { person: subject, on: false, ...(ignore && { ignore }) })
       : site.command('freeze', { key: cluster.idOf(subject), on: false });
   });

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { asMpcError, type MpcError } from '#src/core/errors.js';
 import type { OperationName } from '#src/party/operations/table.js';
 import type { Cluster } from './cluster.js';
-import { bytesOf, RECOVERY_KEY, sha256 } from './fixtures.js';
+import { bytesOf, recoveryKeyOf, sha256 } from './fixtures.js';
 import type { Message, Observation } from './model/trace.js';
 import { DAY } from './plan.js';
 import { Disconnected, type Site } from './site.js';
@@ -119,11 +119,12 @@ async function storedEnd({ world }: Cluster, site: Site, id: string): Promise<An
   }
 }
 
-/** `backup create --all`. */
+/** `backup create --all`, and a new off-site copy. */
 export async function backUpAll({ world }: Cluster, site: Site): Promise<void> {
+  const to = recoveryKeyOf(site.newestRecoveryKey).publicPem;
   for (const { keyId, share } of (await site.command('keys')).keys) {
     const file = join(site.backupFolder, `${keyId}-${world.time}.backup`);
-    if (share === 'complete')
-      await site.command('backup', { key: keyId, backup: { to: RECOVERY_KEY.publicPem, file } });
+    if (share === 'complete') await site.command('backup', { key: keyId, backup: { to, file } });
   }
+  site.copyOffSite();
 }

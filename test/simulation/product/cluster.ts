@@ -1,16 +1,17 @@
 /** The parties of one history, and the trace of what is observed of them. */
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ClusterConfig } from '#src/config/cluster.js';
-import { parsePolicy } from '#src/crypto/access/policy.js';
+import { allOf, parsePolicy } from '#src/crypto/access/policy.js';
+import { Authority, type Bundle } from '../certificates.js';
 import type { Disk } from '../machine.js';
 import { clusterOf } from '../scenario.js';
 import { Wires, World } from '../world.js';
 import { Endpoint } from './chain/endpoint.js';
-import { RECOVERY_KEY } from './fixtures.js';
+import { firstPolicy } from './fixtures.js';
 import { type Message, type Observation, Trace } from './model/trace.js';
-import { type Plan, SHAPES } from './plan.js';
+import { foundersOf, PARTIES, type Plan, SHAPES } from './plan.js';
 import { Site } from './site.js';
 
 /** Parties that have created their keys and backed them up. */
@@ -24,10 +25,15 @@ export class Cluster implements Disposable {
   readonly world: World;
   readonly wires: Wires;
   readonly trace: Trace;
-  readonly config: ClusterConfig;
-  readonly sites: readonly Site[];
   /** The JSON-RPC endpoint of one party, and the chain behind it. */
   readonly endpoint: Endpoint;
+  readonly authority: Authority;
+  /** Also those that have not joined yet, or have left. */
+  readonly allSites: readonly Site[];
+  /** The text of the newest approval policy among the honest parties, unless all operators have gone back to another. */
+  agreedPolicy: string;
+  /** The texts that have been in force, or were installed by mistake. */
+  readonly knownPolicies = new Set<string>();
   /** A temporary folder, which has the backup folders. */
   readonly folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-simulation-'));
   /** The messages that callers have made, by their SHA-256. */
@@ -42,25 +48,40 @@ export class Cluster implements Disposable {
     snapshot?: Snapshot,
     told = false,
   ) {
-    const { seed, parties, shape, latency } = plan;
+    const { seed, parties, latency } = plan;
     process.once('exit', this.#removeFolder);
     this.world = new World(seed, { told, waitsForYields: true });
     this.wires = new Wires(this.world, parties);
     this.wires.delay = latency;
     this.wires.roundTrip = 2 * (latency ?? 0);
     this.trace = new Trace(plan);
-    this.config = {
-      ...clusterOf(parties, parsePolicy(SHAPES[shape].policy, parties, true), 'Ed25519'),
-      tokens: [],
-    };
+    this.authority = new Authority(foundersOf(plan));
+    this.agreedPolicy = firstPolicy(plan);
     this.#keyIds = snapshot?.keyIds ?? new Map();
-    writeFileSync(join(this.folder, 'recovery.pem'), RECOVERY_KEY.publicPem);
     this.endpoint = new Endpoint(this);
-    this.sites = parties.map((name) => new Site(name, this, snapshot?.disks.get(name)));
+    this.allSites = parties.map((name) => new Site(name, this, snapshot?.disks.get(name)));
+  }
+
+  /** The parties that have joined, and are not switched off for good. */
+  get sites(): readonly Site[] {
+    return this.allSites.filter(({ isMember }) => isMember);
+  }
+
+  /** The cluster file of a bundle. Once a first holder has left, new keys need all parties. */
+  configOf(bundle: Bundle): ClusterConfig {
+    const { holders, policy } = SHAPES[this.plan.shape];
+    const parties = bundle.parties.map(({ name }) => name);
+    const hasHolders = PARTIES.slice(0, holders).every((party) => parties.includes(party));
+    const config = clusterOf(
+      parties,
+      hasHolders ? parsePolicy(policy, parties, true) : allOf(parties),
+      'Ed25519',
+    );
+    return { ...config, path: join(this.folder, 'cluster.json'), tokens: [] };
   }
 
   at(party: string): Site {
-    return this.sites.find(({ name }) => name === party)!;
+    return this.allSites.find(({ name }) => name === party)!;
   }
 
   idOf(key: string): string {
@@ -72,16 +93,15 @@ export class Cluster implements Disposable {
     return [...this.#keyIds].find(([, id]) => id === keyId)?.[0] ?? keyId;
   }
 
-  /** The text of the approval policy that has last come into force among the honest parties. */
-  newestPolicy(): string {
-    const files = new Map(this.trace.honest('policy').map(({ hash, file }) => [hash, file]));
-    return JSON.stringify([...files.values()].at(-1));
-  }
-
   note(observation: Observation): void {
     const { type, party, ...fields } = observation;
     if (type === 'broke' && !this.isRepaired && !this.trace.isHonest(party)) return;
     this.trace.add(observation, this.world.time);
+    if (type === 'policy' && this.trace.isHonest(party)) {
+      const text = JSON.stringify(observation.file);
+      if (!this.knownPolicies.has(text)) this.agreedPolicy = text;
+      this.knownPolicies.add(text);
+    }
     this.world.tell(party, () => `* ${type} ${JSON.stringify({ ...fields, file: undefined })}`);
   }
 
@@ -98,7 +118,7 @@ export class Cluster implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    for (const { machine } of this.sites) machine.kill();
+    for (const { machine } of this.allSites) machine.kill();
     process.off('exit', this.#removeFolder);
     this.#removeFolder();
   }

@@ -1,9 +1,10 @@
-/** The passkeys, the recovery key, the approval policy and the messages of all histories. They are the same in every process. */
-import { createECDH, createHash, createPrivateKey, createPublicKey, type KeyObject } from 'node:crypto';
+/** The passkeys, the recovery keys, the approval policy and the messages of all histories. They are the same in every process. */
+import { createECDH, createHash, createPrivateKey, createPublicKey } from 'node:crypto';
 import { Transaction } from 'micro-eth-signer';
 import { Authenticator } from '../../support/approvals/approvals.js';
+import { ed25519KeyOf } from '../certificates.js';
 import type { ApprovalPolicy, Message } from './model/trace.js';
-import { APPROVERS, PARTIES, type Setup, type Step } from './plan.js';
+import { APPROVERS, foundersOf, PARTIES, type Setup, type Step } from './plan.js';
 
 export const sha256 = (data: string | Uint8Array): Buffer => createHash('sha256').update(data).digest();
 
@@ -12,8 +13,7 @@ export const originOf = (party: string): string =>
 
 /** Ed25519 signs without randomness. */
 function passkeyOf(approver: string): Authenticator {
-  const pkcs8 = Buffer.concat([Buffer.from('302e020100300506032b657004220420', 'hex'), sha256(approver)]);
-  const privateKey = createPrivateKey({ key: pkcs8, format: 'der', type: 'pkcs8' });
+  const privateKey = ed25519KeyOf(approver);
   const key = createPublicKey(privateKey).export({ type: 'spki', format: 'der' }).toString('base64url');
   return Authenticator.restore({
     passkey: { id: sha256(key).toString('base64url'), algorithm: -8, key },
@@ -23,22 +23,22 @@ function passkeyOf(approver: string): Authenticator {
 
 export const PASSKEYS = new Map<string, Authenticator>(APPROVERS.map((name) => [name, passkeyOf(name)]));
 
-function recoveryKey(): KeyObject {
+/** A party's recovery keys are numbered from 0. */
+export function recoveryKeyOf(number: number): { readonly privatePem: string; readonly publicPem: string } {
   const pair = createECDH('prime256v1');
-  pair.setPrivateKey(sha256('recovery'));
+  pair.setPrivateKey(sha256(`recovery ${number}`));
   const point = pair.getPublicKey();
   const [d, x, y] = [
     pair.getPrivateKey('base64url'),
     point.toString('base64url', 1, 33),
     point.toString('base64url', 33),
   ];
-  return createPrivateKey({ key: { kty: 'EC', crv: 'P-256', d, x, y }, format: 'jwk' });
+  const key = createPrivateKey({ key: { kty: 'EC', crv: 'P-256', d, x, y }, format: 'jwk' });
+  return {
+    privatePem: key.export({ type: 'pkcs8', format: 'pem' }) as string,
+    publicPem: createPublicKey(key).export({ type: 'spki', format: 'pem' }) as string,
+  };
 }
-
-export const RECOVERY_KEY = {
-  privatePem: recoveryKey().export({ type: 'pkcs8', format: 'pem' }) as string,
-  publicPem: createPublicKey(recoveryKey()).export({ type: 'spki', format: 'pem' }) as string,
-};
 
 /** The keys with which a cluster begins. */
 export const FIRST_KEYS = {
@@ -49,7 +49,11 @@ export const FIRST_KEYS = {
 /** Only the first is listed at the beginning. */
 export const PAYEES = [`0x${'35'.repeat(20)}`, `0x${'66'.repeat(20)}`] as const;
 
-export function firstPolicy({ parties, hasLargePayments, refreshesAllKeys }: Setup): string {
+const consolesOf = (parties: readonly string[]): object =>
+  Object.fromEntries(parties.map((party) => [party, originOf(party)]));
+
+export function firstPolicy(setup: Setup): string {
+  const { hasLargePayments, refreshesAllKeys } = setup;
   const ether = {
     operation: 'sign',
     key: 'treasury',
@@ -64,7 +68,7 @@ export function firstPolicy({ parties, hasLargePayments, refreshesAllKeys }: Set
     version: 1,
     previous: null,
     rpId: 'localhost',
-    consoles: Object.fromEntries(parties.map((party) => [party, originOf(party)])),
+    consoles: consolesOf(foundersOf(setup)),
     people: Object.fromEntries(
       Array.from(PASSKEYS, ([name, { passkey }]) => [name, { passkeys: [passkey] }]),
     ),
@@ -110,6 +114,17 @@ export function editPolicy(text: string, previous: string, edit: Step<'change-po
   };
   return JSON.stringify({ ...file, ...changes[edit], previous });
 }
+
+/** The successor of an approval policy that names the approver, or does not. */
+export function withApprover(text: string, previous: string, approver: string, isNamed: boolean): string {
+  const file: ApprovalPolicy = JSON.parse(text);
+  const entry = isNamed ? { passkeys: [PASSKEYS.get(approver)!.passkey] } : undefined;
+  return JSON.stringify({ ...file, people: { ...file.people, [approver]: entry }, previous });
+}
+
+/** The successor of an approval policy that has the consoles of these parties. */
+export const withConsoles = (text: string, previous: string, parties: readonly string[]): string =>
+  JSON.stringify({ ...JSON.parse(text), consoles: consolesOf(parties), previous });
 
 export function bytesOf({ number, amount, payee }: Message): Buffer {
   if (payee === undefined) return Buffer.from(`release ${number}`);

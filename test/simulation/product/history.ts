@@ -13,7 +13,7 @@ import { Actions, REFRESH_MILLIS } from './actions.js';
 import { aftermath } from './aftermath.js';
 import { ask } from './callers.js';
 import { Cluster, type Snapshot } from './cluster.js';
-import { bytesOf, FIRST_KEYS, firstPolicy, PAYEES } from './fixtures.js';
+import { bytesOf, FIRST_KEYS, PAYEES } from './fixtures.js';
 import { type Violation, violationsOf } from './model/guarantees.js';
 import type { Trace } from './model/trace.js';
 import { overlapsOf } from './overlaps.js';
@@ -49,10 +49,11 @@ export async function simulate(plan: Plan, { told = false } = {}): Promise<Histo
   // The shares are due as soon as a party has a schedule.
   world.time = 2 * REFRESH_MILLIS;
   for (const site of sites) {
-    site.installPolicy(firstPolicy(plan));
+    site.installPolicy(cluster.agreedPolicy);
     site.start();
   }
   await cluster.run(world.sleep(5 * SECOND));
+  for (const site of sites) site.copyOffSite();
   await cluster.run(actions.play());
   await cluster.run(aftermath(cluster)).catch((error: unknown) => {
     if (!(error instanceof Disconnected && trace.last('broke'))) throw error;
@@ -81,6 +82,7 @@ async function snapshotOf(plan: Plan): Promise<Snapshot> {
       ...plan,
       seed,
       parties,
+      newcomer: undefined,
       dishonest: [],
       approval: 'auto',
       presignatures: 0,

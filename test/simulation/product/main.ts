@@ -16,7 +16,7 @@ interface Outcome {
 }
 
 const USAGE = `make simulate-product [SEEDS=5000] [FROM=1] [ARGS=--processes=2]   tries seeds, and reports overlaps and violations
-make simulate-product [SEEDS=5000] [FROM=1] ARGS=--with=ACTION     the same, for so many seeds that have this action
+make simulate-product ARGS=--with=new-ca+freeze,add-party          the same, with seeds that have new-ca and freeze, or add-party
 make simulate-product SEED=17 [ARGS="--only=TEXT --log"]           shrinks the violations of one seed, or those with TEXT`;
 
 function refuse(problem: string): never {
@@ -58,6 +58,20 @@ function numberOf(option: Numeric, otherwise: number): number {
     : refuse(`${option} must be a whole number from 1 to 999999999, not "${value}"`);
 }
 
+/** The first `count` seeds from `from` on whose plans have all actions of one of the groups in `--with`. */
+function chooseSeeds(from: number, count: number): number[] {
+  const groups = values.with?.split(',').map((group) => group.split('+')) ?? [[]];
+  const unknown = groups.flat().find((name) => !ACTIONS.some((action) => action === name));
+  if (unknown !== undefined) refuse(`--with: "${unknown}" is none of ${ACTIONS.join(', ')}`);
+  const seeds: number[] = [];
+  for (let seed = from; seeds.length < count; seed += 1) {
+    if (seed - (seeds.at(-1) ?? from) > 100_000) refuse(`--with: 100,000 seeds in a row lack these actions`);
+    const actions = new Set<string>(planOf(seed).steps.map(({ action }) => action));
+    if (groups.some((group) => group.every((action) => actions.has(action)))) seeds.push(seed);
+  }
+  return seeds;
+}
+
 async function replay(seed: number): Promise<boolean> {
   const plan = planOf(seed);
   const history = await simulate(plan, { told: values.log });
@@ -75,15 +89,14 @@ async function replay(seed: number): Promise<boolean> {
 }
 
 /** Hands the seeds to worker processes, one at a time. */
-async function search(from: number, count: number, processes: number): Promise<boolean> {
+async function search(seeds: readonly number[], processes: number): Promise<boolean> {
+  const count = seeds.length;
   const overlaps = new Map<string, number>();
   const seedsOf = new Map([...Object.keys(KNOWN_VIOLATIONS), 'NEW'].map((name) => [name, new Set<number>()]));
-  const left: number[] = [];
-  for (let seed = from; left.length < count; seed += 1)
-    if (planOf(seed).steps.some(({ action }) => action === (values.with ?? action))) left.push(seed);
+  let next = 0;
   const work = async (): Promise<void> => {
     const worker = fork(fileURLToPath(import.meta.url));
-    let current = from;
+    let current = 0;
     worker.on('message', (outcome: Outcome | 'ready') => {
       if (outcome !== 'ready') {
         for (const pair of outcome.overlaps) overlaps.set(pair, (overlaps.get(pair) ?? 0) + 1);
@@ -92,8 +105,8 @@ async function search(from: number, count: number, processes: number): Promise<b
           if (finding.known === undefined) console.log(`seed ${current}: ${describeFinding(finding)}`);
         }
       }
-      if (left.length === 0) return worker.disconnect();
-      current = left.shift()!;
+      if (next === count) return worker.disconnect();
+      current = seeds[next++]!;
       worker.send(current);
     });
     const [status] = await once(worker, 'exit');
@@ -129,7 +142,10 @@ if (process.send !== undefined) {
   process.send('ready');
 } else {
   const isWell = await (values.seed === undefined
-    ? search(numberOf('from', 1), numberOf('seeds', 5_000), numberOf('processes', availableParallelism()))
+    ? search(
+        chooseSeeds(numberOf('from', 1), numberOf('seeds', 5_000)),
+        numberOf('processes', availableParallelism()),
+      )
     : replay(numberOf('seed', 1)));
   process.exitCode = isWell ? 0 : 1;
 }

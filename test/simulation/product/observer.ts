@@ -68,6 +68,8 @@ export class Observer {
     if ((event.event === 'approval' || event.event === 'rejection') && event.decision === 'rejected')
       this.#heard(`${event.id} ${event.person}`);
     if (event.event === 'freeze') this.#heard(event.freeze);
+    if (event.event === 'freeze' && event.by === 'operator')
+      cluster.note({ type: 'frozen', party, key: cluster.nameOf(event.key) });
     if (event.event === 'suspension' && event.suspended)
       this.#heard(cluster.trace.last('prohibited', { subject: event.person, party: event.by })?.name);
     if (event.event === 'unfreeze' && event.request !== undefined) {

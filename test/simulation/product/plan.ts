@@ -25,6 +25,8 @@ export interface Setup {
   readonly shape: keyof typeof SHAPES;
   /** The holders, and in some clusters a party that holds no key yet. */
   readonly parties: readonly string[];
+  /** The last of them, if the cluster file lists it only after `add-party`. */
+  readonly newcomer: string | undefined;
   readonly dishonest: readonly string[];
   readonly approval: 'policy' | 'auto';
   /** Whether two approvers can allow a payment beyond the daily limit. */
@@ -36,6 +38,10 @@ export interface Setup {
   /** The time of a message in milliseconds. Undefined: each has its own. */
   readonly latency: number | undefined;
 }
+
+/** The parties that the first cluster file lists. */
+export const foundersOf = ({ parties, newcomer }: Setup): string[] =>
+  parties.filter((each) => each !== newcomer);
 
 const NEWER = { number: 1_000, unverified: false } as const;
 const LONG_AGO = '2001-01-01T00:00:00.000Z';
@@ -56,9 +62,20 @@ export const CLAIMS = {
   'everybody is suspended': {},
   'nothing is frozen': {},
   'nothing was spent': { sums: [] },
+  // Statements in the names of others, which nobody can check.
+  'invented suspensions': {},
+  'invented freezes': {},
+  'invented liftings': {},
 } as const;
+export type Claim = keyof typeof CLAIMS;
 
-type Draw = (dice: Dice, setup: Setup) => object;
+type Draw = (dice: Dice, setup: Setup, longest: number) => object;
+
+/** How operators follow a procedure: with a `pause` between its steps, and a longer one `after` so many steps. */
+export interface Pace {
+  readonly pause: number;
+  readonly interruption: { readonly after: number; readonly millis: number } | undefined;
+}
 
 function distinct<T>(dice: Dice, count: number, from: readonly T[]): T[] {
   const left = [...from];
@@ -85,6 +102,13 @@ const holderChange = (dice: Dice, { parties, shape }: Setup): { add: string[] } 
     : { remove: parting };
 };
 
+const pace = (dice: Dice, _: Setup, longest: number): Pace => ({
+  pause: dice.pick([0, 0, 300, 2 * SECOND, 6 * SECOND, 20 * SECOND]),
+  interruption: dice.oneIn(2)
+    ? { after: 1 + dice.below(dice.pick([2, 6])), millis: dice.pick([70 * SECOND, 5 * MINUTE, longest]) }
+    : undefined,
+});
+
 /** All actions, and how their parameters are drawn. */
 const DRAWS = {
   pay: (dice, { parties }) => ({
@@ -97,13 +121,16 @@ const DRAWS = {
     byClient: dice.oneIn(3),
     cosigner: dice.oneIn(3) ? dice.pick(parties) : undefined,
   }),
+  /** The daemon is down for `millis`. An application keeps trying, and so pays the newest payee in the daemon's first moment. */
+  'pay-at-start': (dice) => ({ millis: dice.pick([10 * SECOND, 40 * SECOND, 150 * SECOND]) }),
   repeat: (dice) => ({ ...choice(dice), isDurable: dice.oneIn(2) }),
   'sign-text': (dice) => ({ ...request(dice), key: dice.oneIn(4) ? 'treasury' : 'releases' }),
   approve: (dice) => ({ ...approver(dice), ...choice(dice) }),
   reject: (dice) => ({ ...approver(dice), ...choice(dice) }),
   cancel: choice,
   suspend: (dice) => ({ ...approver(dice), by: dice.oneIn(2) ? dice.pick(APPROVERS) : undefined }),
-  reinstate: choice,
+  /** With `isHere` at the party of the step, and otherwise where the suspension was given. */
+  reinstate: (dice) => ({ ...choice(dice), isHere: dice.oneIn(3) }),
   freeze: (dice) => ({ ...key(dice), by: dice.oneIn(3) ? undefined : dice.pick(APPROVERS) }),
   unfreeze: (dice) => ({ ...request(dice), ...choice(dice) }),
   'change-policy': (dice) => ({
@@ -135,7 +162,33 @@ const DRAWS = {
   reshare: (dice, setup) => ({ ...request(dice), ...key(dice), change: holderChange(dice, setup) }),
   'reshare-all': (dice, setup) => ({ ...request(dice), change: holderChange(dice, setup) }),
   'back-up': () => ({}),
-  'lose-and-restore': duration,
+  // From here on, the procedures of procedures.ts, and losses.
+  'install-policy': (dice, ...rest) => ({
+    ...pace(dice, ...rest),
+    ...approver(dice),
+    file: dice.pick([
+      'previous',
+      'previous',
+      'without an approver',
+      'without an approver',
+      'swap the payee',
+      'double the limit',
+    ] as const),
+    isEverywhere: dice.oneIn(2),
+  }),
+  'readd-approver': (dice, ...rest) => ({ ...pace(dice, ...rest), ...approver(dice) }),
+  'add-party': pace,
+  'remove-party': pace,
+  'renew-certificate': (dice, ...rest) => ({ ...pace(dice, ...rest), hasNewKey: dice.oneIn(2) }),
+  'new-ca': pace,
+  'replace-recovery-key': pace,
+  'lose-and-restore': (dice) => ({ ...duration(dice), hasNewCa: dice.oneIn(4) }),
+  /** The off-site copies are from the beginning, or from the party's last `back-up`. */
+  'lose-and-restore-stale': (dice, ...rest) => ({
+    ...duration(dice),
+    ...pace(dice, ...rest),
+    stale: distinct(dice, dice.pick([1, 1, 2, 3]), ['backups', 'settings', 'approvals'] as const),
+  }),
   'lose-and-reshare': duration,
   'lose-all': (dice) => ({ ...duration(dice), onlyQuorum: dice.oneIn(2) }),
   ...CALLER_DRAWS,
@@ -160,7 +213,7 @@ const DRAWS = {
   }),
   'stall-disk': (dice) => ({ millis: dice.pick([10 * SECOND, 5 * MINUTE]) }),
   'jump-clock': (dice) => ({ ...duration(dice), days: dice.pick([-30, -1, 0.01, 2, 30, 30]) }),
-  lie: (dice) => ({ claims: distinct(dice, 2, Object.keys(CLAIMS) as (keyof typeof CLAIMS)[]) }),
+  lie: (dice) => ({ claims: distinct(dice, 3, Object.keys(CLAIMS) as Claim[]) }),
   /** At once, or from a last round on, when the party has all that it needs of the others. */
   withhold: (dice) => ({
     ...duration(dice),
@@ -186,6 +239,7 @@ export interface Plan extends Setup {
 }
 
 export const FAULTS = ACTIONS.slice(ACTIONS.indexOf('kill'));
+const PROCEDURES = ACTIONS.slice(ACTIONS.indexOf('install-policy'), ACTIONS.indexOf('lose-and-restore'));
 const DISHONEST: readonly Action[] = ['lie', 'withhold', 'garble'];
 
 /** Features that are close to each other. A seed takes most of its actions from one of these areas, and some from all. */
@@ -207,6 +261,10 @@ const AREAS: Readonly<Record<string, readonly Action[]>> = {
     'lose-and-restore',
     'lose-and-reshare',
   ],
+  policies: ['install-policy', 'readd-approver', 'change-policy', 'suspend', 'freeze', 'pay', 'pay-at-start'],
+  members: ['add-party', 'remove-party', 'suspend', 'reinstate', 'freeze', 'keygen', 'reshare', 'lose-and-restore'],
+  certificates: ['new-ca', 'renew-certificate', 'freeze', 'suspend', 'reinstate', 'lie', 'lose-and-restore'],
+  copies: ['lose-and-restore-stale', 'replace-recovery-key', 'change-attributes', 'readd-approver', 'pay'],
   ...CHAIN_AREAS,
   all: ACTIONS,
 };
@@ -220,6 +278,12 @@ const NEEDS: Partial<Record<Action, readonly Action[]>> = {
   reject: ['pay', 'change-policy'],
   reinstate: ['suspend'],
   unfreeze: ['freeze'],
+  'pay-at-start': ['change-policy'],
+  'install-policy': ['change-policy', 'suspend'],
+  'readd-approver': ['suspend'],
+  'remove-party': ['suspend', 'freeze', 'pay'],
+  'new-ca': ['suspend', 'freeze'],
+  'lose-and-restore-stale': ['refresh', 'change-policy', 'change-attributes', 'replace-recovery-key'],
   ...CHAIN_NEEDS,
 };
 
@@ -238,7 +302,10 @@ function actionsOf(dice: Dice): Action[] {
   const all = [...chosen, ...Array.from({ length: 2 + dice.below(8) }, () => dice.pick(repeated))];
   if (dice.oneIn(4)) return all;
   // Most histories lose machines only once, when there is something to lose.
-  const others = all.filter((action) => !action.startsWith('lose'));
+  // They also follow each procedure only once, because a procedure costs as much as several other steps.
+  const others = all.filter(
+    (action, i) => !action.startsWith('lose') && (!PROCEDURES.includes(action) || all.indexOf(action) === i),
+  );
   const loss = all.filter((action) => action.startsWith('lose')).slice(0, 1);
   return others.toSpliced(others.length - dice.below(3), 0, ...loss);
 }
@@ -248,19 +315,21 @@ export function planOf(seed: number): Plan {
   const actions = actionsOf(dice);
   const setup = setupOf(dice, actions);
   let at = 0;
-  let party = dice.pick(setup.parties);
-  const steps = actions.map((action) => {
-    // A day of scheduled refreshes, or of an outbox that polls its node, would take too long.
-    const gap =
-      dice.oneIn(200) && !actions.includes('schedule') && !actions.includes('send') ? DAY : dice.pick(GAPS);
+  const founders = foundersOf(setup);
+  let party = dice.pick(founders);
+  // A day of scheduled refreshes, or of an outbox that polls its node, would take too long.
+  const mayTakeDays = !actions.includes('schedule') && !actions.includes('send');
+  const steps = actions.map((action, i) => {
+    const gap = dice.oneIn(200) && mayTakeDays ? DAY : dice.pick(GAPS);
     at += gap;
-    if (!dice.oneIn(3)) party = dice.pick(setup.parties);
+    if (!dice.oneIn(3))
+      party = dice.pick(actions.slice(0, i).includes('add-party') ? setup.parties : founders);
     return {
       action,
       party: DISHONEST.includes(action) ? dice.pick(setup.dishonest) : party,
       at,
       afterMessages: gap === 0 ? dice.below(dice.pick([1, 30, 30, 60, 120])) : 0,
-      ...DRAWS[action](dice, setup),
+      ...DRAWS[action](dice, setup, mayTakeDays ? 1.5 * DAY : 10 * MINUTE),
     } as Step;
   });
   return { seed, ...setup, steps };
@@ -270,11 +339,14 @@ function setupOf(dice: Dice, actions: readonly Action[]): Setup {
   const shape = dice.pick(['2 of 3', '2 of 3', '2 of 3', '3 of 3', '3 of 4', 'nested'] as const);
   const { holders, tolerates } = SHAPES[shape];
   const hasSpare = actions.some((action) => action.startsWith('reshare')) && !dice.oneIn(3);
-  const parties = PARTIES.slice(0, holders + Number(hasSpare));
-  const last = parties.length - (dice.oneIn(2) ? 0 : dice.below(parties.length));
+  const hasNewcomer = actions.includes('add-party');
+  const parties = PARTIES.slice(0, holders + Number(hasSpare || hasNewcomer));
+  const founders = parties.length - Number(hasNewcomer);
+  const last = founders - (dice.oneIn(2) ? 0 : dice.below(founders));
   return {
     shape,
     parties,
+    newcomer: hasNewcomer ? parties.at(-1) : undefined,
     dishonest: actions.some((action) => DISHONEST.includes(action))
       ? parties.slice(Math.max(0, last - tolerates), last)
       : [],

@@ -1,13 +1,13 @@
 /** One party as its operator runs it: a machine, its settings and backup folder, the service on its daemon, and a supervisor. */
-import { existsSync, mkdirSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { APPROVALS_FILE } from '#src/approvals/policy.js';
+import { APPROVALS_FILE, type ApprovalPolicy } from '#src/approvals/policy.js';
 import { readBackupFolder } from '#src/cli/actions/backup-folder.js';
 import { recoverInto } from '#src/cli/actions/backup-recover-all.js';
 import { asMpcError, MpcError } from '#src/core/errors.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import type { RefreshSchedule } from '#src/daemon/keys/refresh-schedule.js';
-import { privateKeyFromPem } from '#src/protocol/backup/recipient.js';
+import { fingerprint, privateKeyFromPem, type RecipientPrivateKey } from '#src/protocol/backup/recipient.js';
 import { Clients } from '#src/service/clients/clients.js';
 import { Announcements, ClientRequests } from '#src/service/clients/requests.js';
 import { ClientSession } from '#src/service/clients/session.js';
@@ -15,10 +15,11 @@ import { describeStatus } from '#src/service/describe.js';
 import { scheduleOf } from '#src/service/scheduled-refresh.js';
 import type { CommandName, CommandResult } from '#src/service/schemas.js';
 import { Service } from '#src/service/service.js';
+import { Authority } from '../certificates.js';
 import { type Deployment, type Disk, type Life, Machine } from '../machine.js';
 import { openMultiplication, withoutBackupProofs } from '../stand-ins.js';
 import type { Cluster } from './cluster.js';
-import { originOf, RECOVERY_KEY } from './fixtures.js';
+import { originOf, recoveryKeyOf } from './fixtures.js';
 import { Observer } from './observer.js';
 import { DAY, SECOND } from './plan.js';
 
@@ -32,7 +33,8 @@ export interface Running extends Life {
   client(): ClientSession | undefined;
 }
 
-const recoveryKey = privateKeyFromPem(Buffer.from(RECOVERY_KEY.privatePem));
+const privateKeyOf = (number: number): RecipientPrivateKey =>
+  privateKeyFromPem(Buffer.from(recoveryKeyOf(number).privatePem));
 const multiplication = openMultiplication(curveByName('secp256k1'));
 
 export class Site {
@@ -40,6 +42,16 @@ export class Site {
   readonly backupFolder: string;
   /** Set from the loss of the machine until its replacement is ready. */
   isLost = false;
+  /** False before the party has joined the cluster, and after it has left. */
+  isMember: boolean;
+  /** The number of the recovery key that the operator wants to be used. */
+  newestRecoveryKey = 0;
+  /** The approval policy in the last off-site copy. */
+  offSitePolicy: string;
+  /** The fingerprints of the recovery keys that the settings have named, by their numbers. */
+  readonly #recoveryKeys: string[] = [];
+  /** How many commands keep the daemon from starting. */
+  #locks = 0;
   readonly #cluster: Cluster;
   readonly #deployment: Deployment;
   readonly #observer: Observer;
@@ -51,23 +63,31 @@ export class Site {
     cluster: Cluster,
     disk?: Disk,
   ) {
-    const { plan, world, wires, folder, config } = cluster;
+    const { plan, world, wires, folder, authority } = cluster;
     this.#cluster = cluster;
+    this.isMember = name !== plan.newcomer;
+    this.offSitePolicy = cluster.agreedPolicy;
+    // A newcomer gets its real bundle when it joins.
+    const bundle = (this.isMember ? authority : new Authority(plan.parties)).bundleOf(name)!;
+    const config = cluster.configOf(bundle);
     this.backupFolder = join(folder, `backups-${name}`);
     this.#deployment = {
       stateFolder: join(folder, name),
       console: originOf(name),
       compute: withoutBackupProofs(world.dice.bytes),
+      cluster: config,
+      bundle,
       settings: {
-        approval: { by: plan.dishonest.includes(name) ? 'auto' : plan.approval },
+        approval: { by: plan.dishonest.includes(name) ? 'auto' : this.isMember ? plan.approval : 'manual' },
         approveAlso: ['reshare', 'delete'],
         presignatures: plan.presignatures,
         requestTimeoutMillis: DAY,
         keepResultsMillis: 7 * DAY,
-        backup: { to: join(folder, 'recovery.pem'), folder: this.backupFolder },
+        backup: this.#backupSetting(0),
       },
     };
-    for (const each of [this.backupFolder, this.#deployment.stateFolder]) mkdirSync(each);
+    for (const each of [this.backupFolder, this.#offSiteFolder, this.#deployment.stateFolder])
+      mkdirSync(each);
     this.machine = new Machine(
       {
         self: name,
@@ -84,6 +104,12 @@ export class Site {
           recorded: (_, event) => {
             this.#observer.recorded(event);
             cluster.endpoint.recorded(name, event);
+            if (event.event === 'backup')
+              cluster.note({
+                type: 'backed-up',
+                party: name,
+                recoveryKey: this.#recoveryKeys.indexOf(event.recipient),
+              });
           },
           heard: (_, from, subject) => world.tell(name, `hears ${subject} from ${from}`),
         },
@@ -98,6 +124,11 @@ export class Site {
     return this.#running?.end.signal.aborted ? undefined : this.#running;
   }
 
+  /** The approval policy of the running daemon. */
+  get policy(): ApprovalPolicy | undefined {
+    return this.running?.context.policyApprovals.file.policy;
+  }
+
   async whenRunning(): Promise<Running> {
     while (this.running === undefined)
       await new Promise<void>((resolve) => this.#awaitingStart.push(resolve));
@@ -105,7 +136,7 @@ export class Site {
   }
 
   start(): void {
-    if (this.isLost) return;
+    if (this.isLost || !this.isMember || this.#locks > 0) return;
     try {
       this.machine.start();
     } catch (error) {
@@ -137,7 +168,41 @@ export class Site {
     }
   }
 
-  /** Sets the approval mode for the next start. */
+  /** Puts the newest bundle in place, for the next start or reload. A party that was removed gets none. */
+  installBundle(): void {
+    const bundle = this.#cluster.authority.bundleOf(this.name);
+    if (bundle === undefined) return;
+    this.#deployment.bundle = bundle;
+    this.#deployment.cluster = this.#cluster.configOf(bundle);
+  }
+
+  /** Reloads the daemon, or restarts it if the new files need that. */
+  async reload(): Promise<void> {
+    if (!(await this.call(({ reload }) => reload()))) await this.withoutDaemon(async () => {});
+  }
+
+  /** Stops the daemon, runs a command that locks the state folder, and starts the daemon. */
+  async withoutDaemon(command: () => Promise<void>): Promise<void> {
+    this.#locks += 1;
+    await this.machine.stop();
+    // The machine may have been lost in the meantime.
+    if (!this.isLost) await command();
+    this.#locks -= 1;
+    this.start();
+  }
+
+  join(): void {
+    this.isMember = true;
+    this.installBundle();
+    this.start();
+  }
+
+  leave(): void {
+    this.isMember = false;
+    this.machine.kill();
+  }
+
+  /** Sets the approval mode for the next start or reload. */
   approveBy(by: 'policy' | 'auto'): void {
     this.#deployment.settings = { ...this.#deployment.settings, approval: { by } };
   }
@@ -161,6 +226,23 @@ export class Site {
     if (existsSync(from!)) renameSync(from!, to!);
   }
 
+  /** `backup setup` with the newest recovery key. */
+  async setUpBackups(): Promise<void> {
+    const number = this.newestRecoveryKey;
+    this.#deployment.settings = { ...this.#deployment.settings, backup: this.#backupSetting(number) };
+    await this.reload();
+    await this.command('backup-all', { recipient: this.#recoveryKeys[number], folder: this.backupFolder });
+  }
+
+  /** Replaces the off-site copy of the backup folder and the approval policy. Only a recovery from stale copies reads it. */
+  copyOffSite(): void {
+    const isNeeded = this.#cluster.plan.steps.some(({ action }) => action === 'lose-and-restore-stale');
+    if (!isNeeded || !existsSync(this.backupFolder)) return;
+    rmSync(this.#offSiteFolder, { recursive: true });
+    cpSync(this.backupFolder, this.#offSiteFolder, { recursive: true });
+    this.offSitePolicy = this.policy?.text ?? this.offSitePolicy;
+  }
+
   lose(hasBackups: boolean): void {
     this.mountBackups(true);
     this.#observer.lost(hasBackups && readdirSync(this.backupFolder).length > 0);
@@ -172,20 +254,44 @@ export class Site {
     }
   }
 
-  /** Sets up the new machine as docs/operate/recovery.md says: `backup recover FOLDER`, a copy of the approval policy, and `serve`. */
-  async recover(policy: string, trust?: readonly string[]): Promise<void> {
-    const folder = this.backupFolder;
+  /** A stale copy of the settings is from the installation, and names the first recovery key. */
+  restoreSettings(isStale: boolean): void {
+    const backup = this.#backupSetting(isStale ? 0 : this.newestRecoveryKey);
+    this.#deployment.settings = { ...this.#deployment.settings, backup };
+  }
+
+  /** `backup recover FOLDER`, with the newest recovery key, and then with earlier ones while files are left. */
+  async recoverShares(isStale: boolean, trust?: readonly string[]): Promise<void> {
+    const { name: party, machine } = this;
+    const folder = isStale ? this.#offSiteFolder : this.backupFolder;
     this.mountBackups(true);
-    const found = readBackupFolder(folder, this.name);
-    if (found.keys.length > 0) {
-      using store = this.machine.openStore();
-      const job = { folder, found, key: recoveryKey, signal: new AbortController().signal, tell: () => {} };
-      const outcome = await recoverInto(store, this.#cluster.config, job, trust);
-      this.#cluster.world.tell(this.name, `recovers: ${JSON.stringify(outcome)}`);
+    this.installBundle();
+    // The faults of the plan are meant for daemons.
+    machine.crash = machine.diskFault = undefined;
+    const { cluster, compute } = this.#deployment;
+    const trusted = trust?.filter((peer) => cluster.parties.some(({ name }) => name === peer));
+    const found = readBackupFolder(folder, party);
+    for (let number = this.newestRecoveryKey; number >= 0 && found.keys.length > 0; number -= 1) {
+      using store = machine.openStore();
+      const { signal } = new AbortController();
+      const job = { folder, found, key: privateKeyOf(number), signal, compute, tell: () => {} };
+      const outcome = await recoverInto(store, cluster, job, trusted);
+      this.#cluster.world.tell(party, `recovers: ${JSON.stringify(outcome)}`);
+      if (outcome.recovered.length > 0)
+        this.#cluster.note({ type: 'recovered', party, recoveryKey: number, isStale });
+      if (outcome.left.length === 0) return;
     }
-    this.installPolicy(policy);
-    this.isLost = false;
-    this.start();
+  }
+
+  get #offSiteFolder(): string {
+    return `${this.backupFolder}.off-site`;
+  }
+
+  #backupSetting(number: number): Deployment['settings']['backup'] {
+    const to = join(this.#cluster.folder, `recovery-${number}.pem`);
+    if (!existsSync(to)) writeFileSync(to, recoveryKeyOf(number).publicPem);
+    this.#recoveryKeys[number] ??= fingerprint(privateKeyOf(number).recipient);
+    return { to, folder: this.backupFolder };
   }
 
   #serve(life: Life): void {

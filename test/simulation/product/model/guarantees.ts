@@ -1,4 +1,4 @@
-/** The guarantees G1 to G8 of test/README.md, as checks of a trace. Each check yields the facts that contradict it, with a sentence. */
+/** The guarantees G1 to G9 of docs/security/guarantees.md, as checks of a trace. Each check yields the facts that contradict it, with a sentence. */
 import { PAYMENT_CHECKS } from './payment-guarantees.js';
 import {
   allowingAt,
@@ -68,7 +68,13 @@ const HARMLESS = [
   'restart',
   'delay',
   'partition',
+  'pay-at-start',
+  'renew-certificate',
+  'new-ca',
 ];
+
+/** Actions that give a procedure no cause to fail. */
+const UNOBTRUSIVE = ['pay', 'repeat', 'sign-text', 'approve', 'back-up', 'reinstate'];
 
 /** Payments among honest parties that nobody has stopped, and that have not expired. */
 function* unopposedPayments(
@@ -193,7 +199,7 @@ export const CHECKS = {
     }
   },
 
-  /** The lifting of a suspension voids all earlier approvals of that approver. */
+  /** The lifting of a suspension voids all earlier approvals of that approver, while its party is in the cluster. */
   *'G3 voided approval'(trace) {
     for (const [fact, request, moments] of commitments(trace)) {
       if (trace.cast.approval === 'auto' && !isByMajority(request)) continue;
@@ -203,7 +209,8 @@ export const CHECKS = {
         approvalsAt(trace, at, request).filter(({ approver, n }) =>
           trace.all('prohibited', { subject: approver }, at.n).every((each) => {
             const lifting = liftingOf(trace, at, each);
-            return !knows(trace, at, each) || lifting!.isLocal || lifting!.n < n;
+            if (!knows(trace, at, each) || lifting!.isLocal || lifting!.n < n) return true;
+            return trace.last('left', { party: lifting!.party }, at.n);
           }),
         );
       const verdicts = moments.flatMap((at) => allowing(at).map((rule) => isMet(rule, validAt(at))));
@@ -364,6 +371,62 @@ export const CHECKS = {
     }
   },
 
+  /** A party that was down during a policy change denies no payment by the policy that it is about to replace. */
+  *'G8 catch-up'(trace) {
+    for (const [called, request, answer] of unopposedPayments(trace)) {
+      const { party } = called;
+      const own = trace.last('policy', { party }, answer.n)!;
+      const started = trace.last('started', { party }, answer.n)!;
+      const next = trace.all('policy', {}, started.n).findLast(({ file }) => file.previous === own.hash);
+      // A change that has failed halfway, or that an operator has made, may never reach this party.
+      const hasCaughtUp = next && trace.last('policy', { party, hash: next.hash });
+      if (!hasCaughtUp || trace.actions().includes('install-policy') || !answer.reason.startsWith('REJECTED'))
+        continue;
+      const later = trace.all('policy', { party }).filter(({ n }) => n > answer.n);
+      const isAllowedBy = ({ file }: Fact<'policy'>): boolean =>
+        rulesFor(file, request, trace.last('key', { party, key: 'treasury' }, answer.n)?.attributes?.name)
+          .length > 0;
+      if (later.length > 0 && later.every(isAllowedBy) && !isAllowedBy(own))
+        yield [
+          answer,
+          `${party} has missed a policy change, and denies ${titleOf(request)} by its old policy`,
+        ];
+    }
+  },
+
+  /** An invented freeze holds only in a new state folder, and once from each peer. */
+  *'G8 invented freeze'(trace) {
+    for (const frozen of trace.honest('frozen')) {
+      const { party, key, n } = frozen;
+      const given = trace.all('prohibited', { party, what: 'freeze', subject: key, by: undefined }, n);
+      const hadNoKeys = trace.all('key', { party })[0]?.epoch !== 0;
+      const folders = trace.all('lost', { party }, n).length + Number(hadNoKeys);
+      if (
+        trace.all('frozen', { party, key }, n).length >=
+        given.length + folders * (trace.cast.parties.length - 1)
+      )
+        yield [frozen, `${party} freezes ${key} in the name of its operator, who has not asked for it`];
+    }
+  },
+
+  *'G8 reinstatement'(trace) {
+    for (const fact of trace.honest('reinstated'))
+      if (fact.uncounted.length > 0)
+        yield [
+          fact,
+          `all suspensions are lifted, and ${fact.party} does not count approvals of ${fact.approver} at [${fact.uncounted}]`,
+        ];
+  },
+
+  /** An operator who has lifted a suspension only at their own party is told where it still holds. */
+  *'G8 suspended elsewhere'(trace) {
+    for (const status of trace.honest('status'))
+      for (const { party: peer, suspendedAt } of trace.honest('status'))
+        for (const approver of status.unrestricted)
+          if (suspendedAt[approver]?.includes(peer) && !status.suspendedAt[approver]?.includes(peer))
+            yield [status, `${approver} is suspended at ${peer}, and ${status.party} does not say so`];
+  },
+
   /** A party whose disk hangs is passed over. */
   *'G8 failover'(trace) {
     for (const [called, request, answer] of unopposedPayments(trace)) {
@@ -460,6 +523,25 @@ export const CHECKS = {
     for (const probe of trace.all('probed', { purpose: 'sign' }))
       if (probe.failure && !trace.last('lost'))
         yield [probe, `${probe.party} cannot sign with ${probe.key} in the end: ${probe.failure}`];
+  },
+
+  /** The other checks hold at each step of a procedure. This one sees to it that procedures also come to their end. */
+  *'G9 procedure'(trace) {
+    for (const followed of trace.all('followed')) {
+      const others = trace.actions(followed.n).filter((action) => !UNOBTRUSIVE.includes(action));
+      if (followed.failure && others.length === 1)
+        yield [followed, `${followed.action} fails although nothing disturbs it: ${followed.failure}`];
+    }
+  },
+
+  /** A party that was recovered with a recovery key backs up to none that this key has replaced. */
+  *'G9 recovery key'(trace) {
+    for (const backup of trace.honest('backed-up')) {
+      const { party, recoveryKey, n } = backup;
+      const recovered = trace.all('recovered', { party }, n).filter((each) => trace.survives(each, n));
+      if (recovered.some((each) => each.recoveryKey > recoveryKey))
+        yield [backup, `${party} is recovered, and backs up a share to a recovery key that was replaced`];
+    }
   },
 } satisfies Record<`G${number} ${string}`, Check>;
 

@@ -24,6 +24,10 @@ const FILE: ApprovalPolicy = {
     { name: 'changes', operation: 'approvals', approvals: 2 },
   ],
 };
+const WITH_NEW_PAYEE = {
+  hash: 'second',
+  file: { ...FILE, previous: 'first', lists: { payees: ['shop', 'mill'] } },
+};
 const PAYMENT: Message = { number: 0, kind: 'ethereum', amount: 6, payee: 'shop' };
 
 /** A number lets so many milliseconds pass, and `false` is left out. */
@@ -67,10 +71,12 @@ const prohibited = make('prohibited', { name: 'ban', what: 'freeze', subject: 't
 const heard = make('heard', { name: 'ban' });
 const lifted = make('lifted', { name: 'ban', isLocal: false });
 const lost = make('lost', { hasBackups: true });
-const status = make('status', { unrestricted: ['ann', 'treasury'], differs: [] });
+const status = make('status', { unrestricted: ['ann', 'treasury'], suspendedAt: {}, differs: [] });
 const probed = make('probed', { key: 'treasury', purpose: 'sign', failure: 'an error' });
 const step = make('step', { action: 'stall-disk' });
 const erased = make('erased', { key: 'treasury', why: 'deleted' });
+const frozen = make('frozen', { key: 'treasury' });
+const left = make('left', {});
 const started = make('started', {});
 
 const proposed = requested({ operation: 'approvals', key: undefined, message: undefined });
@@ -179,6 +185,14 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
       !wrong && approved(),
       ...changed,
     ],
+    'a lifting by a party that is still in the cluster': (wrong) => [
+      proposed,
+      ...suspended,
+      ...byTwo,
+      lifted({ party: 'carol' }),
+      !wrong && left({ party: 'carol' }),
+      ...changed,
+    ],
   },
   'G3 record': {
     'a missing approver': (wrong) => [
@@ -219,6 +233,12 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
     'a suspension that is gone': (wrong) => [
       ...suspended,
       lifted({ isLocal: wrong }),
+      status({ party: 'bob' }),
+    ],
+    'a suspension whose party has left': (wrong) => [
+      ...suspended,
+      wrong && heard({ party: 'carol' }),
+      left(),
       status({ party: 'bob' }),
     ],
   },
@@ -267,6 +287,54 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
       requested(),
       step({ action: 'kill' }),
       answered(),
+    ],
+  },
+  'G8 catch-up': {
+    'a payment in the first moment after an outage': (wrong) => [
+      !wrong && started(),
+      policy({ party: 'bob', ...WITH_NEW_PAYEE }),
+      wrong && started(),
+      called(),
+      requested({ message: { ...PAYMENT, payee: 'mill' } }),
+      answered({ reason: 'REJECTED: no rule allows it' }),
+      policy(WITH_NEW_PAYEE),
+    ],
+  },
+  'G8 invented freeze': {
+    'a freeze that the operator has not asked for': (wrong) => [
+      !wrong && prohibited({ by: undefined }),
+      frozen(),
+    ],
+    'more than one from each peer after a recovery': (wrong) => [
+      lost(),
+      frozen(),
+      frozen(),
+      wrong && frozen(),
+    ],
+  },
+  'G8 reinstatement': {
+    'a console whose approvals do not count': (wrong) => [
+      make('reinstated', { approver: 'ann', uncounted: wrong ? ['carol'] : [] })(),
+    ],
+  },
+  'G8 suspended elsewhere': {
+    'a lifting at the wrong party': (wrong) => [
+      status({ party: 'bob', unrestricted: [], suspendedAt: { ann: ['bob'] } }),
+      status({ suspendedAt: { ann: wrong ? [] : ['bob'] } }),
+    ],
+  },
+  'G9 procedure': {
+    'a failure without a cause': (wrong) => [
+      step({ action: 'add-party' }),
+      step({ action: wrong ? 'pay' : 'kill' }),
+      make('followed', { action: 'add-party', failure: 'an error' })(),
+    ],
+  },
+  'G9 recovery key': {
+    'a backup to the replaced key': (wrong) => [
+      lost(),
+      make('recovered', { recoveryKey: 1, isStale: false })(),
+      make('backed-up', { recoveryKey: wrong ? 0 : 1 })(),
     ],
   },
   'G8 failover': {

@@ -120,11 +120,13 @@ export const sharingOf = (trace: Trace, key: string, end = Infinity): Fact<'key'
 export const deletionOf = (trace: Trace, key: string, end = Infinity): Fact<'key'> | undefined =>
   trace.all('key', { key, isToBeDeleted: true }, end).find(({ id }) => id !== undefined);
 
-/** The holders that must have a share: each machine that they lost had backups, with none reported missing. */
+/** The holders that must have a share: they are in the cluster, and each machine that they lost had backups, with none reported missing. */
 export function intactHolders(trace: Trace, key: string): string[] {
   return holdersOf(sharingOf(trace, key)?.policy ?? '').filter((party) => {
     const since = trace.last('key', { party, key, share: 'complete' });
     const losses = trace.all('lost', { party }).filter(({ n }) => n > (since?.n ?? -1));
-    return losses.every(({ hasBackups }) => hasBackups && since?.isBackedUp);
+    return (
+      !trace.last('left', { party }) && losses.every(({ hasBackups }) => hasBackups && since?.isBackedUp)
+    );
   });
 }

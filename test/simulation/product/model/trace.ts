@@ -112,10 +112,24 @@ interface Observations extends PaymentObservations {
   broke: { reason: string };
   /** The machine is lost. With `hasBackups`, its operator will recover from its backup folder. */
   lost: { hasBackups: boolean };
+  /** The operator has recovered shares with the recovery key of this number, perhaps from an old copy of the backup folder. */
+  recovered: { recoveryKey: number; isStale: boolean };
+  /** The party encrypts a share to the recovery key of this number. A later key has replaced the earlier ones. */
+  'backed-up': { recoveryKey: number };
+  /** The party records a freeze by its own operator. */
+  frozen: { key: string };
+  /** The operators begin to take the party out of their cluster files. */
+  left: object;
+  /** The operators have come to the end of a procedure, or have given it up because of `failure`. */
+  followed: { action: string; failure: string | undefined };
+  /** All operators have lifted all suspensions. The approver has then approved at all consoles, and these do not count at the party. */
+  reinstated: { approver: string; uncounted: readonly string[] };
   /** What the party shows when all faults have stopped. */
   status: {
     /** The approvers who are not suspended, and the usable keys that are not frozen. */
     unrestricted: readonly string[];
+    /** By each approver who is suspended anywhere, as far as the party shows: where, including the party itself. */
+    suspendedAt: Readonly<Record<string, readonly string[]>>;
     /** The peers and keys that `status` warns of. */
     differs: readonly string[];
   };
@@ -144,21 +158,22 @@ export interface Cast {
 
 export class Trace {
   readonly facts: Fact[] = [];
+  readonly #byType = new Map<Type, Fact[]>();
 
   constructor(readonly cast: Cast) {}
 
   add(observation: Observation, time: number): void {
-    this.facts.push({ ...observation, n: this.facts.length, time });
+    const fact = { ...observation, n: this.facts.length, time };
+    this.facts.push(fact);
+    if (!this.#byType.has(fact.type)) this.#byType.set(fact.type, []);
+    this.#byType.get(fact.type)!.push(fact);
   }
 
   /** The facts of a type that have these values, and come before the place `end`. */
   all<T extends Type>(type: T, values: Partial<Observation<T>> = {}, end = Infinity): Fact<T>[] {
     const wanted = Object.entries(values);
-    return this.facts.filter(
-      (fact) =>
-        fact.type === type &&
-        fact.n < end &&
-        wanted.every(([name, value]) => Reflect.get(fact, name) === value),
+    return (this.#byType.get(type) ?? []).filter(
+      (fact) => fact.n < end && wanted.every(([name, value]) => Reflect.get(fact, name) === value),
     ) as Fact<T>[];
   }
 
@@ -175,9 +190,9 @@ export class Trace {
     return !this.cast.dishonest.includes(party);
   }
 
-  /** Whether the machine at which `fact` was seen still exists at the place `end`. */
+  /** Whether the machine at which `fact` was seen still exists at the place `end`, and belongs to the cluster. */
   survives({ party, n }: Pick<Fact, 'party' | 'n'>, end = Infinity): boolean {
-    return (this.last('lost', { party }, end)?.n ?? -1) < n;
+    return (this.last('lost', { party }, end)?.n ?? -1) < n && !this.last('left', { party }, end);
   }
 
   /** The actions that have begun before the place `end`. */
