@@ -2,7 +2,7 @@
  * Puts a daemon together. Network, disk, time and chance are given to it, so the simulation runs the same daemon as `serve`.
  */
 
-import type { ClusterConfig } from '../config/cluster.js';
+import { type ClusterConfig, partiesOf } from '../config/cluster.js';
 import type { Settings } from '../config/settings.js';
 import type { PartyName } from '../core/errors.js';
 import { KeyRing } from '../party/key-ring.js';
@@ -88,6 +88,8 @@ export function assemble(parts: DaemonParts): Assembled {
     parts.recorded?.();
   };
   const sync = (): void => recorder.sync();
+  // A stored sharing or request can name a party that has left the cluster file, and the transport has no link to it.
+  const isListed = (party: PartyName): boolean => partiesOf(peers.cluster).includes(party);
   const log = { audit, record, sync, emit };
   const policyApprovals = new PolicyApprovals(
     {
@@ -134,8 +136,8 @@ export function assemble(parts: DaemonParts): Assembled {
     ),
     earlierRejections: new EarlierRejections(parts.journal),
     compute: peers.compute,
-    isUp: peers.isUp,
-    fingerprintOf: peers.fingerprintOf,
+    isUp: (peer) => isListed(peer) && peers.isUp(peer),
+    fingerprintOf: (party) => (isListed(party) ? peers.fingerprintOf(party) : undefined),
     identity: peers.identity,
     partials,
     synced,

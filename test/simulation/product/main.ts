@@ -48,8 +48,6 @@ function readOptions(): Partial<Record<Numeric | 'only' | 'with', string>> & { l
 const values = readOptions();
 if (values.seed === undefined && (values.log || values.only !== undefined))
   refuse('--log and --only need SEED');
-if (values.with !== undefined && !ACTIONS.some((action) => action === values.with))
-  refuse(`--with must be one of ${ACTIONS.join(', ')}`);
 
 function numberOf(option: Numeric, otherwise: number): number {
   const value = values[option] ?? String(otherwise);
