@@ -36,15 +36,13 @@ function inventions(cluster: Cluster, liar: string, claims: readonly Claim[]): S
       (subject) => ({ type: 'suspension', subject, author, number }) as const,
     );
     const freezes = keys.map((subject) => ({ type: 'operator-freeze', subject, author, number }) as const);
-    const liftings = [...suspensions, ...freezes].map(
-      (each): Parameters<typeof signedBy>[1] => ({
-        ...each,
-        type: 'lifting',
-        of: each.type,
-        number: number - 1,
-        nonce: '3'.repeat(32),
-      }),
-    );
+    const liftings = [...suspensions, ...freezes].map((each): Parameters<typeof signedBy>[1] => ({
+      ...each,
+      type: 'lifting',
+      of: each.type,
+      number: number - 1,
+      nonce: '3'.repeat(32),
+    }));
     const { sign } = credentialsOf({ authority: -1, name: author, key: 0, serial: 0 });
     return [
       ...(claims.includes('invented suspensions') ? suspensions : []),

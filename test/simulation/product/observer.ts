@@ -1,8 +1,10 @@
 /** Turns what one party records and stores into observations for the model. It judges nothing. */
 import { lossesOf } from '#src/party/backups/losses.js';
+import { freezesOf } from '#src/party/freezes/freezes.js';
 import { describeKeys } from '#src/service/describe.js';
 import { type AuditEvent, type AuditEventOf, recordLine, startOf } from '#src/storage/audit/record.js';
 import type { Machine } from '../machine.js';
+import { standing } from './approvers.js';
 import type { Cluster } from './cluster.js';
 
 /** After these records, keys or the approval policy may have changed. */
@@ -79,6 +81,17 @@ export class Observer {
     }
   }
 
+  /** No record says that a peer has told of its operator's freeze, so this looks for that after each message with statements. */
+  heardStatements(): void {
+    const { life, self } = this.#machine;
+    const cluster = this.#cluster;
+    for (const { party, name, subject, by } of standing(cluster, 'freeze')) {
+      const isTold =
+        life && by === undefined && freezesOf(life.context.store).isByPeer(party, cluster.idOf(subject));
+      if (isTold && party !== self && this.#isNew(name, true)) this.#heard(name);
+    }
+  }
+
   /** Notes what has changed of the approval policy and the keys. Looking does not count as a read of a failing disk. */
   look(): void {
     const machine = this.#machine;
@@ -90,8 +103,9 @@ export class Observer {
     const cluster = this.#cluster;
     const { policy } = life.context.policyApprovals.file;
     if (policy !== undefined && this.#isNew('policy', policy.hash)) {
-      this.#effect(this.#causes.get(policy.hash));
-      cluster.note({ type: 'policy', party, hash: policy.hash, file: JSON.parse(policy.text) });
+      const id = this.#causes.get(policy.hash);
+      this.#effect(id);
+      cluster.note({ type: 'policy', party, id, hash: policy.hash, file: JSON.parse(policy.text) });
     }
     machine.diskFault = undefined;
     const { keys } = describeKeys(life.context.store);

@@ -211,7 +211,8 @@ export const removeParty = procedure<Step<'remove-party'>>(async (operators, clu
   const site = others.find((each) => holdersOf(policies()[0]!).includes(each.name));
   if (site === undefined || !policies().every((policy) => satisfies(names, policy))) return false;
   // The model of the chain has one endpoint.
-  if (name === cluster.endpoint.party && cluster.plan.steps.some(({ action }) => action === 'send')) return false;
+  if (name === cluster.endpoint.party && cluster.plan.steps.some(({ action }) => action === 'send'))
+    return false;
   const holdsKeys = (): boolean => policies().some((policy) => holdersOf(policy).includes(name));
   const isRemoved =
     !holdsKeys() ||
@@ -243,8 +244,8 @@ export const replaceRecoveryKey = procedure<Step<'replace-recovery-key'>>(async 
   site.newestRecoveryKey += 1;
   await operators.run(site, () => site.setUpBackups());
   await operators.pause();
-  const hasKeys = (site.running?.context.store.list().length ?? 0) > 0;
-  if (hasKeys) await operators.request(site, () => ({ operation: 'refresh-all', fields: { again: true } }));
+  if (site.running?.context.store.list().length)
+    await operators.request(site, () => ({ operation: 'refresh-all', fields: { again: true } }));
   return undefined;
 });
 

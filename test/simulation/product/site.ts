@@ -111,7 +111,10 @@ export class Site {
                 recoveryKey: this.#recoveryKeys.indexOf(event.recipient),
               });
           },
-          heard: (_, from, subject) => world.tell(name, `hears ${subject} from ${from}`),
+          heard: (_, from, subject) => {
+            world.tell(name, `hears ${subject} from ${from}`);
+            if (subject === 'statements') this.#observer.heardStatements();
+          },
         },
         fatal: (_, error) => this.exit('ends', error),
       },

@@ -7,6 +7,7 @@ import {
   deletionOf,
   holdersOf,
   isApprover,
+  isBinding,
   isMet,
   isRemembered,
   knows,
@@ -263,11 +264,9 @@ export const CHECKS = {
   *'G5 permanence'(trace) {
     for (const status of trace.honest('status'))
       for (const prohibition of trace.all('prohibited')) {
-        const { what, subject, by, party } = prohibition;
-        // An operator's freeze binds only its own party.
-        const isBinding = what === 'suspension' || by !== undefined || party === status.party;
+        const { what, subject } = prohibition;
         if (
-          isBinding &&
+          isBinding(status, prohibition) &&
           status.unrestricted.includes(subject) &&
           isRemembered(trace, status, prohibition) &&
           !liftingOf(trace, status, prohibition)
@@ -379,10 +378,9 @@ export const CHECKS = {
       const started = trace.last('started', { party }, answer.n)!;
       const next = trace.all('policy', {}, started.n).findLast(({ file }) => file.previous === own.hash);
       // A change that has failed halfway, or that an operator has made, may never reach this party.
-      const hasCaughtUp = next && trace.last('policy', { party, hash: next.hash });
-      if (!hasCaughtUp || trace.actions().includes('install-policy') || !answer.reason.startsWith('REJECTED'))
-        continue;
-      const later = trace.all('policy', { party }).filter(({ n }) => n > answer.n);
+      const hasCaughtUp = next && trace.last('policy', { party, hash: next.hash })?.id;
+      if (!hasCaughtUp || !answer.reason.startsWith('REJECTED')) continue;
+      const later = trace.all('policy', { party }).filter(({ n, id }) => id && n > answer.n);
       const isAllowedBy = ({ file }: Fact<'policy'>): boolean =>
         rulesFor(file, request, trace.last('key', { party, key: 'treasury' }, answer.n)?.attributes?.name)
           .length > 0;

@@ -221,6 +221,11 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
       ...paid('one'),
     ],
     'a frozen key': (wrong) => [prohibited(), heard(), !wrong && lifted(), ...paid('one')],
+    "an operator's freeze, which binds no peer": (wrong) => [
+      prohibited({ party: wrong ? 'alice' : 'bob', by: undefined }),
+      heard(),
+      ...paid('one'),
+    ],
     'a freeze that a peer remembers': (wrong) => [
       prohibited(),
       heard(),
@@ -297,7 +302,7 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
       called(),
       requested({ message: { ...PAYMENT, payee: 'mill' } }),
       answered({ reason: 'REJECTED: no rule allows it' }),
-      policy(WITH_NEW_PAYEE),
+      policy({ ...WITH_NEW_PAYEE, id: 'change' }),
     ],
   },
   'G8 invented freeze': {

@@ -58,9 +58,15 @@ export const liftingOf = (
 export const isApprover = (trace: Trace, { party, n }: Moment, name: string): boolean =>
   name in trace.last('policy', { party }, n)!.file.people;
 
+/** An operator's freeze binds only its own party. Its peers store it for a recovery. */
+export const isBinding = ({ party }: Moment, prohibition: Fact<'prohibited'>): boolean =>
+  prohibition.what !== 'freeze' || prohibition.by !== undefined || prohibition.party === party;
+
 /** The prohibitions that bind the party. */
 export const prohibitionsAt = (trace: Trace, at: Moment): Fact<'prohibited'>[] =>
-  trace.all('prohibited', {}, at.n).filter((each) => knows(trace, at, each) && !liftingOf(trace, at, each));
+  trace
+    .all('prohibited', {}, at.n)
+    .filter((each) => isBinding(at, each) && knows(trace, at, each) && !liftingOf(trace, at, each));
 
 /** The approvals that were given under the party's approval policy, by approvers who are not suspended there. */
 export function approvalsAt(

@@ -85,8 +85,8 @@ interface Observations extends PaymentObservations {
   heard: { name: string };
   /** The prohibition was lifted on purpose: everywhere, or at this party only. */
   lifted: { name: string; isLocal: boolean };
-  /** The party has this approval policy from now on. */
-  policy: { hash: string; file: ApprovalPolicy };
+  /** The party has this approval policy from now on, by the request `id` or by its operator. */
+  policy: { hash: string; file: ApprovalPolicy; id?: string | undefined };
   /** The party lists a key in this way from now on. A recovered key has no attributes until they are back. */
   key: {
     key: string;
