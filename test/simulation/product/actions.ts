@@ -122,8 +122,14 @@ export class Actions {
       site.start();
       const payee = JSON.parse(cluster.agreedPolicy).lists.payees.at(-1);
       const message = newMessage(cluster, { kind: 'ethereum', amount: 1, payee });
-      const call = { operation: 'sign', key: 'treasury', message } as const;
-      return await this.#ask({ party: step.party, approveAfter: SECOND, isDurable: true }, call);
+      const asking = { party: step.party, approveAfter: SECOND, isDurable: true };
+      for (let tries = 0; tries < 25; tries += 1) {
+        const outcome = await this.#ask(asking, { operation: 'sign', key: 'treasury', message });
+        const { reason = '' } = cluster.trace.last('answered', { party: step.party }) ?? {};
+        if (outcome !== false || !reason.startsWith('UNREACHABLE')) return outcome;
+        await cluster.world.sleep(10);
+      }
+      return false;
     },
     repeat: (step) => {
       const call = chosen(this.#payments, step);

@@ -1,0 +1,95 @@
+// The manual's procedures in histories that are written by hand: that each has its effect, and what seeds seldom hit.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { simulate } from './history.js';
+import { holdersOf, sharingOf } from './model/state.js';
+import type { Trace } from './model/trace.js';
+import { DAY, type Plan, SECOND, type Step } from './plan.js';
+
+const AT_ONCE = { pause: 0, interruption: undefined };
+const APPROVED = { approver: 'ann', approveAfter: 500, isDurable: true };
+
+type Fields = { [S in Step as S['action']]: Omit<S, 'at' | 'party' | 'afterMessages'> }[Step['action']];
+
+const at = (seconds: number, party: string, fields: Fields): Step => ({
+  ...fields,
+  party,
+  at: seconds * SECOND,
+  afterMessages: 0,
+});
+
+/** The trace of a cluster of 2 of 3, which dave may join. It has no violation, and no procedure has failed. */
+async function traceOf(...steps: Step[]): Promise<Trace> {
+  const plan: Plan = {
+    ...{ seed: 1, shape: '2 of 3', parties: ['alice', 'bob', 'carol', 'dave'], newcomer: 'dave' },
+    ...{ dishonest: [], approval: 'policy', hasLargePayments: true, refreshesAllKeys: true },
+    ...{ presignatures: 0, hasRealSessions: false, latency: 5, steps },
+  };
+  const { trace, violations } = await simulate(plan);
+  const failures = trace.all('followed').flatMap(({ failure }) => failure ?? []);
+  assert.deepEqual([...violations.map(({ check, text }) => `${check}: ${text}`), ...failures], []);
+  return trace;
+}
+
+const holdersIn = (trace: Trace): string[] => holdersOf(sharingOf(trace, 'treasury')!.policy);
+
+test('a party that joins gets the suspensions of one that has left, and counts a lifted one as lifted', async () => {
+  const trace = await traceOf(
+    at(0, 'carol', { action: 'suspend', approver: 'bea', by: undefined }),
+    at(2, 'carol', { action: 'reinstate', choice: 0, isHere: true }),
+    at(4, 'carol', { action: 'suspend', approver: 'ann', by: undefined }),
+    at(6, 'carol', { action: 'remove-party', ...AT_ONCE }),
+    at(60, 'alice', { action: 'add-party', ...AT_ONCE }),
+  );
+  assert.deepEqual(holdersIn(trace), ['alice', 'bob', 'dave']);
+  assert.deepEqual(trace.last('status', { party: 'dave' })!.unrestricted.toSorted(), [
+    'bea',
+    'cleo',
+    'releases',
+    'treasury',
+  ]);
+  assert.deepEqual(trace.last('reinstated', { party: 'alice', approver: 'bea' })!.uncounted, []);
+});
+
+test('a key that a party gets between the steps of its removal goes on signing, and can be taken from it', async () => {
+  const trace = await traceOf(
+    at(0, 'carol', { action: 'remove-party', pause: 0, interruption: { after: 2, millis: 70 * SECOND } }),
+    at(20, 'alice', { action: 'reshare', ...APPROVED, key: 'treasury', change: { add: ['carol'] } }),
+    at(120, 'alice', { action: 'pay-at-start', millis: SECOND }),
+  );
+  assert.ok(holdersOf(sharingOf(trace, 'treasury', trace.last('left')!.n)!.policy).includes('carol'));
+  assert.equal(trace.all('answered', {}, trace.last('status')!.n).at(-1)!.end, 'done');
+  assert.deepEqual(holdersIn(trace), ['alice', 'bob']);
+});
+
+test('a party is cut off until its peers have its new certificate', async () => {
+  const trace = await traceOf(
+    at(0, 'carol', {
+      action: 'renew-certificate',
+      hasNewKey: true,
+      pause: 0,
+      interruption: { after: 1, millis: DAY },
+    }),
+    at(30, 'carol', { action: 'sign-text', ...APPROVED, key: 'releases' }),
+  );
+  assert.match(trace.all('answered')[0]!.reason, /^UNREACHABLE/);
+});
+
+test("an operator's freeze and suspension come back to a machine that was lost with the CA's key", async () => {
+  const trace = await traceOf(
+    at(0, 'alice', { action: 'freeze', key: 'treasury', by: undefined }),
+    at(0, 'alice', { action: 'suspend', approver: 'ann', by: undefined }),
+    at(5, 'alice', { action: 'lose-and-restore', millis: SECOND, hasNewCa: true }),
+  );
+  assert.deepEqual(trace.last('status', { party: 'alice' })!.unrestricted, ['bea', 'cleo', 'releases']);
+});
+
+test('a party that is recovered with stale settings goes on with the new recovery key', async () => {
+  const trace = await traceOf(
+    at(0, 'alice', { action: 'replace-recovery-key', ...AT_ONCE }),
+    at(30, 'alice', { action: 'lose-and-restore-stale', millis: SECOND, ...AT_ONCE, stale: ['settings'] }),
+    at(60, 'bob', { action: 'refresh', ...APPROVED, isDurable: false, key: 'treasury' }),
+  );
+  const later = trace.all('backed-up', { party: 'alice' }).filter((each) => trace.survives(each));
+  assert.deepEqual([...new Set(later.map(({ recoveryKey }) => recoveryKey))], [1]);
+});
