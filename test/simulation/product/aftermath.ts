@@ -81,7 +81,7 @@ async function noteStatus(cluster: Cluster): Promise<void> {
       suspendedAt: Object.fromEntries(
         people.map((person) => [
           person.name,
-          [...(person.suspended ? [site.name] : []), ...(Reflect.get(person, 'suspendedAt') ?? [])],
+          [...(person.suspended ? [site.name] : []), ...(person.suspendedAt ?? [])],
         ]),
       ),
       differs: [...approvalPolicy.otherAt, ...flagged.map((keyId) => cluster.nameOf(keyId))],

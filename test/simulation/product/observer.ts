@@ -72,8 +72,10 @@ export class Observer {
     if (event.event === 'freeze') this.#heard(event.freeze);
     if (event.event === 'freeze' && event.by === 'operator')
       cluster.note({ type: 'frozen', party, key: cluster.nameOf(event.key) });
-    if (event.event === 'suspension' && event.suspended)
-      this.#heard(cluster.trace.last('prohibited', { subject: event.person, party: event.by })?.name);
+    if (event.event === 'suspension' && event.suspended) {
+      const author = /^relayed for (\w+)/.exec(event.reason ?? '')?.[1] ?? event.by;
+      this.#heard(cluster.trace.last('prohibited', { subject: event.person, party: author })?.name);
+    }
     if (event.event === 'unfreeze' && event.request !== undefined) {
       this.#whenStored(() => this.#effect(event.request));
       if (cluster.trace.isHonest(party))

@@ -98,6 +98,11 @@ const suspendedIn = (cluster: Cluster): string | undefined => standing(cluster, 
 const approverAfter = (name: string | undefined): string =>
   APPROVERS[((APPROVERS as readonly unknown[]).indexOf(name) + 1) % APPROVERS.length]!;
 
+function newCa(cluster: Cluster, { name }: Site): void {
+  cluster.authority.replace();
+  cluster.note({ type: 'new-ca', party: name });
+}
+
 type Procedure<S> = (
   operators: Operators,
   cluster: Cluster,
@@ -173,7 +178,7 @@ export const renewCertificate = procedure<Step<'renew-certificate'>>(
 
 /** docs/deploy/tls.md, "A new CA". A daemon that restarts early uses the new bundle early. */
 export const replaceAuthority = procedure<Step<'new-ca'>>(async (operators, cluster, site) => {
-  cluster.authority.replace();
+  newCa(cluster, site);
   for (const each of cluster.sites) each.installBundle();
   return void (await operators.inTurn(site, (each) => operators.reload(each)));
 });
@@ -265,7 +270,7 @@ export async function recover(cluster: Cluster, site: Site, recovery: Recovery):
   site.restoreSettings(stale.includes('settings'));
   await site.recoverShares(stale.includes('backups'), trust);
   site.installPolicy(stale.includes('approvals') ? site.offSitePolicy : cluster.agreedPolicy);
-  if (hasNewCa) authority.replace();
+  if (hasNewCa) newCa(cluster, site);
   if (authority.bundleOf(site.name)) authority.certify(site.name, true);
   await operators.inTurn(site, (each) => operators.reload(each));
   site.installBundle();

@@ -240,6 +240,14 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
       lifted({ isLocal: wrong }),
       status({ party: 'bob' }),
     ],
+    'a suspension that its only witness has lifted for itself': (wrong) => [
+      ...suspended,
+      heard({ party: 'carol' }),
+      lifted({ party: 'carol', isLocal: true }),
+      lost(),
+      !wrong && make('new-ca', {})(),
+      status({ party: 'bob' }),
+    ],
     'a suspension whose party has left': (wrong) => [
       ...suspended,
       wrong && heard({ party: 'carol' }),

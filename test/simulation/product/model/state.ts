@@ -34,14 +34,20 @@ export const quorumOf = (
     [...candidates],
   );
 
-/** Whether an honest party has stored the prohibition, and still exists. A dishonest party can lift its own suspensions at any time. */
-export const isRemembered = (
-  trace: Trace,
-  { n }: Moment,
-  { name, what, party }: Fact<'prohibited'>,
-): boolean =>
-  (what !== 'suspension' || trace.isHonest(party)) &&
-  trace.honest('heard', { name }, n).some((each) => trace.survives(each, n));
+/**
+ * Whether an honest party has stored the prohibition, and still exists. A dishonest party can lift its own suspensions at any time.
+ * A party whose operator has lifted a suspension passes it on only while its signature can be checked.
+ */
+export function isRemembered(trace: Trace, { n }: Moment, prohibition: Fact<'prohibited'>): boolean {
+  const { name, what, party } = prohibition;
+  const isUncheckable = trace.last('left', { party }, n) ?? trace.last('new-ca', {}, n);
+  const hasDropped = (witness: string): unknown =>
+    isUncheckable && trace.last('lifted', { name, party: witness, isLocal: true }, n);
+  return (
+    (what !== 'suspension' || trace.isHonest(party)) &&
+    trace.honest('heard', { name }, n).some((each) => trace.survives(each, n) && !hasDropped(each.party))
+  );
+}
 
 /** Whether the party must know of the prohibition: it has stored it, perhaps on a machine that is lost by now. */
 export const knows = (trace: Trace, at: Moment, prohibition: Fact<'prohibited'>): boolean =>

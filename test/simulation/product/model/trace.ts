@@ -120,6 +120,8 @@ interface Observations extends PaymentObservations {
   frozen: { key: string };
   /** The operators begin to take the party out of their cluster files. */
   left: object;
+  /** The operators have made a new CA. No earlier signature of a party can be checked under it. */
+  'new-ca': object;
   /** The operators have come to the end of a procedure, or have given it up because of `failure`. */
   followed: { action: string; failure: string | undefined };
   /** All operators have lifted all suspensions. The approver has then approved at all consoles, and these do not count at the party. */
