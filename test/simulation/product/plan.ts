@@ -26,7 +26,7 @@ export interface Setup {
   /** The holders, and in some clusters a party that holds no key yet. */
   readonly parties: readonly string[];
   /** The last of them, if the cluster file lists it only after `add-party`. */
-  readonly newcomer: string | undefined;
+  readonly newcomer?: string | undefined;
   readonly dishonest: readonly string[];
   readonly approval: 'policy' | 'auto';
   /** Whether two approvers can allow a payment beyond the daily limit. */

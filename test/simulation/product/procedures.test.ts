@@ -51,15 +51,15 @@ test('a party that joins gets the suspensions of one that has left, and counts a
   assert.deepEqual(trace.last('reinstated', { party: 'alice', approver: 'bea' })!.uncounted, []);
 });
 
-test('a key that a party gets between the steps of its removal goes on signing, and can be taken from it', async () => {
+test('a key whose holder has left the cluster file does not stop the refresh of other keys', async () => {
   const trace = await traceOf(
     at(0, 'carol', { action: 'remove-party', pause: 0, interruption: { after: 2, millis: 70 * SECOND } }),
-    at(20, 'alice', { action: 'reshare', ...APPROVED, key: 'treasury', change: { add: ['carol'] } }),
-    at(120, 'alice', { action: 'pay-at-start', millis: SECOND }),
+    at(20, 'alice', { action: 'keygen', ...APPROVED, curve: 'Ed25519' }),
+    at(120, 'alice', { action: 'refresh-all', ...APPROVED }),
   );
-  assert.ok(holdersOf(sharingOf(trace, 'treasury', trace.last('left')!.n)!.policy).includes('carol'));
-  assert.equal(trace.all('answered', {}, trace.last('status')!.n).at(-1)!.end, 'done');
-  assert.deepEqual(holdersIn(trace), ['alice', 'bob']);
+  const created = trace.all('key', { party: 'alice', epoch: 0 }).at(-1)!;
+  assert.deepEqual(holdersOf(created.policy), ['alice', 'bob', 'carol']);
+  assert.deepEqual([holdersIn(trace), sharingOf(trace, 'treasury')!.epoch], [['alice', 'bob'], 2]);
 });
 
 test('a party is cut off until its peers have its new certificate', async () => {

@@ -219,13 +219,13 @@ export const removeParty = procedure<Step<'remove-party'>>(async (operators, clu
   if (name === cluster.endpoint.party && cluster.plan.steps.some(({ action }) => action === 'send'))
     return false;
   const holdsKeys = (): boolean => policies().some((policy) => holdersOf(policy).includes(name));
-  const isRemoved =
+  const takeKeys = async (): Promise<boolean> =>
     !holdsKeys() ||
     (await operators.request(site, (isRepeated) => ({
       operation: 'reshare-all',
       fields: { remove: [name], lost: isRepeated ? [name] : undefined },
     })));
-  if (!isRemoved) return undefined;
+  if (!(await takeKeys())) return undefined;
   await operators.pause();
   const withoutConsole = (text: string, hash: string): string =>
     withConsoles(
@@ -235,6 +235,8 @@ export const removeParty = procedure<Step<'remove-party'>>(async (operators, clu
     );
   if (!(await operators.propose(site, withoutConsole))) return undefined;
   await operators.pause();
+  // The party may have got one of the two keys again. Operators overlook keys that were created meanwhile.
+  if (!(await takeKeys()) || holdsKeys()) return undefined;
   // Another procedure may have removed this party, or one of the last three.
   const listed = cluster.authority.bundleOf(name)?.parties ?? [];
   if (listed.length < 3) return undefined;
