@@ -75,7 +75,7 @@ groups:
       - alert: DiskStalled
         expr: ecdsa_mpc_disk_stalled > 0
         for: 1m
-      # An Ethereum account has a nonce gap, or a transaction that is not mined. `ecdsa-mpc status` names it.
+      # An Ethereum account has a nonce gap, or a transaction that is not mined. `ecdsa-mpc status` names it and the node's error.
       - alert: TransactionsStuck
         expr: ecdsa_mpc_outbox_problems > 0
         for: 5m

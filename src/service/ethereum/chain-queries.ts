@@ -21,7 +21,7 @@ const DEFINITE = [
   /^(Invalid transaction type|Wrong chainId|Sender account not authorized)/,
   // Hardhat 2 and 3 (MemPoolAddTransactionError and ProviderError of EDR)
   /Sender doesn't have enough funds|Transaction requires (at least|gas floor)|exceeds transaction gas cap/,
-  /is too low for the next block|which is below the minimum of|incompatible EIP-155|init code length is|not supported by the current hardfork/,
+  /is too low for the next block|which is below the minimum of|incompatible EIP-155|with an invalid chainId|init code length is|not supported by the current hardfork/,
 ];
 
 /** Hardhat names the nonce in this error. Any other error about the nonce may come from a node that has just mined the transaction. */

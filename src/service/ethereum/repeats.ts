@@ -3,7 +3,7 @@
  * nobody: ethers leaves its connection open after a timeout. See "Retry without paying twice" in docs/integrations/json-rpc.md.
  */
 import { boundsOf, type Clock } from '../../core/clock.js';
-import { asMpcError } from '../../core/errors.js';
+import type { MpcError } from '../../core/errors.js';
 import type { ChainNode } from './chain-node.js';
 import { countOf } from './chain-queries.js';
 import { checkUnused } from './nonces.js';
@@ -118,13 +118,10 @@ export class Repeats {
   async #nonceOfRetry(refused: OrderedTransaction, node: ChainNode): Promise<bigint | undefined> {
     const { head } = refused;
     const nonce = BigInt(head.nonce);
-    const unknown = (cause: unknown): never => {
-      throw mayBeMined(refused, asMpcError(cause).message);
-    };
     // In this order, a transaction that is mined meanwhile is not missed.
-    const pending = await countOf(node, head.from, 'pending').catch(unknown);
-    if (nonce < (await countOf(node, head.from, 'latest').catch(unknown))) {
-      await this.#settle(refused, node).catch(unknown);
+    const pending = await countOf(node, head.from, 'pending');
+    if (nonce < (await countOf(node, head.from, 'latest'))) {
+      await this.#settle(refused, node);
       if (isUnexplained(refused))
         throw mayBeMined(refused, 'the node does not say which transaction has its nonce');
       return undefined;
@@ -132,6 +129,17 @@ export class Repeats {
     if (nonce < pending || this.#store.withNonce(accountOf(head), nonce).some(holdsNonce))
       throw mayBeMined(refused, 'a pending transaction has its nonce');
     return nonce;
+  }
+
+  /** The error for a call that has failed with `error`. It is not definite while a node may have kept an earlier attempt. */
+  afterRefusal(call: Payment, nonce: bigint | undefined, error: MpcError): MpcError {
+    if (error.code === 'UNDECIDED' || error.code === 'BUG' || (error instanceof RequestError && error.goesOn))
+      return error;
+    const refused = this.#store
+      .ofPayment(call)
+      .filter(({ head }) => (nonce === undefined ? head.nonceIs !== 'given' : BigInt(head.nonce) === nonce))
+      .findLast(isUnexplained);
+    return refused === undefined ? error : mayBeMined(refused, `this attempt has failed: ${error.message}`);
   }
 
   /** Notes that the end of an order was written to a caller, so many milliseconds after its call had arrived. */
@@ -170,5 +178,5 @@ const mayBeMined = ({ request, head }: OrderedTransaction, why: string): Request
   new RequestError(request, {
     code: 'UNDECIDED',
     message: `the node has refused the equal transaction ${head.hash}, which may still be mined, and ${why}`,
-    hint: `repeat this call when the chain has used the nonce ${head.nonce}`,
+    hint: `do not pay in another way until the chain has used the nonce ${head.nonce}; repeating this call later pays at most once`,
   });

@@ -10,10 +10,11 @@ import { boundsOf, pause } from '../../core/clock.js';
 import { Semaphore } from '../../core/condition.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
 import { behindText } from '../../core/sent-transaction.js';
+import { afterStorageFailure } from '../../daemon/requests/request-errors.js';
 import { MAX_PREDECESSORS } from '../../storage/audit/fields.js';
 import { INTERNAL } from '../clients/client-errors.js';
 import { ClientSession, type ClientsContext } from '../clients/session.js';
-import { notKept, undecided } from '../lasting.js';
+import { notKept } from '../lasting.js';
 import { successorKey, turnToEnd } from '../successors.js';
 import type { Account } from './accounts.js';
 import type { ChainNode, SharedNode } from './chain-node.js';
@@ -21,7 +22,7 @@ import { countOf } from './chain-queries.js';
 import { feesOf, gasOf, nodeFor, type TransactionOrder } from './fill.js';
 import { checkReplacement, freeNonce, giveHeadStart } from './nonces.js';
 import { type NonceUse, Outbox, TICK_MILLIS } from './outbox.js';
-import { Repeats, type Verdict } from './repeats.js';
+import { type Payment, Repeats, type Verdict } from './repeats.js';
 import { RequestError, signedBy, signingOrder, stillOpen, stillQueued } from './signing.js';
 import {
   accountOf,
@@ -54,6 +55,8 @@ export interface Caller {
   /** Has `act` called when the answer leaves for a caller that is still there. */
   readonly whenTold: (act: () => void) => void;
 }
+
+type Asked = Payment & Pick<Head, 'name' | 'key' | 'path' | 'sends'>;
 
 function hashOf(fields: readonly unknown[]): string {
   const text = JSON.stringify(fields, (_, value) => (typeof value === 'bigint' ? String(value) : value));
@@ -106,19 +109,24 @@ export class Transactions {
     const { accessKeyId: owner } = caller.session.client;
     const [from, { key, path }, { chain }] = [account.address.toLowerCase(), account, order];
     const name = hashOf([owner, from, sends, order]);
+    const payment = hashOf([order.to, order.value, order.data, order.authorizationList]);
+    const asked: Asked = { owner, name, chain, from, key, path, sends, payment };
     if (sends && order.nonce === undefined) this.#checkBatch(caller, name);
     try {
       let same = this.#beginning.get(name) ?? this.#repeats.named(name);
       if (same === undefined) {
-        same = this.#begin({ owner, name, chain, from, key, path, sends }, order, caller.arrived).finally(
-          () => this.#beginning.delete(name),
-        );
+        same = this.#begin(asked, order, caller.arrived).finally(() => this.#beginning.delete(name));
         this.#beginning.set(name, same);
       }
       return await this.#endOf(await same, caller);
     } catch (cause) {
-      if (cause instanceof RequestError) throw cause;
-      return undecided(this.#store.named(name)?.head.request)(cause);
+      const error =
+        cause instanceof RequestError
+          ? cause
+          : afterStorageFailure(cause, this.#store.named(name)?.head.request);
+      throw sends && error instanceof MpcError
+        ? this.#repeats.afterRefusal(asked, order.nonce, error)
+        : error;
     }
   }
 
@@ -187,20 +195,14 @@ export class Transactions {
     return body.result;
   }
 
-  async #begin(
-    asked: Pick<Head, 'owner' | 'name' | 'chain' | 'from' | 'key' | 'path' | 'sends'>,
-    order: TransactionOrder,
-    arrived: number,
-  ): Promise<OrderedTransaction> {
+  async #begin(asked: Asked, order: TransactionOrder, arrived: number): Promise<OrderedTransaction> {
     const { clock, signal } = this.#service.context;
     const { owner, chain, from, sends } = asked;
     const { nodeOf, most } = this.#options;
     const [node, account] = [nodeOf(chain), accountOf(asked)];
     using _turn = await this.#turnOf(account);
-    const payment = hashOf([order.to, order.value, order.data, order.authorizationList]);
-    const call = { owner, chain, from, payment };
     const { earlier, nonce: fixed = order.nonce }: Verdict = sends
-      ? await this.#repeats.judge(call, order.nonce, arrived, nodeFor('nonce', node))
+      ? await this.#repeats.judge(asked, order.nonce, arrived, nodeFor('nonce', node))
       : {};
     if (earlier !== undefined) return earlier;
     const all = this.#store.activeOf(account);
@@ -212,7 +214,7 @@ export class Transactions {
     const replaces =
       sends &&
       order.nonce !== undefined &&
-      checkReplacement(call, isCancellation, this.#store.withNonce(account, order.nonce));
+      checkReplacement(asked, isCancellation, this.#store.withNonce(account, order.nonce));
     if (fixed === undefined) await giveHeadStart(all, clock, signal);
     const [nonce, gas, fees] = await Promise.all([
       fixed ?? this.#freeNonce(nodeFor('nonce', node), asked),
@@ -228,7 +230,6 @@ export class Transactions {
         ...asked,
         nonce: String(nonce),
         nonceIs,
-        payment,
         replaces: replaces || undefined,
         idempotencyKey: `json-rpc-${randomUUID()}`,
         since: clock.now().getTime(),

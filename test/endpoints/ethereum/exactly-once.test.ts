@@ -7,6 +7,7 @@ import type { ServerResponse } from 'node:http';
 import { Agent } from 'node:https';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { FetchRequest, JsonRpcProvider, JsonRpcSigner, Transaction, toBeHex } from 'ethers';
 import { type Address, createWalletClient, http } from 'viem';
 import { foundry } from 'viem/chains';
@@ -99,7 +100,7 @@ async function restart(): Promise<void> {
 const payeeOf = (n: number) => toBeHex(0x10000 + n, 20) as Address;
 const received = async (n: number) => Number(await anvil.call('eth_getBalance', payeeOf(n), 'latest'));
 
-/** The hash, or `undefined` after a definite failure. The call is repeated after -32005, and when no request has answered it. */
+/** The hash, or `undefined` after a definite failure. The call is repeated while its outcome is unknown. */
 async function pay(n: number, account: Address): Promise<string | undefined> {
   const payment = { to: payeeOf(n), value: 1n };
   for (;;)
@@ -109,10 +110,11 @@ async function pay(n: number, account: Address): Promise<string | undefined> {
         ? await wallet.sendTransaction({ account, ...payment })
         : await new JsonRpcSigner(provider, account).sendUncheckedTransaction(payment);
     } catch (thrown) {
-      type Told = { code?: number; data?: { request?: string } };
+      type Told = { code?: number; data?: { code: string; request?: string } };
       const { error, info, walk } = thrown as { error?: Told; info?: { error: Told }; walk?: () => Told };
       const told = walk?.call(thrown) ?? info?.error ?? error;
-      if (told?.data?.request !== undefined && told.code !== -32005) return undefined;
+      if (told?.data?.code === 'UNDECIDED') await sleep(500);
+      else if (told?.data?.request !== undefined && told.code !== -32005) return undefined;
     }
 }
 
@@ -137,7 +139,7 @@ test('each payment is on the chain exactly once, or its caller was told that it 
     }
     return ended === PAYMENTS && unmined.length === 0;
   };
-  while (!(await isSettled().catch(() => false))) await new Promise((resolve) => setTimeout(resolve, 1000));
+  while (!(await isSettled().catch(() => false))) await sleep(1000);
   await Promise.all([...callers, restarted]);
   isFaulty = false;
   for (const [n, hash] of hashes.entries()) {

@@ -3,14 +3,16 @@ import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import type { ServerResponse } from 'node:http';
 import { after, beforeEach, test } from 'node:test';
-import { keccak256 } from 'ethers';
+import { keccak256, Transaction } from 'ethers';
 import { wholeLines } from '#src/cli/history-text.js';
 import { storyOf } from '#src/endpoints/console/sections/history-story.js';
+import { POLL_MILLIS } from '#src/endpoints/http/ethereum/rate-limit.js';
 import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
 import { isDefinite } from '#src/service/ethereum/chain-queries.js';
 import { HEAD_START_MILLIS } from '#src/service/ethereum/nonces.js';
 import { TICK_MILLIS } from '#src/service/ethereum/outbox.js';
 import { storedSchema, transactionsOf } from '#src/service/ethereum/transaction-store.js';
+import { transactionField } from '#src/storage/audit/fields.js';
 import { CSV_HEAD, csvRows } from '#src/storage/history/csv.js';
 import { nobody } from '../../support/daemons/daemons.js';
 import { CHAIN, JsonRpcEndpoint, PAYEE, REJECTED, type Way } from '../../support/daemons/json-rpc.js';
@@ -21,10 +23,12 @@ import { until } from '../../support/until.js';
 const [endpoint, anvil] = await Promise.all([JsonRpcEndpoint.open(), startAnvil(CHAIN)]);
 after(() => anvil.stop());
 const { node, pair } = endpoint;
+endpoint.holdTime();
 let account: { readonly from: string; readonly at: string };
 
-/** The hashes of all that the daemon has sent. */
+/** The hashes of all that the daemon has sent for the account, and the last of these transactions. */
 let sent: string[];
+let lastSent: string;
 /** Answers in the place of anvil. A text is the message of an error. */
 let faults: Record<string, string | ((response: ServerResponse) => unknown)>;
 const SEND = 'eth_sendRawTransaction';
@@ -33,8 +37,13 @@ node.instead = (method, response) => {
   // Besu refuses some transactions with the code that others have for too many calls.
   const code = method === SEND ? -32005 : -32000;
   const refuse = (message: string) => response.end(JSON.stringify({ error: { code, message } }));
-  const fault = faults[method];
-  if (method === SEND) sent.push(keccak256(params[0]));
+  // After a restart, the daemon also sends what earlier tests have left.
+  const isLeftOver = method === SEND && Transaction.from(params[0]).from !== account.from;
+  const fault = isLeftOver ? undefined : faults[method];
+  if (method === SEND && !isLeftOver) {
+    lastSent = params[0];
+    sent.push(keccak256(lastSent));
+  }
   if (fault !== undefined) return typeof fault === 'string' ? refuse(fault) : fault(response);
   return anvil.call(method, ...params).then(
     (result) => response.end(JSON.stringify({ result })),
@@ -46,8 +55,12 @@ node.instead = (method, response) => {
 const timers = new Set<() => void>();
 const { clock } = pair.alice.context;
 const { after: plan } = clock;
+/** Whether polls follow each other without a pause. */
+let isHurried: boolean;
+const isPoll = (millis: number) => millis % POLL_MILLIS === 0 && millis < 100 * POLL_MILLIS;
 clock.after = (millis, act) => {
-  if (millis !== TICK_MILLIS) return plan(millis === HEAD_START_MILLIS ? 0 : millis, act);
+  if (millis !== TICK_MILLIS)
+    return plan(millis === HEAD_START_MILLIS || (isHurried && isPoll(millis)) ? 0 : millis, act);
   timers.add(act);
   return { [Symbol.dispose]: () => timers.delete(act) };
 };
@@ -66,7 +79,7 @@ async function rounds(): Promise<void> {
 
 beforeEach(async () => {
   timers.clear();
-  [sent, faults, endpoint.decision] = [[], {}, APPROVED];
+  [sent, faults, endpoint.decision, isHurried] = [[], {}, APPROVED, true];
   account = await endpoint.newAccount();
   await anvil.call('evm_setAutomine', true);
   await anvil.fund(account.from);
@@ -129,6 +142,8 @@ test('only the errors of a check before the pool are definite', () => {
     'Upfront cost exceeds account balance',
     'Transaction gas limit exceeds block gas limit',
     'Gas price below configured minimum gas price',
+    "Sender doesn't have enough funds to send tx. The max upfront cost is: 2 and the sender's balance is: 1.",
+    'Replacement transaction underpriced. A gasPrice/maxFeePerGas of at least 2 is necessary to replace the existing transaction with nonce 1.',
   ])
     assert.ok(definite(message), message);
   for (const message of [
@@ -183,6 +198,226 @@ test('a definite error refuses only on the first attempt', async () => {
     [(await pay(1)).result, (await transactionOf(refused)).state, await minedCount()],
     [sent.at(-1), 'refused', 1],
   );
+});
+
+/** A payment that the node refuses. `keep` puts it into anvil's pool after all. */
+async function refusedPayment(value = 1, fields?: object) {
+  faults[SEND] = 'insufficient funds';
+  const { error } = await pay(value, fields);
+  assert.deepEqual([error?.code, error?.data?.code], [-32000, 'UNDECIDED']);
+  faults = {};
+  const signed = lastSent;
+  return { id: error!.data!.request!, hash: sent.at(-1)!, keep: () => anvil.call(SEND, signed) };
+}
+
+test('a refused transaction is never sent again, and is watched, also after a restart', async () => {
+  const { id, hash, keep } = await refusedPayment();
+  await endpoint.restart();
+  await rounds();
+  assert.deepEqual([sent, (await transactionOf(id)).nodeError], [[hash], 'insufficient funds']);
+  await keep();
+  await becomes(id, 'mined');
+  assert.deepEqual([(await pay(1)).result, await minedCount()], [hash, 1]);
+  await pay(1);
+  assert.equal(await minedCount(), 2);
+});
+
+test('a refused transaction of version 0.4.0 is watched', async () => {
+  const { id, keep } = await refusedPayment();
+  const ordered = store().ofRequest(id)!;
+  const { journal } = pair.alice.context;
+  const table = journal.table('ethereum transactions', storedSchema);
+  const { head, body } = table.get(ordered.id)!;
+  table.put(ordered.id, { head: { ...head, refusal: undefined }, body }, Date.now() + 3_600_000);
+  journal.table('ethereum outcomes', transactionField).put(id, await transactionOf(id));
+  await endpoint.restart();
+  assert.equal((await transactionOf(id)).nodeError, 'insufficient funds');
+  await keep();
+  await becomes(id, 'mined');
+});
+
+for (const fields of [{}, { gas: 30_000 }, { nonce: 0 }])
+  test(`a retry with ${JSON.stringify(fields)} gets the hash of a refused transaction that was just mined`, async () => {
+    const { hash, keep } = await refusedPayment();
+    await keep();
+    assert.deepEqual([(await pay(1, fields)).result, await minedCount()], [hash, 1]);
+  });
+
+test('the retry of a refused transaction takes its nonce, and the call after it is a new payment', async () => {
+  const [lower, { id }] = [await unsent(), await refusedPayment(2)];
+  await endpoint.post('', { withdraws: lower });
+  await pay(2);
+  assert.equal((await transactionOf(lastId())).nonce, 1);
+  await pay(3);
+  await ticking(async () => (await transactionOf(id)).replacedBy !== undefined, 'the retry is mined');
+  await pay(2);
+  assert.deepEqual([(await transactionOf(id)).state, await minedCount()], ['refused', 3]);
+});
+
+test('the retry of a refused transaction is refused while another payment has its nonce', async () => {
+  await anvil.call('evm_setAutomine', false);
+  await refusedPayment();
+  endpoint.decision = undefined;
+  const other = pay(2);
+  const [waiting] = await endpoint.open(1);
+  const assertRefused = async () => {
+    const way = { at: `${account.at}&wait=1s` };
+    assert.equal((await pay(1, {}, way)).error?.data?.code, 'UNDECIDED');
+    assert.match(
+      (await pay(1, { nonce: 0, ...fees(9) }, way)).error!.message,
+      /another payment has the nonce 0/,
+    );
+  };
+  await assertRefused();
+  endpoint.decide(waiting);
+  await other;
+  await assertRefused();
+  endpoint.decision = APPROVED;
+  await anvil.call('evm_mine');
+  await pay(1);
+  assert.equal((await transactionOf(lastId())).nonce, 1);
+});
+
+test('the retry of a refused transaction waits while the node has it, or does not say who has used its nonce', async () => {
+  await anvil.call('evm_setAutomine', false);
+  const { hash, keep } = await refusedPayment();
+  await keep();
+  assert.match((await pay(1)).error!.message, /may still be mined, and a pending transaction has its nonce/);
+  await anvil.call('evm_mine');
+  faults.eth_getTransactionReceipt = 'indexing';
+  assert.match((await pay(1)).error!.message, /may still be mined, and the node does not say/);
+  faults = {};
+  assert.deepEqual([(await pay(1)).result, sent], [hash, [hash]]);
+});
+
+test('a retry that fails is no definite failure while the refused transaction may be mined', async () => {
+  const { id, hash, keep } = await refusedPayment();
+  faults.eth_estimateGas = 'insufficient funds';
+  const unfilled = await pay(1);
+  [faults, endpoint.decision] = [{}, REJECTED];
+  for (const { error } of [unfilled, await pay(1), await pay(1, { nonce: 0 })])
+    assert.deepEqual([error?.data?.code, error?.data?.request], ['UNDECIDED', id]);
+  assert.equal((await pay(2)).error?.code, 4001);
+  await keep();
+  await becomes(id, 'mined');
+  assert.equal((await pay(1)).result, hash);
+});
+
+test('a refused transaction stays refused when the block of its rival is undone', async () => {
+  const { id, hash, keep } = await refusedPayment();
+  const before = await anvil.call('evm_snapshot');
+  await payElsewhere();
+  await ticking(async () => (await transactionOf(id)).replacedBy !== undefined, 'the rival is seen');
+  await anvil.call('evm_revert', before);
+  await ticking(async () => (await transactionOf(id)).replacedBy === undefined, 'the rival is gone');
+  await rounds();
+  assert.deepEqual([(await transactionOf(id)).state, sent], ['refused', [hash]]);
+  await keep();
+  await becomes(id, 'mined');
+});
+
+test('a refused replacement can be tried again with higher fees', async () => {
+  await anvil.call('evm_setAutomine', false);
+  await pay(1, fees(5));
+  assert.match((await pay(2, { nonce: 0, ...fees(4) })).error!.message, /underpriced/);
+  assert.equal((await pay(2, { nonce: 0, ...fees(9) })).error, undefined);
+});
+
+test('transactions that the node shows but has not passed on are sent again', async () => {
+  faults[SEND] = (response) => response.end('{"result":"0x"}');
+  const hashes = [(await pay(1)).result, (await pay(2)).result];
+  const id = lastId();
+  faults = { eth_getTransactionByHash: (response) => response.end('{"result":{}}') };
+  await becomes(id, 'mined');
+  assert.deepEqual([...new Set(sent)], hashes);
+});
+
+test("an alert names the node's error, and the newest payment with the nonce", async () => {
+  await anvil.call('evm_setAutomine', false);
+  await pay(1, fees(5));
+  await pay(2, { nonce: 0, ...fees(9) });
+  const id = lastId();
+  const alerts = (text: RegExp) =>
+    ticking(
+      () => [...store().problems.values()].some((each) => each.includes(id) && text.test(each)),
+      `${text}`,
+    );
+  faults[SEND] = 'the sequencer is on holiday';
+  await alerts(/the node answers "the sequencer is on holiday"/);
+  faults.eth_getTransactionCount = (response) => response.writeHead(502).end();
+  await alerts(/answers with status 502/);
+});
+
+/** A call whose request waits for bob. */
+async function waiting(value: number, fields?: object) {
+  endpoint.decision = undefined;
+  const answer = pay(value, fields);
+  const [id = ''] = await endpoint.open(1);
+  return { id, answer };
+}
+const isAtBob = (id: string) => pair.bob.audit.unfinished().has(id);
+
+test('a request whose nonce the chain uses ends at all parties, also after a restart', async () => {
+  const { id, answer } = await waiting(1);
+  answer.catch(() => {});
+  await endpoint.restart();
+  assert.ok(isAtBob(id));
+  const other = await payElsewhere();
+  await ticking(() => !isAtBob(id), 'bob no longer has the request');
+  const { error } = await pay(1);
+  assert.deepEqual(
+    [error?.data?.code, (await pair.stateOf(id)).state, sent],
+    ['DISAGREEMENT', 'cancelled', []],
+  );
+  assert.match(error!.message, new RegExp(`${other} has used its nonce 0`));
+});
+
+test('a waiting speed-up gets the hash of its original, although the receipt comes late', async () => {
+  await anvil.call('evm_setAutomine', false);
+  const { result: hash } = await pay(1, fees(5));
+  const { id, answer } = await waiting(1, { nonce: 0, ...fees(9) });
+  let receipts = 0;
+  faults.eth_getTransactionReceipt = (response) => {
+    if (++receipts === 2) faults = {};
+    response.end('{"result":null}');
+  };
+  await anvil.call('evm_mine');
+  await ticking(() => !isAtBob(id), 'bob no longer has the request');
+  assert.deepEqual([(await answer).result, receipts], [hash, 2]);
+});
+
+test('a waiting speed-up is undecided if the node never says who has used its nonce', async () => {
+  await anvil.call('evm_setAutomine', false);
+  await pay(1, fees(5));
+  const { id, answer } = await waiting(1, { nonce: 0, ...fees(9) });
+  faults.eth_getTransactionReceipt = 'pruned';
+  await anvil.call('evm_mine');
+  await ticking(() => !isAtBob(id), 'bob no longer has the request');
+  assert.equal((await answer).error?.data?.code, 'UNDECIDED');
+});
+
+test('a waiting cancellation does not get the hash of the payment that was mined', async () => {
+  await anvil.call('evm_setAutomine', false);
+  const { result: hash } = await pay(1, fees(5));
+  const { id, answer } = await waiting(0, { to: account.from, nonce: 0, ...fees(9) });
+  await anvil.call('evm_mine');
+  await ticking(() => !isAtBob(id), 'bob no longer has the request');
+  assert.match((await answer).error!.message, new RegExp(`was not signed: the transaction ${hash} has used`));
+});
+
+test('the outboxes of all accounts poll in turn', async () => {
+  await anvil.call('evm_setAutomine', false);
+  for (const _ of [1, 2, 3]) {
+    account = await endpoint.newAccount();
+    await anvil.fund(account.from);
+    await pay(1);
+  }
+  isHurried = false;
+  const [start, before] = [performance.now(), node.calls.length];
+  const polls = () => node.calls.slice(before).filter(({ text }) => text.includes('"latest"]')).length;
+  await ticking(() => polls() >= 12, 'twelve polls');
+  // A poll makes at least two calls.
+  assert.ok(performance.now() - start >= 16 * POLL_MILLIS);
 });
 
 test('a transaction that the node forgets keeps its nonce, and is sent again until its block is final', async (t) => {
@@ -301,7 +536,6 @@ test('a cancellation withdraws bytes that never left, and frees their nonce', as
 
 test('a cancellation after an attempt ends the sending, and leaves the outcome unknown', async () => {
   const id = await queued();
-  const { params } = JSON.parse(node.calls.findLast(({ method }) => method === SEND)!.text);
   const { status, text } = await endpoint.post('', { withdraws: id });
   const transaction = { hash: sent[0], nonce: 0, state: 'queued', stopped: true };
   assert.deepEqual([status, JSON.parse(text).transaction.stopped], [409, true]);
@@ -310,7 +544,7 @@ test('a cancellation after an attempt ends the sending, and leaves the outcome u
   for (const _ of [1, 2])
     assert.deepEqual((await pay(1)).error?.data, { code: 'UNDECIDED', request: id, transaction });
   assert.equal(sent.length, 1);
-  await anvil.call(SEND, ...params);
+  await anvil.call(SEND, lastSent);
   await becomes(id, 'mined');
   assert.equal((await pay(1)).result, transaction.hash);
 });

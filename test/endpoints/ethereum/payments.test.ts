@@ -12,6 +12,7 @@ import { until } from '../../support/until.js';
 
 const endpoint = await JsonRpcEndpoint.open();
 const { node, pair } = endpoint;
+endpoint.holdTime();
 let account: { readonly from: string; readonly at: string };
 let made: number;
 

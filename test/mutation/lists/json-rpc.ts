@@ -17,6 +17,12 @@ const [outbox, rejection] = [
   inTest('daemon/approvals/rejections-everywhere'),
 ];
 
+const [repeat, limit, inner] = [
+  inTest('endpoints/ethereum/repeats'),
+  inTest('endpoints/ethereum/rate-limit'),
+  inTest('endpoints/ethereum/inner-failure'),
+];
+
 const [ENDPOINT, SERVICE] = ['endpoints/http/ethereum', 'service/ethereum'];
 
 export const mutants: readonly Mutant[] = [
@@ -157,6 +163,78 @@ export const mutants: readonly Mutant[] = [
     `${SERVICE}/outbox`,
     ['this.#ticks >= START_TICKS', 'true'],
     'peers get a moment',
+  ),
+  repeat(
+    'a late answer counts as received',
+    `${SERVICE}/repeats`,
+    ['millis > PROMPT_MILLIS', 'false'],
+    'a payment is answered as late as its batch',
+  ),
+  repeat(
+    'any client confirms a hash',
+    `${SERVICE}/repeats`,
+    ['each.head.owner === owner', 'true'],
+    'a late answer has reached a client that calls',
+  ),
+  repeat(
+    'a retry with other gas is a second payment',
+    `${SERVICE}/repeats`,
+    ['arrived - last.arrived > PROMPT_MILLIS', 'false'],
+    'a retry with new estimates',
+  ),
+  repeat(
+    'the pending nonce skips a given nonce',
+    `${SERVICE}/transactions`,
+    ["head.nonceIs !== 'given' || head.state !== undefined", 'true'],
+    'the pending nonce skips',
+  ),
+  repeat(
+    "a given nonce replaces another client's payment",
+    `${SERVICE}/nonces`,
+    ['holder.head.owner !== owner', 'false'],
+    "a given nonce replaces another client's payment",
+  ),
+  outbox(
+    'outbox: a retry replaces the payment that has its nonce',
+    `${SERVICE}/nonces`,
+    ['(isRetry ||', '(false ||'],
+    'is refused while another payment has its nonce',
+  ),
+  outbox(
+    'outbox: the retry of a refused transaction takes any nonce',
+    `${SERVICE}/repeats`,
+    ['isUnexplained(last) ?', 'false ?'],
+    'the retry of a refused transaction takes its nonce',
+  ),
+  outbox(
+    'outbox: a retry shares the nonce of a waiting payment',
+    `${SERVICE}/repeats`,
+    ['.some(holdsNonce)', '.some(() => false)'],
+    'is refused while another payment has its nonce',
+  ),
+  outbox(
+    'outbox: any waiting request gets the hash of the mined one',
+    `${SERVICE}/outbox`,
+    ['payment === other.head.payment', 'true'],
+    'a waiting cancellation',
+  ),
+  inner(
+    'any contract reports a failure',
+    `${SERVICE}/inner-failure`,
+    ['address === contract', 'true'],
+    'the events of each version',
+  ),
+  inner(
+    'a failure inside a Safe is mined',
+    `${SERVICE}/outbox`,
+    ['signed !== undefined && (await', 'false && (await'],
+    'a payment that fails in a Safe, for an owner',
+  ),
+  limit(
+    'a node gets calls during its pause',
+    `${ENDPOINT}/node`,
+    ['status === 429', 'false'],
+    'each way to report',
   ),
   rejection(
     'a successor inherits no rejection',

@@ -2,13 +2,14 @@
 import assert from 'node:assert/strict';
 import type { IncomingMessage } from 'node:http';
 import { request } from 'node:https';
-import { after } from 'node:test';
+import { after, mock } from 'node:test';
 import { whenAborted } from '#src/core/abort-signal.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import type { Decision } from '#src/daemon/approvals/approval-request.js';
 import type { HttpServer } from '#src/endpoints/http/http-server.js';
 import { type ApiLimits, serveApplications } from '#src/endpoints/http/server.js';
 import { type Client, secretText } from '#src/service/clients/clients.js';
+import { Transactions } from '#src/service/ethereum/transactions.js';
 import { TestAuthority } from '../network/certs.js';
 import { TestNode } from '../network/chain-node.js';
 import { until } from '../until.js';
@@ -100,6 +101,22 @@ export class JsonRpcEndpoint {
       warn: ({ message }) => this.logged.push(message),
       failed: assert.fail,
     });
+  }
+
+  /** From now on the durations of alice's calls depend only on `pair.ahead`, and not on the load of the machine. */
+  holdTime(): void {
+    const { clock } = this.pair.alice.context;
+    const held = clock.millis() - this.pair.ahead;
+    clock.millis = () => Math.ceil(held) + this.pair.ahead;
+  }
+
+  /** Makes a call of `eth_sendTransaction` or `eth_signTransaction`. `arrived` resolves when alice has begun to answer it. */
+  arrival<T>(call: () => Promise<T>): { readonly answer: Promise<T>; readonly arrived: Promise<unknown> } {
+    const ordering = mock.method(Transactions.prototype, 'order');
+    const arrived = until(() => ordering.mock.callCount(), 'the call arrives').finally(() =>
+      ordering.mock.restore(),
+    );
+    return { answer: call(), arrived };
   }
 
   get port(): number {

@@ -1,0 +1,201 @@
+// Which call is a repetition and which a new payment, and which nonces tools are given and may take.
+import '../../support/shortcuts.js';
+import assert from 'node:assert/strict';
+import { beforeEach, test } from 'node:test';
+import { HEAD_START_MILLIS } from '#src/service/ethereum/nonces.js';
+import { PROMPT_MILLIS } from '#src/service/ethereum/repeats.js';
+import { type Answer, JsonRpcEndpoint, PAYEE, type Way } from '../../support/daemons/json-rpc.js';
+import { APPROVED } from '../../support/daemons/lasting.js';
+import { until } from '../../support/until.js';
+
+const endpoint = await JsonRpcEndpoint.open();
+const { node, pair } = endpoint;
+const other = pair.alice.clients.add({ name: 'other', keys: ['treasury'], may: ['sign'] });
+let account: { readonly from: string; readonly at: string };
+
+const { clock } = pair.alice.context;
+const { after } = clock;
+clock.after = (millis, act) => after(millis === HEAD_START_MILLIS ? 0 : millis, act);
+endpoint.holdTime();
+
+beforeEach(async () => {
+  [endpoint.decision, node.instead, pair.ahead] = [APPROVED, undefined, 0];
+  account = await endpoint.newAccount();
+});
+
+const fieldsOf = (value: number, fields: object = {}) => ({
+  from: account.from,
+  to: PAYEE,
+  value,
+  ...fields,
+});
+const pay = (value: number, fields?: object, way: Way = {}) =>
+  endpoint.call('eth_sendTransaction', [fieldsOf(value, fields)], { at: account.at, ...way });
+const paid = () => node.of(account.from).map(({ nonce, value }) => `${nonce}: ${value}`);
+const pendingNonce = async (way?: Way) =>
+  Number(await endpoint.result('eth_getTransactionCount', [account.from, 'pending'], way));
+
+/** Makes a call, whose request bob approves after so many milliseconds. */
+async function approvedAfter<T>(millis: number, call: () => Promise<T>): Promise<T> {
+  endpoint.decision = undefined;
+  const answer = call();
+  const [id] = await endpoint.open(1);
+  pair.ahead += millis;
+  endpoint.decision = APPROVED;
+  endpoint.decide(id);
+  return await answer;
+}
+const payLate = async (value: number, fields?: object) =>
+  (await approvedAfter(PROMPT_MILLIS + 1, () => pay(value, fields))).result!;
+
+function assertUndecided({ error }: Answer, hash: string): void {
+  assert.deepEqual([error?.code, error?.data?.code], [-32000, 'UNDECIDED']);
+  assert.match(error!.message, new RegExp(`${hash}.*eth_getTransactionReceipt`));
+}
+
+test('after an answer within five seconds, an equal call is a new payment', async () => {
+  await approvedAfter(PROMPT_MILLIS, () => pay(1));
+  await pay(1);
+  assert.deepEqual(paid(), ['0: 1', '1: 1']);
+});
+
+test('after a late answer, equal calls are undecided for an hour, also after a restart', async () => {
+  const hash = await payLate(1);
+  assertUndecided(await pay(1), hash);
+  await endpoint.restart();
+  pair.ahead += 55 * 60_000;
+  assertUndecided(await pay(1), hash);
+  await Promise.all([pay(2), pay(1, {}, { client: other })]);
+  assert.equal(paid().length, 3);
+  pair.ahead += 5 * 60_000;
+  await pay(1);
+  assert.equal(paid().at(-1), '3: 1');
+});
+
+for (const method of ['eth_getTransactionByHash', 'eth_getTransactionReceipt'])
+  test(`a late answer has reached a client that calls ${method} with its hash`, async () => {
+    const hash = await payLate(1);
+    await endpoint.call(method, [hash], { client: other });
+    await endpoint.call(method, [`0x${'00'.repeat(32)}`]);
+    assertUndecided(await pay(1), hash);
+    await endpoint.call(method, [`0x${hash.slice(2).toUpperCase()}`]);
+    await endpoint.restart();
+    await pay(1);
+    assert.deepEqual(paid(), ['0: 1', '1: 1']);
+  });
+
+test('a late answer has reached a client whose retry gets it at once', async () => {
+  endpoint.decision = undefined;
+  const first = pay(1);
+  const [id] = await endpoint.open(1);
+  pair.ahead += 60_000;
+  const retry = endpoint.arrival(() => pay(1));
+  await retry.arrived;
+  endpoint.decision = APPROVED;
+  endpoint.decide(id);
+  assert.equal((await first).result, (await retry.answer).result);
+  await pay(1);
+  assert.deepEqual(paid(), ['0: 1', '1: 1']);
+});
+
+test('a payment is answered as late as its batch', async () => {
+  const batch = [1, 2].map((id) => ({
+    jsonrpc: '2.0',
+    id,
+    method: 'eth_sendTransaction',
+    params: [fieldsOf(id)],
+  }));
+  endpoint.decision = undefined;
+  const answer = endpoint.post(JSON.stringify(batch), account);
+  const [first, second] = await endpoint.open(2);
+  endpoint.decide(first);
+  await until(() => paid().length === 1, 'the first payment is made');
+  pair.ahead += 60_000;
+  endpoint.decide(second);
+  for (const { id, result } of JSON.parse((await answer).text)) assertUndecided(await pay(id), result);
+});
+
+test('a retry with new estimates of gas and fees is no new payment', async () => {
+  const estimates = (n: number) => ({ gas: 30_000 + n, gasPrice: 200 + n });
+  const hash = await payLate(1, estimates(0));
+  assertUndecided(await pay(1, estimates(1)), hash);
+
+  endpoint.decision = undefined;
+  const caller = new AbortController();
+  const first = assert.rejects(pay(2, estimates(0), { signal: caller.signal }));
+  const [id] = await endpoint.open(1);
+  pair.ahead += 60_000;
+  assert.equal((await pay(2, estimates(1), { at: `${account.at}&wait=1s` })).error?.data?.request, id);
+  const { answered } = endpoint;
+  caller.abort();
+  await first;
+  await until(() => endpoint.answered > answered, 'the endpoint has seen the caller leave');
+  endpoint.decide(id);
+  await until(() => paid().length === 2, 'the payment is made');
+  endpoint.decision = APPROVED;
+  assert.equal((await pay(2, estimates(2))).result, node.of(account.from)[1]?.hash);
+  assert.deepEqual(paid(), ['0: 1', '1: 2']);
+});
+
+test('calls with different gas that come together are two payments', async () => {
+  await Promise.all([30_000, 30_001].map((gas) => pay(1, { gas })));
+  assert.deepEqual(paid().sort(), ['0: 1', '1: 1']);
+});
+
+test('a rerun with its nonce and new fees gets the hash of a late answer, and the next nonce pays again', async () => {
+  const hash = await payLate(1, { nonce: 0, gasPrice: 200 });
+  assert.equal((await pay(1, { nonce: 0, gasPrice: 201 })).result, hash);
+  await payLate(1, { nonce: 1 });
+  await pay(1);
+  assert.deepEqual(paid(), ['0: 1', '1: 1', '2: 1']);
+});
+
+test('the pending nonce skips what the daemon has chosen or is sending, and not what a caller has given', async () => {
+  endpoint.decision = undefined;
+  const calls = [pay(1)];
+  await endpoint.open(1);
+  assert.deepEqual([await pendingNonce(), await pendingNonce({ client: other })], [1, 1]);
+  assert.equal(await endpoint.result('eth_getTransactionCount', [account.from, 'latest']), '0x0');
+  calls.push(pay(2, { nonce: 1 }));
+  const [chosen, given] = await endpoint.open(2);
+  assert.equal(await pendingNonce(), 1);
+  endpoint.decide(given);
+  await calls[1];
+  assert.equal(await pendingNonce(), 2);
+  endpoint.decide(chosen);
+  await Promise.all(calls);
+});
+
+test("a given nonce replaces another client's payment only as a speed-up or a cancellation", async () => {
+  endpoint.decision = undefined;
+  const calls = [pay(1)];
+  await endpoint.open(1);
+  const theirs = (value: number, fields: object = {}) =>
+    pay(value, { nonce: 0, ...fields }, { client: other, at: `${account.at}&wait=1s` });
+  const { error } = await theirs(2);
+  assert.match(`${error?.code} ${error?.message}`, /^-32602 another payment has the nonce 0/);
+  assert.equal((await theirs(1)).error?.code, -32005);
+  assert.equal((await theirs(0, { to: account.from })).error?.code, -32005);
+  for (const id of await endpoint.open(3)) await endpoint.post('', { withdraws: id, client: other });
+  endpoint.decide((await endpoint.open(1))[0]);
+  await Promise.all(calls);
+});
+
+test('the margin of gas ends at the caps that the estimate is within', async () => {
+  const gasFor = async (estimate: number, gasLimit: number) => {
+    const hex = (number: number) => `0x${number.toString(16)}`;
+    const results: Record<string, unknown> = {
+      eth_estimateGas: hex(estimate),
+      eth_getBlockByNumber: { gasLimit: hex(gasLimit) },
+    };
+    node.instead = (method, response) =>
+      method in results && response.end(JSON.stringify({ result: results[method] }));
+    await pay(1);
+    return Number(node.of(account.from).at(-1)!.gasLimit);
+  };
+  assert.equal(await gasFor(13e6, 60e6), 15.6e6);
+  assert.equal(await gasFor(15e6, 60e6), 2 ** 24);
+  assert.equal(await gasFor(7e6, 8e6), 8e6);
+  assert.equal(await gasFor(20e6, 60e6), 24e6);
+  assert.equal(await gasFor(28e6, 30e6), 30e6);
+});
