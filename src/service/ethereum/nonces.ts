@@ -45,18 +45,18 @@ export function checkUnused(nonce: bigint, next: bigint): void {
 }
 
 /**
- * Checks a transaction whose client has given the nonce of `rivals`, and returns whether it replaces another payment. Throws
- * `USAGE` if that is hardly meant: for another client's payment, and for a retry whose nonce has gone to another payment.
+ * Checks a transaction whose client has given the nonce of `rivals`. Throws `USAGE` if it would replace a payment by
+ * accident: one of another client, or one that has its nonce when it is retried.
  */
 export function checkReplacement(
   { owner, payment }: Pick<Head, 'owner' | 'payment'>,
   isCancellation: boolean,
   rivals: readonly OrderedTransaction[],
-): boolean {
+): void {
   const holders = rivals.filter((each) => holdsNonce(each) && !each.head.stopped);
   const holder = holders.at(-1);
-  if (holder === undefined || holder.head.payment === payment) return false;
-  const isRetry = rivals.some((each) => each.head.payment === payment && !each.head.replaces);
+  if (holder === undefined || holder.head.payment === payment) return;
+  const isRetry = rivals.some((each) => each.head.payment === payment);
   if (!isCancellation && (isRetry || holder.head.owner !== owner))
     throw new MpcError(
       'USAGE',
@@ -65,7 +65,6 @@ export function checkReplacement(
         hint: 'wait until the chain has used that nonce, and look at that transaction before you pay with another nonce',
       },
     );
-  return true;
 }
 
 /** Lets rules decide on one transaction after the other. So a refusal by rules leaves no gap below a signed transaction. */

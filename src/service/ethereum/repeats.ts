@@ -73,7 +73,9 @@ export class Repeats {
    * tools estimate them anew for a retry. Throws `UNDECIDED` if a new order could pay twice, and `USAGE` for a used nonce.
    */
   judge(call: Payment, nonce: bigint | undefined, arrived: number, node: ChainNode): Promise<Verdict> {
-    return nonce === undefined ? this.#withoutNonce(call, arrived, node) : this.#withNonce(call, nonce, node);
+    return nonce === undefined
+      ? this.#withoutNonce(call, arrived, node)
+      : this.#withNonce(call, nonce, arrived, node);
   }
 
   async #withoutNonce(call: Payment, arrived: number, node: ChainNode): Promise<Verdict> {
@@ -96,7 +98,7 @@ export class Repeats {
     return last.head.told === undefined && (isPending(last) || paidBy(last.head)) ? { earlier: last } : {};
   }
 
-  async #withNonce(call: Payment, nonce: bigint, node: ChainNode): Promise<Verdict> {
+  async #withNonce(call: Payment, nonce: bigint, arrived: number, node: ChainNode): Promise<Verdict> {
     const next = await countOf(node, call.from, 'latest');
     const earlier = this.#store
       .ofPayment(call)
@@ -108,6 +110,12 @@ export class Repeats {
       if (earlier.head.told === undefined || earlier.head.late) return { earlier };
     }
     checkUnused(nonce, next);
+    // When a nonce below a waiting payment becomes free, a rerun of its tool takes that one.
+    const higher = this.#store
+      .ofPayment(call)
+      .find((each) => isOpen(each) && each.head.nonceIs === 'given' && BigInt(each.head.nonce) > nonce);
+    if (earlier === undefined && higher !== undefined && arrived - higher.arrived > PROMPT_MILLIS)
+      throw stillWaiting(higher);
     return {};
   }
 
@@ -172,6 +180,13 @@ const maybeUnheard = ({ request, head }: OrderedTransaction): RequestError =>
     code: 'UNDECIDED',
     message: `an equal call has made the transaction ${paidBy(head) ?? head.hash}, and its caller may have given up before the answer`,
     hint: 'if this is a retry, that transaction is your payment; to pay a second time, call eth_getTransactionReceipt with that hash or wait an hour, and repeat this call',
+  });
+
+const stillWaiting = ({ request, head }: OrderedTransaction): RequestError =>
+  new RequestError(request, {
+    code: 'UNDECIDED',
+    message: `the request ${request} for an equal payment is still open, with the nonce ${head.nonce}`,
+    hint: 'wait for that request, or cancel it and repeat this call',
   });
 
 const mayBeMined = ({ request, head }: OrderedTransaction, why: string): RequestError =>

@@ -31,8 +31,6 @@ const headSchema = z.strictObject({
   nonceIs: z.enum(['given', 'filled', 'movable']),
   /** A hash of what the transaction does, without nonce, gas and fees. */
   payment: z.string().optional(),
-  /** The client has given a nonce that another payment had then. */
-  replaces: z.literal(true).optional(),
   /** Finds the lasting request. */
   idempotencyKey: z.string(),
   /** The id of its latest request, and of those with other nonces before it. */

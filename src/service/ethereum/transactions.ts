@@ -211,9 +211,7 @@ export class Transactions {
         hint: 'ask again when some have ended, or cancel some',
       });
     const isCancellation = order.to?.toLowerCase() === from && order.value === 0n && order.data === '0x';
-    const replaces =
-      sends &&
-      order.nonce !== undefined &&
+    if (sends && order.nonce !== undefined)
       checkReplacement(asked, isCancellation, this.#store.withNonce(account, order.nonce));
     if (fixed === undefined) await giveHeadStart(all, clock, signal);
     const [nonce, gas, fees] = await Promise.all([
@@ -230,7 +228,6 @@ export class Transactions {
         ...asked,
         nonce: String(nonce),
         nonceIs,
-        replaces: replaces || undefined,
         idempotencyKey: `json-rpc-${randomUUID()}`,
         since: clock.now().getTime(),
         offered: false,

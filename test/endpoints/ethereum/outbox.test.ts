@@ -316,11 +316,15 @@ test('a refused transaction stays refused when the block of its rival is undone'
   await becomes(id, 'mined');
 });
 
-test('a refused replacement can be tried again with higher fees', async () => {
+test('of refused replacements, only a speed-up and a cancellation can be tried again', async () => {
   await anvil.call('evm_setAutomine', false);
   await pay(1, fees(5));
-  assert.match((await pay(2, { nonce: 0, ...fees(4) })).error!.message, /underpriced/);
-  assert.equal((await pay(2, { nonce: 0, ...fees(9) })).error, undefined);
+  const retried = async (value: number, to: string, gwei: number) => {
+    assert.match((await pay(value, { to, nonce: 0, ...fees(4) })).error!.message, /underpriced/);
+    return (await pay(value, { to, nonce: 0, ...fees(gwei) })).error?.message;
+  };
+  assert.match(`${await retried(2, PAYEE, 9)}`, /another payment has the nonce 0/);
+  assert.deepEqual([await retried(1, PAYEE, 9), await retried(0, account.from, 20)], [undefined, undefined]);
 });
 
 test('transactions that the node shows but has not passed on are sent again', async () => {

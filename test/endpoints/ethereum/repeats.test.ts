@@ -166,6 +166,17 @@ test('the pending nonce skips what the daemon has chosen or is sending, and not 
   await Promise.all(calls);
 });
 
+test('a rerun does not pay again with a lower nonce that has become free', async () => {
+  endpoint.decision = undefined;
+  const first = pay(1, { nonce: 1 });
+  const [id] = await endpoint.open(1);
+  pair.ahead += 60_000;
+  const { error } = await pay(1, { nonce: 0 }, { at: `${account.at}&wait=1s` });
+  assert.deepEqual([error?.data?.code, error?.data?.request], ['UNDECIDED', id]);
+  endpoint.decide(id);
+  await first;
+});
+
 test("a given nonce replaces another client's payment only as a speed-up or a cancellation", async () => {
   endpoint.decision = undefined;
   const calls = [pay(1)];
