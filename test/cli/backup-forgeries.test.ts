@@ -190,6 +190,7 @@ test('an unconfirmed manifest counts only if neither folder nor store has anothe
   const forged = await forgedFiles(withShareOfCharlie(old, 2));
   for (const other of [
     { '0.manifest': forged['0.manifest']! },
+    { 'z.manifest': manifestFile(second, { attributes: { ...REAL, number: 0 } }) },
     { '0.backup': forged['0.backup'] },
     { 'later.backup': await backup(second) },
     { 'bob.backup': await backupFile(second, recipient, { party: 'bob' }) },
@@ -236,6 +237,13 @@ test('the manifest of a later sharing replaces the attributes that an old share 
   const { store, state } = await recovered(await forgedFiles(old));
   assert.deepEqual(state, ['petty-cash', 'unverified']);
   assertIntact((await recovered(realFiles, store)).store, current);
+});
+
+test('a key that waits for its attributes takes none from the manifest of a superseded share', async () => {
+  const { store } = await recovered({ ...realFiles, [NAME]: manifestFile(current, { attributes: null }) });
+  const { state, skipped } = await recovered(await forgedFiles(old), store);
+  assert.deepEqual(state, [null, 'unknown']);
+  assert.match(skipped[0]!.reason, /does not follow the share of epoch 1/);
 });
 
 test('an earlier import with the same chain code does not erase the share of a later one', async () => {

@@ -75,7 +75,7 @@ export const mutants: readonly Mutant[] = [
     file: 'party/backups/manifest-rank',
     edits: [['own.sharing.epoch >= manifest.sharing.epoch', 'false']],
     test: forgeries,
-    named: 'a filled store…superseded sibling',
+    named: 'waits for its attributes takes none',
   },
   {
     name: 'the manifest of another import counts for a filled store',

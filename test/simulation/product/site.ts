@@ -2,7 +2,6 @@
 import { cpSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { APPROVALS_FILE, type ApprovalPolicy } from '#src/approvals/policy.js';
-import { readBackupFolder } from '#src/cli/actions/backup-folder.js';
 import { recoverInto } from '#src/cli/actions/backup-recover-all.js';
 import { asMpcError, MpcError } from '#src/core/errors.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
@@ -20,6 +19,7 @@ import { type Deployment, type Disk, type Life, Machine } from '../machine.js';
 import { openMultiplication, withoutBackupProofs } from '../stand-ins.js';
 import type { Cluster } from './cluster.js';
 import { originOf, recoveryKeyOf } from './fixtures.js';
+import { readWithForgeries } from './forgeries.js';
 import { Observer } from './observer.js';
 import { DAY, SECOND } from './plan.js';
 
@@ -273,7 +273,7 @@ export class Site {
     machine.crash = machine.diskFault = undefined;
     const { cluster, compute } = this.#deployment;
     const trusted = trust?.filter((peer) => cluster.parties.some(({ name }) => name === peer));
-    const found = readBackupFolder(folder, party);
+    const found = await readWithForgeries(folder, party, privateKeyOf(this.newestRecoveryKey));
     for (let number = this.newestRecoveryKey; number >= 0 && found.keys.length > 0; number -= 1) {
       using store = machine.openStore();
       const { signal } = new AbortController();

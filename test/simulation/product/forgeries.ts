@@ -1,0 +1,47 @@
+/** Somebody who can write to a backup folder adds unconfirmed manifests before a recovery. They must change nothing. */
+import { rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type BackupFolder, readBackupFolder } from '#src/cli/actions/backup-folder.js';
+import { randomBytes } from '#src/core/bytes.js';
+import { manifestText } from '#src/party/backups/manifest-file.js';
+import { createBackup, recoverShare } from '#src/protocol/backup/backup.js';
+import { backupToText } from '#src/protocol/backup/backup-file.js';
+import { fingerprint, type RecipientPrivateKey } from '#src/protocol/backup/recipient.js';
+import { makeKeyShare } from '#src/protocol/key-share.js';
+import { isSameSharing } from '#src/protocol/stored-sharing.js';
+import { withoutBackupProofs } from '../stand-ins.js';
+
+/**
+ * Reads the folder while it has a forged manifest and backup beside each confirmed manifest. The forgery drops the
+ * history, so that the published proofs fit it, and claims other attributes. The real share stands in for a
+ * made-up one, whose record would depend on the policy: test/support/backups/folders.ts has such records.
+ */
+export async function readWithForgeries(
+  folder: string,
+  party: string,
+  key: RecipientPrivateKey,
+): Promise<BackupFolder> {
+  const files = new Map<string, string>();
+  for (const { keyId, manifest, newest } of readBackupFolder(folder, party).keys) {
+    if (!manifest?.confirmation || !manifest.attributes) continue;
+    const real = newest.find(
+      ({ backup }) =>
+        isSameSharing(backup.subject, manifest.sharing) &&
+        fingerprint(backup.recipient) === fingerprint(key.recipient),
+    );
+    if (real === undefined) continue;
+    // A key that has never been refreshed gets a rival of its epoch, and any other a later one.
+    const sharing = { ...manifest.sharing, epoch: 2 * manifest.sharing.epoch, history: undefined };
+    using share = makeKeyShare(sharing, party, recoverShare(real.backup, key));
+    const { number } = manifest.attributes;
+    const attributes = { ...manifest.attributes, name: 'forged', kinds: ['bytes'], number: number + 9 };
+    const subject = { ...real.backup.subject, ...sharing };
+    const backup = await createBackup(withoutBackupProofs(randomBytes), subject, share.x, key.recipient);
+    files.set(join(folder, `${keyId}.manifest`), manifestText({ ...manifest, sharing, attributes }, share));
+    files.set(join(folder, `${keyId}.backup`), backupToText(backup));
+  }
+  for (const [file, text] of files) writeFileSync(file, text);
+  const found = readBackupFolder(folder, party);
+  for (const file of files.keys()) rmSync(file);
+  return found;
+}
