@@ -166,7 +166,7 @@ test('conditions on certificates, logins and tokens', () => {
     'rejected',
     'the audience c is not a, b',
   ]);
-  assert.deepEqual(judgeFacts(token, 'jwt', { issuer: 'ci', audience: ['b'], expires: expires + 1 }), [
+  assert.deepEqual(judgeFacts(token, 'jwt', { issuer: 'ci', audience: ['b'], expires: expires + 301 }), [
     'rejected',
     'the certificate or token is valid for 2 days, and 1 are allowed',
   ]);
