@@ -118,7 +118,14 @@ export class Actions {
     },
     'pay-at-start': async (step, site) => {
       const cluster = this.#cluster;
-      await Promise.all([site.machine.stop(), this.#during(step)]);
+      const outage = this.#during(step);
+      await site.machine.stop();
+      const { name: party, policy } = cluster.sites.find((peer) => peer.policy) ?? site;
+      if (step.swapsPayee && policy) {
+        const fields = { text: editPolicy(policy.text, policy.hash, 'swap the payee') };
+        void this.#ask({ party, approveAfter: SECOND }, { operation: 'approvals', fields });
+      }
+      await outage;
       site.start();
       const payee = JSON.parse(cluster.agreedPolicy).lists.payees.at(-1);
       const message = newMessage(cluster, { kind: 'ethereum', amount: 1, payee });

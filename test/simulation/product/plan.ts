@@ -121,8 +121,14 @@ const DRAWS = {
     byClient: dice.oneIn(3),
     cosigner: dice.oneIn(3) ? dice.pick(parties) : undefined,
   }),
-  /** The daemon is down for `millis`. An application keeps trying, and so pays the newest payee in the daemon's first moment. */
-  'pay-at-start': (dice) => ({ millis: dice.pick([10 * SECOND, 40 * SECOND, 150 * SECOND]) }),
+  /**
+   * The daemon is down for `millis`, and a peer may propose another payee meanwhile. An application keeps trying, and so pays
+   * the newest payee in the daemon's first moment.
+   */
+  'pay-at-start': (dice) => ({
+    millis: dice.pick([10 * SECOND, 40 * SECOND, 150 * SECOND]),
+    swapsPayee: dice.oneIn(2),
+  }),
   repeat: (dice) => ({ ...choice(dice), isDurable: dice.oneIn(2) }),
   'sign-text': (dice) => ({ ...request(dice), key: dice.oneIn(4) ? 'treasury' : 'releases' }),
   approve: (dice) => ({ ...approver(dice), ...choice(dice) }),
