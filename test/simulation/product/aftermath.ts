@@ -34,10 +34,10 @@ export async function aftermath(cluster: Cluster): Promise<void> {
   await finishRequests(cluster);
   await settlePayments(cluster, () => finishRequests(cluster));
   await alignPolicies(cluster);
-  await probeApprovers(cluster, ignored);
   await endSchedules(cluster);
   // Daily limits begin anew, and deleted keys are erased.
   await world.sleep(trace.actions().includes('delete') ? 8 * DAY : 1.1 * DAY);
+  await probeApprovers(cluster, ignored);
   for (const key of KEYS) await probe(cluster, key);
 }
 
@@ -156,21 +156,25 @@ async function probeApprovers(cluster: Cluster, ignored: readonly string[]): Pro
   for (const approver of approvers) {
     const { text, hash } = asker.policy!;
     const fields = { text: editPolicy(text, hash, 'double the limit') };
-    const id = await new Promise<string>((accepted, reject) => {
-      void ask(cluster, { party: asker.name, operation: 'approvals', fields, accepted }).then(reject);
+    const id = await new Promise<string | undefined>((accepted) => {
+      void ask(cluster, { party: asker.name, operation: 'approvals', fields, accepted }).then(() =>
+        accepted(undefined),
+      );
     });
+    if (id === undefined)
+      return cluster.note({ type: 'broke', party: asker.name, reason: 'takes no proposal in the end' });
     await world.sleep(10 * SECOND);
     for (const site of sites) await succeeds(cluster, site.name, approve(cluster, site, approver, id));
     await world.sleep(10 * SECOND);
     for (const site of sites) {
-      const { given } = await site.command('explain', { id });
+      const { given } = await site.command('explain', { id }).catch(() => ({ given: [] }));
       const uncounted = sites
         .map(({ name }) => name)
         .filter((name) => !given.some((each) => each.console === name));
       cluster.note({ type: 'reinstated', party: site.name, approver, uncounted });
     }
     cluster.note({ type: 'cancelled', party: asker.name, id });
-    await asker.command('cancel', { id });
+    await succeeds(cluster, asker.name, asker.command('cancel', { id }));
   }
 }
 

@@ -125,7 +125,9 @@ export const installPolicy = procedure<Step<'install-policy'>>(async (operators,
   const { policy } = site;
   if (policy === undefined) return false;
   const install = async (textOf: () => string): Promise<void> => {
-    const at = (each: Site): unknown => each.policy && operators.install(each, textOf());
+    // A newcomer gets its first approval policy when it is added.
+    const at = (each: Site): unknown =>
+      cluster.trace.last('policy', { party: each.name }) && operators.install(each, textOf());
     if (step.isEverywhere) return await operators.inTurn(site, at);
     await at(site);
     await operators.pause();

@@ -376,15 +376,15 @@ export const CHECKS = {
       const { party } = called;
       const own = trace.last('policy', { party }, answer.n)!;
       const started = trace.last('started', { party }, answer.n)!;
-      const next = trace.all('policy', {}, started.n).findLast(({ file }) => file.previous === own.hash);
       // A change that has failed halfway, or that an operator has made, may never reach this party.
-      const hasCaughtUp = next && trace.last('policy', { party, hash: next.hash })?.id;
-      if (!hasCaughtUp || !answer.reason.startsWith('REJECTED')) continue;
-      const later = trace.all('policy', { party }).filter(({ n, id }) => id && n > answer.n);
+      const missed = trace
+        .all('policy', { party })
+        .filter(({ n, id }) => id && n > answer.n && trace.last('policy', { id }, started.n));
+      if (missed.length === 0 || !answer.reason.startsWith('REJECTED')) continue;
       const isAllowedBy = ({ file }: Fact<'policy'>): boolean =>
         rulesFor(file, request, trace.last('key', { party, key: 'treasury' }, answer.n)?.attributes?.name)
           .length > 0;
-      if (later.length > 0 && later.every(isAllowedBy) && !isAllowedBy(own))
+      if (missed.every(isAllowedBy) && !isAllowedBy(own))
         yield [
           answer,
           `${party} has missed a policy change, and denies ${titleOf(request)} by its old policy`,

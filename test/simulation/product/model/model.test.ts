@@ -25,6 +25,7 @@ const FILE: ApprovalPolicy = {
   ],
 };
 const WITH_NEW_PAYEE = {
+  id: 'change',
   hash: 'second',
   file: { ...FILE, previous: 'first', lists: { payees: ['shop', 'mill'] } },
 };
@@ -310,7 +311,7 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
       called(),
       requested({ message: { ...PAYMENT, payee: 'mill' } }),
       answered({ reason: 'REJECTED: no rule allows it' }),
-      policy({ ...WITH_NEW_PAYEE, id: 'change' }),
+      policy(WITH_NEW_PAYEE),
     ],
   },
   'G8 invented freeze': {
