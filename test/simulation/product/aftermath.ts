@@ -36,8 +36,13 @@ export async function aftermath(cluster: Cluster): Promise<void> {
   await alignPolicies(cluster);
   await endSchedules(cluster);
   // Daily limits begin anew, and deleted keys are erased.
-  await world.sleep(trace.actions().includes('delete') ? 8 * DAY : 1.1 * DAY);
+  await world.sleep(1.1 * DAY);
   await probeApprovers(cluster, ignored);
+  if (trace.actions().includes('delete')) {
+    // Daemons try deferred statements every minute until they restart. A week of that would take too long.
+    if (hasClaimed(cluster, 'invented')) for (const site of sites) await site.withoutDaemon(async () => {});
+    await world.sleep(7 * DAY);
+  }
   for (const key of KEYS) await probe(cluster, key);
 }
 
@@ -116,18 +121,26 @@ async function alignPolicies(cluster: Cluster): Promise<void> {
   cluster.agreedPolicy = text;
 }
 
-/** The honest operators ignore the parties that have invented suspensions. Returns these parties. */
+/** Whether dishonest parties have made a claim that begins like this. */
+const hasClaimed = ({ plan }: Cluster, start: string): boolean =>
+  plan.steps.some((step) => step.action === 'lie' && step.claims.some((claim) => claim.startsWith(start)));
+
+/**
+ * The operators ignore the parties that have invented suspensions. Returns these parties. A lifting makes room for what
+ * honest peers have relayed beyond their quota, so it may take several rounds.
+ */
 async function overruleLiars(cluster: Cluster): Promise<string[]> {
-  const { sites, plan, trace, world } = cluster;
+  const { sites, trace, world } = cluster;
+  if (!hasClaimed(cluster, 'invented suspensions')) return [];
   const liars = sites.map(({ name }) => name).filter((name) => !trace.isHonest(name));
-  const hasInvented = plan.steps.some(
-    (step) => step.action === 'lie' && step.claims.includes('invented suspensions'),
-  );
-  if (!hasInvented || liars.length === 0) return [];
-  for (const site of sites.filter(({ name }) => trace.isHonest(name)))
-    for (const subject of site.policy!.people.keys())
-      await lift(cluster, site, { what: 'suspension', subject }, liars);
-  await world.sleep(10 * SECOND);
+  for (let round = 0; round < 3; round += 1) {
+    for (const site of sites)
+      for (const { name: subject, suspended } of (await site.command('approval-policy')).people) {
+        const ignored = liars.filter((name) => name !== site.name);
+        if (round === 0 || suspended) await lift(cluster, site, { what: 'suspension', subject }, ignored);
+      }
+    await world.sleep(2 * MINUTE);
+  }
   return liars;
 }
 
