@@ -102,3 +102,50 @@ export const HANGING_DISKS: readonly Plan[] = [
     ],
   },
 ];
+
+const send = (at: number, fields: Partial<Step<'send'>>): Step => ({
+  action: 'send',
+  party: 'alice',
+  at,
+  afterMessages: 0,
+  approveAfter: undefined,
+  amount: 30,
+  payee: 0,
+  tool: 'ethers',
+  timeout: 10_000,
+  tries: 1,
+  pause: 20_000,
+  nonce: 'daemon',
+  fees: 'daemon',
+  count: 1,
+  asksAboutHash: false,
+  reverts: false,
+  ...fields,
+});
+
+const TWO_OF_THREE = {
+  ...SETUP,
+  seed: 1,
+  shape: '2 of 3',
+  parties: ['alice', 'bob', 'carol'],
+  refreshesAllKeys: true,
+} as const;
+
+/** Tools that take their nonces from the endpoint, beside payments whose nonces the daemon chooses. In each, one payment is mined. */
+export const TOOLS_NONCES: Readonly<Record<string, Plan>> = {
+  'a rerun after a lower nonce has become free': {
+    ...TWO_OF_THREE,
+    steps: [
+      send(0, {}),
+      send(3_000, { nonce: 'each run', tries: 2, approveAfter: 100_000 }),
+      { action: 'withdraw', party: 'alice', at: 10_000, afterMessages: 0, choice: 1 },
+    ],
+  },
+  'the retry of a refused transaction that has got the nonce of another payment': {
+    ...TWO_OF_THREE,
+    steps: [
+      send(0, { amount: 1, fees: 'low' }),
+      send(0, { amount: 1, fees: 'low', nonce: 'once', tries: 2 }),
+    ],
+  },
+};

@@ -7,6 +7,8 @@ import { Transactions } from '#src/service/ethereum/transactions.js';
 import { describeFinding, findingsOf } from '../findings.js';
 import { type History, simulate } from '../history.js';
 import type { Violation } from '../model/guarantees.js';
+import { paymentsMade } from '../model/payment-state.js';
+import { TOOLS_NONCES } from '../pinned-plans.js';
 import { type Plan, planOf, type Step } from '../plan.js';
 import { CALLER_DRAWS, NODE_DRAWS } from './draws.js';
 
@@ -35,6 +37,18 @@ describe('a payment is under way, and the guarantees hold, during', () => {
       assert.deepEqual(findingsOf(history).map(describeFinding), [], `seed ${history.plan.seed}`);
     });
 });
+
+for (const [name, plan] of Object.entries(TOOLS_NONCES))
+  test(`the guarantees hold for ${name}`, async () => {
+    // The seed decides the races between the callers. The wanted history has a retry.
+    for (let seed = 1; seed <= 20; seed += 1) {
+      const history = await simulate({ ...plan, seed });
+      assert.deepEqual(findingsOf(history).map(describeFinding), []);
+      if (history.trace.all('ordered').length === 3)
+        return assert.equal(paymentsMade(history.trace).length, 1);
+    }
+    assert.fail('no caller has retried');
+  });
 
 test('a seed with payments has one history', async () => {
   const { plan } = await firstHistory(
