@@ -113,7 +113,7 @@ export const mutants: readonly Mutant[] = [
   payment(
     'an open payment holds no nonce',
     `${SERVICE}/nonces`,
-    ['holdsNonce(each)', 'holdsNonce(each) && !isOpen(each)'],
+    ['if (holdsNonce(each))', 'if (holdsNonce(each) && !isOpen(each))'],
     'payments at the same time get different nonces',
   ),
   payment(
