@@ -48,7 +48,7 @@ interface Destination {
   /** Whether this share, or one that has replaced it, is there. */
   readonly has: (backup: Backup) => boolean;
   /** The newest backup that is known there. */
-  readonly lastUse?: KeyUse | undefined;
+  readonly lastUse?: (opened: Backup) => KeyUse | undefined;
   readonly store: (opened: Opened) => void;
   /** Returns why the manifest does not count there, if it does not. */
   readonly restore: (manifest: BackupManifest) => string | undefined;
@@ -180,7 +180,7 @@ const destinationOf = (store: Keystore, cluster: ClusterConfig, log: KeyLog): De
       ({ sharing, confirmed }) =>
         isSameSharing(sharing, subject) || (confirmed && replaces(sharing, subject)),
     ),
-  lastUse: lastUseIn(store),
+  lastUse: (opened) => lastUseIn(store, opened),
   store: (opened) => restoreShare(store, cluster, opened),
   restore: (manifest) => restoreManifest(new KeyRing(store, log), manifest),
 });
@@ -227,7 +227,10 @@ async function recoverAll(
   for (const [backup, { backups }] of openable) {
     throwIfAborted(signal);
     const others = allOf(backups).map((each) => each.backup);
-    lastKeys.set(backup, laterOf(await lastUseOf(backup, others, compute), destination.lastUse).recipient);
+    lastKeys.set(
+      backup,
+      laterOf(await lastUseOf(backup, others, compute), destination.lastUse?.(backup)).recipient,
+    );
   }
   const recovered = new Set<string>();
   const take = (backup: Backup, share: Secret): void => {

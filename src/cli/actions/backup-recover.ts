@@ -103,7 +103,7 @@ async function recoverIntoStore(
     const isRepeated = keystore
       .key(backup.subject.keyId)
       ?.sharings.some(({ sharing }) => isSameSharing(sharing, backup.subject));
-    const lastKey = laterOf(lastUse, lastUseIn(keystore)).recipient;
+    const lastKey = laterOf(lastUse, lastUseIn(keystore, backup)).recipient;
     if (!(trust && isRepeated))
       restoreShare(keystore, cluster, { file, backup, share, manifest: beside, isSingle: true, lastKey });
     const overruled = beside && restoreManifest(new KeyRing(keystore, log), beside);

@@ -31,8 +31,13 @@ export const useOf = ({ subject, recipient }: Backup): KeyUse => ({
 export const laterOf = (a: KeyUse, b: KeyUse | undefined): KeyUse =>
   b !== undefined && b.madeAt.slice(0, 19) > a.madeAt.slice(0, 19) ? b : a;
 
-/** The newest backup that the store has a record of. */
-export function lastUseIn(store: PublicStore): KeyUse | undefined {
+/**
+ * The newest backup that the store has a record of. It is no evidence against a backup with a newer share than
+ * the store has: the store then comes from an old copy, and its daemon may have used old settings, too.
+ */
+export function lastUseIn(store: PublicStore, { subject }: Backup): KeyUse | undefined {
+  const [stored] = store.list([subject.keyId]);
+  if (stored?.sharings.every(({ sharing }) => sharing.epoch < subject.epoch)) return undefined;
   const records = store.list().flatMap(({ backups }): readonly KeyUse[] => backups);
   return records.length === 0 ? undefined : records.reduce(laterOf);
 }

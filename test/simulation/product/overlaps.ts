@@ -33,9 +33,9 @@ export function overlapReport(counts: ReadonlyMap<string, number>): string[] {
     'Histories in which two actions overlapped:',
     ...rows.map(
       (pairs, i) =>
-        `${cell(i + 1)} ${ACTIONS[i]!.padEnd(18)}${pairs.map((pair) => cell(counts.get(pair))).join('')}`,
+        `${cell(i + 1)} ${ACTIONS[i]!.padEnd(22)}${pairs.map((pair) => cell(counts.get(pair))).join('')}`,
     ),
-    `${''.padEnd(23)}${rows.map((_, i) => cell(i + 1)).join('')}`,
+    `${''.padEnd(27)}${rows.map((_, i) => cell(i + 1)).join('')}`,
     `${rows.flat().length - gaps.length} of ${rows.flat().length} pairs overlapped. Never: ${gaps.slice(0, 40).join(', ') || 'none'}${gaps.length > 40 ? ', and the other dots' : ''}`,
   ];
 }

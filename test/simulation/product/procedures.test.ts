@@ -84,12 +84,27 @@ test("an operator's freeze and suspension come back to a machine that was lost w
   assert.deepEqual(trace.last('status', { party: 'alice' })!.unrestricted, ['bea', 'cleo', 'releases']);
 });
 
-test('a party that is recovered with stale settings goes on with the new recovery key', async () => {
+test('a party that is recovered with stale settings refuses to refresh and to back up', async () => {
   const trace = await traceOf(
     at(0, 'alice', { action: 'replace-recovery-key', ...AT_ONCE }),
     at(30, 'alice', { action: 'lose-and-restore-stale', millis: SECOND, ...AT_ONCE, stale: ['settings'] }),
     at(60, 'bob', { action: 'refresh', ...APPROVED, isDurable: false, key: 'treasury' }),
   );
-  const later = trace.all('backed-up', { party: 'alice' }).filter((each) => trace.survives(each));
-  assert.deepEqual([...new Set(later.map(({ recoveryKey }) => recoveryKey))], [1]);
+  assert.equal(trace.all('answered', { party: 'bob' })[0]!.end, 'failed');
+  assert.ok(trace.last('backed-up', { party: 'alice' })!.n < trace.last('lost')!.n);
+});
+
+test('the newest backups put an end to the replaced recovery key of stale backups and settings', async () => {
+  const trace = await traceOf(
+    at(0, 'alice', { action: 'replace-recovery-key', ...AT_ONCE }),
+    at(30, 'alice', {
+      action: 'lose-and-restore-stale',
+      millis: SECOND,
+      ...AT_ONCE,
+      stale: ['settings', 'backups'],
+    }),
+  );
+  const [stale, newest] = trace.all('recovered');
+  assert.deepEqual([stale!.recoveryKey, newest!.recoveryKey], [0, 1]);
+  assert.ok(trace.last('backed-up', { party: 'alice', recoveryKey: 0 })!.n < newest!.n);
 });
