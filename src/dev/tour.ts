@@ -101,9 +101,7 @@ export async function prepareTour(folder: string): Promise<Links> {
 /** Waits for a passkey that was used at two consoles, and returns the policy with its owner as an approver. */
 async function policyWithApprover(socket: string): Promise<string> {
   for (;;) {
-    const { text, people, enrolments } = await runCommand({ socket }, 'approval-policy', {
-      invitations: true,
-    });
+    const { text, people, enrolments } = await runCommand({ socket }, 'approval-policy', {});
     // The user may have added an approver with a command.
     if (people.length > 0) return text!;
     const first = firstApprovers(people, enrolments);

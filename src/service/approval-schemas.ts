@@ -28,8 +28,7 @@ const unreached = parties.optional();
 export const APPROVAL_COMMANDS = {
   /** The approval policy in force, and what is known of that of the peers. */
   'approval-policy': {
-    /** Enrolments have `invited` only with `invitations`, because the SDKs up to 0.4 refuse unknown fields. */
-    order: z.strictObject({ invitations: z.boolean().optional() }),
+    order: z.strictObject({}),
     result: z.strictObject({
       event: z.literal('approval-policy'),
       party,

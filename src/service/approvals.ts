@@ -20,10 +20,10 @@ interface Target {
 
 const unlessEmpty = <T>(list: T[]): T[] | undefined => (list.length > 0 ? list : undefined);
 
-export function describeApprovalPolicy(
-  { context: { self, cluster, policyApprovals, statements }, daemon }: Target,
-  { invitations }: CommandOrder<'approval-policy'> = {},
-): CommandResult<'approval-policy'> {
+export function describeApprovalPolicy({
+  context: { self, cluster, policyApprovals, statements },
+  daemon,
+}: Target): CommandResult<'approval-policy'> {
   const { file, people } = policyApprovals;
   const { policy } = file;
   const enrolmentsFor = (rpId: string | undefined): CommandResult<'approval-policy'>['enrolments'] =>
@@ -35,7 +35,7 @@ export function describeApprovalPolicy(
         fingerprint,
         offeredAt: offeredAt!,
         confirmedAt,
-        invited: invitations ? invited : undefined,
+        invited,
       }));
   return {
     event: 'approval-policy',

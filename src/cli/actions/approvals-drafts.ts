@@ -27,7 +27,7 @@ export async function knownAtDaemon(
   context: CommandContext,
 ): Promise<Known | undefined> {
   const isUp = options.self !== undefined && (await findDaemon(options, options.self)) !== undefined;
-  return isUp ? await askDaemon('approval-policy', { invitations: true }, options, context) : undefined;
+  return isUp ? await askDaemon('approval-policy', {}, options, context) : undefined;
 }
 
 /** The text from which a new draft begins: the policy in force, unless that is only there for people to enrol. */

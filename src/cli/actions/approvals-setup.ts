@@ -209,7 +209,7 @@ class Setup {
 
   /** What the daemon knows. Throws `USAGE` if a policy with people is in force, which this command must not replace. */
   async #withoutPeople(): Promise<Known> {
-    const known = await this.#ask('approval-policy', { invitations: true });
+    const known = await this.#ask('approval-policy', {});
     if (known.people.length === 0) return known;
     throw new MpcError('USAGE', `${this.#self} has got an approval policy meanwhile`, {
       hint: 'look at it: ecdsa-mpc approvals setup',

@@ -90,7 +90,7 @@ export class Snapshot {
     this.#service = service;
     this.#awaited = awaited;
     this.#requests = listRequests(daemon, context.self);
-    const { text: _, ...approvals } = describeApprovalPolicy(service, { invitations: true });
+    const { text: _, ...approvals } = describeApprovalPolicy(service);
     const common: Omit<ConsoleState, keyof Own | 'requests'> = {
       // Round trips change all the time.
       status: { ...status, links: links.map((link) => ({ ...link, roundTripMillis: undefined })) },
