@@ -1,5 +1,6 @@
 /** The endpoint for Ethereum's tools: JSON-RPC at `POST /v1/ethereum/CHAIN`. A call that waits for people is held open. */
 
+import { setImmediate } from 'node:timers/promises';
 import type { HttpBindings } from '@hono/node-server';
 import type { NodeAddress } from '../../config/node-list.js';
 import { anyOf } from '../../core/abort-signal.js';
@@ -107,6 +108,8 @@ export class EthereumEndpoint {
       (each) => each ?? [],
     );
     socket.setTimeout(timeout);
+    // A busy daemon can read a call whose caller has already hung up. It sees that only when it has polled the socket again.
+    if (whenTold.length > 0) for (const _ of [1, 2]) await setImmediate();
     if (!present.signal.aborted && socket.writable) for (const act of whenTold) act();
     return isBatch && answers.length > 0 ? `[${answers.join(',')}]` : (answers[0] ?? '');
   }

@@ -98,6 +98,18 @@ test('a late answer has reached a client whose retry gets it at once', async () 
   assert.deepEqual(paid(), ['0: 1', '1: 1']);
 });
 
+test('a caller that has hung up before the daemon reads its call has not received the hash', async () => {
+  const hangUp = async () => {
+    const { answered } = endpoint;
+    await assert.rejects(pay(1, {}, { hangsUp: true }));
+    await until(() => endpoint.answered > answered, 'the endpoint has seen the caller leave');
+  };
+  await hangUp();
+  await until(async () => paid().length === 1 && (await pendingNonce()) === 1, 'the payment is made');
+  for (const _ of [1, 2]) await hangUp().then(() => pendingNonce());
+  assert.deepEqual([(await pay(1)).result, paid()], [node.of(account.from)[0]?.hash, ['0: 1']]);
+});
+
 test('a payment is answered as late as its batch', async () => {
   const batch = [1, 2].map((id) => ({
     jsonrpc: '2.0',

@@ -236,6 +236,12 @@ export const mutants: readonly Mutant[] = [
     ['status === 429', 'false'],
     'each way to report',
   ),
+  repeat(
+    'a hang-up that came with the call is not seen',
+    ENDPOINT,
+    ['whenTold.length > 0', 'false'],
+    'a caller that has hung up before',
+  ),
   rejection(
     'a successor inherits no rejection',
     'daemon/statements/decisions',

@@ -39,6 +39,8 @@ export interface Way {
   readonly client?: Client;
   readonly headers?: Readonly<Record<string, string>>;
   readonly signal?: AbortSignal;
+  /** Whether the caller closes its connection as soon as its call has left. */
+  readonly hangsUp?: boolean;
 }
 
 export class JsonRpcEndpoint {
@@ -142,9 +144,8 @@ export class JsonRpcEndpoint {
     const headers = { authorization: `Bearer ${client.accessKeyId}.${secretText(client)}`, ...way.headers };
     const place = { host: '127.0.0.1', port: this.port, servername: 'localhost', ca: this.authority.cert };
     return new Promise((resolve, reject) => {
-      request({ ...place, method, path, headers, signal }, resolve)
-        .on('error', reject)
-        .end(body);
+      const sent = request({ ...place, method, path, headers, signal }, resolve).on('error', reject);
+      sent.end(body, () => way.hangsUp && sent.destroy());
     });
   }
 
