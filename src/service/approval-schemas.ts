@@ -48,6 +48,8 @@ export const APPROVAL_COMMANDS = {
           suspended: z.boolean(),
           /** The parties that have suspended the person, or have relayed a suspension that cannot be checked. */
           suspendedBy: z.array(party).optional(),
+          /** Those of them that have only relayed one. */
+          relayedBy: parties.optional(),
           /** The connected peers that report the person as suspended. */
           suspendedAt: parties.optional(),
           /** The parties whose suspensions of the person do not count here. */

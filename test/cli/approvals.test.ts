@@ -188,6 +188,7 @@ test('from the first file to a change that people approve', async () => {
   await until(async () => /suspended/.test(await shown()), 'alice learns of the suspension');
   assert.equal(await shown(), '\nhash HASH\nbob: the same\nsuspended: ann\n');
   const again = await says('alice', 'suspend', 'ann', '--off');
+  assert.match((await says('bob', 'show'))[1]!, /\nsuspended: ann\nnot suspended at alice: ann\n$/);
   assert.match(
     again[0]!,
     /^approvals of ann count again at alice\nwarning: ann is still suspended at bob\. /,

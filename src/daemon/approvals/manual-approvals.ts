@@ -20,6 +20,8 @@ interface Waiting {
   readonly by: 'user' | 'policy';
   readonly decide: (decision: Decision) => void;
   readonly end: (reason: MpcError) => void;
+  /** Tells the listener of the request. Unset once that is done. */
+  announce: (() => void) | undefined;
 }
 
 /** Called when a request begins to wait. `over.signal` is aborted when it has stopped waiting; a signal that nobody reads takes no memory. */
@@ -46,8 +48,16 @@ export class ManualApprovals {
     return this.#waiting.has(id);
   }
 
-  /** Waits for the decision of the user, or of the approval policy; see `Approval`. */
-  wait(request: ApprovalRequest, signal: AbortSignal, by: Waiting['by'] = 'user'): Promise<Decision> {
+  /**
+   * Waits for the decision of the user, or of the approval policy; see `Approval`. The listener hears of a
+   * request that `isQuiet` only by {@link announce}.
+   */
+  wait(
+    request: ApprovalRequest,
+    signal: AbortSignal,
+    by: Waiting['by'] = 'user',
+    isQuiet = false,
+  ): Promise<Decision> {
     const { id } = request;
     if (signal.aborted) return Promise.reject(asMpcError(signal.reason));
     if (this.#waiting.has(id)) return Promise.resolve(byRule('this request waits already'));
@@ -67,9 +77,16 @@ export class ManualApprovals {
         leave();
         resolve(decision);
       };
-      this.#waiting.set(id, { by, decide, end });
-      this.#begins(request, over);
+      this.#waiting.set(id, { by, decide, end, announce: () => this.#begins(request, over) });
+      if (!isQuiet) this.announce(id);
     });
+  }
+
+  announce(id: string): void {
+    const waiting = this.#waiting.get(id);
+    const announce = waiting?.announce;
+    if (waiting !== undefined) waiting.announce = undefined;
+    announce?.();
   }
 
   handOver(id: string): void {

@@ -137,7 +137,9 @@ export class PolicyApprovals {
   async wait(request: ApprovalRequest, signal: AbortSignal): Promise<Decision> {
     throwIfAborted(signal);
     this.#context.statements().decisions.logged(request.id);
-    return this.decisionOn(request) ?? this.#waiting.wait(request, signal, 'policy');
+    return (
+      this.decisionOn(request) ?? this.#waiting.wait(request, signal, 'policy', this.#awaitsCatchUp(request))
+    );
   }
 
   /** Ends the waiting of a request, unless the verdict is still to wait. After a reload, the policy takes over from the operator. */
@@ -146,6 +148,13 @@ export class PolicyApprovals {
       this.#waiting.handOver(request.id);
     const decision = this.#waiting.waitsForPolicy(request.id) ? this.decisionOn(request) : undefined;
     if (decision !== undefined) this.#waiting.decide(request.id, decision);
+    else if (!this.#awaitsCatchUp(request)) this.#waiting.announce(request.id);
+  }
+
+  /** Whether only a missed policy change could allow the request. No approver can act on it, so none is notified. */
+  #awaitsCatchUp(request: ApprovalRequest): boolean {
+    const verdict = this.isBehind(request.from) ? this.verdictOn(request) : undefined;
+    return verdict?.is === 'wait' && verdict.until === 'caught up';
   }
 
   /**

@@ -32,6 +32,8 @@ export const entrySchema = z.strictObject({
   isGivenHere: z.boolean(),
   /** The prohibitions that count on the word of this entry's party, which has relayed them. Oldest first. */
   relayed: z.array(relayedSchema).default([]),
+  /** Whether this party has recovered the key from a backup, so that a lost state folder may have frozen it. */
+  isRecovered: z.boolean().default(false),
   /** Version 0.4 stored this field. It has no effect. */
   wasNamed: z.boolean().optional(),
 });
@@ -49,6 +51,7 @@ export const emptyEntry = (of: Entry['of'], subject: string, author: PartyName):
   isIgnored: false,
   isGivenHere: false,
   relayed: [],
+  isRecovered: false,
 });
 
 /** What the author signs. It is also the id of the statement. */

@@ -12,7 +12,7 @@
 import { liftingsIn, MAX_LIFTINGS, type PersonalApproval } from '../../approvals/assertion.js';
 import { personField } from '../../approvals/people.js';
 import { partiesOf } from '../../config/cluster.js';
-import { toHex } from '../../core/bytes.js';
+import { fromHex, toHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { quoted } from '../../core/untrusted.js';
 import type { SignatureStatus } from '../../network/party-signature.js';
@@ -35,7 +35,7 @@ import {
   type Relayed,
   type Unsigned,
 } from './prohibition-entry.js';
-import type { StatementOf, StatementRules } from './statement.js';
+import type { Statement, StatementOf, StatementRules } from './statement.js';
 
 type Signed = Prohibition | Lifting;
 type ByParty = Signed | StatementOf<'relayed-suspension'>;
@@ -62,8 +62,8 @@ interface Listeners {
   /** This party has signed a statement. */
   readonly signed: (statement: Signed) => void;
   readonly changed: (of: Entry['of']) => void;
-  /** The liftings of an approver's suspensions that are deferred, by the peer that has sent them. */
-  readonly deferred: (person: string) => ReadonlyMap<PartyName, readonly Lifting[]>;
+  /** The statements about a subject that are deferred, by the peer that has sent them. */
+  readonly deferred: (subject: string) => ReadonlyMap<PartyName, readonly Statement[]>;
 }
 
 export class Prohibitions {
@@ -126,8 +126,8 @@ export class Prohibitions {
       }
       sync();
     });
-    for (const key of [...freezesOf(store).keys, ...this.#entries['operator-freeze'].keys()])
-      this.keyChanged(key);
+    const keys = [freezesOf(store).keys, lossesOf(store).keys, [...this.#entries['operator-freeze'].keys()]];
+    for (const key of new Set(keys.flat())) this.keyChanged(key);
   }
 
   /** The statements of a type that this party relays: all, or those about one subject. */
@@ -161,13 +161,14 @@ export class Prohibitions {
   }
 
   /**
-   * The parties on whose word the approver is suspended here, those that are ignored, and the ids of the
-   * liftings that an approval must cover here or at a peer.
+   * The parties on whose word the approver is suspended here, those of them that have only relayed a
+   * suspension, those that are ignored, and the ids of the liftings that an approval must cover here or at a peer.
    */
-  describe(person: string): { suspendedBy: PartyName[]; ignored: PartyName[]; liftings: string[] } {
+  describe(person: string): Record<'suspendedBy' | 'relayedBy' | 'ignored' | 'liftings', string[]> {
     const all = this.#all('suspension', person);
     return {
       suspendedBy: all.filter((entry) => this.#suspends(entry)).map(({ author }) => author),
+      relayedBy: all.filter((entry) => this.#suspends(entry) && !holds(entry)).map(({ author }) => author),
       ignored: all.filter(({ isIgnored }) => isIgnored).map(({ author }) => author),
       liftings: this.#liftingIds([person]),
     };
@@ -228,8 +229,8 @@ export class Prohibitions {
     for (const entry of this.#all('suspension', person)) {
       if (entry.author !== self && (isOn ? entry.isIgnored : holds(entry)))
         this.#store(entry, { overruled: entry.number, isIgnored: false });
-      if (!isOn && entry.relayed.length > 0)
-        this.#store(entry, { relayed: entry.relayed.map((each) => ({ ...each, isOverruled: true })) });
+      // Otherwise a suspension that has waited for room would take the place of the overruled ones.
+      if (!isOn) this.#overrule(entry, this.#deferredClaims(person, entry.author));
     }
     const own = this.#entry('suspension', person, self);
     const hasOwn = earlier.length > 0 || own.number > Math.min(own.lifted, own.lifting?.number ?? 0);
@@ -256,19 +257,35 @@ export class Prohibitions {
   /** The file `freezes` says what this party's operator has frozen. The statements follow it. */
   keyChanged(key: string): void {
     const { self, store } = this.#context;
+    if (lossesOf(store).isRecovering(key) && !this.#entry('operator-freeze', key, self).isRecovered)
+      this.#store(this.#entry('operator-freeze', key, self), { isRecovered: true });
+    this.#restoreFreeze(key);
     const own = this.#entry('operator-freeze', key, self);
     const isFrozen = freezesOf(store).byOperator(key) !== undefined;
     if (isFrozen && !isUnlifted(own)) this.#prohibit(own);
     else if (!isFrozen && isUnlifted(own)) this.#lift(own);
   }
 
-  #prohibit(entry: Entry, above = 0): void {
-    const { of: type, author, subject } = entry;
+  /** Signs the entry's next prohibition. */
+  #next({ of: type, author, subject, number: last, lifting }: Entry, above: number): Prohibition {
     // With the time, the numbers of a new state folder follow those of a lost one.
-    const number = Math.max(entry.number, entry.lifting?.number ?? 0, above, this.#seconds) + 1;
-    const prohibition = this.#sign({ type, author, subject, number });
-    this.#store(entry, { number, prohibition, isGivenHere: true });
+    const number = Math.max(last, lifting?.number ?? 0, above, this.#seconds) + 1;
+    return this.#sign({ type, author, subject, number });
+  }
+
+  #prohibit(entry: Entry, above = 0): void {
+    const prohibition = this.#next(entry, above);
+    this.#store(entry, { number: prohibition.number, prohibition, isGivenHere: true });
     this.#listeners.signed(prohibition);
+  }
+
+  /** Ends here what the entry's party has relayed, and what of it is `deferred`. */
+  #overrule(entry: Entry, deferred: readonly ByParty[] = []): void {
+    const all = [...entry.relayed, ...deferred].slice(-MAX_RELAYED.stored);
+    if (all.length > 0)
+      this.#store(entry, {
+        relayed: all.map(({ author, number }) => ({ author, number, isOverruled: true })),
+      });
   }
 
   #lift(entry: Entry, upTo = 0): void {
@@ -303,7 +320,7 @@ export class Prohibitions {
   }
 
   #take(prohibition: Prohibition, sender: PartyName): boolean {
-    const { self, keys, clock, record } = this.#context;
+    const { self, record } = this.#context;
     const { type, author, subject, number } = prohibition;
     const entry = this.#entry(type, subject, author);
     if (number <= Math.max(entry.lifted, entry.prohibition?.number ?? 0)) return false;
@@ -313,12 +330,8 @@ export class Prohibitions {
       return this.#takeFormerFreeze(prohibition, sender);
     this.#check(prohibition, status, sender);
     this.#pace(entry, holds(entry) || entry.isIgnored);
-    if (type === 'operator-freeze' && author === self) {
-      // This party has lost its state folder. The file comes first: an entry without it would be lifted at the next start.
-      this.#index(Object.assign(entry, { number, prohibition, isGivenHere: true }));
-      keys.freezer.freeze(subject, clock.now());
-    }
-    this.#store(entry, { number, prohibition });
+    if (type === 'operator-freeze' && author === self) this.#freezeAgain(entry, prohibition, [sender]);
+    else this.#store(entry, { number, prohibition });
     if (type === 'operator-freeze' && author !== self) this.frozenByPeer(subject, author);
     if (type === 'suspension' && holds(entry))
       record({ event: 'suspension', person: subject, by: author, suspended: true });
@@ -352,21 +365,53 @@ export class Prohibitions {
 
   /**
    * Takes a freeze in this party's name that lacks its current signature. The freeze may come from a lost
-   * state folder, or be invented. So each peer is believed once for each key, and only during a recovery.
+   * state folder, or be invented. So each peer is believed once for each key, and only during a recovery:
+   * if this party has recovered the key, or does not have it yet.
    */
   #takeFormerFreeze({ author, subject, number }: Prohibition, sender: PartyName): boolean {
-    const { store, keys, clock } = this.#context;
     const entry = this.#entry('operator-freeze', subject, sender);
-    if (!lossesOf(store).isUnheard(sender) || entry.relayed.length > 0)
+    const isMissing = holdersOfKey(this.#context, subject).length === 0;
+    const mayBeLost = isMissing || this.#entry('operator-freeze', subject, author).isRecovered;
+    if (!mayBeLost || !lossesOf(this.#context.store).isUnheard(sender) || entry.relayed.length > 0)
       throw forbidden(`the freeze is not signed under the certificate of ${author}`);
-    this.#checkSubject(entry, holdersOfKey(this.#context, subject).length === 0);
-    // The file comes first: an entry without it would be lifted at the next start.
-    keys.freezer.freeze(subject, clock.now());
-    // Peers replace the former freeze only by one with a higher number.
-    const [own, former] = [this.#entry('operator-freeze', subject, author), this.#plausible(number)];
-    if (own.number <= former) this.#prohibit(own, former);
-    this.#store(entry, { relayed: [{ author, number, isOverruled: false }] });
+    this.#checkSubject(entry, isMissing);
+    this.#store(entry, { relayed: [{ author, number: this.#plausible(number), isOverruled: false }] });
+    this.#restoreFreeze(subject);
     return false;
+  }
+
+  /** Puts the former freezes that peers have relayed in force, once the key is stored here. */
+  #restoreFreeze(key: string): void {
+    const { self, store } = this.#context;
+    const claims = this.#all('operator-freeze', key).filter((entry) => this.#holdingIn(entry).length > 0);
+    const [listed] = claims.length === 0 ? [] : store.list([fromHex(key)!]);
+    if (listed === undefined) return;
+    const own = this.#entry('operator-freeze', key, self);
+    // A peer can learn the id of a new key before this party has stored it. No lost folder had that key.
+    if (
+      !own.isRecovered &&
+      listed.sharings.some(({ origin }) => origin === 'keygen' || origin === 'import')
+    ) {
+      for (const entry of claims) this.#overrule(entry);
+      return;
+    }
+    // Peers replace the former freeze only by one with a higher number.
+    const prohibition = this.#next(own, Math.max(...claims.map(({ relayed }) => relayed[0]!.number)));
+    this.#freezeAgain(
+      own,
+      prohibition,
+      claims.map(({ author }) => author),
+    );
+    this.#listeners.signed(prohibition);
+  }
+
+  /** This party has lost its state folder, and `peers` have told it of its freeze. */
+  #freezeAgain(own: Entry, prohibition: Prohibition, peers: readonly PartyName[]): void {
+    const { keys, clock } = this.#context;
+    // The file comes first: a stored entry without it would be lifted at the next start.
+    this.#index(Object.assign(own, { number: prohibition.number, prohibition, isGivenHere: true }));
+    keys.freezer.freeze(own.subject, clock.now(), peers);
+    this.#store(own, {});
   }
 
   /** A lifting under a replaced certificate lifts nothing. It still voids approvals, as it does at the parties that took it in time. */
@@ -374,8 +419,12 @@ export class Prohibitions {
     const { of, author, subject, number } = lifting;
     const entry = this.#entry(of, subject, author);
     const isLatest = isLater(lifting, entry.lifting);
-    if (!isLatest && (number <= entry.lifted || this.#statusOf(lifting) !== 'current')) return false;
+    const isStored = !isLatest && !isLater(entry.lifting!, lifting);
+    if (isStored && number <= entry.lifted) return false;
     const status = this.#statusOf(lifting);
+    // An uncheckable lifting is deferred even if it is older than the stored one: its sender may know no later one.
+    const isDeferred = status === 'invalid' && !isStored;
+    if (!isLatest && !isDeferred && (number <= entry.lifted || status !== 'current')) return false;
     this.#check(lifting, status, sender);
     this.#pace(entry, entry.number + (entry.lifting?.number ?? 0) > 0);
     if (entry.isGivenHere && number >= entry.number) this.#prohibit(entry, number);
@@ -461,18 +510,30 @@ export class Prohibitions {
   #liftingIds(people: readonly string[]): string[] {
     const bySender = new Map<PartyName, Lifting[]>();
     for (const person of people)
-      for (const [sender, liftings] of this.#listeners.deferred(person))
+      for (const [sender, statements] of this.#listeners.deferred(person)) {
+        const liftings = statements.flatMap((each) =>
+          each.type === 'lifting' && each.of === 'suspension' ? each : [],
+        );
         bySender.set(sender, [...(bySender.get(sender) ?? []), ...liftings]);
+      }
     const deferred = [...bySender.values()].toSorted((one, other) => one.length - other.length).flat();
     const checked = people.flatMap((person) => this.#liftingsOf(person));
     return [...new Set([...checked, ...deferred.filter(({ author }) => this.#isMember(author))].map(idOf))];
   }
 
-  /** The uncheckable suspensions that the entry's party has relayed, and that hold here. */
-  #holdingIn({ subject, relayed }: Entry): Relayed[] {
+  /** The uncheckable suspensions of the approver that `sender` has relayed beyond its quota. */
+  #deferredClaims(person: string, sender: PartyName): ByParty[] {
+    return (this.#listeners.deferred(person).get(sender) ?? []).flatMap((each) =>
+      each.type === 'relayed-suspension' || (each.type === 'suspension' && this.#statusOf(each) === 'invalid')
+        ? each
+        : [],
+    );
+  }
+
+  /** The uncheckable prohibitions that the entry's party has relayed, and that nothing has ended or replaced. */
+  #holdingIn({ of, subject, relayed }: Entry): Relayed[] {
     return relayed.filter(
-      ({ author, number, isOverruled }) =>
-        !isOverruled && !covers(this.#entry('suspension', subject, author), number),
+      ({ author, number, isOverruled }) => !isOverruled && !covers(this.#entry(of, subject, author), number),
     );
   }
 

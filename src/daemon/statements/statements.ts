@@ -76,7 +76,13 @@ export class Statements {
         this.retry();
         this.reports.changed();
       },
-      deferred: (person) => this.#deferredLiftings(person),
+      deferred: (subject) =>
+        new Map(
+          Array.from(this.#peers, ([name, { deferred }]) => [
+            name,
+            [...(deferred.get(subject)?.values() ?? [])],
+          ]),
+        ),
     });
     this.reports = new SuspensionReports(context, this.prohibitions);
     this.decisions = new Decisions(context, options.requests, this.prohibitions);
@@ -207,14 +213,6 @@ export class Statements {
       const [first, last] = [isAll && part === parts[0], isAll && part === parts.at(-1)];
       this.#context.post(peer, 'statements', { statements: part, first, last });
     }
-  }
-
-  #deferredLiftings(person: string): Map<PartyName, StatementOf<'lifting'>[]> {
-    const liftingsIn = ({ deferred }: Peer): StatementOf<'lifting'>[] =>
-      [...(deferred.get(person)?.values() ?? [])].flatMap((each) =>
-        each.type === 'lifting' && each.of === 'suspension' ? each : [],
-      );
-    return new Map(Array.from(this.#peers, ([name, peer]) => [name, liftingsIn(peer)]));
   }
 
   #ofKey(key?: string): Statement[] {

@@ -28,12 +28,18 @@ export class Freezer {
     this.#changed = changed;
   }
 
-  /** This party's operator freezes the key. A repetition only writes the file again. */
-  freeze(key: string, now: Date): void {
+  /**
+   * This party's operator freezes the key. A repetition only writes the file again. `parties`: the peers that
+   * have told of a freeze in a lost state folder.
+   */
+  freeze(key: string, now: Date, parties?: readonly PartyName[]): void {
     const freezes = freezesOf(this.#store);
     const isNew = freezes.byOperator(key) === undefined;
     if (isNew) freezes.setByOperator(key, now.toISOString());
-    this.#frozen(key, isNew ? [{ event: 'freeze', key, by: 'operator' }] : []);
+    this.#frozen(
+      key,
+      isNew ? [{ event: 'freeze', key, by: 'operator', parties: parties && [...parties] }] : [],
+    );
   }
 
   /** This party's operator lifts their own freeze. Returns whether there was one. */

@@ -12,7 +12,16 @@ export async function dryRun(service: Service, client: Client, order: Order): Pr
   const request = await service.decode(order, client.name);
   checkPaths(client, request.messages);
   if (!policyApprovals.isInForce) return;
-  const judgement = policyApprovals.judge(approvalRequest(request));
+  const verdict = policyApprovals.verdictOn(approvalRequest(request));
+  const { judgement } = verdict;
+  if (verdict.is === 'wait' && verdict.until === 'caught up')
+    throw new MpcError(
+      'UNREACHABLE',
+      `${self} may have missed a policy change, and its rules do not allow the request`,
+      {
+        hint: 'ask again when the party is connected to its peers',
+      },
+    );
   if (judgement.decision === 'rejected')
     throw new MpcError('REJECTED', `${self} would reject the request: ${whyNot(judgement)}`);
 }

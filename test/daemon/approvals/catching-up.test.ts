@@ -4,7 +4,11 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { encodeControl } from '#src/daemon/control-messages.js';
 import { approvals } from '#src/party/operations/approvals.js';
-import { approveAt, policyWith, waitingAt } from '../../support/approvals/people.js';
+import { printId } from '#src/protocol/key-share.js';
+import { dryRun } from '#src/service/clients/dry-run.js';
+import type { ServiceParts } from '#src/service/parts.js';
+import { Service } from '#src/service/service.js';
+import { approveAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import {
   ask,
@@ -61,6 +65,19 @@ test('a party denies a request as soon as a peer has confirmed its policy', asyn
   assert.equal((await denied).code, 'REJECTED');
 });
 
+test('approvers hear of a request only once the party has caught up', async () => {
+  const { daemons, sharing } = await three.make();
+  const announced: string[] = [];
+  const alice = await daemons.start('alice', { policy, waits: ({ id }) => void announced.push(id) });
+  ask(daemons, 'alice', sharing).catch(() => {});
+  const id = await waitingAt(alice);
+  assert.deepEqual(announced, []);
+  alice.context.policyApprovals.install(policyWith(TWO_PEOPLE));
+  await settled();
+  alice.daemon.reviews.reviewAll();
+  assert.deepEqual(announced, [id]);
+});
+
 test('one peer that names another policy delays the denials of a party for some seconds only', async () => {
   const { daemons, sharing } = await three.make();
   const clock = new TestClock();
@@ -69,6 +86,13 @@ test('one peer that names another policy delays the denials of a party for some 
   await settled();
   clock.pass(20_000);
   await greet(alice, 'charlie', new Uint8Array(32));
+  const key = printId(sharing.keyId);
+  const client = alice.clients.add({ name: 'shop', keys: [key], may: ['sign'] });
+  const service = new Service({ ...alice } as unknown as ServiceParts);
+  await assert.rejects(dryRun(service, client, { key, items: [{ message: 'aGk=' }] }), {
+    code: 'UNREACHABLE',
+    message: /may have missed a policy change/,
+  });
   const denied = failure(ask(daemons, 'alice', sharing));
   await waitingAt(alice);
   assert.equal(alice.daemon.exchange.isBehind('alice'), true);

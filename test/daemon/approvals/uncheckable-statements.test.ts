@@ -8,6 +8,8 @@ import { MAX_RELAYED, MAX_UNKNOWN } from '#src/daemon/statements/prohibitions.js
 import type { Statement } from '#src/daemon/statements/statement.js';
 import { lossesOf } from '#src/party/backups/losses.js';
 import { freezesOf } from '#src/party/freezes/freezes.js';
+import { keygen } from '#src/party/operations/keygen.js';
+import { reshare } from '#src/party/operations/reshare.js';
 import { printId } from '#src/protocol/key-share.js';
 import { suspend } from '#src/service/approvals.js';
 import { Authenticator, policyFile } from '../../support/approvals/approvals.js';
@@ -21,6 +23,7 @@ import {
   type DaemonSettings,
   type Daemons,
   DaemonsWithKey,
+  nobody,
   recordsOf,
   settled,
   type TestDaemon,
@@ -277,12 +280,62 @@ test('an uncheckable freeze holds only at its author, during a recovery, and onc
   assert.equal(isFrozen(again, key), false);
 });
 
-test('a new machine takes the freeze of a key that it has not got back yet', async () => {
-  const { daemons, key, bob } = await started(['alice', 'bob']);
+test('a new machine without backups gets its freeze back with the key', async () => {
+  const { daemons, key, bob } = await started(['alice', 'bob'], {
+    policy: policyWith({ name: 'holders', operation: 'reshare', approvals: 0 }),
+  });
   daemons.at('alice').context.keys.freezer.freeze(key, new Date());
   await exchanged(bob);
   daemons.certificates.set(AUTHORITY, 'second');
   await replaceMachine(daemons, 'alice', { from: 'nothing' });
-  const alice = await daemons.start('alice');
+  await exchanged(await daemons.start('alice'));
+  const alice = await daemons.restart('alice');
+  await daemons.start('charlie');
+  await settled();
+  assert.equal(isFrozen(alice, key), false, 'an invented key id must not freeze anything');
+  const { context, daemon } = daemons.at('bob');
+  await daemon.ask(reshare.requestOf({ key, lost: ['alice'] }, { ...context, client: undefined }), nobody());
   await until(() => isFrozen(alice, key), 'the freeze at alice');
+  assert.match(recordsOf(daemons, 'alice', 'freeze').join(), /"by":"operator","parties":\["bob"\]/);
+});
+
+test('a peer that has never answered a new state folder cannot freeze the keys that were created in it', async () => {
+  const { daemons, key } = await started(['alice', 'bob', 'charlie'], {
+    policy: policyWith({ name: 'keys', operation: 'keygen', approvals: 0 }),
+  });
+  const bob = daemons.at('bob');
+  lossesOf(bob.keystore).isUnheard = () => true;
+  relay('charlie', bob, freezeOf(key, 1));
+  // charlie knows the id of a new key just before bob stores it.
+  const addSharing = bob.keystore.addSharing.bind(bob.keystore);
+  bob.keystore.addSharing = (share, ...rest) => {
+    relay('charlie', bob, freezeOf(printId(share.sharing.keyId), 1));
+    return addSharing(share, ...rest);
+  };
+  await bob.daemon.ask(
+    keygen.requestOf({ curve: 'Ed25519' }, { ...bob.context, client: undefined }),
+    nobody(),
+  );
+  await exchanged(bob);
+  assert.deepEqual([bob.keystore.list().length, freezesOf(bob.keystore).keys], [2, []]);
+});
+
+test('a challenge covers the uncheckable lifting of a peer that has missed a later one', async () => {
+  const { daemons, bob } = await started(['bob']);
+  const [earlier, later] = [1, 2].map(
+    (number) => signedBy(testIdentity('charlie'), lifting(number, 'charlie')) as Lifting,
+  );
+  relay('charlie', bob, later!);
+  daemons.certificates.set(AUTHORITY, 'second');
+  relay('alice', bob, earlier!);
+  assert.deepEqual(bob.context.statements.prohibitions.liftings(), [idOf(later!), idOf(earlier!)]);
+});
+
+test('the operator also overrules the uncheckable suspensions that have found no room', async () => {
+  const { bob } = await started(['bob']);
+  for (let n = 1; n <= 3 * MAX_RELAYED.holding; n += 1)
+    relay('charlie', bob, invented(suspension(n, `party-${n}`)));
+  assert.deepEqual(bob.context.statements.prohibitions.describe('cleo').relayedBy, ['charlie']);
+  await set(bob, false);
+  assert.equal(suspendedBy(bob), '');
 });

@@ -192,6 +192,21 @@ export const mutants: readonly Mutant[] = [
   ]),
   ...of('prohibitions', 'approvals/uncheckable-statements', [
     [
+      'a peer freezes a party after its recovery',
+      'lossesOf(this.#context.store).isUnheard(sender)',
+      'true',
+      'once from each peer',
+    ],
+    ['a peer freezes a key that was never lost', '!mayBeLost ||', '', 'that were created in it'],
+    ['a peer freezes a new key in advance', "origin === 'keygen' ||", '', 'that were created in it'],
+    [
+      'a freeze does not come back with its key',
+      'this.#restoreFreeze(key);',
+      '',
+      'gets its freeze back with the key',
+    ],
+    ['an older uncheckable lifting is dropped', '&& !isDeferred', '', 'has missed a later one'],
+    [
       'a signature is not checked',
       "if (status === 'invalid') throw",
       'if (false) throw',
@@ -273,12 +288,6 @@ export const mutants: readonly Mutant[] = [
       'holdersOfKey(this.#context, subject).includes(author)',
       'true',
       'is kept only for stored keys',
-    ],
-    [
-      'a stolen TLS key freezes its former party',
-      'lossesOf(store).isUnheard(sender)',
-      'true',
-      'the thief of a party',
     ],
   ]),
   ...of('statements', 'freezes/operator', [

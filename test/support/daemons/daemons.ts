@@ -13,7 +13,7 @@ import { curveByName } from '#src/crypto/curve/curve.js';
 import { messageDigest } from '#src/crypto/curve/digest.js';
 import { isEcdsa } from '#src/crypto/curve/names.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
-import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
+import { ManualApprovals, type WaitListener } from '#src/daemon/approvals/manual-approvals.js';
 import { assemble, cutOff } from '#src/daemon/assemble.js';
 import type { DaemonContext } from '#src/daemon/context.js';
 import type { Daemon } from '#src/daemon/daemon.js';
@@ -80,6 +80,8 @@ export interface DaemonSettings {
   /** Default: refreshed shares are backed up nowhere. */
   readonly backup?: BackupPlace;
   readonly refreshEveryMillis?: number;
+  /** Told of each request that begins to wait for people. */
+  readonly waits?: WaitListener;
   /** A party that the cluster file of this daemon does not list. */
   readonly without?: PartyName;
 }
@@ -151,7 +153,7 @@ export class Daemons {
     const fatal = (error: MpcError): void => {
       if (!end.signal.aborted) faults.push(error);
     };
-    const waiting = new ManualApprovals();
+    const waiting = new ManualApprovals(settings.waits);
     const assembled = assemble({
       ...{ self, audit, journal, waiting, fatal, clock },
       store: keystore,
