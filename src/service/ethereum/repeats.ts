@@ -10,6 +10,7 @@ import { checkUnused } from './nonces.js';
 import { RequestError } from './signing.js';
 import {
   accountOf,
+  failureOf,
   type Head,
   holdsNonce,
   isOpen,
@@ -30,6 +31,14 @@ const UNHEARD_MILLIS = 3_600_000;
 
 /** What makes two calls the same payment. */
 export type Payment = Pick<Head, 'owner' | 'chain' | 'from'> & { readonly payment: string };
+
+/** A call of `eth_sendTransaction`. */
+interface Call extends Payment {
+  /** By `Clock.millis`. */
+  readonly arrived: number;
+  /** Whether it sends 0 to the account itself. All such calls are equal, whichever nonce they are to use up. */
+  readonly isCancellation: boolean;
+}
 
 /** A call is answered by an earlier order, or else makes a new one, which may have to take a certain nonce. */
 export interface Verdict {
@@ -69,54 +78,74 @@ export class Repeats {
   }
 
   /**
-   * Judges a call of `eth_sendTransaction` that has arrived at `arrived`, by `Clock.millis`. Gas and fees do not count here, since
-   * tools estimate them anew for a retry. Throws `UNDECIDED` if a new order could pay twice, and `USAGE` for a used nonce.
+   * Gas and fees do not count here, since tools estimate them anew for a retry. Throws `UNDECIDED` if a new order could pay
+   * twice, and `USAGE` for a used nonce.
    */
-  judge(call: Payment, nonce: bigint | undefined, arrived: number, node: ChainNode): Promise<Verdict> {
-    return nonce === undefined
-      ? this.#withoutNonce(call, arrived, node)
-      : this.#withNonce(call, nonce, arrived, node);
+  judge(call: Call, nonce: bigint | undefined, node: ChainNode): Promise<Verdict> {
+    return nonce === undefined ? this.#withoutNonce(call, node) : this.#withNonce(call, nonce, node);
   }
 
-  async #withoutNonce(call: Payment, arrived: number, node: ChainNode): Promise<Verdict> {
+  async #withoutNonce(call: Call, node: ChainNode): Promise<Verdict> {
     const orders = this.#store.ofPayment(call).filter(mayPay);
     const filled = orders.filter(({ head }) => head.nonceIs !== 'given');
-    const late = filled.findLast(({ head }) => head.late && !this.#isOver(head.told! + UNHEARD_MILLIS));
-    if (late !== undefined) throw maybeUnheard(late);
-    const first = filled.at(-1);
-    if (first === undefined) return {};
-    // The client may have retried a refused transaction with its nonce.
-    const last =
-      first.head.state === 'refused'
-        ? orders.findLast(({ head }) => head.nonce === first.head.nonce)!
-        : first;
-    // Calls with different gas or fees that come together are no retries.
-    if (isOpen(last))
-      return last !== first || arrived - last.arrived > PROMPT_MILLIS ? { earlier: last } : {};
+    const attempts = this.#lastAttempts(call).filter((each) => !call.isCancellation || filled.includes(each));
+    const late = [...filled, ...attempts].findLast((each) => this.#isLate(each));
+    if (late !== undefined && isPendingOrPaid(late)) throw maybeUnheard(late);
+    // Another transaction has used its nonce since, so the call gets that failure.
+    if (late !== undefined) return { earlier: late };
+    const newest = filled.slice(-1).filter((each) => !wasRefused(each));
+    const last = [...attempts, ...newest].findLast(isUnresolved);
+    if (last === undefined) return {};
     const nonce = isUnexplained(last) ? await this.#nonceOfRetry(last, node) : undefined;
     if (nonce !== undefined) return { nonce };
-    return last.head.told === undefined && (isPending(last) || paidBy(last.head)) ? { earlier: last } : {};
+    // Calls with different gas or fees that come together are no retries.
+    const isRetry =
+      wasRefused(last) || last.head.nonceIs === 'given' || call.arrived - last.arrived > PROMPT_MILLIS;
+    return isRetry && isUnresolved(last) ? { earlier: last } : {};
   }
 
-  async #withNonce(call: Payment, nonce: bigint, arrived: number, node: ChainNode): Promise<Verdict> {
+  async #withNonce(call: Call, nonce: bigint, node: ChainNode): Promise<Verdict> {
     const next = await countOf(node, call.from, 'latest');
-    const earlier = this.#store
-      .ofPayment(call)
-      .findLast((each) => BigInt(each.head.nonce) === nonce && mayPay(each));
+    const orders = this.#store.ofPayment(call);
+    const same = orders.filter(({ head }) => BigInt(head.nonce) === nonce);
+    const earlier = same.findLast(mayPay);
     if (nonce < next && earlier !== undefined) {
-      await this.#settle(earlier, node);
-      if (isUnexplained(earlier))
-        throw mayBeMined(earlier, 'the node does not say which transaction has its nonce');
+      await this.#explain(earlier, node);
       if (earlier.head.told === undefined || earlier.head.late) return { earlier };
     }
     checkUnused(nonce, next);
-    // When a nonce below a waiting payment becomes free, a rerun of its tool takes that one.
-    const higher = this.#store
-      .ofPayment(call)
-      .find((each) => isOpen(each) && each.head.nonceIs === 'given' && BigInt(each.head.nonce) > nonce);
-    if (earlier === undefined && higher !== undefined && arrived - higher.arrived > PROMPT_MILLIS)
-      throw stillWaiting(higher);
+    if (call.isCancellation || same.length > 0) return {};
+    // A rerun of a tool takes whichever nonce is free by then. The call may also be a further payment, so it gets no hash.
+    for (const last of this.#lastAttempts(call)) {
+      if (isUnexplained(last) && BigInt(last.head.nonce) < next) await this.#explain(last, node);
+      if (isUnexplained(last)) throw mayBeMined(last, 'this call has another nonce');
+      if (isOpen(last)) throw stillWaiting(last);
+      // The error names the hash, and is repeated like that after a late answer: forge repeats any call that fails.
+      if (isUnresolved(last)) this.told(last, true, Number.POSITIVE_INFINITY);
+      if (this.#isLate(last) && isPendingOrPaid(last)) throw maybeUnheard(last);
+    }
+    const higher = orders.find(
+      (each) => isOpen(each) && each.head.nonceIs === 'given' && BigInt(each.head.nonce) > nonce,
+    );
+    if (higher !== undefined && call.arrived - higher.arrived > PROMPT_MILLIS) throw stillWaiting(higher);
     return {};
+  }
+
+  /** For each nonce with which the node has refused a payment, the order that stands for it and for its retries. */
+  #lastAttempts(payment: Payment): OrderedTransaction[] {
+    const orders = this.#store.ofPayment(payment).filter(mayPay);
+    const nonces = new Set(orders.filter(wasRefused).map(({ head }) => head.nonce));
+    // A refusal that follows an accepted transaction is that of a speed-up, and leaves no doubt about the payment.
+    return [...nonces]
+      .map((nonce) => orders.filter(({ head }) => head.nonce === nonce))
+      .filter(([first]) => wasRefused(first!))
+      .map((all) => all.findLast((each) => !wasRefused(each)) ?? all.at(-1)!);
+  }
+
+  /** Finds out which transaction has used the nonce of an order. Throws `UNDECIDED` if that may be a refused one. */
+  async #explain(ordered: OrderedTransaction, node: ChainNode): Promise<void> {
+    await this.#settle(ordered, node);
+    if (isUnexplained(ordered)) throw mayHaveBeenMined(ordered);
   }
 
   /**
@@ -129,9 +158,7 @@ export class Repeats {
     // In this order, a transaction that is mined meanwhile is not missed.
     const pending = await countOf(node, head.from, 'pending');
     if (nonce < (await countOf(node, head.from, 'latest'))) {
-      await this.#settle(refused, node);
-      if (isUnexplained(refused))
-        throw mayBeMined(refused, 'the node does not say which transaction has its nonce');
+      await this.#explain(refused, node);
       return undefined;
     }
     if (nonce < pending || this.#store.withNonce(accountOf(head), nonce).some(holdsNonce))
@@ -139,24 +166,42 @@ export class Repeats {
     return nonce;
   }
 
-  /** The error for a call that has failed with `error`. It is not definite while a node may have kept an earlier attempt. */
+  /** The error for a call that has failed with `error`. It is not definite while another attempt may make the payment. */
   afterRefusal(call: Payment, nonce: bigint | undefined, error: MpcError): MpcError {
     if (error.code === 'UNDECIDED' || error.code === 'BUG' || (error instanceof RequestError && error.goesOn))
       return error;
-    const refused = this.#store
-      .ofPayment(call)
-      .filter(({ head }) => (nonce === undefined ? head.nonceIs !== 'given' : BigInt(head.nonce) === nonce))
-      .findLast(isUnexplained);
-    return refused === undefined ? error : mayBeMined(refused, `this attempt has failed: ${error.message}`);
+    const attempts =
+      nonce === undefined
+        ? this.#lastAttempts(call)
+        : this.#store.ofPayment(call).filter(({ head }) => BigInt(head.nonce) === nonce);
+    const others = attempts.filter(
+      ({ request }) => !(error instanceof RequestError && error.request === request),
+    );
+    const why = `this attempt has failed: ${error.message}`;
+    const refused = others.findLast(isUnexplained);
+    if (refused !== undefined) return mayBeMined(refused, why);
+    // Tools know "nonce too low", which does not say that the payment has failed.
+    const other =
+      error.code === 'USAGE' ? undefined : others.findLast((each) => isPending(each) || isUnresolved(each));
+    return other === undefined ? error : goesOnElsewhere(other, why);
   }
 
   /** Notes that the end of an order was written to a caller, so many milliseconds after its call had arrived. */
   told(ordered: OrderedTransaction, isHash: boolean, millis: number): void {
-    const { told, late } = ordered.head;
+    const { told, late, nonce } = ordered.head;
     const isLate = isHash && millis > PROMPT_MILLIS;
-    if (told === undefined)
-      this.#store.change(ordered, { told: boundsOf(this.#clock).latest, late: isLate || undefined });
-    else if (late && isHash && !isLate) this.#store.change(ordered, { late: undefined });
+    const now = boundsOf(this.#clock).latest;
+    if (told === undefined) this.#store.change(ordered, { told: now, late: isLate || undefined });
+    else if (late && !isLate) this.#store.change(ordered, { late: undefined });
+    if (!isHash) return;
+    // The hash also answers the refused attempts. Not so the original of a speed-up, whose own caller may still retry.
+    for (const each of this.#store.withNonce(accountOf(ordered.head), BigInt(nonce)))
+      if (
+        wasRefused(each) &&
+        each.head.told === undefined &&
+        this.#store.ofPayment(ordered.head).includes(each)
+      )
+        this.#store.change(each, { told: now });
   }
 
   /** Notes that a client asks about a transaction, which shows that it has received the hash. */
@@ -170,23 +215,53 @@ export class Repeats {
     return told === undefined && ended !== undefined && this.#isOver(ended + UNHEARD_MILLIS);
   }
 
+  #isLate({ head }: OrderedTransaction): boolean {
+    return head.late === true && !this.#isOver(head.told! + UNHEARD_MILLIS);
+  }
+
   #isOver(time: number): boolean {
     return boundsOf(this.#clock).earliest >= time;
   }
 }
 
+const wasRefused = ({ head }: OrderedTransaction): boolean => head.refusal !== undefined;
+
+const isPendingOrPaid = (ordered: OrderedTransaction): boolean =>
+  isPending(ordered) || paidBy(ordered.head) !== undefined;
+
+/** Whether the order may make its payment or has made it, and no caller has received the hash. */
+const isUnresolved = (ordered: OrderedTransaction): boolean =>
+  isOpen(ordered) || isUnexplained(ordered) || (ordered.head.told === undefined && isPendingOrPaid(ordered));
+
 const maybeUnheard = ({ request, head }: OrderedTransaction): RequestError =>
-  new RequestError(request, {
-    code: 'UNDECIDED',
-    message: `an equal call has made the transaction ${paidBy(head) ?? head.hash}, and its caller may have given up before the answer`,
-    hint: 'if this is a retry, that transaction is your payment; to pay a second time, call eth_getTransactionReceipt with that hash or wait an hour, and repeat this call',
-  });
+  new RequestError(
+    request,
+    failureOf(head) ?? {
+      code: 'UNDECIDED',
+      message: `an equal call has made the transaction ${paidBy(head) ?? head.hash}, and its caller may not have received that hash`,
+      hint: 'if this is a retry, that transaction is your payment; to pay a second time, call eth_getTransactionReceipt with that hash or wait an hour, and repeat this call',
+    },
+  );
 
 const stillWaiting = ({ request, head }: OrderedTransaction): RequestError =>
   new RequestError(request, {
     code: 'UNDECIDED',
     message: `the request ${request} for an equal payment is still open, with the nonce ${head.nonce}`,
     hint: 'wait for that request, or cancel it and repeat this call',
+  });
+
+const goesOnElsewhere = ({ request, head }: OrderedTransaction, why: string): RequestError =>
+  new RequestError(request, {
+    code: 'UNDECIDED',
+    message: `the request ${request} for an equal payment ${paidBy(head) ? `has made the transaction ${paidBy(head)}` : `goes on with the nonce ${head.nonce}`}, and ${why}`,
+    hint: 'do not pay in another way: the outcome of that request is that of your payment',
+  });
+
+const mayHaveBeenMined = ({ request, head }: OrderedTransaction): RequestError =>
+  new RequestError(request, {
+    code: 'UNDECIDED',
+    message: `the node has refused the equal transaction ${head.hash}, and does not say which transaction has used its nonce ${head.nonce}`,
+    hint: 'repeat this call later; if the error stays, look up that nonce in a block explorer, and pay in another way only if it was used for something else',
   });
 
 const mayBeMined = ({ request, head }: OrderedTransaction, why: string): RequestError =>

@@ -45,7 +45,7 @@ const headSchema = z.strictObject({
   /** Of the signed transaction. With `state`, it has entered the outbox. */
   hash: z.string().optional(),
   state: z.enum(TRANSACTION_STATES).optional(),
-  /** The node's error, in the state `refused`. */
+  /** The node's error, if it has refused the transaction. It stays when the transaction is mined after all. */
   refusal: z.string().optional(),
   /** Whether the signed bytes may have left. Version 0.3.0 did not record that. */
   offered: z.boolean().optional(),
@@ -168,7 +168,7 @@ export class TransactionStore {
     const { head, behind, nodeError } = ordered;
     return isPending(ordered)
       ? { ...summaryOf(head), stopped: head.stopped, behind, nodeError }
-      : { ...summaryOf(head), nodeError: head.refusal };
+      : outcomeOf(head);
   }
 
   /** The latest transaction of that name. */
@@ -239,7 +239,6 @@ export class TransactionStore {
     if (state === ordered.head.state && Object.keys(fields).length === 0) return;
     const { request } = ordered;
     const head = { ...ordered.head, ...fields, state };
-    if (state !== 'refused') head.refusal = undefined;
     // A caller that was told of a refusal has yet to learn that the payment is made, unless its retry tells it.
     if (
       ordered.head.state === 'refused' &&
@@ -250,11 +249,7 @@ export class TransactionStore {
       [head.told, head.ended] = [undefined, undefined];
     const error = failureOf(head);
     if (!isWatched({ head }))
-      this.#outcomes.put(
-        request,
-        { ...summaryOf(head), nodeError: head.refusal },
-        this.#now + this.#context.settings.keepResultsMillis,
-      );
+      this.#outcomes.put(request, outcomeOf(head), this.#now + this.#context.settings.keepResultsMillis);
     const body =
       error === undefined ? { result: head.replacedBy ?? head.hash! } : { request, error, isByRules: false };
     this.change(ordered, { ...head, ended: head.ended ?? this.#now }, body);
@@ -381,6 +376,11 @@ const summaryOf = ({ hash, nonce, state, replacedBy }: Head): SentTransaction =>
   nonce: Number(nonce),
   state: state!,
   replacedBy,
+});
+
+const outcomeOf = (head: Head): SentTransaction => ({
+  ...summaryOf(head),
+  nodeError: head.state === 'refused' ? head.refusal : undefined,
 });
 
 /** The error that callers get in the place of the hash. */

@@ -201,8 +201,9 @@ export class Transactions {
     const { nodeOf, most } = this.#options;
     const [node, account] = [nodeOf(chain), accountOf(asked)];
     using _turn = await this.#turnOf(account);
+    const isCancellation = order.to?.toLowerCase() === from && order.value === 0n && order.data === '0x';
     const { earlier, nonce: fixed = order.nonce }: Verdict = sends
-      ? await this.#repeats.judge(asked, order.nonce, arrived, nodeFor('nonce', node))
+      ? await this.#repeats.judge({ ...asked, arrived, isCancellation }, order.nonce, nodeFor('nonce', node))
       : {};
     if (earlier !== undefined) return earlier;
     const all = this.#store.activeOf(account);
@@ -210,7 +211,6 @@ export class Transactions {
       throw new MpcError('UNREACHABLE', `the client has ${most} open transactions of this account`, {
         hint: 'ask again when some have ended, or cancel some',
       });
-    const isCancellation = order.to?.toLowerCase() === from && order.value === 0n && order.data === '0x';
     if (sends && order.nonce !== undefined)
       checkReplacement(asked, isCancellation, this.#store.withNonce(account, order.nonce));
     if (fixed === undefined) await giveHeadStart(all, clock, signal);

@@ -11,6 +11,7 @@ import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
 import { isDefinite } from '#src/service/ethereum/chain-queries.js';
 import { HEAD_START_MILLIS } from '#src/service/ethereum/nonces.js';
 import { TICK_MILLIS } from '#src/service/ethereum/outbox.js';
+import { PROMPT_MILLIS } from '#src/service/ethereum/repeats.js';
 import { storedSchema, transactionsOf } from '#src/service/ethereum/transaction-store.js';
 import { transactionField } from '#src/storage/audit/fields.js';
 import { CSV_HEAD, csvRows } from '#src/storage/history/csv.js';
@@ -285,7 +286,10 @@ test('the retry of a refused transaction waits while the node has it, or does no
   assert.match((await pay(1)).error!.message, /may still be mined, and a pending transaction has its nonce/);
   await anvil.call('evm_mine');
   faults.eth_getTransactionReceipt = 'indexing';
-  assert.match((await pay(1)).error!.message, /may still be mined, and the node does not say/);
+  assert.match(
+    (await pay(1)).error!.message,
+    /does not say which transaction has used its nonce 0.*block explorer/,
+  );
   faults = {};
   assert.deepEqual([(await pay(1)).result, sent], [hash, [hash]]);
 });
@@ -301,6 +305,89 @@ test('a retry that fails is no definite failure while the refused transaction ma
   await keep();
   await becomes(id, 'mined');
   assert.equal((await pay(1)).result, hash);
+});
+
+for (const first of [{}, { nonce: 0 }])
+  test(`a rerun with the next nonce is undecided until it asks about the mined refusal of ${JSON.stringify(first)}`, async () => {
+    const { id, hash, keep } = await refusedPayment(1, first);
+    await keep();
+    const assertUndecided = async () =>
+      assert.match(`${(await pay(1, { nonce: 1 })).error?.message}`, new RegExp(`${hash}.*is your payment`));
+    await assertUndecided();
+    await endpoint.restart();
+    await assertUndecided();
+    assert.deepEqual([await minedCount(), (await transactionOf(id)).nodeError], [1, undefined]);
+    await endpoint.call('eth_getTransactionReceipt', [hash]);
+    assert.notEqual((await pay(1, { nonce: 1 })).result, hash);
+    assert.equal(await minedCount(), 2);
+  });
+
+test('a rerun is undecided while another payment waits with the nonce of its refused transaction', async () => {
+  const { id } = await refusedPayment(1, { nonce: 0 });
+  endpoint.decision = undefined;
+  const other = pay(2);
+  const [waiting] = await endpoint.open(1);
+  endpoint.decision = APPROVED;
+  for (const fields of [{ nonce: 1 }, {}]) {
+    const { error } = await pay(1, fields);
+    assert.deepEqual([error?.data?.code, error?.data?.request], ['UNDECIDED', id]);
+  }
+  endpoint.decide(waiting);
+  await other;
+  await pay(1, { nonce: 1 });
+  assert.equal(await minedCount(), 2);
+});
+
+test('a refused speed-up or cancellation holds up no further payment', async () => {
+  await anvil.call('evm_setAutomine', false);
+  const hashes = [(await pay(1, fees(5))).result];
+  await refusedPayment(1, { nonce: 0, ...fees(4) });
+  await refusedPayment(0, { to: account.from, nonce: 0, ...fees(4) });
+  hashes.push((await pay(1, { nonce: 1 })).result, (await pay(0, { to: account.from })).result);
+  await anvil.call('evm_mine');
+  hashes.push((await pay(1)).result);
+  assert.deepEqual(hashes, [sent[0], ...sent.slice(3)]);
+});
+
+test('a rejection that nobody has heard is no definite failure once the refused transaction is mined', async () => {
+  const { id, hash, keep } = await refusedPayment();
+  endpoint.decision = undefined;
+  await pay(1, {}, { at: `${account.at}&wait=1s` });
+  const [retry] = await endpoint.open(1);
+  endpoint.decide(retry, REJECTED);
+  await until(() => store().ofRequest(retry!)!.head.ended !== undefined, 'the retry has ended');
+  await keep();
+  await becomes(id, 'mined');
+  assert.match((await pay(1)).error!.message, new RegExp(`has made the transaction ${hash}`));
+  assert.equal((await pay(1)).result, hash);
+});
+
+test('a refusal that nobody has heard does not answer a payment after its retry', async () => {
+  endpoint.decision = undefined;
+  await pay(1, { gas: 30_000 }, { at: `${account.at}&wait=1s` });
+  const [id] = await endpoint.open(1);
+  faults[SEND] = 'insufficient funds';
+  endpoint.decide(id);
+  await becomes(id!, 'refused');
+  [faults, endpoint.decision] = [{}, APPROVED];
+  for (const gas of [30_001, 30_000]) await pay(1, { gas });
+  assert.equal(await minedCount(), 2);
+});
+
+test('after a late answer, the retry of a payment that was cancelled on the chain gets its failure', async () => {
+  await anvil.call('evm_setAutomine', false);
+  endpoint.decision = undefined;
+  const first = pay(1, fees(5));
+  const [id] = await endpoint.open(1);
+  pair.ahead += PROMPT_MILLIS + 1;
+  endpoint.decision = APPROVED;
+  endpoint.decide(id);
+  await first;
+  const { result } = await pay(0, { to: account.from, nonce: 0, ...fees(9) });
+  await anvil.call('evm_mine');
+  await becomes(id!, 'replaced');
+  assert.match((await pay(1)).error!.message, new RegExp(`${result} has used its nonce 0`));
+  assert.equal((await pay(1)).result, sent.at(-1));
 });
 
 test('a refused transaction stays refused when the block of its rival is undone', async () => {

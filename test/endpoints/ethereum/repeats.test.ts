@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { beforeEach, test } from 'node:test';
 import { HEAD_START_MILLIS } from '#src/service/ethereum/nonces.js';
 import { PROMPT_MILLIS } from '#src/service/ethereum/repeats.js';
-import { type Answer, JsonRpcEndpoint, PAYEE, type Way } from '../../support/daemons/json-rpc.js';
+import { type Answer, JsonRpcEndpoint, PAYEE, REJECTED, type Way } from '../../support/daemons/json-rpc.js';
 import { APPROVED } from '../../support/daemons/lasting.js';
 import { until } from '../../support/until.js';
 
@@ -154,6 +154,23 @@ test('calls with different gas that come together are two payments', async () =>
   assert.deepEqual(paid().sort(), ['0: 1', '1: 1']);
 });
 
+test('a call with different gas is a second payment also if the first of its batch is sent already', async () => {
+  const batch = [fieldsOf(1, { gas: 30_000 }), fieldsOf(2), fieldsOf(1, { gas: 30_001 })].map(
+    (fields, id) => ({
+      jsonrpc: '2.0',
+      id,
+      method: 'eth_sendTransaction',
+      params: [fields],
+    }),
+  );
+  const { after } = clock;
+  using _restore = { [Symbol.dispose]: () => void Object.assign(clock, { after }) };
+  // The second call waits until the first is sent, and the third waits for its turn.
+  clock.after = (millis, act) => after(millis <= HEAD_START_MILLIS && millis > 1_000 ? 60_000 : millis, act);
+  await endpoint.post(JSON.stringify(batch), account);
+  assert.deepEqual(paid().sort(), ['0: 1', '1: 2', '2: 1']);
+});
+
 test('a rerun with its nonce and new fees gets the hash of a late answer, and the next nonce pays again', async () => {
   const hash = await payLate(1, { nonce: 0, gasPrice: 200 });
   assert.equal((await pay(1, { nonce: 0, gasPrice: 201 })).result, hash);
@@ -185,6 +202,35 @@ test('a rerun does not pay again with a lower nonce that has become free', async
   pair.ahead += 60_000;
   const { error } = await pay(1, { nonce: 0 }, { at: `${account.at}&wait=1s` });
   assert.deepEqual([error?.data?.code, error?.data?.request], ['UNDECIDED', id]);
+  endpoint.decide(id);
+  await first;
+});
+
+test('an equal call that waits with a higher nonce holds up neither a cancellation nor a retry', async () => {
+  endpoint.decision = REJECTED;
+  await pay(1, { nonce: 0 });
+  endpoint.decision = undefined;
+  const cancel = (nonce: number) => pay(0, { to: account.from, nonce });
+  const calls = [pay(1, { nonce: 1 }), cancel(3)];
+  const waiting = await endpoint.open(2);
+  pair.ahead += 60_000;
+  endpoint.decision = APPROVED;
+  assert.deepEqual([(await pay(1, { nonce: 0 })).error, (await cancel(2)).error], [undefined, undefined]);
+  for (const id of waiting) endpoint.decide(id);
+  await Promise.all(calls);
+});
+
+test('a rejection is no definite failure while an equal call with its nonce goes on', async () => {
+  endpoint.decision = undefined;
+  const first = pay(1, { nonce: 0, gas: 30_000 });
+  const [id] = await endpoint.open(1);
+  const retry = pay(1, { nonce: 0, gas: 30_001 });
+  endpoint.decide(
+    (await endpoint.open(2)).find((each) => each !== id),
+    REJECTED,
+  );
+  const { error } = await retry;
+  assert.deepEqual([error?.code, error?.data?.code, error?.data?.request], [-32000, 'UNDECIDED', id]);
   endpoint.decide(id);
   await first;
 });

@@ -207,6 +207,18 @@ export const mutants: readonly Mutant[] = [
     'the retry of a refused transaction takes its nonce',
   ),
   outbox(
+    'outbox: a rerun with another nonce pays a refused payment again',
+    `${SERVICE}/repeats`,
+    ['const last of this.#lastAttempts(call)', 'const last of this.#lastAttempts(call).slice(0, 0)'],
+    'a rerun with the next nonce is undecided',
+  ),
+  repeat(
+    'a rejected duplicate is a definite failure',
+    `${SERVICE}/repeats`,
+    ['isPending(each) || isUnresolved(each)', 'isPending(each)'],
+    'a rejection is no definite failure while an equal call',
+  ),
+  outbox(
     'outbox: a retry shares the nonce of a waiting payment',
     `${SERVICE}/repeats`,
     ['.some(holdsNonce)', '.some(() => false)'],
