@@ -72,6 +72,15 @@ export async function withNonce(message: Uint8Array, nonce: bigint): Promise<Uin
   return new Transaction(type, { ...raw, nonce }, { strict: false }).toBytes();
 }
 
+/** The gas limit, the highest price of gas and the highest tip of a signed or unsigned transaction. */
+export async function limitsOf(transaction: Uint8Array): Promise<bigint[]> {
+  const { Transaction } = await loadEthSigner();
+  const { raw } = Transaction.fromBytes(transaction);
+  return 'gasPrice' in raw
+    ? [raw.gasLimit, raw.gasPrice, raw.gasPrice]
+    : [raw.gasLimit, raw.maxFeePerGas, raw.maxPriorityFeePerGas];
+}
+
 /** The hash by which a chain knows a signed transaction. Both are hex with `0x`. */
 export async function transactionHash(signed: string): Promise<string> {
   const { keccak_256 } = await loadSha3();

@@ -138,6 +138,18 @@ export class Outbox {
     });
   }
 
+  /** Offers a refused transaction once more, for a caller that retries. Returns `false` if it may not be sent. */
+  async offerAgain(refused: OrderedTransaction, node: ChainNode): Promise<boolean> {
+    const signed = this.#store.signedOf(refused);
+    if (signed === undefined || refused.head.stopped || !this.#isPermitted(refused)) return false;
+    const { isTaken, error } = await send(node, signed, refused.head.hash!);
+    if (!isUnexplained(refused)) return true;
+    if (isTaken) this.#store.advance(refused, 'sent', { told: undefined, ended: undefined });
+    else if (error.message !== refused.head.refusal)
+      this.#store.advance(refused, 'refused', { refusal: error.message });
+    return true;
+  }
+
   get #all(): OrderedTransaction[] {
     return this.#store.of(accountOf(this.#options));
   }
@@ -333,10 +345,14 @@ export class Outbox {
     if (ordered.head.state === 'queued') this.#store.advance(ordered, 'sent');
   }
 
-  /** The sending pauses while a freeze would keep this party from signing. */
   #maySend(ordered: OrderedTransaction): boolean {
+    return isToSend(ordered) && this.#isPermitted(ordered);
+  }
+
+  /** The sending pauses while a freeze would keep this party from signing. */
+  #isPermitted(ordered: OrderedTransaction): boolean {
     const { clients, context } = this.#options.service;
-    if (!isToSend(ordered) || clients.withId(ordered.head.owner) === undefined) return false;
+    if (clients.withId(ordered.head.owner) === undefined) return false;
     const key = context.store.key(fromHex(ordered.head.key)!);
     // Without the key, this party hears of no freeze.
     if (key === undefined) {
@@ -407,5 +423,6 @@ function isSamePayment(one: OrderedTransaction, other: OrderedTransaction, rival
   );
 }
 
+/** The newest first, which is the one that is mined as a rule. */
 const hashesOf = (rivals: Rivals): (string | undefined)[] =>
-  rivals.flatMap(({ head }) => [head.replacedBy, head.hash]);
+  rivals.toReversed().flatMap(({ head }) => [head.replacedBy, head.hash]);

@@ -2,6 +2,8 @@
  * Tells a repeated call from a new payment. `eth_sendTransaction` has no id, and an answer that was written may have reached
  * nobody: ethers leaves its connection open after a timeout. See "Retry without paying twice" in docs/integrations/json-rpc.md.
  */
+import { limitsOf } from '../../content/ethereum/unsigned.js';
+import { fromHex } from '../../core/bytes.js';
 import { boundsOf, type Clock } from '../../core/clock.js';
 import type { MpcError } from '../../core/errors.js';
 import type { ChainNode } from './chain-node.js';
@@ -28,6 +30,9 @@ export const PROMPT_MILLIS = 5_000;
 const ECHO_MILLIS = 15_000;
 /** How long an end that may have reached no caller answers equal calls. */
 const UNHEARD_MILLIS = 3_600_000;
+
+/** Each refused transaction is watched until its nonce is used, so a program that keeps retrying gets only so many alike. */
+export const MAX_REFUSALS = 8;
 
 /** What makes two calls the same payment. */
 export type Payment = Pick<Head, 'owner' | 'chain' | 'from'> & { readonly payment: string };
@@ -164,6 +169,28 @@ export class Repeats {
     if (nonce < pending || this.#store.withNonce(accountOf(head), nonce).some(holdsNonce))
       throw mayBeMined(refused, 'a pending transaction has its nonce');
     return nonce;
+  }
+
+  /**
+   * The refused order that is to be offered again in the place of a new one with `message`: the last of too many, unless gas or
+   * a fee differs from it by a factor of two.
+   */
+  async refusedAlike(
+    call: Payment,
+    nonce: bigint,
+    message: Uint8Array,
+  ): Promise<OrderedTransaction | undefined> {
+    const same = this.#store
+      .ofPayment(call)
+      .filter((each) => BigInt(each.head.nonce) === nonce && mayPay(each));
+    if (same.length < MAX_REFUSALS || !same.slice(-MAX_REFUSALS).every(isUnexplained)) return undefined;
+    const last = same.at(-1)!;
+    const signed = this.#store.signedOf(last);
+    if (signed === undefined) return undefined;
+    const [old, wanted] = [await limitsOf(fromHex(signed.slice(2))!), await limitsOf(message)];
+    const isAlike = (one: bigint, other: bigint): boolean =>
+      one === other || (one < 2n * other && other < 2n * one);
+    return old.every((each, at) => isAlike(each, wanted[at]!)) ? last : undefined;
   }
 
   /** The error for a call that has failed with `error`. It is not definite while another attempt may make the payment. */

@@ -220,6 +220,12 @@ export class Transactions {
       feesOf(order, node),
     ]);
     const message = await unsignedTransaction({ ...order, nonce, gas, fees });
+    const refused = sends ? await this.#repeats.refusedAlike(asked, nonce, message) : undefined;
+    if (
+      refused !== undefined &&
+      (await this.#outboxOf(refused.head).offerAgain(refused, nodeFor('nonce', node)))
+    )
+      return refused;
     // A delegation of the sender fits only one nonce of its transaction, and so does the retry of a refused transaction.
     const nonceIs =
       order.nonce !== undefined ? 'given' : order.type === 4 || fixed !== undefined ? 'filled' : 'movable';

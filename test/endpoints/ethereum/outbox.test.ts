@@ -11,7 +11,7 @@ import { NodeRefusal } from '#src/service/ethereum/chain-node.js';
 import { isDefinite } from '#src/service/ethereum/chain-queries.js';
 import { HEAD_START_MILLIS } from '#src/service/ethereum/nonces.js';
 import { TICK_MILLIS } from '#src/service/ethereum/outbox.js';
-import { PROMPT_MILLIS } from '#src/service/ethereum/repeats.js';
+import { MAX_REFUSALS, PROMPT_MILLIS } from '#src/service/ethereum/repeats.js';
 import { storedSchema, transactionsOf } from '#src/service/ethereum/transaction-store.js';
 import { transactionField } from '#src/storage/audit/fields.js';
 import { CSV_HEAD, csvRows } from '#src/storage/history/csv.js';
@@ -388,6 +388,24 @@ test('after a late answer, the retry of a payment that was cancelled on the chai
   await becomes(id!, 'replaced');
   assert.match((await pay(1)).error!.message, new RegExp(`${result} has used its nonce 0`));
   assert.equal((await pay(1)).result, sent.at(-1));
+});
+
+test('after many refusals, a retry offers the last transaction again, unless its fees are far from it', async () => {
+  for (let n = 0; n < MAX_REFUSALS + 2; n += 1) await refusedPayment(1, fees(10 + n));
+  assert.equal(new Set(sent).size, MAX_REFUSALS);
+  const { id, hash } = await refusedPayment(1, fees(40));
+  assert.equal(new Set(sent).size, MAX_REFUSALS + 1);
+  await pair.run('freeze', { key: 'treasury' }, nobody());
+  assert.notEqual((await pay(1, fees(41))).error, undefined);
+  assert.equal(await minedCount(), 0);
+  await pair.run('freeze', { key: 'treasury', on: false }, nobody());
+  const before = node.calls.length;
+  assert.equal((await pay(1, fees(42))).result, hash);
+  await becomes(id, 'mined');
+  const asked = node.calls.slice(before).filter(({ text }) => text.includes('eth_getTransactionReceipt'));
+  assert.ok(!asked.some(({ text }) => text.includes(sent[0]!)), 'the newest receipt is asked for first');
+  await pay(1, fees(10));
+  assert.equal(await minedCount(), 2);
 });
 
 test('a refused transaction stays refused when the block of its rival is undone', async () => {

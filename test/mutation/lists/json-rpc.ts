@@ -212,6 +212,12 @@ export const mutants: readonly Mutant[] = [
     ['const last of this.#lastAttempts(call)', 'const last of this.#lastAttempts(call).slice(0, 0)'],
     'a rerun with the next nonce is undecided',
   ),
+  outbox(
+    'outbox: a retry sends a refused transaction during a freeze',
+    `${SERVICE}/outbox`,
+    ['!this.#isPermitted(refused)', 'false'],
+    'after many refusals',
+  ),
   repeat(
     'a rejected duplicate is a definite failure',
     `${SERVICE}/repeats`,
