@@ -1,6 +1,5 @@
 /** The condition on revocation lists and OCSP answers. */
 import { z } from 'zod';
-import { isAhead } from '../content/duration.js';
 import { STATUSES } from '../content/x509/statuses.js';
 import { isSubset, shownAll } from './comparisons.js';
 import { condition, type Neighbours, ofEach } from './condition.js';
@@ -19,8 +18,8 @@ const isForOthers = ({ kind, days, minutes }: Neighbours, wanted: readonly strin
 const mayAllow = (rule: Neighbours, wanted: readonly string[] | undefined): boolean =>
   rule.kind?.some((kind) => REVOCATION_KINDS.has(kind)) ?? !isForOthers(rule, wanted);
 
-const isToCome = (seconds: number | undefined, now: Date | undefined): boolean =>
-  seconds !== undefined && (now === undefined || isAhead(seconds, now));
+const isAhead = (seconds: number | undefined, now: Date | undefined): boolean =>
+  seconds !== undefined && (now === undefined || seconds * 1000 > now.getTime());
 
 const status = z.enum(STATUSES);
 
@@ -42,7 +41,7 @@ export const statuses = {
         if (facts.statuses === undefined) yield 'the statuses are not known';
         else if (other !== undefined) yield `the status ${other} is not ${shownAll(wanted)}`;
         // The author chooses every date in the message, so only the clock tells whether a revocation holds.
-        else if (!wanted.includes('good') && isToCome(facts.revokedFrom, judged.now))
+        else if (!wanted.includes('good') && isAhead(facts.revokedFrom, judged.now))
           yield 'a revocation is dated in the future, and some clients treat the certificate as valid until then';
       }),
     covers: (wide, narrow, rules) =>

@@ -98,11 +98,11 @@ test('a rule without the status good allows no revocation that is still to come'
   // For all of its lifetime, Java takes this answer for good.
   assert.match(await said(rule, 'ocsp', answer('20260303090000Z')), ahead);
   assert.match(await said(rule, 'ocsp', answer('20260302091000Z', '20260302091000Z')), ahead);
-  const list = deltaOf(entry('01'), entry('02', [], utcTime('260302090501Z')));
+  const list = deltaOf(entry('01'), entry('02', [], utcTime('260302090001Z')));
   assert.match(await said(rule, 'crl', list), ahead);
   assert.equal(await said({ statuses: ['revoked', 'good'] }, 'crl', list), 'approved');
-  // The clock of the authority may be ahead.
-  assert.equal(await said(rule, 'ocsp', answer('20260302090500Z', '20260302090500Z')), 'approved');
+  // The tolerance of lifetimes would let a requester keep a revoked certificate working.
+  assert.match(await said(rule, 'ocsp', answer('20260302090400Z', '20260302090400Z')), ahead);
   // Authorities date their updates back.
   assert.equal(await said(rule, 'ocsp', answer('20260302090000Z', '20260302080000Z')), 'approved');
 });

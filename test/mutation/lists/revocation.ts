@@ -48,7 +48,7 @@ export const mutants: readonly Mutant[] = [
   {
     name: 'a future revocation passes for one',
     ...ofRules,
-    edits: [['isToCome(facts.revokedFrom, judged.now)', 'false']],
+    edits: [['isAhead(facts.revokedFrom, judged.now)', 'false']],
     named: 'still to come',
   },
   {
