@@ -8,6 +8,9 @@ const ANY = '*';
 /** What a `*` stands for. It takes no `@`, `/` or `:`, which would change what the rest of a name means. */
 const LABEL = /^[\w-]+$/;
 
+/** A pattern such as `192.168.*.*` means addresses, so its `*` stands for a number. */
+const ADDRESS = /^[\d*.]+$/;
+
 export const isPattern = (text: string): boolean => text !== ANY && text.split('.').includes(ANY);
 
 /** Whether a text has a `*` that stands for nothing but itself. */
@@ -23,10 +26,11 @@ export const isWildcard = (name: string, kind: string): boolean =>
 
 interface Node {
   readonly next: Map<string, Node>;
-  isEnd: boolean;
+  /** Set if a pattern ends here. */
+  end?: 'name' | 'address';
 }
 
-const newNode = (): Node => ({ next: new Map(), isEnd: false });
+const newNode = (): Node => ({ next: new Map() });
 
 /** The patterns among some texts. They form a tree of labels, because a list can have thousands and so can a certificate. */
 export class NamePatterns {
@@ -40,7 +44,7 @@ export class NamePatterns {
         if (!node.next.has(label)) node.next.set(label, newNode());
         node = node.next.get(label)!;
       }
-      node.isEnd = true;
+      node.end = ADDRESS.test(text) ? 'address' : 'name';
     }
   }
 
@@ -52,6 +56,6 @@ export class NamePatterns {
       nodes = nodes.flatMap(({ next }) => steps.flatMap((step) => next.get(step) ?? []));
       if (nodes.length === 0) return false;
     }
-    return nodes.some(({ isEnd }) => isEnd);
+    return nodes.some(({ end }) => end === 'name' || (end === 'address' && ADDRESS.test(name)));
   }
 }

@@ -48,6 +48,8 @@ test('each * matches exactly one label, wherever it stands', () => {
       ],
       ['web.*.org', 'web.a.org', 'web.a@b.org', 'web.a/b.org', 'web.a:1.org', 'web.a.org.evil', 'web.a'],
       ['10.0.0.*', '10.0.0.5', '10.0.0', '10.0.1.5', '10.0.0.5.evil'],
+      ['192.168.*.*', '192.168.1.20', '192.168.example.com', '192.168.1.com', '192.168.1.2a'],
+      ['*.163.com', 'mail.163.com', 'mail.164.com'],
     ] as const) {
       assert.equal(use(pattern, yes), 'approved', yes);
       for (const name of no) assert.match(use(pattern, name), / is not /, name);

@@ -153,6 +153,16 @@ test('a hashed name matches that name, and a key with only such names its finger
   assert.equal((await read(two)).facts.host, server.fingerprint);
 });
 
+test('a key with very many lines has more servers and fewer aliases', async () => {
+  const fleet = (count: number): string[] => Array.from({ length: count }, (_, at) => `n${at}.example.com`);
+  const twice = (count: number) => linesOf(...fleet(count), ...fleet(count).map(hashed));
+  const withPorts = (count: number) => fleet(count).map((name) => `[${name}]:2222`);
+  for (const lines of [twice(64), linesOf(...withPorts(64))]) await check(lines, ['*.example.com'], []);
+  await check(twice(65), [fleet(65)], ['*.example.com']);
+  await check(linesOf(...withPorts(65)), [withPorts(65)], ['*.example.com']);
+  assert.equal((await read(linesOf(...fleet(1000), ...fleet(1000)))).facts.servers!.length, 1000);
+});
+
 test('a pattern in known_hosts is many servers, and an excluded name is none', async () => {
   const no = ['web.example.com', '*.*.com', server.fingerprint];
   await check(linesOf('*.example.com'), ['*.example.com'], no);

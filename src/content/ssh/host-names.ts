@@ -68,21 +68,51 @@ const longestFirst = (a: Names, b: Names): number =>
   withoutAddresses(b).length - withoutAddresses(a).length ||
   b.length - a.length;
 
-const hasName = (server: Names, name: string): boolean =>
-  server.some((own) => own.toLowerCase() === name.toLowerCase() || isHashOf(name, own));
+/** The most hashes that are computed for the lines of one key. Beyond that, each hashed name is another server. */
+const MAX_HASHES = 64 * 64;
+
+/** Returns the function that gives equal texts for equal names: the lower case, also of what a hash hides. */
+function spellingAmong(names: Names): (name: string) => string {
+  const plain = [...new Set(names.filter((name) => !isHashed(name)).map((name) => name.toLowerCase()))];
+  const hashed = names.filter(isHashed);
+  const tried = hashed.length * plain.length <= MAX_HASHES ? plain : [];
+  const hidden = new Map(hashed.map((name) => [name, tried.find((each) => isHashOf(name, each)) ?? name]));
+  return (name) => hidden.get(name) ?? name.toLowerCase();
+}
+
+interface KnownServer {
+  readonly at: number;
+  /** Its names as they were first written, by their spelling. */
+  readonly names: Map<string, string>;
+}
 
 /** The servers of the lines of one key, in their order. A line that only repeats names of a longer one is that server again. */
 export function serversOf(lines: readonly string[]): readonly Names[] {
   const entries = lines.flatMap(serversIn).map((names, at) => ({ names, at }));
-  const servers: { names: Names; readonly at: number }[] = [];
+  const spell = spellingAmong(entries.flatMap(({ names }) => names));
+  const servers = new Set<KnownServer>();
+  const byName = new Map<string, Set<KnownServer>>();
   for (const entry of entries.toSorted((a, b) => longestFirst(a.names, b.names))) {
-    const identity = identityOf(entry.names);
-    const same = servers.find(({ names }) => identity.every((name) => hasName(names, name)));
-    if (same === undefined) servers.push(entry);
-    else same.names = [...same.names, ...entry.names.filter((name) => !hasName(same.names, name))];
+    const identity = identityOf(entry.names).map(spell);
+    const fewest = identity
+      .map((name) => byName.get(name) ?? new Set<KnownServer>())
+      .reduce((a, b) => (b.size < a.size ? b : a));
+    const same = [...fewest].find(({ names }) => identity.every((name) => names.has(name)));
+    const server = same ?? { at: entry.at, names: new Map<string, string>() };
+    servers.add(server);
+    for (const written of entry.names) {
+      const name = spell(written);
+      if (!server.names.has(name)) server.names.set(name, written);
+      byName.set(name, (byName.get(name) ?? new Set<KnownServer>()).add(server));
+    }
   }
-  return servers.sort((a, b) => a.at - b.at).map(({ names }) => names);
+  return [...servers].sort((a, b) => a.at - b.at).map(({ names }) => [...names.values()]);
 }
+
+/** The same for a key of the file. Only such a key may be asked for, because each answer is kept. */
+export const serversOfKey = memoized((hosts: Hosts, fingerprint: string): readonly Names[] =>
+  serversOf(hosts.get(fingerprint)!.split(' ')),
+);
 
 /** The ports at which these lines have `host`. `undefined` stands for the default port. */
 function portsOf(host: string, lines: string): readonly (string | undefined)[] {
@@ -99,8 +129,17 @@ const isAtEveryPort = memoized((hosts: Hosts, fingerprint: string, host: string)
   );
 });
 
+/** Each host costs a pass over the whole file. A key with more of them has its names only with their ports. */
+const MAX_HOSTS_WITH_PORTS = 64;
+
+const hasFewPorts = memoized((hosts: Hosts, fingerprint: string): boolean => {
+  const entries = (hosts.get(fingerprint) ?? '').split(/[ ,]/).map(partsOf);
+  return new Set(entries.filter(({ port }) => port).map(({ host }) => host)).size <= MAX_HOSTS_WITH_PORTS;
+});
+
 /** The host of each `[HOST]:PORT` among `names`, unless it could mean a server with another key at another port. */
 export const withoutPorts = (names: Names, fingerprint: string, hosts: Hosts): Names =>
   [...new Set(names.map((name) => partsOf(name).host))].filter(
-    (host) => !names.includes(host) && isAtEveryPort(hosts, fingerprint, host),
+    (host) =>
+      !names.includes(host) && hasFewPorts(hosts, fingerprint) && isAtEveryPort(hosts, fingerprint, host),
   );

@@ -9,6 +9,7 @@ import {
   isHostPattern,
   type Names,
   serversOf,
+  serversOfKey,
   withoutPorts,
 } from './host-names.js';
 import { isSignatureOf } from './verify.js';
@@ -30,7 +31,9 @@ export function serverOf(hostKey: Uint8Array, title: string, hosts: Hosts = new 
   const certified = certificate === undefined ? [] : certifiedNames(certificate, hosts);
   const lines = hosts.get(fingerprint)?.split(' ') ?? [];
   const entries = certified.length === 0 ? lines : [...lines, certified.join()];
-  const servers = hosts.has(`@revoked ${fingerprint}`) ? [] : serversOf(entries);
+  const known =
+    lines.length > 0 && certified.length === 0 ? serversOfKey(hosts, fingerprint) : serversOf(entries);
+  const servers = hosts.has(`@revoked ${fingerprint}`) ? [] : known;
   const texts = servers.map((names) => (names.every(isHashed) ? HASHED : names.join()));
   const keyFields: readonly Field[] = [
     { name: 'server key', value: `${visible(new Fields(key).text())} ${fingerprint}` },

@@ -78,8 +78,15 @@ export const mutants: readonly Mutant[] = [
     [
       'a pattern matches the beginning of a name',
       'approvals/name-patterns',
-      '=> isEnd)',
-      '=> true)',
+      "end === 'name'",
+      "end !== 'address'",
+      'exactly one label',
+    ],
+    [
+      'a pattern of addresses matches names',
+      'approvals/name-patterns',
+      'ADDRESS.test(name)',
+      'true',
       'exactly one label',
     ],
     ['an asterisk alone allows root', 'approvals/name-patterns', 'text !== ANY && ', '', 'a * alone'],
