@@ -168,6 +168,9 @@ export class Narrator {
       case 'renewed':
       case 'stopping':
         return 'reason' in event ? daemonLines(event).flatMap(this.#folded) : daemonLines(event);
+      case 'recovery-key-overruled':
+        // Only `backup setup` gets this event, and prints it as a warning.
+        return [];
       case 'lot-key':
       case 'progress':
       case 'error':

@@ -37,6 +37,17 @@ type Handlers = {
   ) => Promise<CommandResult<N>>;
 };
 
+/** The fields in which an order names a recovery key. */
+type BackupFields = Partial<Record<'backup' | 'backups', { readonly to: string } | undefined>>;
+
+/** Throws `CONFIG` if the order names the recovery key of the settings, and that may have been replaced. */
+function checkRecipient(store: Keystore, order: BackupFields, { options, self }: PartyAccess): void {
+  const to = (order.backup ?? order.backups)?.to;
+  if (to === undefined) return;
+  const replaced = replacedKeyOfSettings(store, options, self);
+  if (replaced?.recipient === fingerprint(recipientFromText(to))) throw replaced.error;
+}
+
 const HANDLERS: Handlers = {
   keys: async (store, { after }) => ({
     event: 'keys',
@@ -44,9 +55,12 @@ const HANDLERS: Handlers = {
     ...describeKeys(store, store.list(), after),
   }),
   'public-key': async (store, { key, path }) => describePublicKey(store.party, chooseKey(store, key), path),
-  async backup(store, order, { options, self, context: { signal }, emit = () => {} }) {
-    const replaced = replacedKeyOfSettings(store, options, self);
-    if (replaced?.recipient === fingerprint(recipientFromText(order.backup.to))) throw replaced.error;
+  async backup(store, order, access) {
+    const {
+      context: { signal },
+      emit = () => {},
+    } = access;
+    checkRecipient(store, order, access);
     const pool = new WorkerPool();
     try {
       return await createBackup(order, { store, compute: pool.compute, signal, emit, clock: systemClock });
@@ -87,6 +101,7 @@ export async function withStoredKeys<T>(
     body({
       run: (name, order) => HANDLERS[name](store, order, access),
       async operate(name, order) {
+        checkRecipient(store, order as BackupFields, access);
         const cluster = loadCluster(options.config, options);
         const approval = loadSetting(source, 'approval');
         const backup = CREATE_SHARES.has(name) ? loadSetting(source, 'backup') : undefined;

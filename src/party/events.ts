@@ -26,6 +26,13 @@ export type StepMillis = Partial<Record<StepName | 'connect' | 'total', number>>
 
 export type PartyEvent =
   | LotKeyEvent
+  /** `backup setup` has chosen another recovery key than a recovery had `noted`. Both are fingerprints. */
+  | {
+      readonly event: 'recovery-key-overruled';
+      readonly party: PartyName;
+      readonly noted: string;
+      readonly recipient: string;
+    }
   /** First event: what this party was started with. `policy` is the signing policy, and `quorum` the parties that will sign. */
   | {
       readonly event: 'start';

@@ -6,6 +6,7 @@ import type { AutoBackup } from '../party/backups/auto-backup.js';
 import { lossesOf } from '../party/backups/losses.js';
 import { manifestsOf } from '../party/backups/manifests.js';
 import type { BackupContext } from '../party/backups/stored-backup.js';
+import type { EventSink } from '../party/events.js';
 import { inForce } from '../party/sharings.js';
 import { printId } from '../protocol/key-share.js';
 import type { ServiceParts, User } from './parts.js';
@@ -17,7 +18,7 @@ type Result = CommandResult<'backup-all'>;
 export async function backUpAllAtDaemon(
   { context, daemon }: ServiceParts,
   { recipient, folder }: CommandOrder<'backup-all'>,
-  { signal }: User,
+  { signal, emit }: User,
 ): Promise<Result> {
   const { auto, before: beforeBackup } = context.backups;
   if (auto?.fingerprint !== recipient || auto.folder !== folder)
@@ -32,7 +33,7 @@ export async function backUpAllAtDaemon(
       cause,
     });
   }
-  const result = await backUpAll(auto, { ...context, signal, beforeBackup }, (keyId) =>
+  const result = await backUpAll(auto, { ...context, signal, beforeBackup }, emit, (keyId) =>
     daemon.coverage.changed(keyId),
   );
   // The peers may have been told that no backup can be made here.
@@ -41,15 +42,19 @@ export async function backUpAllAtDaemon(
 }
 
 /**
- * The operator has named the recovery key of `auto`, so it counts also after a recovery with another one. A key
- * that fails does not stop the others. `done` is called after each key that has a backup.
+ * The operator has named the recovery key of `auto`, so it counts also after a recovery with another one. `tell`
+ * hears of that. A key that fails does not stop the others. `done` is called after each key that has a backup.
  */
 export async function backUpAll(
   auto: AutoBackup,
   context: BackupContext,
+  tell: EventSink,
   done?: (keyId: Uint8Array) => void,
 ): Promise<Result> {
   const { store, signal } = context;
+  const recipient = auto.fingerprint;
+  for (const noted of lossesOf(store).recoveryKeys)
+    if (noted !== recipient) tell({ event: 'recovery-key-overruled', party: store.party, noted, recipient });
   lossesOf(store).acceptRecoveryKey();
   const keys = store.list();
   const backedUp: Result['backedUp'] = [];

@@ -13,6 +13,8 @@ import { randomBytes } from '#src/core/bytes.js';
 import { lossesOf } from '#src/party/backups/losses.js';
 import { manifestName, manifestText, readManifest } from '#src/party/backups/manifest-file.js';
 import { manifestsOf } from '#src/party/backups/manifests.js';
+import { NO_LOG } from '#src/party/key-log.js';
+import { KeyRing } from '#src/party/key-ring.js';
 import { parseBackup } from '#src/protocol/backup/backup-file.js';
 import { quorumOf } from '#src/protocol/backup/whole-key.js';
 import { printId } from '#src/protocol/key-share.js';
@@ -248,12 +250,30 @@ test('a key that waits for its attributes takes none from the manifest of a supe
 
 test('an earlier import with the same chain code does not erase the share of a later one', async () => {
   const imported = sharingAt(0, { onceWhole: true });
-  const { store, skipped } = await recovered(
-    await forgedFiles(sharingAt(3, { onceWhole: true })),
-    holding(imported),
+  const files = { [NAME]: manifestFile(imported), 'real.backup': await backup(imported) };
+  for (const filled of [holding(imported), (await recovered(files)).store]) {
+    const { store, skipped } = await recovered(await forgedFiles(sharingAt(3, { onceWhole: true })), filled);
+    assertIntact(store, imported);
+    assert.match(skipped[0]!.reason, /earlier import/);
+  }
+});
+
+test('an old and then a new copy of an imported key leave both shares, until the holders confirm the new one', async () => {
+  const [before, after] = [sharingAt(0, { onceWhole: true }), sharingAt(1, { onceWhole: true })];
+  const copyOf = async (known: Known) => ({
+    [NAME]: manifestFile(known),
+    'real.backup': await backup(known),
+  });
+  const { store, left, state } = await recovered(
+    await copyOf(after),
+    (await recovered(await copyOf(before))).store,
   );
-  assertIntact(store, imported);
-  assert.match(skipped[0]!.reason, /earlier import/);
+  assert.deepEqual(
+    [has(store, before), has(store, after), left, state],
+    [true, true, [], ['treasury', 'unverified']],
+  );
+  new KeyRing(store, NO_LOG).confirm(after.sharing, after.confirmation!);
+  assertIntact(store, after);
 });
 
 test('recovery from a single file takes no forged manifest', async (t) => {

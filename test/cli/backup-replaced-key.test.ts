@@ -11,6 +11,8 @@ import { systemClock } from '#src/core/clock.js';
 import { AutoBackup } from '#src/party/backups/auto-backup.js';
 import { lossesOf } from '#src/party/backups/losses.js';
 import { manifestName } from '#src/party/backups/manifest-file.js';
+import { newerBackupOf } from '#src/party/backups/replaced-key.js';
+import { parseBackup } from '#src/protocol/backup/backup-file.js';
 import { fingerprint } from '#src/protocol/backup/recipient.js';
 import { recipientFromText } from '#src/protocol/backup/trustees-file.js';
 import { inlineCompute } from '#src/protocol/compute/inline.js';
@@ -69,12 +71,49 @@ test('nobody without the current share can make the replaced key look like the n
   assert.ok((await noted({ ...files, ...ofInvented }, B)).includes(b));
 });
 
-test('a state folder with later backups keeps its key when an old backup is recovered, and a repetition notes nothing', async () => {
+const stale = { ...manifest, 'a.backup': toA };
+const newer = { ...stale, 'b.backup': toB };
+
+/** A store that was recovered from the old copy, and whose daemon has then backed up to A. */
+async function staleStore(): Promise<Keystore> {
   const store = Keystore.inMemory('alice');
-  await noted({ ...manifest, 'b.backup': toB }, B, store);
-  assert.deepEqual(await noted({ 'a.backup': await backupFile(newKey()(0), A.recipient) }, A, store), [b]);
+  await noted(stale, A, store);
+  const { keyId } = current.sharing;
+  store.recordBackup(keyId, { ...store.key(keyId)!.backups[0]!, madeAt: new Date().toISOString() });
   lossesOf(store).acceptRecoveryKey();
-  assert.deepEqual(await noted({ ...manifest, 'b.backup': toB }, B, store), []);
+  return store;
+}
+
+test('a second recovery notes the key of the newer copy, whatever the first has led to', async () => {
+  const ownLater = await backupFile(current, A.recipient, { second: 9, hasProof: true });
+  const createdSince = await backupFile(newKey()(0), B.recipient, { second: 5 });
+  for (const files of [newer, { ...newer, 'own.backup': ownLater }, { ...stale, 'new.backup': createdSince }])
+    assert.deepEqual(await noted(files, B, await staleStore()), [b]);
+  const unproved = await backupFile(current, B.recipient, { second: 9 });
+  assert.deepEqual(await noted({ ...stale, 'forged.backup': unproved }, B, await staleStore()), []);
+});
+
+test('a repeated recovery does not undo `backup setup`', async () => {
+  for (const key of [A, B])
+    for (const store of [Keystore.inMemory('alice'), await staleStore()]) {
+      assert.deepEqual(await noted(newer, key, store), [b]);
+      lossesOf(store).acceptRecoveryKey();
+      for (const files of [newer, stale]) assert.deepEqual(await noted(files, key, store), []);
+    }
+});
+
+test('a forged backup is verified once, however many backups it is later than', async () => {
+  const forged = { file: 'f', backup: parseBackup(await backupFile(current, A.recipient, { second: 9 })) };
+  const inline = inlineCompute(randomBytes);
+  let calls = 0;
+  const compute: typeof inline = (...args) => {
+    calls++;
+    return inline(...args);
+  };
+  assert.equal(await newerBackupOf(parseBackup(toB), [forged], compute), undefined);
+  const once = calls;
+  assert.equal(await newerBackupOf(parseBackup(toB), [forged], compute), undefined);
+  assert.deepEqual([once > 0, calls], [true, once]);
 });
 
 test('an operation without a daemon makes no automatic backup to another key than the noted one', async () => {
@@ -119,10 +158,19 @@ test('recover warns of settings with another key, which gets no share until `bac
   );
   assert.deepEqual(REPLACED.exec(output)?.slice(1), [b, a]);
   assert.match(await run('backup create --all', 2), REPLACED);
+  for (const line of [
+    'refresh --backup-out=new.backup',
+    'refresh --all --backup-out=.',
+    'reshare --backup-out=new.backup',
+  ])
+    assert.match(await run(`${line} --backup-to=a.pub.pem`, 2), REPLACED);
   assert.equal(backups(), 0);
   await run('backup create --to=b.pub.pem --out=extra.backup');
   // The team may have recovered with an old key on purpose.
-  await run('backup setup a.pub.pem');
+  assert.match(
+    await run('backup setup a.pub.pem'),
+    new RegExp(`warning: .*${b}, and you have chosen SHA-256 ${a}`),
+  );
   assert.equal(backups(), 1);
   await run('backup create --out=another.backup');
 });
@@ -134,6 +182,13 @@ test('recovery from a single file warns, too, and trustees are another recovery 
   const trustees = fingerprint(recipientFromText(JSON.stringify({ policy: { or: ['ann', 'ben'] }, keys })));
   const [line] = (await run(`backup recover ${file} --recovery-key=b.key.pem --json`)).split('\n');
   assert.deepEqual(REPLACED.exec(JSON.parse(line!).warning)?.slice(1), [b, trustees]);
+});
+
+test('a single file warns of a newer recovery key, although its share is there already', async () => {
+  const { run } = await machine('again', 'a.pub.pem');
+  const folder = folderOf({ 'a.backup': toA, 'b.backup': toB });
+  await run(`backup recover ${join(folder, 'a.backup')} --recovery-key=a.key.pem`);
+  assert.match(await run(`backup recover ${join(folder, 'b.backup')} --recovery-key=b.key.pem`, 5), REPLACED);
 });
 
 test('a recovery with the old key draws no warning if the settings name the key of the newer backups', async () => {

@@ -7,7 +7,7 @@ import { terminalSafe } from '../../core/untrusted.js';
 import { withHint } from '../../core/with-hint.js';
 import { lossesOf } from '../../party/backups/losses.js';
 import type { BackupManifest } from '../../party/backups/manifest-file.js';
-import { type KeyUse, lastUseIn, lastUseOf, laterOf } from '../../party/backups/replaced-key.js';
+import { newerBackupOf, noteLaterKeys } from '../../party/backups/replaced-key.js';
 import { type BackupFile, type Opened, restoreManifest, restoreShare } from '../../party/backups/restore.js';
 import { replaces } from '../../party/backups/stored-backup.js';
 import { CommandLog, type KeyLog, NO_LOG } from '../../party/key-log.js';
@@ -47,8 +47,8 @@ import { onlyParty, openAllWithTrustees } from './backup-trustees.js';
 interface Destination {
   /** Whether this share, or one that has replaced it, is there. */
   readonly has: (backup: Backup) => boolean;
-  /** The newest backup that is known there. */
-  readonly lastUse?: (opened: Backup) => KeyUse | undefined;
+  /** Takes note of backups whose shares are there already. */
+  readonly note?: (files: readonly BackupFile[], compute?: Compute) => Promise<void>;
   readonly store: (opened: Opened) => void;
   /** Returns why the manifest does not count there, if it does not. */
   readonly restore: (manifest: BackupManifest) => string | undefined;
@@ -180,7 +180,7 @@ const destinationOf = (store: Keystore, cluster: ClusterConfig, log: KeyLog): De
       ({ sharing, confirmed }) =>
         isSameSharing(sharing, subject) || (confirmed && replaces(sharing, subject)),
     ),
-  lastUse: (opened) => lastUseIn(store, opened),
+  note: (files, compute) => noteLaterKeys(store, files, compute),
   store: (opened) => restoreShare(store, cluster, opened),
   restore: (manifest) => restoreManifest(new KeyRing(store, log), manifest),
 });
@@ -223,20 +223,22 @@ async function recoverAll(
         .map((each) => [each.backup, { backups, each }] as const),
     ),
   );
-  const lastKeys = new Map<Backup, string>();
+  for (const backups of found.keys) {
+    throwIfAborted(signal);
+    // A damaged key is reported with its backups.
+    if (!allOf(backups).some(({ backup }) => errors.has(backup)))
+      await destination.note?.(allOf(backups), compute);
+  }
+  const newer = new Map<Backup, BackupFile | undefined>();
   for (const [backup, { backups }] of openable) {
     throwIfAborted(signal);
-    const others = allOf(backups).map((each) => each.backup);
-    lastKeys.set(
-      backup,
-      laterOf(await lastUseOf(backup, others, compute), destination.lastUse?.(backup)).recipient,
-    );
+    newer.set(backup, await newerBackupOf(backup, allOf(backups), compute));
   }
   const recovered = new Set<string>();
   const take = (backup: Backup, share: Secret): void => {
     const { backups, each } = openable.get(backup)!;
     if (!isThere(each))
-      destination.store({ ...each, share, manifest: backups.manifest, lastKey: lastKeys.get(backup)! });
+      destination.store({ ...each, share, manifest: backups.manifest, newer: newer.get(backup) });
     opened.add(toHex(recordOf(backup.subject)));
     // A key counts only with the share that is most likely in force.
     const { epoch } = backups.manifest?.sharing ?? backups.newest[0]!.backup.subject;

@@ -7,7 +7,7 @@ import { MpcError, type PartyName } from '../../core/errors.js';
 import { lossesOf } from '../../party/backups/losses.js';
 import { hasLeft, manifestName, readManifest } from '../../party/backups/manifest-file.js';
 import { manifestThatCounts } from '../../party/backups/manifest-rank.js';
-import { lastUseIn, lastUseOf, laterOf } from '../../party/backups/replaced-key.js';
+import { newerBackupOf, noteLaterKeys } from '../../party/backups/replaced-key.js';
 import { type BackupFile, restoreManifest, restoreShare } from '../../party/backups/restore.js';
 import { checkOwner } from '../../party/backups/stored-backup.js';
 import { CommandLog } from '../../party/key-log.js';
@@ -95,7 +95,7 @@ async function recoverIntoStore(
   context: CommandContext,
 ): Promise<void> {
   const { manifest: beside, others } = await filesBeside({ file, backup });
-  const lastUse = await lastUseOf(backup, others);
+  const newer = await newerBackupOf(backup, others);
   await withStore(options, { self, create: true, ...context }, async (keystore, cluster) => {
     using log = new CommandLog(keystore, programVersion(), () => {});
     const { trust } = options;
@@ -103,13 +103,18 @@ async function recoverIntoStore(
     const isRepeated = keystore
       .key(backup.subject.keyId)
       ?.sharings.some(({ sharing }) => isSameSharing(sharing, backup.subject));
-    const lastKey = laterOf(lastUse, lastUseIn(keystore, backup)).recipient;
-    if (!(trust && isRepeated))
-      restoreShare(keystore, cluster, { file, backup, share, manifest: beside, isSingle: true, lastKey });
+    await noteLaterKeys(keystore, [{ file, backup }, ...others]);
+    let warning: string | undefined;
+    try {
+      if (!(trust && isRepeated))
+        restoreShare(keystore, cluster, { file, backup, share, manifest: beside, isSingle: true, newer });
+    } finally {
+      // A share that is there already is refused, and its backup may still show a newer recovery key.
+      warning = warnOfReplacedKey(keystore, options, self);
+    }
     const overruled = beside && restoreManifest(new KeyRing(keystore, log), beside);
     if (overruled !== undefined) warn(`${beside!.file} is skipped: ${overruled}`);
     const manifest = overruled === undefined ? beside : undefined;
-    const warning = warnOfReplacedKey(keystore, options, self);
     if (trust !== undefined) lossesOf(keystore).trust(trust);
     const keyId = printId(backup.subject.keyId);
     const state = displayPath(keystore.folder);
@@ -131,7 +136,7 @@ interface Beside {
   /** The manifest that counts for the backup. */
   readonly manifest: ManifestFile | undefined;
   /** The other backups of its party and key. */
-  readonly others: readonly Backup[];
+  readonly others: readonly BackupFile[];
 }
 
 /** What the folder of a backup says about it, if it has a manifest of the key. Throws `BACKUP` if that is damaged. */
@@ -147,10 +152,7 @@ async function filesBeside({ file, backup }: BackupFile): Promise<Beside> {
   const { manifests, keys } = readBackupFolder(dirname(file), party);
   const ofKey = manifests.filter(({ sharing }) => equalBytes(sharing.keyId, keyId));
   const manifest = manifestThatCounts(ofKey, [backup.subject]);
-  const others = keys
-    .filter((key) => key.keyId === printId(keyId))
-    .flatMap(allOf)
-    .map((each) => each.backup);
+  const others = keys.filter((key) => key.keyId === printId(keyId)).flatMap(allOf);
   if (manifest === undefined) warn(`${path} is skipped: other files of its key contradict it`);
   if (manifest === undefined || !hasLeft(manifest)) return { manifest, others };
   if (isSuperseded(backup.subject, manifest))

@@ -5,10 +5,12 @@ import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
 import { isDaemonUp, runCommand } from '../../endpoints/control/client.js';
 import { AutoBackup } from '../../party/backups/auto-backup.js';
+import type { PartyEvent } from '../../party/events.js';
 import { WorkerPool } from '../../protocol/compute/pool.js';
 import { backUpAll } from '../../service/backup-all.js';
 import type { CommandResult } from '../../service/schemas.js';
 import { displayPath } from '../../storage/files/files.js';
+import { warn } from '../backup-warnings.js';
 import { keyLabel } from '../brief.js';
 import type { CommandContext } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
@@ -80,6 +82,13 @@ export async function setup(file: string, options: SetupOptions, context: Comman
   });
 }
 
+function warnIfOverruled(event: PartyEvent): void {
+  if (event.event !== 'recovery-key-overruled') return;
+  warn(
+    `the newest recovered backups of ${event.party} are for the recovery key SHA-256 ${event.noted}, and you have chosen SHA-256 ${event.recipient}: if that one was replaced, repeat the command with the right key, and refresh all keys`,
+  );
+}
+
 /** Restores the old settings if the daemon refuses the new ones, does not read them, or cannot write to the folder. */
 async function atDaemon(
   { control: socket, recipient, folder }: BackupPlan,
@@ -91,7 +100,7 @@ async function atDaemon(
   try {
     await runCommand({ socket }, 'reload', {});
     isReloaded = true;
-    return await runCommand({ socket, signal }, 'backup-all', { recipient, folder });
+    return await runCommand({ socket, signal, emit: warnIfOverruled }, 'backup-all', { recipient, folder });
   } catch (cause) {
     const { code, message, hint } = asMpcError(cause);
     if (isReloaded && code !== 'CONFIG') throw cause;
@@ -121,7 +130,11 @@ function inStateFolder(
     }
     const pool = new WorkerPool();
     try {
-      return await backUpAll(auto, { store, compute: pool.compute, signal, emit() {}, clock: systemClock });
+      return await backUpAll(
+        auto,
+        { store, compute: pool.compute, signal, emit() {}, clock: systemClock },
+        warnIfOverruled,
+      );
     } finally {
       await pool.close();
     }

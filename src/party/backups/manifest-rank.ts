@@ -55,7 +55,7 @@ export function whyOverruled(manifest: BackupManifest, key: StoredKey | undefine
   if (own.sharing.epoch >= manifest.sharing.epoch || lacksChainCodeOf(manifest.sharing, own.sharing))
     return `it does not follow the share of epoch ${own.sharing.epoch} in the state folder`;
   // A key that was deleted and imported again starts at epoch 0, and may have the same chain code.
-  return own.origin !== 'backup' && own.sharing.history?.onceWhole
+  return own.sharing.history?.onceWhole
     ? 'it may belong to an earlier import of its key, so the other holders must confirm its shares'
     : undefined;
 }

@@ -3,16 +3,19 @@
  * So a recovery notes the key of the newest backups, and settings that name another key get no share until the
  * operator has run `backup setup`.
  */
-import { randomBytes } from '../../core/bytes.js';
+import { equalBytes, randomBytes } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
+import { memoized } from '../../core/memoized.js';
 import { verifyBackup } from '../../protocol/backup/backup.js';
 import type { Backup } from '../../protocol/backup/backup-file.js';
 import { fingerprint } from '../../protocol/backup/recipient.js';
 import { inlineCompute } from '../../protocol/compute/inline.js';
+import type { Sharing } from '../../protocol/key-share.js';
 import type { Compute } from '../../protocol/session/run.js';
 import { isSameSharing } from '../../protocol/stored-sharing.js';
-import type { PublicStore } from '../../storage/keystore/keystore.js';
+import type { Keystore, PublicStore } from '../../storage/keystore/keystore.js';
 import { lossesOf } from './losses.js';
+import { type BackupFile, recordFound } from './restore.js';
 import { dateInLabel } from './stored-backup.js';
 
 /** A backup was made to the recovery key with this fingerprint. */
@@ -22,51 +25,84 @@ export interface KeyUse {
   readonly madeAt: string;
 }
 
-export const useOf = ({ subject, recipient }: Backup): KeyUse => ({
-  recipient: fingerprint(recipient),
-  madeAt: dateInLabel(subject.label) ?? '',
-});
+export const useOf = memoized(
+  ({ subject, recipient }: Backup): KeyUse => ({
+    recipient: fingerprint(recipient),
+    madeAt: dateInLabel(subject.label) ?? '',
+  }),
+);
 
-/** Of two uses in the same second, the first counts. */
-export const laterOf = (a: KeyUse, b: KeyUse | undefined): KeyUse =>
-  b !== undefined && b.madeAt.slice(0, 19) > a.madeAt.slice(0, 19) ? b : a;
+/** Labels give the time in whole seconds. */
+const isLater = (a: KeyUse, b: KeyUse): boolean => a.madeAt.slice(0, 19) > b.madeAt.slice(0, 19);
 
-/**
- * The newest backup that the store has a record of. It is no evidence against a backup with a newer share than
- * the store has: the store then comes from an old copy, and its daemon may have used old settings, too.
- */
-export function lastUseIn(store: PublicStore, { subject }: Backup): KeyUse | undefined {
-  const [stored] = store.list([subject.keyId]);
-  if (stored?.sharings.every(({ sharing }) => sharing.epoch < subject.epoch)) return undefined;
-  const records = store.list().flatMap(({ backups }): readonly KeyUse[] => backups);
-  return records.length === 0 ? undefined : records.reduce(laterOf);
+/** The backups of a sharing that were made after `since`, the newest first. */
+const laterBackups = (sharing: Sharing, files: readonly BackupFile[], since?: KeyUse): BackupFile[] =>
+  files
+    .filter(({ backup }) => since === undefined || isLater(useOf(backup), since))
+    .filter(({ backup }) => isSameSharing(backup.subject, sharing))
+    .toSorted((a, b) => useOf(b.backup).madeAt.localeCompare(useOf(a.backup).madeAt));
+
+/** Verifying is slow, and each backup of a share is compared with all later ones. */
+const verdicts = new WeakMap<Backup, boolean>();
+
+/** A backup that is not opened counts only with a valid proof, which nobody can make without the share. */
+async function firstProved(
+  files: readonly BackupFile[],
+  compute: Compute = inlineCompute(randomBytes),
+): Promise<BackupFile | undefined> {
+  for (const file of files) {
+    const { backup } = file;
+    try {
+      if (verdicts.get(backup) === false) continue;
+      if (!verdicts.has(backup)) await verifyBackup(compute, backup);
+      verdicts.set(backup, true);
+      return file;
+    } catch (error) {
+      if (!(error instanceof MpcError)) throw error;
+      verdicts.set(backup, false);
+    }
+  }
+  return undefined;
+}
+
+/** The newest backup of the share in `opened`, if it is among `others` and for another recovery key. */
+export async function newerBackupOf(
+  opened: Backup,
+  others: readonly BackupFile[],
+  compute?: Compute,
+): Promise<BackupFile | undefined> {
+  const isForOther = ({ backup }: BackupFile): boolean => useOf(backup).recipient !== useOf(opened).recipient;
+  const later = laterBackups(opened.subject, others, useOf(opened));
+  const newest = later.some(isForOther) ? await firstProved(later, compute) : undefined;
+  return newest && isForOther(newest) ? newest : undefined;
 }
 
 /**
- * The newest backup of the share in `opened`, which may be one of `others`. Such a backup counts only with a
- * valid proof, which nobody can make without the share.
+ * Notes the recovery key that has followed the first one of a stored share, if the store does not know of it.
+ * `files` are backups of one key. Later backups to the first recovery key show nothing: the store may come
+ * from an old copy, and its daemon may have made them with old settings.
  */
-export async function lastUseOf(
-  opened: Backup,
-  others: readonly Backup[],
-  compute: Compute = inlineCompute(randomBytes),
-): Promise<KeyUse> {
-  const own = useOf(opened);
-  const later = others
-    .filter(({ subject }) => isSameSharing(subject, opened.subject))
-    .map((backup) => ({ backup, use: useOf(backup) }))
-    .filter(({ use }) => laterOf(own, use) === use)
-    .toSorted((a, b) => b.use.madeAt.localeCompare(a.use.madeAt));
-  if (later.every(({ use }) => use.recipient === own.recipient)) return own;
-  for (const { backup, use } of later) {
-    try {
-      await verifyBackup(compute, backup);
-      return use;
-    } catch (error) {
-      if (!(error instanceof MpcError)) throw error;
-    }
+export async function noteLaterKeys(
+  store: Keystore,
+  files: readonly BackupFile[],
+  compute?: Compute,
+): Promise<void> {
+  const key = files[0] && store.key(files[0].backup.subject.keyId);
+  if (key === undefined) return;
+  for (const { sharing } of key.sharings) {
+    const records = key.backups.filter(({ shid }) => equalBytes(shid, sharing.shid));
+    const [first] = records;
+    const isNew = ({ backup }: BackupFile): boolean =>
+      records.every(({ recipient }) => recipient !== useOf(backup).recipient);
+    const later = laterBackups(sharing, files, first).filter(
+      ({ backup }) => useOf(backup).recipient !== first?.recipient,
+    );
+    const newest = later.some(isNew) ? await firstProved(later, compute) : undefined;
+    if (newest === undefined || !isNew(newest)) continue;
+    lossesOf(store).noteRecoveryKey(useOf(newest.backup).recipient);
+    // With the record, a repetition does not undo the operator's `backup setup`.
+    recordFound(store, newest);
   }
-  return own;
 }
 
 /** The reason to encrypt nothing to `configured`, the recovery key of the settings. Undefined if there is none. */

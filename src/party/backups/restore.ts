@@ -24,17 +24,25 @@ export interface Opened extends BackupFile {
   readonly manifest: BackupManifest | undefined;
   /** Whether the user has named this file, and not its folder. */
   readonly isSingle?: boolean;
-  /** The fingerprint of the recovery key that the party has used last: see replaced-key.ts. */
-  readonly lastKey: string;
+  /** A later backup of the share, to another recovery key: see replaced-key.ts. */
+  readonly newer: BackupFile | undefined;
 }
 
 /** Stores the share, and notes the file as its backup. Throws as {@link storeRecovered} does. */
 export function restoreShare(store: Keystore, cluster: ClusterConfig, opened: Opened): void {
-  const { file, backup, share, manifest, isSingle, lastKey } = opened;
-  const { keyId, label, epoch, shid } = backup.subject;
+  const { backup, share, manifest, isSingle, newer } = opened;
+  const { keyId } = backup.subject;
   const counts = manifest !== undefined && whyOverruled(manifest, store.key(keyId)) === undefined;
   const origin = (counts && manifest.pending) || 'backup';
+  const lastKey = fingerprint((newer ?? opened).backup.recipient);
   storeRecovered(store, cluster, backup.subject, share, !isSingle, origin, lastKey);
+  recordFound(store, opened);
+  if (newer !== undefined) recordFound(store, newer);
+}
+
+/** Records a backup of a stored share that a recovery has opened or verified. */
+export function recordFound(store: Keystore, { file, backup }: BackupFile): void {
+  const { keyId, label, epoch, shid } = backup.subject;
   const madeAt = dateInLabel(label) ?? store.clock.now().toISOString();
   const recipient = fingerprint(backup.recipient);
   store.recordBackup(keyId, { label, epoch, shid, file: resolve(file), recipient, madeAt });

@@ -4,8 +4,10 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { Secret } from '#src/core/bytes.js';
 import { lossesOf } from '#src/party/backups/losses.js';
 import { manifestName, readManifest } from '#src/party/backups/manifest-file.js';
+import type { PartyEvent } from '#src/party/events.js';
 import { inForce } from '#src/party/sharings.js';
 import { parseBackup } from '#src/protocol/backup/backup-file.js';
 import { fingerprint } from '#src/protocol/backup/recipient.js';
@@ -41,8 +43,8 @@ async function start(): Promise<Holders> {
   return holders;
 }
 
-function knownAtAlice(holders: Holders): Known {
-  const { sharing, confirmation } = inForce(holders.key('alice')!);
+function knownAtAlice(holders: Holders, keyId = holders.sharing.keyId): Known {
+  const { sharing, confirmation } = inForce(holders.at('alice').keystore.key(keyId)!);
   using share = holders.at('alice').keystore.loadShare(sharing.keyId, sharing.shid);
   return { sharing, confirmation, shares: new Map([['alice', share.x.toBigint()]]) };
 }
@@ -84,6 +86,43 @@ for (const [what, attributes] of Object.entries({ false: FORGED, right: REAL }))
     assert.deepEqual([manifest.sharing.epoch, manifest.attributes], [1, REAL]);
   });
 
+test('an imported key that is recovered from an old and then a new copy gets its confirmation from the holders', async () => {
+  const holders = await shared.start();
+  const { daemons } = holders;
+  using privateKey = Secret.fromBigint(7n, 32);
+  const policy = { threshold: 2, of: HOLDERS };
+  const content = holders.request('alice', 'import', { privateKey, curve: 'P-256', isScalar: true, policy });
+  const { keyId } = (await holders.at('alice').daemon.ask(content, { ...nobody(), privateKey })).sharing!;
+  const copy = async (): Promise<string> => {
+    const known = knownAtAlice(holders, keyId);
+    const { terms: attributes } = holders.at('alice').keystore.key(keyId)!;
+    return folderOf({
+      'a.manifest': manifestFile(known, { attributes }),
+      'a.backup': await backupFile(known, B.recipient),
+    });
+  };
+  const old = await copy();
+  await holders.order('alice', 'refresh', { key: printId(keyId) });
+  const copies = [old, await copy()];
+  const { epoch } = knownAtAlice(holders, keyId).sharing;
+  const { cluster } = holders.at('alice').context;
+  daemons.kill('alice');
+  await daemons.lose('alice');
+  rmSync(daemons.homes.folderOf('alice'), { recursive: true });
+  {
+    using store = await daemons.homes.open('alice');
+    for (const folder of copies) await recoverFolder(store, cluster, folder, B.privateKey);
+    assert.equal(store.key(keyId)!.sharings.length, 2);
+  }
+  const { keystore } = await daemons.start('alice');
+  await until(() => !lossesOf(keystore).isRecovering(printId(keyId)), 'the release');
+  const { sharings } = keystore.key(keyId)!;
+  assert.deepEqual(
+    sharings.map(({ sharing, confirmed }) => [sharing.epoch, confirmed]),
+    [[epoch, true]],
+  );
+});
+
 async function recoveredWith(to: string) {
   const holders = await start();
   const known = knownAtAlice(holders);
@@ -118,7 +157,17 @@ test('a recovery key that may have been replaced gets no share until the operato
   assert.match(again.daemon.backups.problems().join(), /may have been replaced/);
   const order = { recipient: fingerprint(A.recipient), folder: configured };
   await until(() => again.context.isUp('bob') && folderAtBob() === 'failing', 'the second report');
-  const { left } = await backUpAllAtDaemon(again as unknown as ServiceParts, order, nobody());
+  const told: PartyEvent[] = [];
+  const user = { ...nobody(), emit: (event: PartyEvent) => void told.push(event) };
+  const { left } = await backUpAllAtDaemon(again as unknown as ServiceParts, order, user);
+  assert.deepEqual(told, [
+    {
+      event: 'recovery-key-overruled',
+      party: 'alice',
+      noted: fingerprint(B.recipient),
+      recipient: order.recipient,
+    },
+  ]);
   assert.deepEqual([left, again.daemon.backups.problems(), recipients()], [[], [], [order.recipient]]);
   await until(() => folderAtBob() === 'ready', 'the last report');
   await holders.order('bob', 'refresh', {});
