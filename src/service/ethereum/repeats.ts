@@ -129,10 +129,18 @@ export class Repeats {
       if (isUnresolved(last)) this.told(last, true, Number.POSITIVE_INFINITY);
       if (this.#isLate(last) && isPendingOrPaid(last)) throw maybeUnheard(last);
     }
-    const higher = orders.find(
-      (each) => isOpen(each) && each.head.nonceIs === 'given' && BigInt(each.head.nonce) > nonce,
-    );
-    if (higher !== undefined && call.arrived - higher.arrived > PROMPT_MILLIS) throw stillWaiting(higher);
+    // The rerun of a waiting payment takes another nonce if a lower one has become free, or another payment has its own too.
+    const isShared = ({ head }: OrderedTransaction): boolean =>
+      this.#store
+        .withNonce(accountOf(head), BigInt(head.nonce))
+        .some((each) => holdsNonce(each) && each.head.payment !== head.payment);
+    const waiting = orders
+      .filter((each) => isOpen(each) && each.head.nonceIs === 'given')
+      .find(
+        (each) =>
+          isShared(each) || (BigInt(each.head.nonce) > nonce && call.arrived - each.arrived > PROMPT_MILLIS),
+      );
+    if (waiting !== undefined) throw stillWaiting(waiting);
     return {};
   }
 

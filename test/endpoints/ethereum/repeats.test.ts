@@ -206,6 +206,18 @@ test('a rerun does not pay again with a lower nonce that has become free', async
   await first;
 });
 
+test('a rerun does not pay again with the next nonce when another payment has its own too', async () => {
+  endpoint.decision = undefined;
+  const calls = [pay(2)];
+  const [chosen] = await endpoint.open(1);
+  calls.push(pay(1, { nonce: 0 }));
+  const given = (await endpoint.open(2)).find((id) => id !== chosen);
+  const { error } = await pay(1, { nonce: await pendingNonce() }, { at: `${account.at}&wait=1s` });
+  assert.deepEqual([error?.data?.code, error?.data?.request], ['UNDECIDED', given]);
+  for (const id of [given, chosen]) await endpoint.post('', { withdraws: id! });
+  await Promise.all(calls);
+});
+
 test('an equal call that waits with a higher nonce holds up neither a cancellation nor a retry', async () => {
   endpoint.decision = REJECTED;
   await pay(1, { nonce: 0 });

@@ -219,6 +219,12 @@ export const mutants: readonly Mutant[] = [
     'after many refusals',
   ),
   repeat(
+    'a rerun passes its request, whose nonce another payment has too',
+    `${SERVICE}/repeats`,
+    ['isShared(each) ||', 'false ||'],
+    'when another payment has its own too',
+  ),
+  repeat(
     'a rejected duplicate is a definite failure',
     `${SERVICE}/repeats`,
     ['isPending(each) || isUnresolved(each)', 'isPending(each)'],
