@@ -59,6 +59,8 @@ export class ApprovalExchange {
   readonly #differing = new Set<PartyName>();
   /** By peer: the hash of this party's policy, if no successor of it can come from that peer under its present greeting. */
   readonly #exhausted = new Map<PartyName, string | undefined>();
+  /** The peers whose link is up. Their greetings follow. */
+  readonly #linked = new Set<PartyName>();
   /** Whether the peers that are running may not have connected yet. */
   #isStarting = true;
 
@@ -103,6 +105,7 @@ export class ApprovalExchange {
     const { self, cluster } = this.#options.context;
     if (this.#ownHash === undefined) return false;
     if ([initiator, ...this.#differing].some((peer) => this.#mayHaveSuccessor(peer))) return true;
+    if (this.#isStarting && [...this.#linked].some((peer) => !this.#greetings.has(peer))) return true;
     const parties = partiesOf(cluster);
     const peers = parties.filter((peer) => peer !== self);
     const unconfirmed = peers.filter((peer) => !this.#greetings.has(peer) || this.#mayHaveSuccessor(peer));
@@ -149,12 +152,16 @@ export class ApprovalExchange {
   }
 
   linkUp(peer: PartyName): void {
+    this.#linked.add(peer);
     this.#greet(peer);
     this.#tellEnrolments(peer);
   }
 
   lost(peer: PartyName): void {
-    this.#catchingUp(() => this.#greetings.delete(peer));
+    this.#catchingUp(() => {
+      this.#linked.delete(peer);
+      this.#greetings.delete(peer);
+    });
     this.offers.lost(peer);
   }
 

@@ -65,6 +65,19 @@ test('a party denies a request as soon as a peer has confirmed its policy', asyn
   assert.equal((await denied).code, 'REJECTED');
 });
 
+test('a party that has just started waits for the greeting of each peer that has connected', async () => {
+  const { daemons, sharing } = await three.make();
+  const alice = await daemons.start('alice', { policy, clock: new TestClock() });
+  await daemons.start('bob', { policy });
+  await settled();
+  alice.daemon.exchange.linkUp('charlie');
+  const denied = failure(ask(daemons, 'alice', sharing));
+  await waitingAt(alice);
+  assert.equal(alice.daemon.exchange.isBehind('alice'), true);
+  alice.daemon.exchange.lost('charlie');
+  assert.equal((await denied).code, 'REJECTED');
+});
+
 test('approvers hear of a request only once the party has caught up', async () => {
   const { daemons, sharing } = await three.make();
   const announced: string[] = [];

@@ -381,6 +381,10 @@ export const CHECKS = {
         .all('policy', { party })
         .filter(({ n, id }) => id && n > answer.n && trace.last('policy', { id }, started.n));
       if (missed.length === 0 || !answer.reason.startsWith('REJECTED')) continue;
+      // A peer whose operator has installed another file has missed nothing, and may refuse by that file.
+      const refuser = /^REJECTED: (\w+) refused/.exec(answer.reason)?.[1];
+      const [, ...later] = refuser ? trace.all('policy', { party: refuser }, answer.n) : [];
+      if (later.length > 0 && later.at(-1)!.id === undefined) continue;
       const isAllowedBy = ({ file }: Fact<'policy'>): boolean =>
         rulesFor(file, request, trace.last('key', { party, key: 'treasury' }, answer.n)?.attributes?.name)
           .length > 0;
@@ -527,7 +531,9 @@ export const CHECKS = {
   *'G9 procedure'(trace) {
     for (const followed of trace.all('followed')) {
       const others = trace.actions(followed.n).filter((action) => !UNOBTRUSIVE.includes(action));
-      if (followed.failure && others.length === 1)
+      // Under some approval policies nobody may refresh all keys, which a new recovery key needs.
+      const isForbidden = followed.action === 'replace-recovery-key' && trace.cast.refreshesAllKeys === false;
+      if (followed.failure && others.length === 1 && !isForbidden)
         yield [followed, `${followed.action} fails although nothing disturbs it: ${followed.failure}`];
     }
   },

@@ -156,6 +156,7 @@ export interface Cast {
   readonly parties: readonly string[];
   readonly dishonest: readonly string[];
   readonly approval: 'policy' | 'auto';
+  readonly refreshesAllKeys?: boolean;
 }
 
 export class Trace {
