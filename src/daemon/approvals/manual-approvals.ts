@@ -82,6 +82,11 @@ export class ManualApprovals {
     });
   }
 
+  /** Whether the request waits, and the listener has not heard of it. */
+  isQuiet(id: string): boolean {
+    return this.#waiting.get(id)?.announce !== undefined;
+  }
+
   announce(id: string): void {
     const waiting = this.#waiting.get(id);
     const announce = waiting?.announce;

@@ -148,7 +148,8 @@ export class PolicyApprovals {
       this.#waiting.handOver(request.id);
     const decision = this.#waiting.waitsForPolicy(request.id) ? this.decisionOn(request) : undefined;
     if (decision !== undefined) this.#waiting.decide(request.id, decision);
-    else if (!this.#awaitsCatchUp(request)) this.#waiting.announce(request.id);
+    else if (this.#waiting.isQuiet(request.id) && !this.#awaitsCatchUp(request))
+      this.#waiting.announce(request.id);
   }
 
   /** Whether only a missed policy change could allow the request. No approver can act on it, so none is notified. */
