@@ -216,10 +216,12 @@ export class TransactionStore {
     return this.#table.get(id)?.signed;
   }
 
+  /** Reads the journal only for what is not given. So a failed read cannot part an order from a request that has been made. */
   change(ordered: OrderedTransaction, fields: Partial<Head>, body?: Body, signed?: string): void {
-    const stored = this.#table.get(ordered.id);
-    if (stored === undefined) return;
     const head = { ...ordered.head, ...fields };
+    const isComplete = body !== undefined && (signed !== undefined || !isWatched({ head }));
+    const stored = isComplete && this.#table.has(ordered.id) ? { body, signed } : this.#table.get(ordered.id);
+    if (stored === undefined) return;
     const kept = isWatched({ head }) ? (signed ?? stored.signed) : undefined;
     this.#table.put(ordered.id, { head, body: body ?? stored.body, signed: kept }, this.#keptUntil(head));
     const isNews = head.state !== ordered.head.state || head.replacedBy !== ordered.head.replacedBy;

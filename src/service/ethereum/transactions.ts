@@ -272,7 +272,7 @@ export class Transactions {
       timeout,
     };
     const { id } = await this.#sessionOf(owner).signInPlaceOf(predecessors, order);
-    this.#store.change(ordered, { request: id });
+    this.#store.change(ordered, { request: id }, { message });
   }
 
   /** Brings an order to its end, unless the daemon ends first. */
@@ -292,11 +292,13 @@ export class Transactions {
     } catch (cause) {
       signal.throwIfAborted();
       if (!isOpen(ordered)) return;
-      const isSigned = this.#service.daemon.lasting.entry(ordered.request)?.state === 'done';
-      if (!isSigned || tries === 1) return await this.#fail(ordered, asMpcError(cause));
-      // One failed read of the journal must not drop an approved payment.
+      // A failed read of the journal must not drop a payment that is signed, or may still be.
+      const { lasting } = this.#service.daemon;
+      const isWaiting = lasting.isOpen(ordered.request);
+      const isSigned = lasting.entry(ordered.request)?.state === 'done';
+      if (!isWaiting && (!isSigned || tries === 1)) return await this.#fail(ordered, asMpcError(cause));
       await pause(clock, TICK_MILLIS, signal);
-      return await this.#carryOut(ordered, tries - 1);
+      return await this.#carryOut(ordered, isWaiting ? tries : tries - 1);
     }
     this.#watch(ordered);
     while (isOpen(ordered)) await ordered.news.next();

@@ -131,6 +131,15 @@ const TWO_OF_THREE = {
   refreshesAllKeys: true,
 } as const;
 
+/** A payment through JSON-RPC while reads fail for a moment, after so many that succeed. */
+export const failedRead = (successes: number): Plan => ({
+  ...TWO_OF_THREE,
+  steps: [
+    { action: 'fail-disk', party: 'alice', at: 0, afterMessages: 0, millis: 200, access: 'read', successes },
+    send(0, { approveAfter: 4_000, tool: 'patient' }),
+  ],
+});
+
 /** Tools that take their nonces from the endpoint, beside payments whose nonces the daemon chooses. In each, one payment is mined. */
 export const TOOLS_NONCES: Readonly<Record<string, Plan>> = {
   'a rerun after a lower nonce has become free': {

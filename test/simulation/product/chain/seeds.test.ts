@@ -8,7 +8,7 @@ import { describeFinding, findingsOf } from '../findings.js';
 import { type History, simulate } from '../history.js';
 import type { Violation } from '../model/guarantees.js';
 import { paymentsMade } from '../model/payment-state.js';
-import { TOOLS_NONCES } from '../pinned-plans.js';
+import { failedRead, TOOLS_NONCES } from '../pinned-plans.js';
 import { type Plan, planOf, type Step } from '../plan.js';
 import { CALLER_DRAWS, NODE_DRAWS } from './draws.js';
 
@@ -49,6 +49,14 @@ for (const [name, plan] of Object.entries(TOOLS_NONCES))
     }
     assert.fail('no caller has retried');
   });
+
+test('a failed read of the journal does not part a payment from its request', async () => {
+  for (let successes = 0; successes < 8; successes += 1) {
+    const history = await simulate(failedRead(successes));
+    assert.deepEqual(findingsOf(history).map(describeFinding), [], `after ${successes} reads`);
+    assert.equal(paymentsMade(history.trace).length, 1, `after ${successes} reads`);
+  }
+});
 
 test('a seed with payments has one history', async () => {
   const { plan } = await firstHistory(
