@@ -203,10 +203,11 @@ export const addParty = procedure<Step<'add-party'>>(async (operators, cluster, 
   newcomer.approveBy(cluster.plan.approval);
   await operators.reload(newcomer);
   await operators.pause();
-  return void (await operators.request(site, () => ({
-    operation: 'reshare-all',
-    fields: { add: [newcomer.name] },
-  })));
+  // "A nested policy needs `--policy`."
+  const [first, ...others] = holdersOf(sharingOf(cluster.trace, 'treasury')!.policy);
+  const policy = { and: [first, { threshold: 2, of: [...new Set([...others, newcomer.name])] }] };
+  const fields = { add: [newcomer.name], policy: cluster.plan.shape === 'nested' ? policy : undefined };
+  return void (await operators.request(site, () => ({ operation: 'reshare-all', fields })));
 });
 
 /** docs/operate/resharing.md, "Remove a party". The party of the step leaves. Operators give up if one of the first two steps fails. */

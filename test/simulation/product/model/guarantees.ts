@@ -380,7 +380,7 @@ export const CHECKS = {
       const missed = trace
         .all('policy', { party })
         .filter(({ n, id }) => id && n > answer.n && trace.last('policy', { id }, started.n));
-      if (missed.length === 0 || !answer.reason.startsWith('REJECTED')) continue;
+      if (missed.length === 0 || !/^REJECTED.*approval policy/.test(answer.reason)) continue;
       // A peer whose operator has installed another file has missed nothing, and may refuse by that file.
       const refuser = /^REJECTED: (\w+) refused/.exec(answer.reason)?.[1];
       const [, ...later] = refuser ? trace.all('policy', { party: refuser }, answer.n) : [];
@@ -472,7 +472,9 @@ export const CHECKS = {
         previous &&
         previous !== current.hash &&
         trace.last('policy', { party: shown.party, hash: previous }, shown.n) &&
-        !trace.last('effect', { id: shown.id })
+        // A proposal of the very policy that is in force succeeds, and has no effect.
+        !trace.last('effect', { id: shown.id }) &&
+        !trace.last('answered', { id: shown.id, end: 'done' })
       )
         yield [shown, `${shown.party} asks for approvals of a change to a policy that is no longer in force`];
     }

@@ -310,7 +310,7 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
       wrong && started(),
       called(),
       requested({ message: { ...PAYMENT, payee: 'mill' } }),
-      answered({ reason: 'REJECTED: no rule allows it' }),
+      answered({ reason: 'REJECTED: denied by the approval policy' }),
       policy(WITH_NEW_PAYEE),
     ],
   },

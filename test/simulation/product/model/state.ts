@@ -43,9 +43,17 @@ export function isRemembered(trace: Trace, { n }: Moment, prohibition: Fact<'pro
   const isUncheckable = trace.last('left', { party }, n) ?? trace.last('new-ca', {}, n);
   const hasDropped = (witness: string): unknown =>
     isUncheckable && trace.last('lifted', { name, party: witness, isLocal: true }, n);
+  const hasWitness = (at: number): boolean =>
+    trace.honest('heard', { name }, at).some((each) => trace.survives(each, at) && !hasDropped(each.party));
+  // A party takes its former freeze only while it recovers. A dishonest party that alone has kept it can withhold it until later.
+  const recoveries =
+    what === 'freeze' && prohibition.by === undefined
+      ? trace.all('recovered', { party }, n).filter((each) => each.n > prohibition.n)
+      : [];
   return (
     (what !== 'suspension' || trace.isHonest(party)) &&
-    trace.honest('heard', { name }, n).some((each) => trace.survives(each, n) && !hasDropped(each.party))
+    hasWitness(n) &&
+    recoveries.every((each) => hasWitness(each.n))
   );
 }
 
