@@ -1,6 +1,9 @@
 /** Operators and applications that ask the service for operations, and wait for their ends. */
+
 import { join } from 'node:path';
+import { toHex } from '#src/core/bytes.js';
 import { asMpcError, type MpcError } from '#src/core/errors.js';
+import { hash } from '#src/core/transcript.js';
 import type { OperationName } from '#src/party/operations/table.js';
 import type { Cluster } from './cluster.js';
 import { bytesOf, recoveryKeyOf, sha256 } from './fixtures.js';
@@ -51,9 +54,11 @@ export async function ask(cluster: Cluster, asked: Call): Promise<Answer> {
     keys:
       key === undefined ? held.map(({ keyId }) => cluster.nameOf(Buffer.from(keyId).toString('hex'))) : [key],
     quorum: fields.quorum,
-    add: fields.add,
+    // A whole new signing policy may add anybody.
+    add: fields.policy === undefined ? fields.add : cluster.plan.parties,
     remove: fields.remove,
     previous: typeof fields.text === 'string' ? JSON.parse(fields.text).previous : undefined,
+    proposed: typeof fields.text === 'string' ? toHex(hash('approval policy', [fields.text])) : undefined,
   });
   const items = message && [{ kind: message.kind, message: bytesOf(message).toString('base64') }];
   // As it would come over a socket, without undefined fields.

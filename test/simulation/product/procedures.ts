@@ -206,7 +206,7 @@ export const addParty = procedure<Step<'add-party'>>(async (operators, cluster, 
   // "A nested policy needs `--policy`."
   const [first, ...others] = holdersOf(sharingOf(cluster.trace, 'treasury')!.policy);
   const policy = { and: [first, { threshold: 2, of: [...new Set([...others, newcomer.name])] }] };
-  const fields = { add: [newcomer.name], policy: cluster.plan.shape === 'nested' ? policy : undefined };
+  const fields = cluster.plan.shape === 'nested' ? { policy } : { add: [newcomer.name] };
   return void (await operators.request(site, () => ({ operation: 'reshare-all', fields })));
 });
 

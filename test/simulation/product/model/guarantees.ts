@@ -465,16 +465,16 @@ export const CHECKS = {
       ];
     }
     for (const shown of trace.honest('shown')) {
-      const { previous } =
+      const { previous, proposed } =
         trace.last('called', { call: trace.last('accepted', { id: shown.id })?.call ?? -1 }) ?? {};
       const current = trace.last('policy', { party: shown.party }, shown.n)!;
       if (
         previous &&
         previous !== current.hash &&
         trace.last('policy', { party: shown.party, hash: previous }, shown.n) &&
-        // A proposal of the very policy that is in force succeeds, and has no effect.
-        !trace.last('effect', { id: shown.id }) &&
-        !trace.last('answered', { id: shown.id, end: 'done' })
+        // A proposal of the very policy that an operator has installed may still succeed.
+        proposed !== current.hash &&
+        !trace.last('effect', { id: shown.id })
       )
         yield [shown, `${shown.party} asks for approvals of a change to a policy that is no longer in force`];
     }

@@ -43,13 +43,22 @@ export const callOf = (trace: Trace, request: PaymentRequest): Fact<'ordered'> |
 export const isSigned = (trace: Trace, id: string, end = Infinity): boolean =>
   (trace.last('effect', { id }, end) ?? trace.last('tracked', { id }, end)) !== undefined;
 
+/** Whether the daemon has restarted before the request reached its disk. Nothing is ever heard of such a request again. */
+function hasVanished(trace: Trace, id: string, end: number): boolean {
+  const { party, n } = trace.last('requested', { id })!;
+  return (
+    trace.last('started', { party }, end)!.n > n &&
+    !trace.facts.some((fact) => fact.n > n && 'id' in fact && fact.id === id)
+  );
+}
+
 /** Whether the request has a claim to its nonce at the place `end`: it is open, or the daemon is to get its transaction mined. */
 export function isUnderWay(trace: Trace, id: string, end = Infinity): boolean {
   const state = trace.last('tracked', { id }, end)?.state;
   return (
     trace.last('requested', { id }, end) !== undefined &&
     (state === undefined
-      ? trace.last('unsigned', { id }, end) === undefined
+      ? trace.last('unsigned', { id }, end) === undefined && !hasVanished(trace, id, end)
       : state !== 'refused' && state !== 'withdrawn' && trace.last('cancelled', { id }, end) === undefined)
   );
 }

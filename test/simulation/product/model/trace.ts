@@ -54,6 +54,8 @@ interface Observations extends PaymentObservations {
     remove?: readonly string[] | undefined;
     /** The hash of the approval policy that a proposal is to replace. */
     previous?: string | undefined;
+    /** The hash of the proposed approval policy. */
+    proposed?: string | undefined;
   };
   /** The caller has got the id of the request. */
   accepted: { call: number; id: string };
