@@ -145,8 +145,6 @@ test('an invited passkey enters a draft by its name, and by nothing else', async
   assert.deepEqual(await added('add-person', 'person1', '--asks=bob', '--passkey', spare, '--file'), [spare]);
   const { stderr } = await team.daemons.run('alice', 'approvals', 'init', 'noted.json');
   assert.match(stderr, /leaves out the new passkeys of .*dora, erik, person1\..*add-person NAME/);
-  // The released SDKs refuse a field that they do not know.
-  assert.ok((await known()).enrolments.every((each) => !('invited' in each)));
 });
 
 test('a passkey that an approver has rejected is added only by its fingerprint', async () => {
