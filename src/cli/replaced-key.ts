@@ -10,7 +10,7 @@ import type { PublicStore } from '../storage/keystore/keystore.js';
 import type { SharedOptions } from './options.js';
 import { settingsSource } from './party-files.js';
 
-export interface ReplacedKey {
+interface ReplacedKey {
   /** The fingerprint of the recovery key in the settings. */
   readonly recipient: string;
   readonly error: MpcError;

@@ -2,7 +2,6 @@
 
 import { firstApprovers } from '../../approvals/adoption.js';
 import { stillSuspended } from '../../approvals/changes.js';
-
 import { withPasskeys } from '../../approvals/draft.js';
 import { APPROVALS_FILE } from '../../approvals/policy.js';
 import { exists, PUBLIC, writeNewFile } from '../../storage/files/files.js';

@@ -1,6 +1,7 @@
 /**
  * The outbox of one account. It offers each signed transaction to the node at once, sends it again when its nonce is due, and
- * watches it until its block is final. It also ends the requests whose nonces the chain uses while they wait. All that a restart needs is in the journal: see transaction-store.ts.
+ * watches it until its block is final. It also ends the requests whose nonces the chain uses while they wait.
+ * All that a restart needs is in the journal: see transaction-store.ts.
  */
 import { fromHex } from '../../core/bytes.js';
 import { Semaphore } from '../../core/condition.js';

@@ -2,7 +2,7 @@
 import { behindText } from '../../core/sent-transaction.js';
 import type { OrderedTransaction } from './transaction-store.js';
 
-export interface Stuck {
+interface Stuck {
   readonly ordered: OrderedTransaction;
   /** The transactions that wait for a nonce which the daemon is not sending. */
   readonly afterGap: readonly OrderedTransaction[];
