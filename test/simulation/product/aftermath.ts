@@ -11,7 +11,7 @@ import { approve, approveByTwo, lift, succeeds } from './approvers.js';
 import { ask, type Call, newMessage } from './callers.js';
 import { settlePayments } from './chain/aftermath.js';
 import type { Cluster } from './cluster.js';
-import { editPolicy, FIRST_KEYS, withConsoles } from './fixtures.js';
+import { editPolicy, FIRST_KEYS, PASSKEYS, withApprover, withConsoles } from './fixtures.js';
 import { deletionOf, holdersOf, intactHolders, quorumOf, satisfies, sharingOf } from './model/state.js';
 import { DAY, KEYS, MINUTE, SECOND } from './plan.js';
 import type { Site } from './site.js';
@@ -102,20 +102,23 @@ async function confirmRecoveryKeys(cluster: Cluster): Promise<void> {
 }
 
 /**
- * Where `status` names a difference, the operator installs the agreed approval policy by hand. If that lacks the console
- * of a party, because a procedure was given up or undone, all operators install one that has it.
+ * Where `status` names a difference, the operator installs the agreed approval policy by hand. A procedure
+ * that was given up or undone can leave that policy without the console of a party, or with too few approvers
+ * to change it. All operators then install one that has them, as the manual says.
  */
 async function alignPolicies(cluster: Cluster): Promise<void> {
   const { sites, agreedPolicy } = cluster;
   const names = sites.map(({ name }) => name);
-  const { consoles, previous } = JSON.parse(agreedPolicy);
-  const text = names.every((name) => name in consoles)
-    ? agreedPolicy
-    : withConsoles(agreedPolicy, previous, names);
+  const { consoles, people, previous } = JSON.parse(agreedPolicy);
+  let text = agreedPolicy;
+  if (!names.every((name) => name in consoles)) text = withConsoles(text, previous, names);
+  const isLockedOut = Object.keys(people).length < 2;
+  if (isLockedOut)
+    for (const approver of PASSKEYS.keys()) text = withApprover(text, previous, approver, true);
   for (const site of sites) {
     const { otherAt } = (await site.command('status')).approvalPolicy;
     const lacksConsole = !names.every((name) => site.policy?.consoles.has(name));
-    if ((otherAt.length > 0 || lacksConsole) && site.policy?.text !== text)
+    if ((otherAt.length > 0 || lacksConsole || isLockedOut) && site.policy?.text !== text)
       await site.command('install-approvals', { text });
   }
   cluster.agreedPolicy = text;

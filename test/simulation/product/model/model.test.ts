@@ -249,6 +249,13 @@ const EXAMPLES: Record<Check, Record<string, (wrong: boolean) => readonly Entry[
       !wrong && make('new-ca', {})(),
       status({ party: 'bob' }),
     ],
+    'a freeze by an approver whom a peer has removed': (wrong) => [
+      !wrong && policy({ party: 'bob', file: { ...FILE, people: { ann: {} } } }),
+      prohibited(),
+      heard(),
+      policy({ party: 'bob', file: { ...FILE, people: { ann: {} } } }),
+      status({ party: 'bob' }),
+    ],
     'a suspension whose party has left': (wrong) => [
       ...suspended,
       wrong && heard({ party: 'carol' }),
