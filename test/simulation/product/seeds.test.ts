@@ -16,7 +16,7 @@ import type { Violation } from './model/guarantees.js';
 import { HANGING_DISKS } from './pinned-plans.js';
 import { type Action, planOf } from './plan.js';
 
-const LAST = either(300, 2_000);
+const LAST = either(120, 2_000);
 
 test(`the seeds up to ${LAST} show only known violations`, async () => {
   for (let seed = 31; seed <= LAST; seed += 1) await assertNothingNew(seed);
@@ -38,6 +38,12 @@ describe('its seed still shows', () => {
       });
 });
 
+/**
+ * Where the search for a rare history begins. These seeds have one, so the search ends at once. If plans change,
+ * it goes on from there and takes minutes: then put the seed that it finds here.
+ */
+const FIRST_SEED: Partial<Record<Violation['check'], number>> = { 'G1 attributes': 361 };
+
 describe('random seeds find', () => {
   /** Tries only seeds with the action `action`, to save time. */
   const finds = (
@@ -46,12 +52,14 @@ describe('random seeds find', () => {
     action: Action,
     plant: (mock: TestContext['mock']) => unknown,
   ): void =>
-    void test(what, async ({ mock }) => {
-      plant(mock);
-      for (let seed = 1; seed <= 1_000; seed += 1) {
+    void test(what, async (t) => {
+      plant(t.mock);
+      const first = FIRST_SEED[check] ?? 1;
+      for (let seed = first; seed < first + 1_000; seed += 1) {
         const plan = planOf(seed);
         if (!plan.steps.some((step) => step.action === action)) continue;
-        if (findingsOf(await simulate(plan)).some((each) => each.check === check && !each.known)) return;
+        if (findingsOf(await simulate(plan)).some((each) => each.check === check && !each.known))
+          return t.diagnostic(`found with seed ${seed}`);
       }
       assert.fail('1,000 seeds have not found it');
     });

@@ -12,12 +12,23 @@ import { failedRead, TOOLS_NONCES } from '../pinned-plans.js';
 import { type Plan, planOf, type Step } from '../plan.js';
 import { CALLER_DRAWS, NODE_DRAWS } from './draws.js';
 
+/**
+ * Where the search for a rare history begins, by action or check. These seeds have one, so the search ends at
+ * once. If plans change, it goes on from there and takes minutes: then put the seed that it finds here.
+ */
+const FIRST_SEED: Partial<Record<string, number>> = {
+  'close-gap': 1036,
+  'G6 paid once': 126,
+  'G6 displacement': 40,
+};
+
 /** The first history that `isWanted`. To save time, only seeds with a fitting step are tried. */
 async function firstHistory(
   fits: (step: Step, plan: Plan) => boolean,
   isWanted: (history: History) => boolean,
+  first = 1,
 ): Promise<History> {
-  for (let seed = 1; seed <= 2_000; seed += 1) {
+  for (let seed = first; seed < first + 2_000; seed += 1) {
     const plan = planOf(seed);
     if (!plan.steps.some((step) => fits(step, plan))) continue;
     const history = await simulate(plan);
@@ -28,12 +39,14 @@ async function firstHistory(
 
 describe('a payment is under way, and the guarantees hold, during', () => {
   for (const action of Object.keys({ ...CALLER_DRAWS, ...NODE_DRAWS }))
-    test(action, async () => {
+    test(action, async (t) => {
       const history = await firstHistory(
         (step) => step.action === action,
         ({ overlaps, trace }) =>
           overlaps.includes([action, 'send'].sort().join(' + ')) && trace.last('mined') !== undefined,
+        FIRST_SEED[action],
       );
+      t.diagnostic(`found with seed ${history.plan.seed}`);
       assert.deepEqual(findingsOf(history).map(describeFinding), [], `seed ${history.plan.seed}`);
     });
 });
@@ -74,9 +87,12 @@ describe('random seeds find', () => {
     fits: (step: Step, plan: Plan) => boolean,
     plant: (mock: TestContext['mock']) => unknown,
   ): void =>
-    void test(what, async ({ mock }) => {
-      plant(mock);
-      await firstHistory(fits, ({ violations }) => violations.some((each) => each.check === check));
+    void test(what, async (t) => {
+      plant(t.mock);
+      const isViolated = ({ violations }: History): boolean =>
+        violations.some((each) => each.check === check);
+      const { plan } = await firstHistory(fits, isViolated, FIRST_SEED[check]);
+      t.diagnostic(`found with seed ${plan.seed}`);
     });
 
   finds(
