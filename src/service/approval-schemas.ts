@@ -1,4 +1,7 @@
-/** The commands about the approval policy and its people, for the table in schemas.ts. */
+/**
+ * The schemas of the commands for the approval policy and its approvers. They are part of the table in
+ * `schemas.ts`.
+ */
 
 import { z } from 'zod';
 import { receivedDecisionSchema } from '../approvals/assertion.js';
@@ -14,19 +17,25 @@ const enrolments = z.array(
     person: z.string(),
     passkey: passkeyField,
     fingerprint: z.string(),
-    /** The party at whose console the passkey was made, and the parties at which it was used since. */
+    /**
+     * `offeredAt` is the party at whose console the passkey was created. `confirmedAt` lists the parties at
+     * whose consoles it has been used since.
+     */
     offeredAt: party,
     confirmedAt: parties,
-    /** Whether the operators of all these parties have invited it, and no proposal with it has been rejected. */
+    /**
+     * True if the operators of all these parties invited the enrolment, and no proposal that contains the
+     * passkey has been rejected.
+     */
     invited: z.boolean().optional(),
   }),
 );
 
-/** The peers that are not connected. Other approvers may be suspended there. */
+/** The peers that are not connected. They may have suspended further approvers. */
 const unreached = parties.optional();
 
 export const APPROVAL_COMMANDS = {
-  /** The approval policy in force, and what is known of that of the peers. */
+  /** Returns this party's approval policy, and the policy hash that each peer has reported. */
   'approval-policy': {
     order: z.strictObject({}),
     result: z.strictObject({
@@ -35,45 +44,59 @@ export const APPROVAL_COMMANDS = {
       /** Hash and text are missing when no approval policy is installed. */
       hash: z.string().optional(),
       text: z.string().optional(),
-      /** Hash of the file that this one has replaced. */
+      /** The hash of the policy that this policy replaced. */
       previous: z.string().optional(),
       rpId: z.string().optional(),
-      /** The origin of each console by its party: as the file has it or, before there is one, as the parties tell. */
+      /**
+       * The origin of each party's console, by party name. The origins come from the approval policy. If no
+       * policy is installed yet, they are the origins that the parties report.
+       */
       consoles: z.record(z.string(), z.string()),
       people: z.array(
         z.strictObject({
           name: z.string(),
           passkeys: z.array(passkeyField),
-          /** Whether the person's approvals do not count for now. */
+          /** True if the approver is suspended, so that their approvals do not count. */
           suspended: z.boolean(),
-          /** The parties that have suspended the person, or have relayed a suspension that cannot be checked. */
+          /**
+           * The parties that have suspended the approver, or have relayed a suspension whose issuer cannot be
+           * verified.
+           */
           suspendedBy: z.array(party).optional(),
-          /** Those of them that have only relayed one. */
+          /** The parties in `suspendedBy` that have only relayed a suspension. */
           relayedBy: parties.optional(),
-          /** The connected peers that report the person as suspended. */
+          /** The connected peers that report the approver as suspended. */
           suspendedAt: parties.optional(),
-          /** The parties whose suspensions of the person do not count here. */
+          /** The parties whose suspensions of this approver are ignored at this party. */
           ignored: z.array(party).optional(),
-          /** The ids of the liftings that the challenge of the person's approvals must cover, hex. */
+          /**
+           * The ids (hex) of the liftings of this approver's suspensions. The challenge that the approver
+           * signs for an approval must include them.
+           */
           liftings: z.array(z.string()).optional(),
         }),
       ),
-      /** The suspended approvers whom the policy does not name. They stay suspended if it names them again. */
+      /**
+       * The suspended approvers who are not in the policy. If a later policy adds them again, they are still
+       * suspended.
+       */
       unnamedSuspended: z.array(z.string()).optional(),
       unreached,
       /** The names of the rules. */
       rules: z.array(z.string()),
-      /** Tests of the file that fail, and addresses with a wrong checksum. */
+      /** Warnings about the policy: its tests that fail, and addresses with a wrong checksum. */
       warnings: z.array(z.string()).optional(),
-      /** `hash` is missing where the peer has no file, or has not told it. */
+      /**
+       * Each peer's policy hash. `hash` is missing if the peer has no policy, or has not reported its hash.
+       */
       peers: z.array(z.strictObject({ peer: party, hash: z.string().optional() })),
-      /** New passkeys that no approval policy names yet. */
+      /** The newly enrolled passkeys that are not in the approval policy yet. */
       enrolments,
-      /** The same for the domain to which the consoles are moving. */
+      /** Like `enrolments`, but for the domain to which the consoles are moving. */
       nextEnrolments: enrolments.optional(),
     }),
   },
-  /** What the approval policy says of an open request. */
+  /** Explains how the approval policy evaluates an open request. */
   explain: {
     order: z.strictObject({ id }),
     result: z.strictObject({
@@ -81,7 +104,9 @@ export const APPROVAL_COMMANDS = {
       party,
       id,
       decision: z.enum(['approved', 'waiting', 'rejected']),
-      /** What each rule says, and what it waits for or why it refuses. */
+      /**
+       * The verdict of each rule, with the approvals that the rule waits for or the reasons why it refuses.
+       */
       verdicts: z.array(
         z.strictObject({
           rule: z.string(),
@@ -92,7 +117,7 @@ export const APPROVAL_COMMANDS = {
             .optional(),
         }),
       ),
-      /** The people who could still approve the request. */
+      /** The approvers who could still approve the request. */
       people: z.array(z.string()),
       given: z.array(
         z.strictObject({
@@ -103,28 +128,30 @@ export const APPROVAL_COMMANDS = {
           until: time,
         }),
       ),
-      /** Peers with another approval policy, or none: they judge otherwise. */
+      /**
+       * The peers that have a different approval policy, or none. They may evaluate the request differently.
+       */
       otherAt: parties,
-      /** The approvers whose approvals do not count at these parties. */
+      /** The suspended approvers, each with the parties at which the suspension applies. */
       suspensions: z.array(z.strictObject({ person: z.string(), at: parties })).optional(),
       unreached,
       earlierRejections,
     }),
   },
-  /** Hands in what a person has decided with a passkey. */
+  /** Submits an approval or rejection that an approver has signed with a passkey. */
   'give-approval': {
     order: z.strictObject({ id, approval: receivedDecisionSchema }),
     result: z.strictObject({
       event: z.literal('approval-given'),
       party,
       id,
-      /** How the request stands now at this party. */
+      /** The state of the request at this party after the decision. */
       decision: z.enum(['approved', 'waiting', 'rejected']),
     }),
   },
   /**
-   * Tells all parties that a person has used a new passkey at the console of this party. The first party offers the passkey, and the
-   * second confirms it.
+   * Reports to all parties that an approver has used a new passkey at this party's console. The first party
+   * to report a passkey offers it, and the second party confirms it.
    */
   enrol: {
     order: firstUse,
@@ -132,29 +159,38 @@ export const APPROVAL_COMMANDS = {
       event: z.literal('enrolled'),
       party,
       person: z.string(),
-      /** The fingerprint of the passkey, for people to compare. */
+      /** The fingerprint of the passkey, which approvers and operators compare. */
       fingerprint: z.string(),
     }),
   },
-  /** Puts an approval policy in force here that nobody has approved: the first one, or when nobody can approve any more. */
+  /**
+   * Installs an approval policy at this party without any approval. This is for the first policy, or for the
+   * case that no approver can approve any more.
+   */
   'install-approvals': {
     order: z.strictObject({ text: z.string().max(128 * 1024) }),
     result: z.strictObject({
       event: z.literal('approvals-installed'),
       party,
       hash: z.string(),
-      /** Hash of the file that was in force before. */
+      /** The hash of the policy that was in force before. */
       previous: z.string().optional(),
-      /** The approvers of the file who are suspended here. */
+      /** The approvers in the new policy who are suspended at this party. */
       suspended: z.array(z.string()).optional(),
     }),
   },
-  /** Suspends a person at all daemons, or lifts suspensions: this party's own everywhere, and those of peers here. */
+  /**
+   * Suspends an approver at all parties, or lifts the approver's suspensions. A suspension that this party
+   * issued is lifted at all parties. A suspension that a peer issued is lifted only at this party.
+   */
   suspend: {
     order: z.strictObject({
       person: personField,
       on: z.boolean(),
-      /** Where `on` is false: peers whose later suspensions of the person do not count here either. */
+      /**
+       * Only with `on: false`: the peers whose future suspensions of this approver are also ignored at this
+       * party.
+       */
       ignore: z.array(z.string()).optional(),
     }),
     result: z.strictObject({
@@ -162,7 +198,7 @@ export const APPROVAL_COMMANDS = {
       party,
       person: z.string(),
       suspended: z.boolean(),
-      /** After a lifting: the connected peers at which another party's suspension still holds. */
+      /** After a lifting: the connected peers at which another party's suspension still applies. */
       suspendedAt: parties.optional(),
       unreached,
     }),

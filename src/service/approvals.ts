@@ -1,4 +1,4 @@
-/** The commands on the approval policy, and on what people decide by it. */
+/** Implements the commands for the approval policy and for the decisions of approvers. */
 
 import { checkPersonalApproval } from '../approvals/assertion.js';
 import { partiesOf } from '../config/cluster.js';
@@ -64,7 +64,10 @@ export function describeApprovalPolicy({
   };
 }
 
-/** Where the parties say that their consoles are. */
+/**
+ * Returns the console origin that each party has reported. A party is omitted if it has reported no valid
+ * origin.
+ */
 const consolesOf = ({ exchange }: Daemon, parties: readonly PartyName[]): [PartyName, string][] =>
   parties.flatMap((party) => {
     const origin = exchange.consoleOf(party);
@@ -73,7 +76,10 @@ const consolesOf = ({ exchange }: Daemon, parties: readonly PartyName[]): [Party
       : [];
   });
 
-/** An open request that this party has read. Throws `USAGE` when there is none of that id. */
+/**
+ * Returns the open request `id`. Throws `USAGE` if there is no such request, or if this party has not decoded
+ * it yet.
+ */
 function openRequest(daemon: Daemon, self: PartyName, id: string): ApprovalRequest {
   const valid = findRequest(daemon, self, id)?.valid;
   if (valid === undefined) throw notOpen();
@@ -116,10 +122,12 @@ export function giveApproval(
   { context: { self, policyApprovals, statements }, daemon }: Target,
   { id, approval }: CommandOrder<'give-approval'>,
 ): CommandResult<'give-approval'> {
-  // A person can also reject what this party has not read yet, or has replaced by a request to another quorum.
+  // A rejection needs no open request. An approver can also reject a request that this party has not decoded
+  // yet, or has replaced with a request to another quorum.
   const request = approval.decision === 'rejected' ? undefined : openRequest(daemon, self, id);
   const { policy } = policyApprovals.file;
-  // Programs expect the state of the request, and no error. The approval could never count, so it is not stored.
+  // The approval of a suspended approver can never count, so it is verified but not stored. The command still
+  // succeeds, because applications expect the state of the request rather than an error.
   if (request && policy && statements.suspended.has(approval.person))
     checkPersonalApproval(policy, id, approval);
   else statements.decide(id, approval);
@@ -130,7 +138,10 @@ export function giveApproval(
   return { event: 'approval-given', party: self, id, decision };
 }
 
-/** A person has used a new passkey at the console of this party. Only its operator has this command, which is as good as an invitation. */
+/**
+ * Records that an approver has used a new passkey at this party's console. Only the operator can run this
+ * command, so the enrolment counts as invited.
+ */
 export function enrol(
   { context: { self }, daemon }: Target,
   order: CommandOrder<'enrol'>,

@@ -1,4 +1,7 @@
-/** Orders that last from their first moment: those with `idempotencyKey` or `detach`. A repeated order joins the first request. */
+/**
+ * Handles the calls that have `idempotencyKey` or `detach`, whose requests are durable from the start. A
+ * repeated call joins the request of the first call.
+ */
 
 import { isLot } from '../config/operations.js';
 import { formatDuration } from '../core/duration.js';
@@ -12,14 +15,17 @@ import { resultOfLasting, undecided } from './lasting.js';
 import type { Asked, Asker, ServiceParts } from './parts.js';
 import type { OperationResult } from './schemas.js';
 
-/** Whether the order asks for a lasting request. The fields are checked later. */
+/** Whether the call asks for a durable request. The two fields are validated later. */
 export const isToLast = (order: object): boolean =>
   ('idempotencyKey' in order && order.idempotencyKey !== undefined) ||
   ('detach' in order && order.detach === true);
 
 /**
- * Finds the request of an order that is repeated, also while no peer is up. For a new order, `ask` makes the request. Throws `USAGE`
- * for an import, `DISAGREEMENT` when the idempotency key belongs to another order, and what `ask` throws.
+ * Returns the durable request for a call. For a repeated call this is the existing request, which is found
+ * even while no peer is connected. For a new call, `ask` creates the request.
+ *
+ * Throws `USAGE` for an import or a batch operation, and `DISAGREEMENT` if the idempotency key was used for a
+ * different call. Errors of `ask` are passed on.
  */
 export async function askLasting<N extends OperationName>(
   parts: ServiceParts,
@@ -47,7 +53,8 @@ export async function askLasting<N extends OperationName>(
   await context.synced().catch(undecided(id));
   if (asking.detach) events.close();
 
-  // The `timeout` of the first order ends the request. That of a repetition ends only its own waiting.
+  // The `timeout` of the first call ends the request itself. The `timeout` of a repeated call only limits how
+  // long that call waits.
   const millis = 'id' in found ? asking.timeout : undefined;
   let outcome: Promise<OperationResult<N>> | undefined;
   return {
@@ -59,7 +66,10 @@ export async function askLasting<N extends OperationName>(
   };
 }
 
-/** Passes events on until it is closed. Then it lets go of `sink`, which may hold a connection. */
+/**
+ * Forwards events to `sink` until `close` is called. Closing drops the reference to `sink`, which could
+ * otherwise keep a connection in memory.
+ */
 function relayTo(sink: EventSink): { readonly emit: EventSink; readonly close: () => void } {
   let to: EventSink | undefined = sink;
   return {

@@ -1,4 +1,7 @@
-/** The fields that all orders of operations share, and what a lasting request keeps of its asker. */
+/**
+ * Handles the fields that every call of an operation may have (time limits, note, idempotency key, `detach`),
+ * and collects the options that are stored with a durable request.
+ */
 import type { z } from 'zod';
 import { compiled } from '../core/codec.js';
 import type { Daemon } from '../daemon/daemon.js';
@@ -11,7 +14,10 @@ import type { Asker, OpenOrder } from './parts.js';
 
 type Asking = z.output<typeof askingSchema>;
 
-/** Takes the shared fields out of an order. `fields` are those of its operation. Throws `USAGE` for a faulty order. */
+/**
+ * Splits a call into the common fields (`asking`) and the fields of its operation (`fields`). Throws `USAGE`
+ * if the call is invalid.
+ */
 export function splitOrder(sent: object): { readonly asking: Asking; readonly fields: Order } {
   const { timeout, connectTimeout, note, idempotencyKey, detach, ...fields } = parse(
     compiled(orderSchema),
@@ -21,7 +27,10 @@ export function splitOrder(sent: object): { readonly asking: Asking; readonly fi
   return { asking, fields };
 }
 
-/** `order` is the order of the operation, as its schema has read it. */
+/**
+ * Returns the options that are stored with a durable request. `order` is the call after the operation's
+ * schema has parsed it.
+ */
 export const keepingOf = (
   { owner, repetition, lasting }: Asker,
   { timeout }: Asking,

@@ -1,4 +1,7 @@
-/** The command `backup-all`: completes the configured backup folder, and reports on each key. */
+/**
+ * Implements the command `backup-all`, which creates all backups that are missing in the configured folder,
+ * and reports the result for each key.
+ */
 import { setImmediate } from 'node:timers/promises';
 import { asMpcError, MpcError, throwIfAborted } from '../core/errors.js';
 import { withHint } from '../core/with-hint.js';
@@ -14,7 +17,10 @@ import type { CommandOrder, CommandResult } from './schemas.js';
 
 type Result = CommandResult<'backup-all'>;
 
-/** Throws `CONFIG` unless the daemon backs up to this recovery key and folder, and can write there. */
+/**
+ * Runs `backup-all` in a daemon. Throws `CONFIG` unless the daemon is configured with the given recovery key
+ * and folder, and can write to that folder.
+ */
 export async function backUpAllAtDaemon(
   { context, daemon }: ServiceParts,
   { recipient, folder }: CommandOrder<'backup-all'>,
@@ -36,14 +42,18 @@ export async function backUpAllAtDaemon(
   const result = await backUpAll(auto, { ...context, signal, beforeBackup }, emit, (keyId) =>
     daemon.coverage.changed(keyId),
   );
-  // The peers may have been told that no backup can be made here.
+  // Check the folder again, because the peers may have received an earlier report that this party cannot
+  // create backups.
   await daemon.backups.checkFolder();
   return result;
 }
 
 /**
- * The operator has named the recovery key of `auto`, so it counts also after a recovery with another one. `tell`
- * hears of that. A key that fails does not stop the others. `done` is called after each key that has a backup.
+ * Backs up every key. A failure for one key does not stop the other keys. `done` is called for each key that
+ * has a backup.
+ *
+ * The operator has explicitly named the recovery key of `auto`, so that key is accepted even if a recovery
+ * has recorded a different one. In that case an event is sent to `tell`.
  */
 export async function backUpAll(
   auto: AutoBackup,
@@ -60,12 +70,14 @@ export async function backUpAll(
   const backedUp: Result['backedUp'] = [];
   const left: Result['left'] = store.faults.map((fault) => ({ reason: withHint(fault) }));
   for (const { keyId, terms } of keys) {
-    // Lets a daemon serve requests between keys that need no new backup.
+    // Yield to the event loop, so that a daemon can handle requests even while it goes through keys that need
+    // no new backup.
     await setImmediate();
     throwIfAborted(signal);
     const key = { keyId: printId(keyId), name: terms.name ?? undefined };
     try {
-      // A backup that began before a reload can take the name of the file. The second attempt finds it.
+      // Retry once. A backup that started before the settings were reloaded can take the same file name and
+      // make the first attempt fail. The second attempt finds that file.
       const file = await backUpKey(auto, keyId, context).catch(() => backUpKey(auto, keyId, context));
       if (file === undefined) continue;
       done?.(keyId);
@@ -80,14 +92,18 @@ export async function backUpAll(
   return { event: 'backup-all', party: store.party, backedUp, left };
 }
 
-/** Returns the backup file of the share in force, or undefined if the key was erased in the meantime. */
+/**
+ * Backs up a key, and returns the backup file of its current share. Returns undefined if the key was erased
+ * in the meantime.
+ */
 async function backUpKey(
   auto: AutoBackup,
   keyId: Uint8Array,
   context: BackupContext,
 ): Promise<string | undefined> {
   const { store } = context;
-  // `AutoBackup` skips recovered shares, whose backups may be in another folder or for another recovery key.
+  // Back up recovered shares explicitly. `AutoBackup` skips them, but their existing backups may be in
+  // another folder or for another recovery key.
   for (const { sharing, origin } of store.key(keyId)?.sharings ?? []) {
     if (origin !== 'backup') continue;
     using share = store.loadShare(keyId, sharing.shid);

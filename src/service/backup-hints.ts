@@ -1,4 +1,7 @@
-/** The commands that fix missing backups, as `status`, the console and warnings name them. */
+/**
+ * Builds the hints that say which command fixes missing backups. They appear in `status`, in the console and
+ * in warnings.
+ */
 import { MpcError, type PartyName } from '../core/errors.js';
 import type { FolderState } from '../daemon/keys/backup-coverage.js';
 import { inForce } from '../party/sharings.js';
@@ -14,7 +17,7 @@ const HINTS = {
   unknown: (at, there) => `no report on backups has come from ${at}: run \`ecdsa-mpc status\`${there}`,
 } satisfies Record<FolderState | 'unknown', (at: string, there: string) => string>;
 
-/** One sentence for each state that some of `parties` are in. */
+/** Groups `parties` by the state of their backup folder, and returns one hint for each group. */
 export function backupHints(
   self: PartyName,
   parties: readonly PartyName[],
@@ -27,10 +30,13 @@ export function backupHints(
   });
 }
 
-/** The most keys that a hint names. */
+/** The maximum number of keys that a hint names. */
 const MAX_NAMED = 10;
 
-/** Asks for a refresh of those `keys` whose shares version 0.1.0 has made: their manifests are unconfirmed. */
+/**
+ * Returns a hint to refresh the keys whose shares were created by version 0.1.0, because the manifests of
+ * such keys are unconfirmed.
+ */
 export function refreshHints(store: PublicStore, keys: readonly ListedKey[]): string[] {
   const names = keys.filter((key) => lacksHistory(store, key)).map(nameOf);
   if (names.length === 0) return [];
@@ -42,12 +48,13 @@ export function refreshHints(store: PublicStore, keys: readonly ListedKey[]): st
 
 function lacksHistory(store: PublicStore, key: ListedKey): boolean {
   const { madeAt, origin } = inForce(key);
-  // Reading a key is slow, and version 0.1.0 has dated no share.
+  // Reading a key is slow, so rule keys out first. Version 0.1.0 stored no date with a share, so a dated
+  // share is from a later version, unless it was restored from a backup.
   if (key.terms.deletedAt !== null || (madeAt !== undefined && origin !== 'backup')) return false;
   try {
     return inForce(store.key(key.keyId)!).sharing.history === undefined;
   } catch (error) {
-    // A damaged key has its own report.
+    // A damaged key is reported separately.
     if (error instanceof MpcError && error.code === 'FILE') return false;
     throw error;
   }

@@ -1,4 +1,7 @@
-/** The command `backup-status`: which holders lack a backup of one key or of any, right after an operation. */
+/**
+ * Implements the command `backup-status`, which runs right after an operation. It lists the holders that have
+ * no backup, for one key or for all keys.
+ */
 import { pause } from '../core/clock.js';
 import type { PartyName } from '../core/errors.js';
 import { chooseKey } from '../party/choose-key.js';
@@ -11,7 +14,10 @@ import type { CommandOrder, CommandResult } from './schemas.js';
 type Order = CommandOrder<'backup-status'>;
 type Result = CommandResult<'backup-status'>;
 
-/** A peer reports its backup when it has finished the operation, which may be after this party has. */
+/**
+ * The polling interval and the longest wait for the backup reports of peers. A peer reports its backup when
+ * it has finished the operation, which may be later than this party.
+ */
 const REPORT_MILLIS = { pause: 50, most: 3_000 } as const;
 
 const keysOf = (store: Keystore, { key }: Order): readonly ListedKey[] =>
@@ -31,7 +37,10 @@ export async function backupStatus(parts: ServiceParts, order: Order, { signal }
   return { event: 'backup-status', party: self, backups: describeBackupStatus(parts, keys) };
 }
 
-/** Without a daemon, a party knows only its own backups. */
+/**
+ * The result of `backup-status` without a daemon. It covers only this party's backups, because no peer
+ * reports are available.
+ */
 export function ownBackupStatus(store: Keystore, order: Order, isConfigured: boolean): Result {
   const { party } = store;
   const keys = keysOf(store, order);

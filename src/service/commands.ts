@@ -1,4 +1,7 @@
-/** The commands that a daemon carries out alone. Operations on keys need other parties: see way-of-request.ts. */
+/**
+ * Implements the commands that a daemon runs without other parties. For operations on keys, which need other
+ * parties, see `way-of-request.ts`.
+ */
 
 import type { z } from 'zod';
 import { MpcError } from '../core/errors.js';
@@ -41,7 +44,10 @@ type Handler<N extends CommandName> = (
   user: User,
 ) => CommandResult<N> | Promise<CommandResult<N>>;
 
-/** These commands are about what a request says. The daemon lists the request of a peer before it has read it. */
+/**
+ * The commands that need the decoded content of a request. The daemon lists a peer's request before it has
+ * decoded it, so these commands first wait for the pending decodes.
+ */
 const AFTER_READING: ReadonlySet<CommandName> = new Set([
   'requests',
   'request',
@@ -186,7 +192,8 @@ const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
             .filter(({ request: { id, from } }) => from === order.from && approvals.isWaiting(id))
             .map(({ request }) => request.id);
     const { reason } = order;
-    // An approval that is taken back is on record as a failure, whose reason has to name the client.
+    // If this party has already approved the request, the rejection withdraws that approval. The audit log
+    // records this as a failure with only a reason, so the reason must name the client.
     const why =
       client === undefined ? reason : `the client ${client} has rejected it${reason ? `: ${reason}` : ''}`;
     for (const id of ids) if (!daemon.participant.withdraw(id, why)) approvals.reject(id, reason, client);
@@ -196,7 +203,10 @@ const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
 
 export const isCommand = (name: string): name is CommandName => Object.hasOwn(COMMANDS, name);
 
-/** Throws `USAGE` for a faulty order, and what the command throws. */
+/**
+ * Parses the input of a command, and runs the command. Throws `USAGE` if the input is invalid, and passes on
+ * the command's errors.
+ */
 export async function runCommand<N extends CommandName>(
   parts: ServiceParts,
   name: N,

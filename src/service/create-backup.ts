@@ -1,4 +1,4 @@
-/** Backs up the share in force of a stored key: a command of daemons, and one that works without any. */
+/** Backs up the current share of a stored key. The command works both in a daemon and without one. */
 
 import { type BackupContext, backUpStored, confirmedOf, newTarget } from '../party/backups/stored-backup.js';
 import { chooseKey } from '../party/choose-key.js';

@@ -6,7 +6,7 @@ import { printId } from '../protocol/key-share.js';
 import type { PublicStore, StoredKey } from '../storage/keystore/keystore.js';
 import type { FrozenDescription } from './freeze-schemas.js';
 
-/** Undefined when no holder is known to have frozen the key. */
+/** Returns undefined if this party knows of no holder that has frozen the key. */
 export function describeFrozen(store: PublicStore, stored: StoredKey): FrozenDescription | undefined {
   const freezes = freezesOf(store);
   const key = printId(stored.keyId);

@@ -1,4 +1,4 @@
-/** Describes keys, requests and the state of a daemon as the results of commands. */
+/** Builds the descriptions of keys, requests and the daemon's state that commands return. */
 
 import { clusterParty, partiesOf } from '../config/cluster.js';
 import { addressesOf, extendedPublicKeysOf } from '../content/addresses.js';
@@ -44,7 +44,7 @@ import {
   type Status,
 } from './schemas.js';
 
-/** The result of the operation `name`, for the outcome of its run. */
+/** Converts the outcome of the operation `name` into the result that the caller gets. */
 export const describeOutcome = <N extends OperationName>(
   party: PartyName,
   name: N,
@@ -69,7 +69,10 @@ export const describeBackup = (
   backup,
 });
 
-/** The public key, or the one derived at `path`. Throws `USAGE` for a key that is pending: nothing must be done with it. */
+/**
+ * Describes the public key, or the key derived from it at `path`. Throws `USAGE` if the key is pending,
+ * because nobody may use such a key yet.
+ */
 export async function describePublicKey(
   party: PartyName,
   key: StoredKey,
@@ -102,7 +105,7 @@ export async function describePublicKey(
 
 const isOf = (shid: Uint8Array, { sharing }: ListedSharing): boolean => equalBytes(sharing.shid, shid);
 
-/** What is known of a key without reading its points. */
+/** The fields of a key description that are available without decoding the key's curve points. */
 export type KeyState = Pick<KeyDescription, 'keyId' | 'epoch' | 'share' | 'backedUp'>;
 
 export function stateOfKey({ keyId, sharings, backups }: ListedKey): KeyState {
@@ -156,10 +159,13 @@ export function describeWithFreezes(store: PublicStore, key: StoredKey): KeyDesc
   return frozen === undefined ? described : { ...described, frozen };
 }
 
-/** The most errors of damaged keys that are listed. Their number is in the metrics. */
+/** The maximum number of damaged keys whose errors are listed. The metrics report the total number. */
 const MAX_DAMAGED = 10;
 
-/** The first of the `listed` keys whose ids come after `after`, and what is wrong with others. */
+/**
+ * Describes one page of the `listed` keys, starting after the id `after`. Also lists the errors of damaged
+ * keys.
+ */
 export function describeKeys(
   store: PublicStore,
   listed = store.list(),
@@ -174,14 +180,26 @@ export function describeKeys(
   };
 }
 
-/** The most messages of a request in a list. A list is read by people, and must not grow with what peers ask for. */
+/**
+ * The maximum number of messages that a list shows for one request. Humans read the list, and a peer must not
+ * be able to inflate it with large requests.
+ */
 const LISTED = 3;
-/** The most characters of a message's summary. That of a batch of calls with every sort of danger has about half as many. */
+/**
+ * The maximum length of a message's summary, in characters. The summary of a batch of contract calls with
+ * every type of risk is about half as long.
+ */
 export const MAX_SUMMARY = 4000;
-/** How many characters all longer summaries of a list have together. */
+/**
+ * The total number of characters that one list may use for summaries that are longer than
+ * {@link SHORT_SUMMARY}.
+ */
 export const ROOM_FOR_SUMMARIES = 256 * 1024;
 
-/** The summaries in at most `max` characters each. A cut one ends with `...`. */
+/**
+ * Returns the summaries of a request's first messages, with at most `max` characters each. A truncated
+ * summary ends with `...`.
+ */
 function contentsOf({ valid }: ListedRequest, max: number): Pick<RequestDescription, 'contents' | 'cut'> {
   const messages = valid?.messages.slice(0, LISTED) ?? [];
   const isCut = ({ summary }: Summary): boolean => legible(summary, 2 * max).length > max;
@@ -193,7 +211,10 @@ function contentsOf({ valid }: ListedRequest, max: number): Pick<RequestDescript
   };
 }
 
-/** Describes a list. Long summaries are cut when the room for them is used up, since an answer has a largest size. */
+/**
+ * Describes a list of requests. The size of a response is limited, so long summaries are truncated once
+ * {@link ROOM_FOR_SUMMARIES} is used up.
+ */
 export function describeList(
   requests: readonly ListedRequest[],
   describe: (listed: ListedRequest) => RequestDescription = describeRequest,
@@ -211,7 +232,7 @@ export function describeList(
   });
 }
 
-/** Requests that have not ended, the oldest first. */
+/** Describes the open requests, oldest first. */
 export const describeRequests = (daemon: Daemon, self: PartyName): RequestDescription[] =>
   describeList(listRequests(daemon, self));
 
@@ -242,19 +263,27 @@ export function describeRequest(listed: ListedRequest): RequestDescription {
   };
 }
 
-/** A request with the name that this party has stored for its key. The asker has no say in that name. */
+/**
+ * Describes a request, and adds the name that this party has stored for its key. The requester cannot
+ * influence that name.
+ */
 export function describeWithKeyName({ store }: PublicContext, listed: ListedRequest): RequestDescription {
   return { ...describeRequest(listed), keyName: storedName(store, listed.request.facts.key) };
 }
 
-/** A request for those who decide on it at this party. Clients are not told what people have rejected. */
+/**
+ * Describes a request for the operator and the approvers of this party. It includes earlier rejections by
+ * approvers, which clients must not see.
+ */
 export const describeForApprovers = (context: PublicContext, listed: ListedRequest): RequestDescription => ({
   ...describeWithKeyName(context, listed),
   earlierRejections: context.earlierRejections.of(listed.request.id, listed.request.facts),
   waitsForPeople: awaitsApprovers(context, listed) || undefined,
 });
 
-/** One request with all that it says. Throws `USAGE` for an id that is not open. */
+/**
+ * Describes one request with the full content of its messages. Throws `USAGE` if no open request has this id.
+ */
 export function describeWholeRequest(
   daemon: Daemon,
   context: PublicContext,
@@ -353,10 +382,10 @@ export function describeStatus({
   };
 }
 
-/** The most stale shares that are named. */
+/** The maximum number of stale shares, and of similar problems, that the status lists. */
 const MAX_STALE = 100;
 
-/** The stale shares of the keys whose ids `isWanted` accepts. */
+/** Lists the stale shares of the keys whose ids `isWanted` accepts. */
 export function describeStale(
   { epochs }: Daemon,
   isWanted?: (key: string) => boolean,
@@ -365,7 +394,7 @@ export function describeStale(
   return stale.length > 0 ? stale : undefined;
 }
 
-/** The backups of `keys`, as the operator sees them. */
+/** Describes the backups of `keys` for the operator. */
 export function describeBackupStatus(
   {
     context: { self, store, backups },
@@ -379,7 +408,8 @@ export function describeBackupStatus(
   const { coverage, epochs } = daemon;
   const missing = coverage.missing(keys);
   const problems = daemon.backups.problems();
-  // A party without a current share has nothing to back up. The report on stale shares says what to do.
+  // Give no backup hint for a party whose folder is ready but whose share is not current, because it has
+  // nothing to back up. The report on stale shares says what to do.
   const concerned = missing.flatMap(({ key, parties }) =>
     parties.filter(
       (party) => coverage.folderOf(party) !== 'ready' || !epochs.differs(party, printId(key.keyId)),
@@ -398,7 +428,7 @@ export function describeBackupStatus(
   };
 }
 
-/** The most keys without all backups that are named. */
+/** The maximum number of keys with missing backups that are listed. */
 const MAX_MISSING = 10;
 
 export const describeBackups = (missing: readonly MissingBackups[], keys: number): Status['backups'] => ({

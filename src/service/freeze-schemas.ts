@@ -1,4 +1,7 @@
-/** The commands on freezes, and how the freezes of a key are described: a part of the table in schemas.ts. */
+/**
+ * The schemas of the freeze commands, and of the description of a key's freezes. They are part of the table
+ * in `schemas.ts`.
+ */
 import { z } from 'zod';
 import { personalFreezeSchema } from '../approvals/freeze.js';
 import { keyField } from '../party/operations/fields.js';
@@ -10,9 +13,15 @@ const parties = z.array(party);
 export const frozenDescription = z.strictObject({
   /** The parties whose operators have frozen the key. */
   operators: parties,
-  /** The freezes of people that stand at this party. `since`: when this party has heard of one. */
+  /**
+   * The freezes by approvers that are in force at this party. `since` is the time when this party learned of
+   * the freeze.
+   */
   people: z.array(z.strictObject({ person: z.string(), id: z.string(), since: z.iso.datetime() })),
-  /** The holders that give out no partial signature, for either reason, and the other holders. */
+  /**
+   * `at` lists the holders that release no partial signature because an operator or an approver has frozen
+   * the key. `others` lists the remaining holders.
+   */
   at: parties,
   others: parties,
   /** Whether the other holders can sign together. */
@@ -31,12 +40,15 @@ const result = <E extends string>(event: E) =>
   });
 
 export const FREEZE_COMMANDS = {
-  /** Stops this party's share of a key. With `on: false`, lifts the freeze of this party's operator. */
+  /**
+   * Freezes a key at this party, so that its share does not sign. With `on: false`, lifts the freeze that
+   * this party's operator has set.
+   */
   freeze: {
     order: z.strictObject({ key: keyField, on: z.boolean().optional() }),
-    /** `lifted`: with `on: false`, whether the operator had frozen the key. */
+    /** With `on: false`, `lifted` says whether the operator had frozen the key. */
     result: result('frozen').extend({ lifted: z.boolean().optional() }),
   },
-  /** Hands in a freeze that a person has signed with a passkey. */
+  /** Submits a freeze that an approver has signed with a passkey. */
   'give-freeze': { order: z.strictObject({ freeze: personalFreezeSchema }), result: result('freeze-given') },
 } as const;

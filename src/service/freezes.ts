@@ -1,4 +1,4 @@
-/** The commands on freezes. The operator's command also works without a daemon. */
+/** Implements the freeze commands. The operator's command also works without a daemon. */
 import { fromHex } from '../core/bytes.js';
 import { MpcError } from '../core/errors.js';
 import { chooseKey } from '../party/choose-key.js';
@@ -16,7 +16,7 @@ const describe = (store: Keystore, stored: StoredKey): Omit<CommandResult<'give-
   frozen: describeFrozen(store, stored),
 });
 
-/** The operator freezes a key, or lifts their own freeze. */
+/** Freezes a key on behalf of the operator, or lifts the operator's own freeze. */
 export function freezeByOperator(
   { store, freezer }: KeyRing,
   { key, on = true }: CommandOrder<'freeze'>,

@@ -1,21 +1,27 @@
-/** The commands on requests that have ended, as rows of the table in schemas.ts. */
+/** The schemas of the commands for requests that have ended. They are part of the table in `schemas.ts`. */
 import { z } from 'zod';
 import { earlierRejectionSchema } from '../daemon/history/earlier-rejections.js';
 import { entrySchema } from '../storage/history/entry.js';
 import { filterSchema } from '../storage/history/filter.js';
 
-/** People's rejections of other requests that had a message of this one, for the same key. */
+/**
+ * The rejections by approvers of other requests that had the same key and at least one message in common with
+ * this request.
+ */
 export const earlierRejections = z.array(earlierRejectionSchema).optional();
 
-/** `id` is the schema of a request's id, and `message` that of a message as this party has read it. */
+/**
+ * Returns the schemas of the history commands. `id` is the schema of a request id, and `message` is the
+ * schema of a decoded message.
+ */
 export const historyCommands = <M extends z.ZodType>(id: z.ZodString, message: M) =>
   ({
-    /** One page of the ended requests that match a filter, the newest first. */
+    /** Returns one page of the ended requests that match a filter, newest first. */
     history: {
       order: z.strictObject({
         ...filterSchema.shape,
         limit: z.int().min(1).max(200).optional(),
-        /** The id of the last request of the page before. */
+        /** The id of the last request on the previous page. */
         after: z.string().max(64).optional(),
       }),
       result: z.strictObject({
@@ -24,11 +30,13 @@ export const historyCommands = <M extends z.ZodType>(id: z.ZodString, message: M
         requests: z.array(entrySchema),
         /** Whether another page follows. */
         more: z.boolean(),
-        /** Why the answer may lack requests. */
+        /** The reasons why the result may be incomplete. */
         warnings: z.array(z.string()),
       }),
     },
-    /** A request that people have decided on, as they saw it. */
+    /**
+     * Returns a stored request that approvers have decided on, with the messages as the approvers saw them.
+     */
     'kept-request': {
       order: z.strictObject({ id }),
       result: z.strictObject({

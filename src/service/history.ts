@@ -1,4 +1,4 @@
-/** The commands on requests that have ended. */
+/** Implements the commands for requests that have ended. */
 import { MpcError } from '../core/errors.js';
 import type { Entry } from '../storage/history/entry.js';
 import { filterOf } from '../storage/history/filter.js';

@@ -1,4 +1,4 @@
-/** Tells whether an order with an idempotency key repeats an earlier one. */
+/** Detects whether a call with an idempotency key repeats an earlier call. */
 
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
@@ -13,13 +13,21 @@ import type { PublicStore } from '../storage/keystore/keystore.js';
 import type { Order } from './clients/clients.js';
 import type { Asker, PublicParts } from './parts.js';
 
-/** The request that has the idempotency key already, or else the hashes by which repetitions will know the new request. */
+/**
+ * Either the id of the request that already has the idempotency key, or, for a new call, the hashes by which
+ * its repetitions will be recognised.
+ */
 export type Recognised = { readonly id: string } | { readonly orders: readonly string[] };
 
 /**
- * `content` is the order without the fields that say how to wait for it. Two orders are the same if they are so as they were sent,
- * whatever has become of their key since, or if they name the same key, kinds and messages in other words. Throws `DISAGREEMENT` when the
- * idempotency key belongs to another order, and what makes the order faulty.
+ * Looks up the request that has the idempotency key. `content` is the call without the fields that only
+ * control waiting. Two calls are the same in either of these cases:
+ *
+ * - They are equal as they were sent. This holds even if their signing key has changed or was erased since.
+ * - They refer to the same signing key, message types and messages, but spell them differently.
+ *
+ * Throws `DISAGREEMENT` if the idempotency key was used for a different call. Also throws if the call is
+ * invalid.
  */
 export function recognise(
   { context, daemon }: PublicParts,
@@ -45,13 +53,16 @@ export function recognise(
   );
 }
 
-/** The order with the whole id of its key, and with the kind and the plain bytes of each message. */
+/**
+ * Returns the call in canonical form: with the full id of its key, and with the type and the plain bytes of
+ * each message.
+ */
 function spelledOut(name: OperationName, order: Order, store: PublicStore): Order {
   const schema = operationOf(name).order;
   if (!(schema instanceof z.ZodObject && 'key' in schema.shape)) return order;
   const { keyId, terms } = chooseKey(store, order.key);
   const items = order.items?.map((item) => {
-    // A faulty item is refused later.
+    // Leave an invalid item as it is. A later step rejects it.
     const { data } = itemOrder.safeParse(item);
     if (data === undefined) return item;
     const kind = data.kind ?? defaultKind(terms.kinds);
@@ -60,16 +71,16 @@ function spelledOut(name: OperationName, order: Order, store: PublicStore): Orde
   return { ...order, key: printId(keyId), items };
 }
 
-/** No order of an operation is nested so deeply. */
+/** The limit on nesting. No valid call of an operation comes close to it. */
 const MAX_DEPTH = 64;
 
-/** The order of the fields makes no difference. */
+/** Hashes a call. The hash does not depend on the order of the fields. */
 const hashOf = (name: OperationName, order: Order): string =>
   createHash('sha256')
     .update(JSON.stringify([name, sorted(order, 0)]))
     .digest('hex');
 
-/** `value` with the fields of all its objects in alphabetical order. */
+/** Returns a copy of `value` in which the fields of every object are in alphabetical order. */
 export function sorted(value: unknown, depth: number): unknown {
   if (typeof value !== 'object' || value === null) return value;
   if (depth > MAX_DEPTH)

@@ -1,4 +1,4 @@
-/** What users may ask about lasting requests, and what the daemon answers. schemas.ts has these commands in its table. */
+/** The schemas of the commands for durable requests. They are part of the table in `schemas.ts`. */
 
 import { z } from 'zod';
 import { REQUEST_STATES } from '../daemon/requests/states.js';
@@ -19,21 +19,27 @@ export const idempotencyKeyField = z
   .string()
   .regex(/^[\x20-\x7e]{1,255}$/, 'cannot be used: take 1 to 255 printable ASCII characters, such as a UUID');
 
-/** The time limits that a caller gives beside the order of an operation, in milliseconds from the request on. */
+/**
+ * The time limits that a caller can add to the call of an operation, in milliseconds from the start of the
+ * request.
+ */
 export const limitsSchema = z.strictObject({
-  /** The time until the operation is done. */
+  /** The time limit for the whole operation. */
   timeout: millisField.optional(),
-  /** The time until all participants are connected. */
+  /** The time limit for all participants to be connected. */
   connectTimeout: millisField.optional(),
 });
 
-/** The fields that the order of every operation may have. */
+/** The fields that the call of any operation may have. */
 export const askingSchema = limitsSchema.extend({
-  /** The asker's own word for approvers. */
+  /** The requester's note for the approvers. */
   note: noteField.optional(),
-  /** Makes the request last. The same key with the same content is the same request. */
+  /**
+   * Makes the request durable. A call with the same idempotency key and the same content joins the same
+   * request.
+   */
   idempotencyKey: idempotencyKeyField.optional(),
-  /** Makes the request last, and has its id answered at once. */
+  /** Makes the request durable, and returns its id immediately instead of waiting for the result. */
   detach: z.boolean().optional(),
 });
 
@@ -42,7 +48,7 @@ const party = z.string();
 const time = z.iso.datetime();
 const state = z.enum(REQUEST_STATES);
 
-/** The answer of the control socket to an order with `detach`. */
+/** The control socket's response to a call with `detach`. */
 export const detachedSchema = z.strictObject({ event: z.literal('detached'), party, id, state });
 export type Detached = z.output<typeof detachedSchema>;
 
@@ -54,38 +60,41 @@ const lastingRequest = z.strictObject({
   client: z.string().optional(),
   key: z.string().optional(),
   note: z.string().optional(),
-  /** All that is grave about the messages. */
+  /** All risk flags of the messages. */
   grave: z.array(z.string()).optional(),
   idempotencyKey: z.string().optional(),
   since: time,
-  /** When the request has ended, and until when its end is kept. */
+  /** `ended` is the time when the request ended. Its result is kept until `until`. */
   ended: time.optional(),
   until: time.optional(),
-  /** Of `eth_sendTransaction`, once it is signed. */
+  /** For an `eth_sendTransaction` request: the transaction, once it is signed. */
   transaction: transactionField.optional(),
 });
 export type LastingDescription = z.output<typeof lastingRequest>;
 
-/** The most requests in one answer of `lasting-requests`. */
+/** The maximum number of requests in one result of `lasting-requests`. */
 export const MAX_LISTED = 100;
 
 export const LASTING_COMMANDS = {
-  /** The state of a lasting request, and its result or error. A request that has failed is no error of this command. */
+  /**
+   * Returns the state of a durable request, with its result or error. The command succeeds even if the
+   * request has failed.
+   */
   'request-state': {
     order: z.strictObject({
       id,
-      /** How long to wait for the end, in milliseconds. */
+      /** How long to wait for the request to end, in milliseconds. */
       wait: millisField.or(z.literal(0)).optional(),
-      /** Asks for `items`. */
+      /** Whether the result should include `items`. */
       messages: z.boolean().optional(),
     }),
     result: z.strictObject({
       event: z.literal('request-state'),
       party,
       ...lastingRequest.shape,
-      /** The parties that have carried the request out. */
+      /** The parties that executed the request. */
       parties: z.array(party).optional(),
-      /** The event `result` of the operation. */
+      /** The operation's `result` event. */
       result: z.record(z.string(), z.unknown()).optional(),
       error: z
         .strictObject({
@@ -96,13 +105,16 @@ export const LASTING_COMMANDS = {
           exit: z.int(),
         })
         .optional(),
-      /** The messages of a signing, as orders have them. Those of clients are not kept after the end. */
+      /**
+       * The messages of a signing request, in the form in which they appear in a call. The messages of a
+       * client's request are not kept after the request has ended.
+       */
       items: z
         .array(z.strictObject({ kind: z.string(), message: z.string(), path: z.string().optional() }))
         .optional(),
     }),
   },
-  /** The whole id of the one open or lasting request whose id begins with `digits`. */
+  /** Returns the full id of the only open or durable request whose id begins with `digits`. */
   'request-id': {
     order: z.strictObject({ digits: z.string().regex(/^[0-9a-f]{4,64}$/, 'is not 4 to 64 hex digits') }),
     result: z.strictObject({ event: z.literal('request-id'), party, id }),
@@ -112,13 +124,16 @@ export const LASTING_COMMANDS = {
     order: z.strictObject({ id, reason: z.string().max(200).optional() }),
     result: z.strictObject({ event: z.literal('cancelled'), party, id, state: z.literal('cancelled') }),
   },
-  /** Lasting requests, the oldest first. `after` is the id of the last request of the answer before. */
+  /** Lists durable requests, oldest first. `after` is the id of the last request on the previous page. */
   'lasting-requests': {
     order: z.strictObject({
       state: state.optional(),
       key: z.string().max(80).optional(),
       after: id.optional(),
-      /** Asks for the field `transaction`. Default: true for clients, and false at the control socket, where the SDK of 0.3 refuses new fields. */
+      /**
+       * Whether the result should include the field `transaction`. The default is true for clients. It is
+       * false at the control socket, because the SDK of version 0.3 rejects unknown fields there.
+       */
       transactions: z.boolean().optional(),
     }),
     result: z.strictObject({

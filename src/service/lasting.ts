@@ -1,4 +1,7 @@
-/** What users are told of lasting requests, and the commands `request-state`, `cancel` and `lasting-requests`. */
+/**
+ * Describes durable requests to their callers, and implements the commands `request-state`, `cancel` and
+ * `lasting-requests`.
+ */
 
 import { describeError, MpcError, type PartyName } from '../core/errors.js';
 import { jsonOf } from '../core/json.js';
@@ -24,13 +27,19 @@ import { cancelWithSuccessors } from './successors.js';
 type Parts = Pick<PublicParts, 'context' | 'daemon'>;
 
 export interface Telling {
-  /** A client is not told of the places of backups, of rules for other keys, or of faults of this program. */
+  /**
+   * True if the caller is a client. Clients must not see the locations of backups, the rules for other keys,
+   * or the details of bugs.
+   */
   readonly isForClient: boolean;
-  /** Whether the messages of a signing are wanted. */
+  /** Whether to include the messages of a signing request. */
   readonly messages?: boolean | undefined;
 }
 
-/** Rethrows an error, a storage failure as `UNDECIDED`. */
+/**
+ * Returns an error handler that rethrows its error. If `id` is given, a storage failure is rethrown as
+ * `UNDECIDED`, because that request may still take effect.
+ */
 export const undecided =
   (id: string | undefined) =>
   (cause: unknown): never => {
@@ -55,7 +64,7 @@ const describeHead = ({ id, state, key, until, facts, end }: LastingRequest): La
   until: timeOf(until),
 });
 
-/** The answer of `request-state`. */
+/** Builds the result of `request-state`. */
 export function describeLasting(
   party: PartyName,
   request: LastingRequest,
@@ -92,7 +101,10 @@ function toldResult(
   return isForClient ? { ...result, voided: undefined } : result;
 }
 
-/** `hasOwnKeys`: the caller chooses its idempotency keys, which a client of JSON-RPC does not. */
+/**
+ * Returns the error that ended a request, in the form that the caller may see. `hasOwnKeys` is true if the
+ * caller chooses its own idempotency keys, which a JSON-RPC client does not.
+ */
 function toldError(
   { end, facts, state }: LastingRequest,
   isForClient: boolean,
@@ -102,7 +114,8 @@ function toldError(
   if (error === undefined) return undefined;
   if (isForClient && error.code === 'BUG') return new MpcError('BUG', INTERNAL);
   const told = isForClient ? withoutOtherKeys(error, end?.isByRules) : error;
-  // An undecided request may be signed: nothing must suggest a second one.
+  // Do not suggest a new idempotency key if the outcome is unknown. The request may have been signed, so a
+  // second request could sign again.
   return !hasOwnKeys || facts.idempotencyKey === undefined || state === 'undecided'
     ? told
     : withNewKeyHint(told);
@@ -116,8 +129,11 @@ function withNewKeyHint({ code, message, hint, culprits }: MpcError): MpcError {
 }
 
 /**
- * The result of the lasting request `id`, or `undefined` if it is still open after so many milliseconds, when the user has gone, or
- * when the daemon ends. Throws the error that has ended the request. What it tells is on the disk.
+ * Waits for the durable request `id`, and returns its result. Throws the error that ended the request, if it
+ * failed. The outcome is on disk before it is returned or thrown.
+ *
+ * Returns undefined if the request is still open when `millis` milliseconds have passed, when the caller
+ * disconnects, or when the daemon stops.
  */
 export async function resultOfLasting(
   { context, daemon }: Parts,
@@ -140,8 +156,9 @@ export async function resultOfLasting(
 }
 
 /**
- * The lasting request that answers a repeated order without an idempotency key: one that is open, or has lately ended with
- * signatures or a rejection. Rules judge a repeated order anew.
+ * Returns the durable request that answers a repeated call without an idempotency key. That request must be
+ * open, or must have ended recently with signatures or a rejection. A refusal by the rules is not reused, so
+ * the rules evaluate the repeated call again.
  */
 export function recentLasting(
   { context, daemon }: Parts,
@@ -185,15 +202,18 @@ export async function cancel(
 
 export interface Listing {
   readonly transactions?: boolean | undefined;
-  /** Only the requests of the client with this access key id. Default: all. */
+  /** If set, only the requests of the client with this access key id are listed. */
   readonly owner?: string | undefined;
   readonly state?: RequestState | undefined;
-  /** The whole id of a key. */
+  /** The full id of a key. */
   readonly key?: string | undefined;
   readonly after?: string | undefined;
 }
 
-/** One page of the list. Throws `USAGE` when `after` is not in the owner's list. */
+/**
+ * Returns one page of durable requests. Throws `USAGE` if `after` is not the id of a request in the owner's
+ * list.
+ */
 export function listLasting(
   { context, daemon: { lasting } }: Parts,
   { owner, state, key, after, transactions = owner !== undefined }: Listing,
@@ -219,7 +239,10 @@ export function listLasting(
   return page;
 }
 
-/** The operator's list. A whole id needs no stored key: the requests of a key outlast its erasure. */
+/**
+ * Lists the durable requests for the operator. A full key id is accepted even if no such key is stored,
+ * because a key's requests are kept after the key is erased.
+ */
 export function listAllLasting(
   parts: Parts,
   { key, ...order }: CommandOrder<'lasting-requests'>,

@@ -1,4 +1,4 @@
-/** The requests that have not ended at this party: its own and those of its peers, in one form. */
+/** Presents all open requests at this party, both its own and those of its peers, in one common form. */
 
 import { MpcError, type PartyName } from '../core/errors.js';
 import { severalRequests } from '../core/several-requests.js';
@@ -12,13 +12,13 @@ import type { RequestDescription } from './schemas.js';
 /** An open request. Nothing in it is formatted yet, so a list of thousands is cheap. */
 export interface ListedRequest extends Pick<RequestDescription, 'state' | 'keyTakenBy'> {
   readonly request: AnyRequest;
-  /** Missing until this party has read the request. */
+  /** The request with its decoded messages. Undefined until this party has decoded it. */
   readonly valid: ValidRequest | undefined;
   readonly since: Date;
   readonly waitingFor: readonly PartyName[];
-  /** The end of this party's approval of a peer's request. */
+  /** For a peer's request: the time when this party's approval expires. */
   readonly until: Date | undefined;
-  /** The parties that lack approvals, while others have approved the request. */
+  /** The parties that still need approvals, although other parties have already approved the request. */
   readonly approvalsWantedBy: readonly PartyName[];
   /** Whether this party has passed the gate. */
   readonly isCommitted: boolean;
@@ -43,7 +43,7 @@ export function findRequest(
   return other && ofPeer(other, self);
 }
 
-/** The ids of the open and lasting requests that begin with `digits`. */
+/** The ids of the open and durable requests that begin with `digits`. */
 export function idsBeginningWith({ initiator, participant, lasting }: Daemon, digits: string): string[] {
   const open = [...initiator.list(), ...participant.list()].map(({ request }) => request);
   const ids = new Set<string>();
@@ -52,7 +52,10 @@ export function idsBeginningWith({ initiator, participant, lasting }: Daemon, di
   return [...ids];
 }
 
-/** The id of the open or lasting request that begins with `digits`. Throws `USAGE` unless there is exactly one. */
+/**
+ * Returns the id of the open or durable request that begins with `digits`. Throws `USAGE` unless there is
+ * exactly one.
+ */
 export function idBeginningWith(daemon: Daemon, digits: string): string {
   const ids = idsBeginningWith(daemon, digits);
   const [id, another] = ids;
@@ -64,7 +67,10 @@ export function idBeginningWith(daemon: Daemon, digits: string): string {
   return id;
 }
 
-/** Whether the console of this party asks for approvals: for its own rules, or for those of another party. */
+/**
+ * Whether this party's console asks approvers to decide on the request, because this party's rules or another
+ * party's rules still need approvals.
+ */
 export const awaitsApprovers = (
   { policyApprovals }: Pick<PublicContext, 'policyApprovals'>,
   { request, approvalsWantedBy }: ListedRequest,

@@ -1,4 +1,7 @@
-/** The event `result` of an operation: the fields that all results have, and those that the operation declares. */
+/**
+ * Defines the `result` event of an operation. It has the fields that all results share, and the fields that
+ * the operation declares.
+ */
 
 import { z } from 'zod';
 import { OPERATION_NAMES, type OperationName } from '../config/operations.js';
@@ -9,7 +12,10 @@ type Head = z.output<z.ZodObject<typeof resultHead>>;
 
 type FieldName = { [N in OperationName]: keyof FieldsOf<N> }[OperationName];
 
-/** The fields that only other operations have. They are named so that code for any result can ask for them. */
+/**
+ * The fields that only other operations have. They are declared as undefined, so that code can access them on
+ * the result of any operation.
+ */
 type Absent<N extends OperationName> = { [K in Exclude<FieldName, keyof FieldsOf<N>>]?: undefined };
 
 /** The result of the operation `N`; without `N`, the result of any operation. */
@@ -22,7 +28,10 @@ const allFields: z.ZodRawShape = Object.assign(
   ...OPERATION_NAMES.map((name) => operationOf(name).result.shape),
 );
 
-/** The schema of the result of any operation. OpenAPI needs it for the route that answers all kinds of requests. */
+/**
+ * The schema of the result of any operation. The OpenAPI document needs it for the route that returns
+ * requests of all operations.
+ */
 export const operationResult = z.strictObject({
   ...resultHead,
   ...z.strictObject(allFields).partial().shape,

@@ -1,9 +1,9 @@
-/** Reads the orders of users by their schemas. */
+/** Parses API calls with their schemas, and turns schema violations into readable errors. */
 import type { z } from 'zod';
 import { MpcError } from '../core/errors.js';
 import { printable, quoted } from '../core/untrusted.js';
 
-/** Throws `USAGE` that names the first faulty field. */
+/** Parses `order` with `schema`. Throws a `USAGE` error that names the first invalid field. */
 export function parse<T>(schema: z.ZodType<T>, order: unknown): T {
   const parsed = safeParse(schema, order);
   if (parsed.success) return parsed.data;
@@ -11,14 +11,18 @@ export function parse<T>(schema: z.ZodType<T>, order: unknown): T {
   const field = printable(issue.path.join('.'));
   if (issue.code !== 'unrecognized_keys')
     throw faulty(field ? `the field ${field}` : 'the call', faultOf(issue));
-  // Only an unknown name may come from another version.
+  // An unknown field is the only error that may be caused by a caller of another version, so only this error
+  // gets the hint about versions.
   const what = `${field && `${field} `}has no field ${quoted(issue.keys[0] ?? '', 80)}`;
   throw notUnderstood(field ? what : `it ${what}`);
 }
 
 const UNITS: Readonly<Record<string, string>> = { string: ' characters', array: ' entries' };
 
-/** What is wrong with a field. Zod's own messages begin with a capital, and those of our schemas do not. */
+/**
+ * Describes what is wrong with a field. Zod's built-in messages begin with a capital letter, and are reworded
+ * here. The messages of our own schemas begin in lower case, and are used as they are.
+ */
 function faultOf(issue: z.core.$ZodIssue): string {
   if (!/^[A-Z]/.test(issue.message)) return printable(issue.message);
   const amount = (origin: string, than: string): string =>
@@ -41,7 +45,10 @@ function faultOf(issue: z.core.$ZodIssue): string {
   }
 }
 
-/** The result of zod, which throws at a length that cannot be compared, such as {"length": {"toString": 1}} for a text. */
+/**
+ * Calls zod's `safeParse`, and converts its exceptions to `USAGE`. Zod throws if a value has a `length` that
+ * cannot be compared with a number, such as `{"length": {"toString": 1}}` in place of a string.
+ */
 function safeParse<T>(schema: z.ZodType<T>, order: unknown): z.ZodSafeParseResult<T> {
   try {
     return schema.safeParse(order);

@@ -1,4 +1,6 @@
-/** What the service works with, and who asks it. */
+/**
+ * The types that describe the service's dependencies, its callers, and the requests that it returns to them.
+ */
 import type { ManualApprovals } from '../daemon/approvals/manual-approvals.js';
 import type { DaemonContext, PublicContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
@@ -12,53 +14,81 @@ import type { OperationResult, Status } from './schemas.js';
 export interface ServiceParts {
   readonly context: DaemonContext;
   readonly daemon: Daemon;
-  /** The requests that wait for people. */
+  /** The requests that wait for a manual decision. */
   readonly approvals: ManualApprovals;
   readonly clients: Clients;
   readonly status: () => Promise<Status>;
-  /** Makes a link that opens the console once. Missing where there is no console. */
+  /**
+   * Creates a single-use sign-in link for the console, or an invitation for the approver `invited`. Undefined
+   * if the daemon has no console.
+   */
   readonly consoleLink?: ((invited?: string) => string) | undefined;
-  /** Has the daemon read its files again, and returns warnings. Rejects when they are not valid. Missing where there are no files. */
+  /**
+   * Makes the daemon read its files again, and returns any warnings. Rejects if the files are invalid.
+   * Undefined if the daemon has no files to reload.
+   */
   readonly reload?: (() => Promise<string[] | undefined>) | undefined;
 }
 
 /** The parts that endpoints may use. */
 export type PublicParts = Omit<ServiceParts, 'context'> & { readonly context: PublicContext };
 
-/** The operator or a client who gives an order, and listens to its progress. */
+/**
+ * The caller of a command, which is the operator or a client. The caller receives progress events through
+ * `emit`.
+ */
 export interface User extends Pick<Caller, 'emit' | 'signal'> {
   /** The name of the client. Missing for the operator. */
   readonly client?: string | undefined;
 }
 
-/** A user who orders an operation on keys. */
+/** A caller who requests an operation on keys. */
 export interface Asker extends User, Pick<Caller, 'maker'> {
-  /** Returns the order as the user may give it. Throws `FORBIDDEN` for an order beyond the user's rights. */
+  /**
+   * Checks the caller's permissions, and returns the call as it will be executed. Throws `FORBIDDEN` if a
+   * permission is missing.
+   */
   readonly authorise: (order: Order) => Order;
-  /** Throws `FORBIDDEN` for messages that are beyond the user's rights, as this party has read them. */
+  /**
+   * Checks the caller's permissions against the decoded messages. Throws `FORBIDDEN` if a permission is
+   * missing.
+   */
   readonly checkRead?: ((messages: readonly ReadMessage[]) => void) | undefined;
-  /** The access key id of the client: another client may get the name of one that was removed. Missing for the operator. */
+  /**
+   * The client's access key id. Missing for the operator. The name would not identify the owner, because a
+   * new client can reuse the name of a removed client.
+   */
   readonly owner?: string | undefined;
-  /** The requests whose place this one takes. */
+  /** The ids of the requests that this request replaces. */
   readonly predecessors?: string[] | undefined;
-  /** What finds the request again, once it lasts. */
+  /**
+   * The idempotency key or call hash by which a repeated call finds the request, once the request is durable.
+   */
   readonly repetition?: Repetition | undefined;
-  /** Set when the request lasts from its first moment, with the hashes of its order. */
+  /** Set if the request is durable from the start. `orders` holds the hashes of the call. */
   readonly lasting?: { readonly orders: readonly string[] } | undefined;
 }
 
-/** A request that the parties have been asked for. */
+/** A request that has been submitted to the parties. */
 export interface Asked<N extends OperationName> {
   readonly id: string;
-  /** Of a request that lasts from its first moment, reading this field begins the waiting. */
+  /**
+   * The result of the request. If the request is durable from the start, the wait for the result begins only
+   * when this field is read.
+   */
   readonly outcome: Promise<OperationResult<N>>;
-  /** Missing for a request that lasts from its first moment: `daemon.lasting` knows of it. */
+  /**
+   * The handle of the open request. Missing if the request is durable from the start, because
+   * `daemon.lasting` tracks such requests.
+   */
   readonly open?: OpenOrder | undefined;
 }
 
-/** What an endpoint can learn of a request that it has made, and do with it. */
+/**
+ * The handle through which an endpoint follows a request that it has made, and can make the request durable.
+ */
 export interface OpenOrder {
   readonly progress: Pick<OwnRequest, 'state' | 'isRefusedByRules' | 'isCommitted'>;
-  /** Makes the request last. Returns whether it is still open. */
+  /** Makes the request durable. Returns whether the request is still open. */
   keep(): boolean;
 }

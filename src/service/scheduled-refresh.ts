@@ -1,4 +1,7 @@
-/** Gives the schedule of refreshes its way into the service: it orders as the operator does. */
+/**
+ * Connects the refresh schedule to the service. The schedule requests its refreshes in the same way as the
+ * operator.
+ */
 
 import { fromHex, toHex } from '../core/bytes.js';
 import { RefreshSchedule } from '../daemon/keys/refresh-schedule.js';
@@ -10,7 +13,7 @@ import type { Service } from './service.js';
 
 const NOTE = 'by schedule: the shares are older than refreshEvery allows';
 
-/** The keys that the request would give new shares. */
+/** The keys for which the request would create new shares. */
 const keysOf = ({ operation, facts, content }: AnyRequest): readonly Uint8Array[] =>
   entriesOf(content)?.map(({ key }) => key) ??
   (operation.makesShares && facts.key !== undefined ? [fromHex(facts.key)!] : []);
@@ -34,7 +37,8 @@ export function scheduleOf(service: Service, warn: (reason: string) => void): Re
           : await service.ask('refresh-all', { keys, again: true, note: NOTE }, asker);
       await asked.outcome;
     },
-    // Any party can name any key in a lot, so only the requests of holders count.
+    // Returns the keys that are already getting new shares. Only requests from a holder of the key count,
+    // because any party can name any key in a batch operation.
     underWay: () =>
       new Set(
         listRequests(daemon, context.self).flatMap(({ request }) =>

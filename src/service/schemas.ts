@@ -1,6 +1,6 @@
 /**
- * What users and programs may ask a daemon for, and what it answers: one entry for each command. All endpoints share this
- * table. Operations on keys are commands, too; their orders and results stand in party/operations.
+ * The table of a daemon's commands, with the schemas of each command's input and result. All endpoints share
+ * this table. Operations on keys are called like commands, but their schemas are in `party/operations`.
  */
 
 import { z } from 'zod';
@@ -28,44 +28,61 @@ const time = z.iso.datetime();
 
 const key = z.string().max(80).optional();
 
-/** A descriptor of derived keys. A key without a chain code has none. */
+/** A descriptor for a range of derived keys. Missing for a key without a chain code. */
 const ranged = z.string().optional();
 
 const requestDescription = z.strictObject({
   id: z.string(),
   from: party,
-  /** The client in whose name `from` asks, as it tells. */
+  /** The client on whose behalf the party `from` makes the request, according to that party. */
   client: z.string().optional(),
-  /** The asker's own word, unchecked and unescaped. */
+  /** The requester's note. It is neither verified nor escaped. */
   note: z.string().optional(),
   since: time,
-  /** `waiting` for the decisions of `waitingFor`; `approved`: the initiator is to begin the request. */
+  /**
+   * A `waiting` request needs the decisions of the parties in `waitingFor`. An `approved` request waits for
+   * the initiator to start it.
+   */
   state: z.enum(['waiting', 'approved', 'running']),
   waitingFor: parties,
-  /** When this party's approval of a peer's request ends, unless it has begun. */
+  /**
+   * For a peer's request: the time when this party's approval expires if the request has not started by then.
+   */
   until: time.optional(),
-  /** The id of another request that has reserved or locked the key. This request waits for its end. */
+  /**
+   * The id of another request that has reserved or locked the key. This request waits until the other one
+   * ends.
+   */
   keyTakenBy: z.string().optional(),
-  /** The approval policy of this party waits for people to approve. */
+  /** Set if this party's approval policy is waiting for approvers. */
   waitsForPeople: z.literal(true).optional(),
   operation: z.string(),
   summary: z.string(),
   key: z.string().optional(),
-  /** The name that this party has stored for the key, for those who decide. */
+  /** The name that this party has stored for the key. It is shown to the operator and the approvers. */
   keyName: z.string().optional(),
   quorum: parties.optional(),
   receivers: parties.optional(),
-  /** One line for each of the first messages to sign, made by this party's own reader, and how many more there are. */
+  /**
+   * A one-line summary of each of the first messages, from this party's own decoder. `more` is the number of
+   * further messages.
+   */
   contents: z.array(z.string()),
   more: z.int().optional(),
-  /** A line of `contents` has lost its end. The messages of the whole request have all. */
+  /** True if a line in `contents` was truncated. The command `request` returns the messages in full. */
   cut: z.boolean().optional(),
-  /** All that is grave about the messages; see docs/approvals/hooks.md. Missing if nothing is. */
+  /** All risk flags of the messages; see docs/approvals/hooks.md. Missing if there are none. */
   grave: z.array(z.string()).optional(),
   earlierRejections,
-  /** The requests for the same payment with other nonces, as `from` tells. A rejection of one of them rejects this one. */
+  /**
+   * The ids of the requests for the same payment with other nonces, according to the party `from`. A
+   * rejection of any of those requests also rejects this request.
+   */
   predecessors: z.array(z.string()).optional(),
-  /** The messages, for the user of the daemon; see party/one-message.ts. `shortened`: the list has no room for the last two. */
+  /**
+   * The fields from here on give the messages to the operator; see `party/one-message.ts`. `shortened` is
+   * true if `message` and `text` were omitted to keep the list within its size limit.
+   */
   items: z.array(z.string()).optional(),
   messageHash: z.string().optional(),
   messageBytes: z.int().optional(),
@@ -73,7 +90,7 @@ const requestDescription = z.strictObject({
   text: z.string().optional(),
   shortened: z.boolean().optional(),
 });
-/** A message to sign, as this party has read it. */
+/** A message to sign, as this party has decoded it. */
 const messageDescription = z.strictObject({
   kind: z.string(),
   /** The path of a derived key. */
@@ -81,15 +98,15 @@ const messageDescription = z.strictObject({
   /** The message, base64. */
   message: z.string(),
   summary: z.string(),
-  /** Everything that the message says. */
+  /** The full content of the message, as fields for display. */
   fields: z.array(z.strictObject({ name: z.string(), value: z.string() })),
-  /** The typed parts of the summary and the fields. */
+  /** The ranges in the summary and the fields that have a special meaning, such as amounts. */
   marks: z.array(markSchema).optional(),
-  /** The facts of the message, for programs; see docs/reference/message-types.md. */
+  /** The decoded fields of the message, for applications; see docs/reference/message-types.md. */
   facts: z.record(z.string(), z.unknown()),
-  /** What is grave about the message and its calls. */
+  /** The risk flags of the message and of its calls. */
   grave: z.array(z.string()).optional(),
-  /** The innermost calls, if the message wraps some. */
+  /** The innermost contract calls, if the message wraps other calls. */
   calls: z
     .array(z.strictObject({ facts: z.record(z.string(), z.unknown()), grave: z.array(z.string()) }))
     .optional(),
@@ -104,7 +121,7 @@ const nothing = z.strictObject({});
 export const COMMANDS = {
   ...FREEZE_COMMANDS,
   ...SETUP_COMMANDS,
-  /** Backs up the share in force. */
+  /** Backs up the current share of a key. */
   backup: {
     order: z.strictObject({ key, backup: backupField }),
     result: z.strictObject({ ...resultHead, ...sharingFields, backup: madeBackupField }),
@@ -116,24 +133,27 @@ export const COMMANDS = {
       event: z.literal('backup-all'),
       party,
       backedUp: z.array(z.strictObject({ keyId: z.string(), name: z.string().optional(), file: z.string() })),
-      /** A damaged key may have no id. */
+      /** The keys that could not be backed up. The id may be missing for a damaged key. */
       left: z.array(
         z.strictObject({ keyId: z.string().optional(), name: z.string().optional(), reason: z.string() }),
       ),
     }),
   },
-  /** `backups` of `status`, for one key or for all. Waits briefly for the reports of peers. */
+  /**
+   * Returns the `backups` field of `status`, for one key or for all keys. Waits briefly for the reports of
+   * peers.
+   */
   'backup-status': {
     order: z.strictObject({ key }),
     result: z.strictObject({ event: z.literal('backup-status'), party, backups: status.shape.backups }),
   },
   keys: {
-    /** `after` is the id of the last key of the answer before. */
+    /** `after` is the id of the last key on the previous page. */
     order: z.strictObject({ after: z.string().max(32).optional() }),
     result: z.strictObject({ event: z.literal('keys'), party, ...keyList }),
   },
   'public-key': {
-    /** `path` of a derived key, such as `0/5`. */
+    /** `path` selects a derived key, for example `0/5`. */
     order: z.strictObject({ key, path: z.string().max(120).optional() }),
     result: z.strictObject({
       event: z.literal('public-key'),
@@ -142,17 +162,17 @@ export const COMMANDS = {
       curve: z.string(),
       publicKey,
       path: z.string().optional(),
-      /** SubjectPublicKeyInfo. */
+      /** The public key as a SubjectPublicKeyInfo, in PEM. */
       pem: z.string(),
-      /** Addresses of the key on secp256k1. A key on BIP-340 has only `bitcoin`. */
+      /** The addresses of a secp256k1 key. A BIP-340 key has only `bitcoin`. */
       ethereum: z.string().optional(),
       bitcoin: z.string().optional(),
       solana,
-      /** Extended public keys, for wallets that watch the key and those derived from it. */
+      /** The extended public keys, for watch-only wallets of this key and its derived keys. */
       xpub: z.string().optional(),
       zpub: z.string().optional(),
       network,
-      /** From these a Bitcoin wallet watches the key: see content/descriptors.ts. */
+      /** The fields from here on let a Bitcoin wallet watch the key: see `content/descriptors.ts`. */
       fingerprint: z.string().optional(),
       descriptors: z
         .strictObject({ receive: ranged, change: ranged, wallet: ranged, address: z.string() })
@@ -163,12 +183,12 @@ export const COMMANDS = {
     }),
   },
   status: { order: nothing, result: status },
-  /** The open requests, or those of one asker. */
+  /** Lists the open requests, optionally only those of the requester `from`. */
   requests: {
     order: z.strictObject({ from: party.optional() }),
     result: z.strictObject({ event: z.literal('requests'), party, requests: z.array(requestDescription) }),
   },
-  /** One request with all that it says. */
+  /** Returns one open request with the full content of its messages. */
   request: {
     order: z.strictObject({ id }),
     result: z.strictObject({
@@ -181,12 +201,12 @@ export const COMMANDS = {
   ...LASTING_COMMANDS,
   ...WAITING_COMMANDS,
   ...historyCommands(id, messageDescription),
-  /** A link that opens the console once, or that invites `person` to enrol a passkey. */
+  /** Creates a single-use sign-in link for the console, or an invitation for `person` to enrol a passkey. */
   console: {
     order: z.strictObject({ person: personField.optional() }),
     result: z.strictObject({ event: z.literal('console'), party, link: z.string() }),
   },
-  /** Programs that may use the daemon over the network. */
+  /** Lists the applications that may use the daemon over the network. */
   clients: {
     order: nothing,
     result: z.strictObject({
@@ -199,12 +219,15 @@ export const COMMANDS = {
           /** Names of keys, or their ids. */
           keys: z.array(z.string()),
           kinds: z.array(z.string()),
-          /** Set when the client may also sign every kind of the keys that it makes. */
+          /**
+           * Set if the client may use the keys that it creates for all of their message types, regardless of
+           * `kinds`.
+           */
           allKindsOfMade: z.literal(true).optional(),
           may: z.array(z.string()),
-          /** The derived keys to which it is restricted. */
+          /** The patterns of the derivation paths to which the client is restricted. */
           path: z.array(z.string()).optional(),
-          /** Its URL. */
+          /** The URL of the client's webhook. */
           webhook: z.string().optional(),
         }),
       ),
@@ -219,7 +242,7 @@ export const COMMANDS = {
       accessKeyId: z.string(),
       /** The secret is shown only in this result. */
       secretAccessKey: z.string(),
-      /** So is the secret of its webhook. */
+      /** The secret of the client's webhook. It is also shown only in this result. */
       webhookSecret: z.string().optional(),
     }),
   },
@@ -237,7 +260,7 @@ export const COMMANDS = {
       request: requestDescription.optional(),
     }),
   },
-  /** Rejects one request, or all of one asker that wait for a decision here. */
+  /** Rejects one request, or all requests of the requester `from` that wait for this party's decision. */
   reject: {
     order: z.union([
       z.strictObject({ id, reason: z.string().max(300).optional() }),
@@ -251,12 +274,15 @@ export const COMMANDS = {
     }),
   },
   ...APPROVAL_COMMANDS,
-  /** Erases this party's share of a deleted key whose days of waiting are over by this party's clock. */
+  /**
+   * Erases this party's share of a deleted key. The waiting period must be over according to this party's
+   * clock.
+   */
   erase: {
     order: z.strictObject({ key: keyField }),
     result: z.strictObject({ event: z.literal('erased'), party, keyId: z.string() }),
   },
-  /** Erases this party's share of a key that others hold now. */
+  /** Erases this party's share of a key that now has other holders. */
   forget: {
     order: z.strictObject({ key: keyField }),
     result: z.strictObject({ event: z.literal('forgotten'), party, keyId: z.string() }),

@@ -1,4 +1,14 @@
-/** What the endpoints may ask of a daemon. No result, error or event reaches a user before the audit log on the disk has it. */
+/**
+ * This folder is the layer between the endpoints and the daemon. It parses and authorises calls, runs them,
+ * and describes their results, in the same way for every endpoint.
+ *
+ * - This file has the class through which endpoints call the daemon.
+ * - `commands.ts` runs the commands that need no other party. `schemas.ts` defines their input and results.
+ * - `way-of-request.ts` runs an operation on keys, and `way-of-lot.ts` runs a batch operation.
+ * - `ask-lasting.ts`, `idempotency.ts` and `lasting.ts` handle durable requests.
+ * - `describe.ts` builds the descriptions of keys, requests and the daemon's status.
+ * - `clients/` handles applications and their permissions, and `ethereum/` fills in and sends transactions.
+ */
 
 import { isLot } from '../config/operations.js';
 import { asMpcError } from '../core/errors.js';
@@ -19,6 +29,10 @@ import type { CommandName, CommandResult } from './schemas.js';
 import { wayOfLot } from './way-of-lot.js';
 import { requester, wayOfRequest } from './way-of-request.js';
 
+/**
+ * The interface through which endpoints use a daemon. The audit log is synced to disk before any result,
+ * error or event reaches a caller.
+ */
 export class Service implements PublicParts {
   readonly #parts: ServiceParts;
   readonly context: PublicParts['context'];
@@ -40,17 +54,24 @@ export class Service implements PublicParts {
     this.reload = parts.reload;
   }
 
-  /** Carries out a command, which needs no other party. Throws `USAGE` for a faulty order, and what the command throws. */
+  /**
+   * Runs a command that needs no other party. Throws `USAGE` if the input is invalid, and passes on the
+   * command's errors.
+   */
   run<N extends CommandName>(name: N, order: object, user: User): Promise<CommandResult<N>> {
     const result = this.#onRecord(
       runCommand(this.#parts, name, order, { ...user, emit: this.#afterSync(user.emit) }),
     );
-    // Callers take an error of these commands for the end of the request.
+    // A caller would mistake an error of these two commands for the end of the request. So a storage failure
+    // is reported as `UNDECIDED`.
     const isOfRequest = (name === 'request-state' || name === 'cancel') && 'id' in order;
     return isOfRequest ? result.catch(undecided(this.daemon.lasting.entry(String(order.id))?.id)) : result;
   }
 
-  /** Asks the parties for an operation on keys. Throws what ends the order before any party is asked. */
+  /**
+   * Requests an operation on keys from the parties. Rejects only with errors that occur before the request is
+   * submitted. Later errors are reported through `outcome`.
+   */
   ask<N extends OperationName>(name: N, order: object, asker: Asker): Promise<Asked<N>> {
     if (!isToLast(order)) return this.#ask(name, order, asker);
     return askLasting(this.#parts, name, order, asker, (lasting) => this.#ask(name, order, lasting)).catch(
@@ -66,7 +87,7 @@ export class Service implements PublicParts {
     );
   }
 
-  /** The answer to an order with `detach`, whose request has that id. */
+  /** Builds the response to a call with `detach`, whose request has the given id. */
   async detached(id: string): Promise<Detached> {
     const entry = this.daemon.lasting.entry(id);
     const state = entry && this.daemon.lasting.stateOf(entry);
@@ -82,19 +103,23 @@ export class Service implements PublicParts {
     );
   }
 
-  /** Writes a backup of a share, encrypted to the recovery key of the settings. */
+  /** Writes a backup of a share, encrypted to the configured recovery key. */
   async backUp({ keyId, shid }: Sharing): ReturnType<AutoBackup['backUp']> {
     const { context } = this.#parts;
     using share = context.store.loadShare(keyId, shid);
     return await context.backups.auto!.backUp(share, { ...context, beforeBackup: context.backups.before });
   }
 
-  /** With `asker.lasting`, only the id is of use. */
+  /**
+   * Starts the request, and resolves once it is recorded on disk. If `asker.lasting` is set, only the `id` of
+   * the return value is meaningful.
+   */
   #ask<N extends OperationName>(name: N, order: object, asker: Asker): Promise<Asked<N>> {
     return new Promise((resolve, reject) => {
       let survivor = (): string | undefined => undefined;
       const asked = (id: string, open?: OpenOrder): void => {
-        // A batch operation has no `open`, and may have changed some keys.
+        // A batch operation has no `open`. It may already have changed some keys, so it always counts as a
+        // request that may take effect.
         survivor = () =>
           open === undefined ||
           open.progress.isCommitted ||
@@ -118,7 +143,11 @@ export class Service implements PublicParts {
     });
   }
 
-  /** `survivor` gives the id of the request if it may take effect although its records cannot be written. */
+  /**
+   * Waits for `result`, and then for the records to reach the disk. If they cannot be written, `survivor` is
+   * called. It returns the request id if the request may take effect anyway, and the error then becomes
+   * `UNDECIDED`.
+   */
   async #onRecord<T>(result: Promise<T>, survivor?: () => string | undefined): Promise<T> {
     let named: string | undefined;
     try {

@@ -1,10 +1,16 @@
-/** The commands with which `approvals setup` brings a first approval policy to all parties: a part of the table in schemas.ts. */
+/**
+ * The schemas of the commands that `approvals setup` uses to distribute the first approval policy to all
+ * parties. They are part of the table in `schemas.ts`.
+ */
 import { z } from 'zod';
 
 const party = z.string();
 
 export const SETUP_COMMANDS = {
-  /** Offers the text of a first approval policy to the operators of all peers. Without `text`, takes the offer back. */
+  /**
+   * Offers the text of a first approval policy to the operators of all peers. Without `text`, withdraws the
+   * offer.
+   */
   'offer-approvals': {
     order: z.strictObject({
       text: z
@@ -14,7 +20,10 @@ export const SETUP_COMMANDS = {
     }),
     result: z.strictObject({ event: z.literal('approvals-offered'), party }),
   },
-  /** What a peer offers, and the origin of its console. Both are only the peer's word. */
+  /**
+   * Returns the policy that a peer offers, and the origin of the peer's console. Both are unverified claims
+   * of that peer.
+   */
   'offered-approvals': {
     order: z.strictObject({ peer: party }),
     result: z.strictObject({
@@ -24,7 +33,7 @@ export const SETUP_COMMANDS = {
       console: z.string().optional(),
     }),
   },
-  /** Has the daemon read its files again, as SIGHUP does. Fails when they are not valid. */
+  /** Makes the daemon read its files again, like SIGHUP. Fails if the files are invalid. */
   reload: {
     order: z.strictObject({}),
     result: z.strictObject({

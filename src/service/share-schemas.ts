@@ -1,13 +1,19 @@
-/** What `status` says about missing, recovered and old shares: a part of the table in schemas.ts. */
+/**
+ * The fields of `status` that report missing, recovered and old shares. They are part of the table in
+ * `schemas.ts`.
+ */
 import { z } from 'zod';
 
 export const sharesStatus = {
-  /** The first parties that cannot sign with a key, as the parties report their epochs. Missing when there are none. */
+  /**
+   * The parties that cannot sign with a key, according to the epochs that the parties report. The list is
+   * limited in length, and is missing if it would be empty.
+   */
   staleShares: z
     .array(
       z.strictObject({
         key: z.string(),
-        /** Of a key that this party lacks, as its peers tell. */
+        /** For a key that this party does not have: its name, according to the peers. */
         name: z.string().optional(),
         party: z.string(),
         /** The epoch of the party's newest share. Missing when the party has none. */
@@ -18,7 +24,10 @@ export const sharesStatus = {
     )
     .optional(),
   moreStaleShares: z.int().optional(),
-  /** The first keys whose name, kinds or state differ at other holders, as those report. Missing when there are none. */
+  /**
+   * The keys for which other holders report a different name, message types or state. The list is limited in
+   * length, and is missing if it would be empty.
+   */
   differentAttributes: z
     .array(
       z.strictObject({
@@ -29,13 +38,19 @@ export const sharesStatus = {
       }),
     )
     .optional(),
-  /** What this party has not got back after a recovery, and what to do. Missing when there is nothing. */
+  /**
+   * Messages that say which data is still missing after a recovery, and what to do about it. Missing if there
+   * are none.
+   */
   recovery: z.array(z.string()).optional(),
-  /** With the setting `refreshEvery`. */
+  /** The state of scheduled refreshes. Present only with the setting `refreshEvery`. */
   refresh: z
     .strictObject({
       everySeconds: z.number(),
-      /** How many keys have shares that are older, and when the next key will. */
+      /**
+       * `due` is the number of keys whose shares are older than `everySeconds`. `next` is the time when the
+       * next key becomes due.
+       */
       due: z.int(),
       next: z.iso.datetime().optional(),
       problems: z.array(z.string()),

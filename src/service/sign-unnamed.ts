@@ -1,4 +1,7 @@
-/** Signs for an endpoint whose protocol names no kind, and whose socket's permissions are the only right that it checks. */
+/**
+ * Signs for an endpoint whose protocol has no field for the message type. Such an endpoint has no clients
+ * with permissions: access is controlled only by the file permissions of its socket.
+ */
 
 import { isKindName, KINDS, type KindName } from '../content/content.js';
 import { fromHex, toHex } from '../core/bytes.js';
@@ -14,17 +17,20 @@ import { parse } from './parse.js';
 import type { Asker, User } from './parts.js';
 import type { Service } from './service.js';
 
-/** A whole message, whose SHA-256 is to be signed, or the 32 bytes of a bare digest. */
+/** Either a whole message whose SHA-256 hash is to be signed, or a raw digest of 32 bytes. */
 export type Unnamed = { readonly message: Uint8Array } | { readonly digest: Uint8Array };
 
 export const signsDigests = ({ terms }: ListedKey): boolean => terms.kinds.includes('digest');
 
-/** Whether the key signs the SHA-256 of any message. */
+/** Whether the key can sign the SHA-256 hash of at least one type of message. */
 export const signsSha256 = (key: ListedKey): boolean =>
   isEcdsa(key.curve.name) &&
   (signsDigests(key) || key.terms.kinds.some((kind) => isKindName(kind) && KINDS[kind].hash === 'SHA-256'));
 
-/** Makes one request, and returns r ‖ s. Throws `CONTENT` before any request when the message is of no kind that the key signs. */
+/**
+ * Makes one signing request, and returns r ‖ s. Throws `CONTENT`, without making a request, if the message
+ * has no type that the key signs.
+ */
 export async function signUnnamed(
   service: Service,
   key: ListedKey,
@@ -48,7 +54,10 @@ const item = (kind: KindName, bytes: Uint8Array): Item => ({
   message: Buffer.from(bytes).toString('base64'),
 });
 
-/** No message is of two kinds that share a key, so at most one reader accepts it. Only this party's readers are tried. */
+/**
+ * Returns the item to sign, with its detected message type. The types that one key can sign never overlap, so
+ * at most one decoder accepts the message. The detection runs only at this party.
+ */
 async function itemOf({ context }: Service, key: ListedKey, signed: Unnamed): Promise<Item> {
   if ('digest' in signed) return item('digest', signed.digest);
   const { message } = signed;

@@ -1,4 +1,4 @@
-/** How a daemon describes its keys and itself, in the results of `keys` and `status`. */
+/** The schemas that describe a daemon and its keys in the results of `keys` and `status`. */
 
 import { z } from 'zod';
 import { NETWORK_NAMES } from '../core/bitcoin-networks.js';
@@ -16,35 +16,46 @@ export const publicKey = z.string();
 
 /** The Bitcoin network of a key on secp256k1 or BIP-340. */
 export const network = z.enum(NETWORK_NAMES).optional();
-/** The address of a key that signs the kind `solana`. */
+/** The Solana address of a key that signs the message type `solana`. */
 export const solana = z.string().optional();
 
 const keyDescription = z.strictObject({
   ...sharingFields,
   name: z.string().optional(),
-  /** Kinds of content that the key signs. */
+  /** The message types that the key signs. */
   kinds: z.array(z.string()),
   network,
   solana,
-  /** The public key is missing while the key is pending: nobody may use it yet. */
+  /** The public key. Missing while the key is pending, because nobody may use it yet. */
   publicKey: publicKey.optional(),
-  /** Only an enabled key signs. */
+  /** The key can sign only in the state `enabled`. */
   state: z.enum(KEY_STATES),
   frozen: frozenDescription.optional(),
-  /** When this party erases its share of a key that is to be deleted. */
+  /** For a key that is scheduled for deletion: the time when this party erases its share. */
   deletedAt: time.optional(),
-  /** The state of this party's share. `pending`: made, and not known to be stored by all; `recovered`: from a backup, and not refreshed since. */
+  /**
+   * The state of this party's share. A `pending` share has been created, but not all holders are known to
+   * have stored theirs. A `recovered` share was restored from a backup, and has not been refreshed since.
+   */
   share: z.enum(['complete', 'pending', 'recovered']),
   parties,
-  /** When the shares were made: by the last refresh or resharing, or with the key. */
+  /** The time when the current shares were created, by key generation or by the last refresh or resharing. */
   sharesSince: time.optional(),
   /** The key was recovered, and its attributes are missing or not yet verified by its other holders. */
   awaitsTerms: z.literal(true).optional(),
-  /** Whether the private key has existed in one piece: whoever has a copy signs alone. */
+  /**
+   * Whether the private key has ever existed in one piece. If so, anyone with a copy of it can sign alone.
+   */
   onceWhole: z.boolean(),
-  /** When the newest backup was made that opens to the share in force. Missing: there is none, as far as is known here. */
+  /**
+   * The creation time of the newest backup of the current share. Missing if this party knows of no such
+   * backup.
+   */
   backedUp: time.optional(),
-  /** Epoch of a refresh that was cut off before this party knew that all have stored its share. */
+  /**
+   * The epoch of a refresh that was interrupted before this party learned that all holders had stored their
+   * new shares.
+   */
   unfinished: z.int().optional(),
   backups: z.array(
     z.strictObject({
@@ -54,19 +65,24 @@ const keyDescription = z.strictObject({
       /** SHA-256 of the recovery key, hex. */
       recipient: z.string(),
       madeAt: time,
-      /** Whether a refresh has made the backup worthless. */
+      /** True if a refresh has superseded the backup. */
       void: z.boolean(),
     }),
   ),
 });
 export type KeyDescription = z.output<typeof keyDescription>;
 
-/** Keys, sorted by their ids. There may be thousands: an answer has at most {@link MAX_DESCRIBED}. */
+/**
+ * A page of keys, sorted by id. A party may have thousands of keys, so one result has at most
+ * {@link MAX_DESCRIBED}.
+ */
 export const keyList = {
   keys: z.array(keyDescription),
   /** How many more keys there are. */
   moreKeys: z.int().optional(),
-  /** Why keys cannot be used, an error for each of the first ones, which names its file. */
+  /**
+   * The errors of the first few keys that are damaged and cannot be used. Each error names the key's file.
+   */
   damagedKeys: z.array(z.string()).optional(),
 };
 export const MAX_DESCRIBED = 100;
@@ -85,20 +101,26 @@ export const status = z.strictObject({
     hash: z.string().optional(),
     /** Peers that have another approval policy, or none. */
     otherAt: parties,
-    /** Parties whose consoles have another address than the approval policy says: no approval that is given there counts. */
+    /**
+     * The parties whose console address differs from the address in the approval policy. Approvals given at
+     * those consoles do not count.
+     */
     consolesElsewhere: parties,
   }),
   links: z.array(
     z.strictObject({
       peer: party,
       up: z.boolean(),
-      /** The version of the peer's program, once the peer has told it. A one-shot command tells none. */
+      /**
+       * The peer's version of ecdsa-mpc, once the peer has reported it. A peer that runs a command without a
+       * daemon reports no version.
+       */
       version: z.string().optional(),
       roundTripMillis: z.number().optional(),
       /** How far the peer's clock is ahead, or behind if negative. Missing while the clocks agree. */
       clockAheadSeconds: z.number().optional(),
       certificateExpires: time.optional(),
-      /** Why the link is not up. */
+      /** The reason why the peer connection is down. */
       problem: z.string().optional(),
     }),
   ),
@@ -113,29 +135,41 @@ export const status = z.strictObject({
       total: z.int(),
     }),
   ),
-  /** Keys that a request has reserved or to itself. `key` is missing where one is made. */
+  /** The keys that a request has reserved or locked. `key` is missing if the request creates a new key. */
   reservations: z.array(
     z.strictObject({ key: z.string().optional(), request: z.string(), from: party, since: time }),
   ),
-  /** Requests that have not ended, and those that wait for a decision of this party. */
+  /**
+   * `requests` is the number of open requests. `waitingHere` is the number of those that wait for this
+   * party's decision.
+   */
   requests: z.int(),
   waitingHere: z.int(),
   ...keyList,
   ...sharesStatus,
-  /** The first Ethereum accounts whose transactions are stuck, and why. Missing when there are none, and for clients. */
+  /**
+   * Messages about Ethereum accounts whose transactions are stuck. The list is limited in length. Missing if
+   * there are none, and never shown to clients.
+   */
   outboxProblems: z.array(z.string()).optional(),
-  /** Why the last post to the chat webhook failed, if it did. Missing without a webhook, and for clients. */
+  /**
+   * `problem` says why the last post to the chat webhook failed, if it did. The field is missing without a
+   * chat webhook, and is never shown to clients.
+   */
   notifications: z.strictObject({ problem: z.string().optional() }).optional(),
   /** The backups, as the parties report them. */
   backups: z.strictObject({
     keys: z.int(),
-    /** How many keys have a verified backup of every share in force. */
+    /** The number of keys for which every current share has a verified backup. */
     complete: z.int(),
-    /** The first of the other keys, and the parties without a backup. */
+    /** The first few keys with missing backups, each with the parties that have no backup. */
     missing: z.array(z.strictObject({ key: z.string(), name: z.string().optional(), parties })),
-    /** Where this party backs up its shares. Missing without a recovery key. Clients get neither this field nor the next two. */
+    /**
+     * The folder in which this party backs up its shares. Missing without a recovery key. Clients get neither
+     * this field nor the next two.
+     */
     folder: z.string().optional(),
-    /** Why backups or manifests of this party are not current. Missing when they are. */
+    /** The reasons why this party's backups or manifests are out of date. Missing if they are up to date. */
     problems: z.array(z.string()).optional(),
     /** The commands that fix missing backups, and where to run them. */
     hints: z.array(z.string()).optional(),

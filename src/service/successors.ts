@@ -1,6 +1,7 @@
 /**
- * The daemon may withdraw a client's request, and ask again in its place: see ethereum/transactions.ts. Users still have the first
- * id, so a cancellation goes on to each successor.
+ * The daemon can withdraw a client's request and replace it with a new one, its successor: see
+ * `ethereum/transactions.ts`. Callers know only the id of the first request, so a cancellation must also
+ * reach each successor.
  */
 import { asMpcError, MpcError } from '../core/errors.js';
 import { accountOf, holdsNonce, isOpen, isPending, transactionsOf } from './ethereum/transaction-store.js';
@@ -8,20 +9,26 @@ import type { PublicParts } from './parts.js';
 
 type Parts = Pick<PublicParts, 'context' | 'daemon'>;
 
-/** The idempotency key of the request that takes the place of the request `id`. */
+/** The idempotency key of the request that replaces the request `id`. */
 export const successorKey = (id: string): string => `in-place-of-${id}`;
 
-/** The id of the request that has taken the place of the request `id`. */
+/** Returns the id of the request that has replaced the request `id`, if there is one. */
 export function successorOf({ daemon: { lasting } }: Parts, id: string): string | undefined {
   const owner = lasting.entry(id)?.owner;
   return owner === undefined ? undefined : lasting.repeated(owner, { idempotencyKey: successorKey(id) })?.id;
 }
 
-/** Lets one at a time cancel or replace a client's lasting request, so that no cancellation falls between it and its successor. */
+/**
+ * Takes the lock for cancelling or replacing a client's durable request. Without the lock, a cancellation
+ * could arrive after the request is withdrawn but before its successor exists, and would be lost.
+ */
 export const turnToEnd = ({ context, daemon }: Parts, owner: string, id: string): Promise<Disposable> =>
   daemon.lasting.turnOf(owner, { order: `end ${id}` }, context.signal);
 
-/** Withdraws the request `id` and its successors. Throws `USAGE` when one of them is unknown, or it is too late for one. */
+/**
+ * Cancels the request `id` and its successors. Throws `USAGE` if one of them is unknown, or can no longer be
+ * cancelled.
+ */
 export async function cancelWithSuccessors(
   parts: Parts,
   id: string,
@@ -35,7 +42,11 @@ export async function cancelWithSuccessors(
   if (next !== undefined) await cancelWithSuccessors(parts, next, reason);
 }
 
-/** Ends the sending of a transaction that is signed, or is being signed. Throws unless its bytes have never left. */
+/**
+ * Handles a cancellation that came too late to stop the signature: stops the daemon from sending the
+ * transaction. Returns normally only if the signed transaction has never left this daemon, and throws
+ * otherwise.
+ */
 function stopSending({ context, daemon }: Parts, id: string, tooLate: MpcError): void {
   const store = transactionsOf(context);
   const ordered = store.ofRequest(id);

@@ -1,4 +1,4 @@
-/** The time limits that a user gives with an order: `timeout` and `connectTimeout`. */
+/** Enforces the time limits that a caller can set on a call: `timeout` and `connectTimeout`. */
 import type { z } from 'zod';
 import { anyOf, type CombinedSignal } from '../core/abort-signal.js';
 import { formatDuration } from '../core/duration.js';
@@ -12,13 +12,13 @@ import type { ServiceParts } from './parts.js';
 type Context = Pick<DaemonContext, 'self' | 'clock' | 'isUp'>;
 
 export class TimeLimits implements Disposable {
-  /** Aborted with the user's signal, and when a limit is over. */
+  /** Aborted when the caller's signal is aborted, or when a time limit expires. */
   readonly signal: AbortSignal;
   #ending: CombinedSignal | undefined;
   readonly #timers: Disposable[] = [];
   #own: OwnRequest | undefined;
 
-  /** The time runs from now. */
+  /** Starts the timers. */
   constructor(
     { timeout, connectTimeout }: z.output<typeof limitsSchema>,
     signal: AbortSignal,
@@ -34,7 +34,7 @@ export class TimeLimits implements Disposable {
       const giveUp = (): void => {
         const error = errorOf(formatDuration(millis), this.#own, context);
         if (error === undefined) return;
-        // No signal ends a lasting request.
+        // A durable request ignores the caller's signal, so it must be ended through the initiator.
         if (this.#own?.lasts) daemon.initiator.giveUp(this.#own.request.id, error);
         else this.#ending?.abort(error);
       };
@@ -42,11 +42,16 @@ export class TimeLimits implements Disposable {
     }
   }
 
-  /** From now on the errors name the parties that `own` waits for, and only the returned function ends the limits. */
+  /**
+   * Attaches the limits to the request `own`, so that a timeout error can name the parties that the request
+   * waits for. After this call, disposing of this object has no effect, and only the returned function stops
+   * the timers.
+   */
   watch(own: OwnRequest): (() => void) | undefined {
     this.#own = own;
     if (own.lasts) {
-      // The user's signal may hold a connection.
+      // Detach from the caller's signal, which could keep a connection in memory for as long as the request
+      // is open.
       this.#ending?.[Symbol.dispose]();
       this.#ending = undefined;
     }

@@ -1,28 +1,40 @@
-/** What the command line asks a daemon in order to find and follow a request. schemas.ts has these commands in its table. */
+/**
+ * The schemas of the commands that the command line uses to find and follow a request. They are part of the
+ * table in `schemas.ts`.
+ */
 import { z } from 'zod';
 import { requestIdField as id } from './lasting-schemas.js';
 
 const party = z.string();
 
-/** The most ids in an answer of `request-ids`. */
+/** The maximum number of ids in a result of `request-ids`. */
 export const MAX_IDS = 10;
 
 export const WAITING_COMMANDS = {
-  /** The first whole ids of the open and lasting requests whose ids begin with `digits`. */
+  /**
+   * Returns the full ids of the open and durable requests whose ids begin with `digits`, up to
+   * {@link MAX_IDS}.
+   */
   'request-ids': {
     order: z.strictObject({ digits: z.string().regex(/^[0-9a-f]{4,64}$/, 'is not 4 to 64 hex digits') }),
     result: z.strictObject({ event: z.literal('request-ids'), party, ids: z.array(id) }),
   },
-  /** For whom an open request waits, as far as this party knows. */
+  /** Returns the approvers and parties that an open request waits for, as far as this party knows. */
   'waits-for': {
     order: z.strictObject({ id }),
     result: z.strictObject({
       event: z.literal('waits-for'),
       party,
       id,
-      /** The rules of this party's approval policy that wait for people, and for which. */
+      /**
+       * The rules of this party's approval policy that wait for approvers. `reasons` says which approvals are
+       * missing.
+       */
       rules: z.array(z.strictObject({ rule: z.string(), reasons: z.array(z.string()) })),
-      /** The parties that have not decided. `hasPolicy`: the party has an approval policy, so its people may decide. */
+      /**
+       * The parties that have not decided yet. `hasPolicy` is true if the party has an approval policy, so
+       * that it may be waiting for approvers.
+       */
       parties: z.array(z.strictObject({ name: party, up: z.boolean(), hasPolicy: z.boolean() })),
       /** The id of another request that has reserved or locked the key. */
       keyTakenBy: z.string().optional(),

@@ -1,11 +1,13 @@
-/** Says for whom an open request waits: people, or other parties. */
+/**
+ * Implements the command `waits-for`, which reports the approvers and parties that an open request waits for.
+ */
 import type { PublicContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
 import { approvalRequest } from '../daemon/requests/validate-request.js';
 import { findRequest, notOpen } from './open-requests.js';
 import type { CommandOrder, CommandResult } from './schemas.js';
 
-/** Throws `USAGE` for an id that is not open. */
+/** Throws `USAGE` if no open request has this id. */
 export function waitsFor(
   { context, daemon }: { readonly context: PublicContext; readonly daemon: Daemon },
   { id }: CommandOrder<'waits-for'>,

@@ -1,4 +1,7 @@
-/** How an order for all keys becomes an answer: one request for the approval, and then one for each key. */
+/**
+ * Runs a batch operation from the call to the result. One request obtains the approval for the whole batch
+ * operation, and then each key gets a request of its own.
+ */
 import { asMpcError, MpcError, type PartyName } from '../core/errors.js';
 import { leaveStillHeld, leaveUnheld } from '../daemon/lots/leftovers.js';
 import { type Planning, planLot } from '../daemon/lots/plan-lot.js';
@@ -17,7 +20,10 @@ import type { OperationResult } from './schemas.js';
 import { TimeLimits } from './time-limits.js';
 import { requester } from './way-of-request.js';
 
-/** Calls `asked` with the id of the lot; the id is empty if no key needs work. Throws if keys are left. */
+/**
+ * Calls `asked` with the id of the batch operation, or with an empty id if no key needs to be processed.
+ * Throws if any key remains unprocessed.
+ */
 export async function wayOfLot(
   parts: ServiceParts,
   name: LotName,
@@ -39,7 +45,8 @@ export async function wayOfLot(
     requester: requester(parts, asker.client, asking.note),
     connectMillis: asking.connectTimeout,
   };
-  // The lot is older than its requests, so it expires first.
+  // Create the nonce first, because it holds the creation time. The batch operation is then older than its
+  // requests for single keys, and so expires before them.
   const head = askedBy(planning.requester);
   const { planned, unfinished, removal, omitted } = await planLot(planning);
   if (order.keys === undefined) leaveUnheld(planning, removal);
@@ -65,7 +72,7 @@ export async function wayOfLot(
       throw error;
     }
   if (order.keys === undefined) {
-    // The batch may have waited for approvers for hours.
+    // Fetch the holders again, because the batch operation may have waited hours for approvers.
     const latest = planned.length === 0 ? removal : await daemon.holdings.removalOf(removal.parties, signal);
     leaveStillHeld(planning, latest, omitted);
   }
@@ -75,7 +82,10 @@ export async function wayOfLot(
   return describeOutcome(context.self, name, outcome);
 }
 
-/** A connected party takes part in its own removal, to erase its shares. If it refuses, the hint says how to do without it. */
+/**
+ * Adds the hint to use `--lost` if the error was caused only by parties that are being removed. A connected
+ * party takes part in its own removal in order to erase its shares, so its refusal can block the operation.
+ */
 function withLostHint(error: MpcError, removed: readonly PartyName[]): MpcError {
   const { code, message, culprits } = error;
   if (culprits.length === 0 || !culprits.every((name) => removed.includes(name))) return error;

@@ -1,4 +1,7 @@
-/** How the order of a user becomes an answer, whichever endpoint it has come through. src/README.md has a picture. */
+/**
+ * Runs an operation from the call to the result, in the same way for every endpoint. `src/README.md` has a
+ * diagram of the steps.
+ */
 import { compiled } from '../core/codec.js';
 import { commandEvent } from '../party/one-shot.js';
 import type { Requester } from '../party/operations/operation.js';
@@ -11,8 +14,9 @@ import type { OperationResult } from './schemas.js';
 import { TimeLimits } from './time-limits.js';
 
 /**
- * Carries out an operation on keys. Calls `asked` with the id of the request, once the other parties are being asked. A request that
- * lasts from its first moment goes on by itself: its answer comes from the journal, and not from here.
+ * Runs an operation on keys. Calls `asked` with the request id as soon as the request is submitted to the
+ * other parties. If the request is durable from the start, it continues in the background and this function
+ * returns undefined. The caller then gets the result from the journal.
  */
 export async function wayOfRequest<N extends OperationName>(
   parts: ServiceParts,
@@ -25,15 +29,17 @@ export async function wayOfRequest<N extends OperationName>(
   const { emit, client, maker } = asker;
   const operation = operationOf(name);
 
-  // 1. Parse the fields that all orders share: the time limits, the note, and what rights depend on.
+  // 1. Parse the fields that all calls share: the time limits, the note, and the fields that the permission
+  //    checks need.
   const { asking, fields } = splitOrder(sent);
   using limits = new TimeLimits(asking, asker.signal, parts);
 
-  // 2. Authorise. A client's order comes back with the whole id of its key, and a kind for each message.
+  // 2. Authorise. For a client, this also fills in the full id of the key and the type of each message.
   const order = parse(compiled(operation.order), asker.authorise(fields));
   using privateKey = operation.privateKey?.(order);
 
-  // 3. Read. The order becomes a request with a quorum. This party reads each message as its peers will.
+  // 3. Decode. Build a request with a quorum from the call, and decode each message in the same way as the
+  //    peers will.
   const content = operation.requestOf(order, requester(parts, client, asking.note, asker.predecessors));
   emit(commandEvent(context, name, operation.participants(content, context), operation.facts(content)));
   const target = operation.backupTarget?.(order);
@@ -41,10 +47,10 @@ export async function wayOfRequest<N extends OperationName>(
   const request = await daemon.read(content);
   asker.checkRead?.(request.messages);
 
-  // 4. Ask. The request is recorded, and goes to each participant, whose rules or people decide.
+  // 4. Ask. Record the request and send it to each participant, whose rules or approvers decide on it.
   const backupTarget = target && (() => target);
   limits.signal.throwIfAborted();
-  // No signal of its caller ends a lasting request.
+  // A durable request must outlive its caller, so it does not use the caller's signal.
   const signal = asker.lasting ? context.signal : limits.signal;
   const caller = { emit, signal, backupTarget, privateKey, maker };
   const keeping = keepingOf(asker, asking, order);
@@ -54,19 +60,21 @@ export async function wayOfRequest<N extends OperationName>(
 
   // 5. Sign, or run the other operation, once all have approved. If a party fails, another quorum is asked.
   const running = daemon.run(own).finally(endLimits);
-  // The end of a lasting request is stored, whatever it is.
+  // The journal stores the outcome of a durable request, including an error, so the error can be ignored
+  // here.
   if (asker.lasting) return void running.catch(() => {});
 
-  // 6. Answer. Clients are not told where backups are.
+  // 6. Answer. Omit the locations of backups from a client's result.
   const answer = running.then((outcome) => {
     const result = describeOutcome(context.self, name, outcome);
     return client === undefined ? result : { ...result, voided: undefined };
   });
-  // Thousands of requests may wait for days, so this call keeps nothing of the order but a private key.
+  // Thousands of requests may wait for days, so return without `await` to free this call's variables. The
+  // exception is a private key, which `using` must not wipe before the request ends.
   return privateKey === undefined ? answer : await answer;
 }
 
-/** What an operation needs to choose a quorum. */
+/** Collects the data that an operation needs to build its request and choose a quorum. */
 export function requester(
   { context, daemon }: ServiceParts,
   client: string | undefined,

@@ -1,4 +1,7 @@
-/** For which people each request waits at this console. Judging is slow, so an answer is kept until its grounds change. */
+/**
+ * Computes the approvers that each request waits for at this console. Evaluating the approval policy is slow,
+ * so each result is cached until its inputs change.
+ */
 import { setImmediate } from 'node:timers/promises';
 import { approversOf } from '../../approvals/checks.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
@@ -9,9 +12,12 @@ import { approvalRequest, type ValidRequest } from '../../daemon/requests/valida
 import type { ListedRequest } from '../../service/open-requests.js';
 import { awaitsApprovers } from '../../service/open-requests.js';
 
-/** Approvals expire, and limits per day fill. So an answer is kept for so long at most. */
+/**
+ * The maximum age of a cached result. A result can become outdated by itself, because approvals expire and
+ * daily limits fill up.
+ */
 const KEEP_MILLIS = 30_000;
-/** The daemon does its other work after so much judging. */
+/** After evaluating for this long, the loop yields so that the daemon can do other work. */
 const TURN_MILLIS = 10;
 
 interface Answer {
@@ -28,7 +34,7 @@ export class Awaited {
     this.#context = context;
   }
 
-  /** The people whose approval at this console would bring a request further, by the id of the request. */
+  /** Returns, by request id, the approvers whose approval at this console would advance the request. */
   async of(requests: readonly ListedRequest[]): Promise<ReadonlyMap<string, ReadonlySet<string>>> {
     const { clock, policyApprovals, statements } = this.#context;
     const common = [policyApprovals.file.policy?.hash, statements.changes].join();
@@ -64,7 +70,7 @@ export class Awaited {
         : judgement.people)
         if (!statements.suspended.has(person)) people.add(person);
     } catch (error) {
-      // One damaged key must not hide the requests for other keys.
+      // Ignore the error, so that one damaged key does not hide the requests for other keys.
       if (asMpcError(error).code === 'BUG') throw error;
     }
     for (const { approval, console } of statements.decisions.approvalsOf(valid.id))
@@ -73,7 +79,10 @@ export class Awaited {
   }
 }
 
-/** The approvers whom another party may need for a request that is allowed here: those of the rules that still wait, or else all. */
+/**
+ * Returns the approvers that another party may still need for a request that this party already allows. These
+ * are the approvers of the rules that still wait, or all approvers if no rule waits.
+ */
 function furtherApprovers(policy: ApprovalPolicy, { verdicts }: Judgement): readonly string[] {
   const waiting = policy.rules.filter(({ name }) =>
     verdicts.some(({ rule, state }) => rule === name && state === 'waits'),

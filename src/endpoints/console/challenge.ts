@@ -1,4 +1,7 @@
-/** What a passkey signs in a browser: the decision on a request, the freeze of a key, or that it is the new passkey of a person. */
+/**
+ * Builds the challenges that a passkey signs in the browser: for a decision on a request, for the freeze of a
+ * key, and for the enrolment of a new passkey.
+ */
 
 import { z } from 'zod';
 import { approvalChallenge, type PersonalApproval } from '../../approvals/assertion.js';
@@ -12,7 +15,7 @@ import type { PublicContext } from '../../daemon/context.js';
 import { parse } from '../../service/parse.js';
 import { nameOf } from '../../storage/keystore/terms.js';
 
-/** The most characters of the reason of a rejection. */
+/** The maximum length of the reason for a rejection, in characters. */
 const MAX_REASON = 200;
 
 const schema = z.union([
@@ -25,7 +28,7 @@ const schema = z.union([
 ]);
 
 export interface Challenge extends Pick<PersonalApproval, 'decision' | 'until' | 'policy' | 'reason'> {
-  /** Base64url. */
+  /** The challenge, in base64url. */
   readonly challenge: string;
   /** The domain of the passkeys. */
   readonly rpId: string;
@@ -40,8 +43,11 @@ export function checkOwnName(person: string, holder: string | undefined): void {
 }
 
 /**
- * A decision counts as long as a request waits. Throws `USAGE` for a faulty order, and when there is no approval policy.
- * Also throws as {@link checkOwnName} does, so that nobody is asked for a passkey in vain.
+ * Returns the challenge for a decision or an enrolment. The signed decision is valid for `requestTimeout`,
+ * which is as long as a request can wait.
+ *
+ * Throws `USAGE` if the input is invalid or there is no approval policy. Also throws like
+ * {@link checkOwnName}, so that the browser does not prompt for a passkey that would then be refused.
  */
 export function challengeFor(
   { policyApprovals, statements, settings, clock }: PublicContext,
@@ -77,7 +83,7 @@ export function freezeChallengeFor(
   return { ...signed, challenge: Buffer.from(freezeChallenge(signed)).toString('base64url'), rpId };
 }
 
-/** The name of each key, with the challenge that freezes it. */
+/** Lists all keys by name, each with the challenge that an approver signs to freeze it. */
 export const freezableKeys = (context: PublicContext): { keys: (FreezeChallenge & { name: string })[] } => ({
   keys: context.store
     .list()
@@ -91,7 +97,10 @@ export function policyOf({ file: { policy } }: PublicContext['policyApprovals'])
   });
 }
 
-/** Other parties show and record the reason of a rejection, so the approver signs it with hidden characters escaped. */
+/**
+ * Normalises the reason for a rejection. Other parties show and record the reason, so hidden characters are
+ * escaped before the approver signs it.
+ */
 function reasonOf(typed = ''): string | undefined {
   const reason = withoutHidden(typed.trim().replaceAll(/\s+/g, ' ').replaceAll('\\u{', '\\u{5c}u{'));
   if (reason.length <= MAX_REASON) return reason || undefined;

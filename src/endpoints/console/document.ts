@@ -1,4 +1,7 @@
-/** The frame of the console's page. Its scripts fill it. A constant, as the build copies no files. */
+/**
+ * The HTML skeleton of the console, which the page's scripts fill. It is a constant because the build does
+ * not copy any files.
+ */
 export const DOCUMENT = `<!doctype html>
 <html lang="en">
   <head>
@@ -16,7 +19,7 @@ export const DOCUMENT = `<!doctype html>
 </html>
 `;
 
-/** Three of four. */
+/** The icon: four circles, of which three are filled, like a 3-of-4 threshold. */
 export const ICON = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16" fill="#2f8f75">
   <circle cx="4" cy="4" r="3"/><circle cx="12" cy="4" r="3"/><circle cx="4" cy="12" r="3"/>
   <circle cx="12" cy="12" r="2.5" fill="none" stroke="#2f8f75"/>

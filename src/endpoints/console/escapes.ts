@@ -1,4 +1,4 @@
-/** Escapes in the texts that the console shows and searches. */
+/** Handles escape sequences such as `\u{fc}` in the texts that the console shows and searches. */
 
 import type { Field } from '../../content/kind.js';
 import { memoized } from '../../core/memoized.js';
@@ -10,8 +10,9 @@ interface Read {
 }
 
 /**
- * Whether a message or one of its encoded parts has the characters `\u{` of its own. Then the page must not turn escapes into
- * letters: in a summary, `M\u{fc}ller` may be what the requester has typed.
+ * Whether a message, or one of its encoded parts, literally contains the characters `\u{`. If so, the page
+ * must not convert escapes to letters, because `M\u{fc}ller` in a summary could be exactly what the requester
+ * typed.
  */
 export const hasOwnEscapes = memoized(
   ({ message, fields }: Read): boolean =>
@@ -28,14 +29,20 @@ const shown = (value: unknown): unknown =>
       ? value.map(shown)
       : value;
 
-/** JSON for the page, with names, titles and reasons made safe to show. The reason in a challenge stays as it is signed. */
+/**
+ * Serialises `value` for the page, and escapes misleading characters in names, titles and reasons. A
+ * challenge is left unchanged, because its reason must match the text that is signed.
+ */
 export function shownJson(value: object): string {
   const json = JSON.stringify(value);
   if (isPrintable(json) || 'challenge' in value) return asciiOnly(json);
   return asciiOnly(JSON.stringify(value, (key, each: unknown) => (HUMAN_TEXT.has(key) ? shown(each) : each)));
 }
 
-/** The form in which searches compare texts: regardless of escapes, normalisation and case, also that of Turkish, Greek and ß. */
+/**
+ * Normalises a text for searching. The result ignores escapes, Unicode normalisation forms and case,
+ * including the special cases of Turkish, Greek and ß.
+ */
 export const searchForm = (text: string): string =>
   text
     .replace(/\\u\{([0-9a-f]{1,5})(?:\*(\d))?\}/g, (_, code: string, count = '1') =>

@@ -1,6 +1,7 @@
 /**
- * Invitations: links with which an approver enrols a passkey. Each party issues its own, and an approver needs two. If one
- * invitation opened a second console, its party alone could enrol a passkey under any name.
+ * An invitation is a link with which an approver enrols a passkey. Each party issues its own invitations, and
+ * an approver needs two. If one invitation also worked at a second console, the issuing party alone could
+ * enrol a passkey under any name.
  */
 import { z } from 'zod';
 import { consoleAt, consoleMismatch } from '../../approvals/own-console.js';
@@ -15,11 +16,17 @@ import type { Service } from '../../service/service.js';
 import { challengeFor, checkOwnName, policyOf } from './challenge.js';
 import type { Invitation, Sessions } from './sessions.js';
 
-/** Where new passkeys are created: at the new addresses while the consoles move to another domain. */
+/**
+ * Returns the domain and consoles at which new passkeys are created. While the consoles are moving to another
+ * domain, these are the new ones.
+ */
 const enrolmentSite = (policy: ApprovalPolicy): Site =>
   policy.next === undefined || policy.next.rpId === policy.rpId ? policy : policy.next;
 
-/** A sign-in link, or an invitation. Throws `USAGE` or `CONFIG` for an invitation that could not work. */
+/**
+ * Creates a sign-in link, or an invitation for the approver `invited`. Throws `USAGE` or `CONFIG` if the
+ * invitation could not work.
+ */
 export function consoleLink(
   settings: Settings,
   { self, policyApprovals }: Service['context'],
@@ -42,16 +49,20 @@ export interface InvitationView extends Invitation {
   readonly party: PartyName;
   readonly otherParties: readonly PartyName[];
   readonly rpId: string;
-  /** The approver's passkeys in the policy, and those that are not in it yet. */
+  /**
+   * `passkeys` are the approver's passkeys in the policy. `enrolments` are the new passkeys that are not in
+   * the policy yet.
+   */
   readonly passkeys: readonly Passkey[];
   readonly enrolments: readonly Enrolment[];
-  /** Whether the policy has the passkey of `used`. */
+  /** Whether the policy contains the passkey that was enrolled with this invitation (`used`). */
   readonly isActive: boolean;
 }
 
 /**
- * Enrols a passkey in a session. `holder` is the approver who has signed in; an operator's sign-in link has none. Whoever holds
- * such a link chooses the name, so the link counts as an invitation only for a name that no approver has.
+ * Enrols a passkey from within a console session. `holder` is the approver who has signed in, or undefined if
+ * an operator's sign-in link opened the session. The user of such a link can choose any name, so the
+ * enrolment counts as invited only if no approver has that name yet.
  */
 export function enrolInSession(
   { context: { self, policyApprovals }, daemon }: Service,
@@ -67,7 +78,13 @@ export function enrolInSession(
 
 const stepSchema = firstUse.omit({ person: true }).partial().extend({ secret: z.string() });
 
-/** Answers a secret alone with an {@link InvitationView}, a passkey with its challenge, and enrols a passkey with its proof. */
+/**
+ * Handles one step of an invitation. The step depends on the fields of the call:
+ *
+ * - With only the secret, returns an {@link InvitationView}.
+ * - With a passkey, returns the challenge that the passkey must sign.
+ * - With a passkey and its proof, enrols the passkey and returns the updated view.
+ */
 export function followInvitation({ context, daemon }: Service, sessions: Sessions, order: unknown): object {
   const { secret, passkey, proof } = parse(stepSchema, order);
   const invitation = sessions.invitation(secret);

@@ -1,4 +1,7 @@
-/** The title of a lot. The summary of its reading does not say what is asked for, and ends with up to a thousand names. */
+/**
+ * Builds the title of a batch operation. The decoded summary is not suitable as a title, because it does not
+ * name the operation and ends with up to a thousand key names.
+ */
 
 import { isLot } from '../../config/operations.js';
 import { legible } from '../../core/untrusted.js';
@@ -6,7 +9,7 @@ import { operationOf } from '../../party/operations/table.js';
 import { MAX_SUMMARY } from '../../service/describe.js';
 import { oldLotTitle } from '../../service/stored-texts.js';
 
-/** The summary of any other operation stays as it is. */
+/** Returns the title for a batch operation, and the unchanged `summary` for any other operation. */
 export const withLotTitle = (operation: string, summary: string, title: string | undefined): string =>
   isLot(operation)
     ? `${operationOf(operation).words}: ${legible(title ?? oldLotTitle(summary), MAX_SUMMARY)}`

@@ -1,19 +1,19 @@
-/** Tells the open windows of the console when what they show has changed. */
+/** Notifies open console windows of changes in the daemon's state, by long polling. */
 import { pause } from '../../core/clock.js';
 import type { Service } from '../../service/service.js';
 import { Awaited } from './awaited.js';
 import type { View } from './paging.js';
 import { Snapshot } from './state.js';
 
-/** The page asks for news, and gets an answer after so long at the latest. */
+/** The longest time for which a poll waits before it is answered with an unchanged state. */
 const WAIT_MILLIS = 25_000;
-/** News are looked for so often while somebody waits for them. */
+/** The interval at which the state is checked for changes while a poll is waiting. */
 const LOOK_MILLIS = 1_000;
 
 export class News {
   readonly #service: Service;
   readonly #awaited: Awaited;
-  /** One look at the daemon serves all windows. */
+  /** The latest snapshot of the daemon, which all windows share. */
   #look: { readonly at: number; readonly snapshot: Promise<Snapshot> } | undefined;
 
   constructor(service: Service) {
@@ -22,8 +22,8 @@ export class News {
   }
 
   /**
-   * The state once it is another than `seen`, or after {@link WAIT_MILLIS}. Rejects with the reason of `signal`, and when
-   * `check` throws.
+   * Returns the state as soon as its change number differs from `seen`, or after {@link WAIT_MILLIS}. Rejects
+   * if `signal` is aborted or if `check` throws.
    */
   async after(seen: number, view: View, signal: AbortSignal, check: () => void): Promise<string> {
     const { clock } = this.#service.context;

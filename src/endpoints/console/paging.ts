@@ -1,4 +1,7 @@
-/** Which of the open requests stand on a page of the console. Askers take turns, so that nobody can hide the requests of another. */
+/**
+ * Selects the open requests for one page of the console. Requesters are interleaved, so that one requester
+ * cannot hide the requests of another by making many.
+ */
 
 import type { AnyRequest } from '../../daemon/requests/validate-request.js';
 import type { ListedRequest } from '../../service/open-requests.js';
@@ -6,32 +9,38 @@ import { searchForm } from './escapes.js';
 
 export const PAGE_SIZE = 20;
 
-/** What a person wants to see. */
+/** The page and search that a user has selected. */
 export interface View {
   /** The first page is 1. */
   readonly page: number;
   /** A text to look for; empty for all requests. */
   readonly find: string;
-  /** Who has signed in. */
+  /** The approver who has signed in. */
   readonly person?: string | undefined;
 }
 
 export interface Page {
-  /** The oldest first. */
+  /** The requests on the page, oldest first. */
   readonly shown: readonly ListedRequest[];
-  /** The page that was wanted, or the last one. */
+  /** The requested page number, or the last page if there are not that many pages. */
   readonly page: number;
   readonly pages: number;
 }
 
-/** Parties take turns. Within a party its clients and its operator do, and within those the operations and keys. */
+/**
+ * The levels of interleaving. Requests alternate between parties, within a party between its clients and its
+ * operator, and within those between operations and keys.
+ */
 const LEVELS: readonly ((request: AnyRequest) => string | undefined)[] = [
   ({ from }) => from,
   ({ facts }) => facts.client,
   ({ operation, facts }) => `${operation.name} ${facts.key}`,
 ];
 
-/** `all` has the oldest request first. First come those that wait for this person, then others that wait, then the rest. */
+/**
+ * Returns one page of `all`, which must be sorted oldest first. Pages are filled first with the requests that
+ * wait for this approver, then with the other waiting requests, and then with the rest.
+ */
 export function pageOf(
   all: readonly ListedRequest[],
   view: View,
@@ -39,7 +48,8 @@ export function pageOf(
 ): Page {
   const wanted = searchForm(view.find);
   const isFound = (listed: ListedRequest): boolean => searchForm(textOf(listed)).includes(wanted);
-  // A link names its request by the whole id. Requests that quote that id must not push it off the page.
+  // A link to a request searches for its full id. Show only that request, so that other requests cannot push
+  // it off the page by quoting the id.
   const linked = all.find(({ request }) => request.id === view.find);
   const found = linked ? [linked] : view.find === '' ? all : all.filter(isFound);
   const pages = Math.max(1, Math.ceil(found.length / PAGE_SIZE));

@@ -1,4 +1,7 @@
-/** How far each waiting rule has come with a request, and which other consoles can bring it further. */
+/**
+ * Computes how many approvals each waiting rule has for a request, and at which other consoles further
+ * approvals would help.
+ */
 import { approversOf, consolesOf } from '../../approvals/checks.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { independent, type JudgedRequest } from '../../approvals/rules.js';
@@ -11,11 +14,16 @@ export interface Progress {
   readonly needed: number;
   /** The approvers who can give the missing approvals. */
   readonly people: readonly string[];
-  /** Not empty if an approval must come from another console. The origins are those of the policy in force. */
+  /**
+   * If an approval must come from another console: the consoles at which it can be given. The origins come
+   * from the approval policy in force.
+   */
   readonly elsewhere: readonly { readonly party: PartyName; readonly origin: string }[];
 }
 
-/** The rule that lacks the fewest approvals comes first. */
+/**
+ * Returns the progress of each waiting rule, starting with the rule that needs the fewest further approvals.
+ */
 export function progressOf(
   policy: ApprovalPolicy,
   { from, parties }: Pick<JudgedRequest, 'from' | 'parties'>,
@@ -37,7 +45,7 @@ export function progressOf(
     const elsewhere = Array.from(policy.consoles, ([party, origin]) => ({ party, origin })).filter(
       ({ party }) => party !== self && (parties?.includes(party) ?? true) && isWanted(party),
     );
-    // The rule has its own approvals, and waits for another rule.
+    // Omit a rule that has all its approvals and only waits for another rule.
     if (missing === undefined && used.size >= consoles && elsewhere.length === 0) return [];
     const { approvals = 0, people = [] } = missing ?? {};
     return [{ rule: name, given: needed - approvals, needed, people, elsewhere }];

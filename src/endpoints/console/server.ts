@@ -1,10 +1,18 @@
 /**
- * The console: a web page on which people see what their daemon does and is asked for, and decide with their passkeys.
+ * This folder implements the console, the web interface in which approvers see a daemon's state and requests,
+ * and decide on requests with their passkeys.
  *
- * The page and its scripts hold nothing of the daemon. What it shows needs a session (sessions.ts), whose secret the page
- * sends in a header: there is no cookie, which servers at other ports of the same host would get, too. Another web page can
- * neither send that header nor read an answer. Host and Origin are checked nevertheless, as a page can give its own name
- * the address of this daemon (DNS rebinding).
+ * - This file is the HTTP server.
+ * - `sessions.ts`, `sign-in.ts` and `invitations.ts` control access. `challenge.ts` builds the challenges for
+ *   decisions.
+ * - `state.ts` builds the state that every window shows, and `news.ts` delivers its changes.
+ * - `sections/` has the routes of each page, and `page/` has the scripts that run in the browser.
+ *
+ * The static page and its scripts contain no data of the daemon. Reading data needs a session, whose secret
+ * the page sends in a header. A cookie is not used, because servers at other ports of the same host would
+ * receive it too. Another website can neither send that header nor read a response. The server still checks
+ * `Host` and `Origin`, because a website can point its own domain name at this daemon's address (DNS
+ * rebinding).
  */
 
 import { fileURLToPath } from 'node:url';
@@ -34,9 +42,13 @@ import { SignIn } from './sign-in.js';
 import { STYLE } from './style.js';
 
 const MAX_BODY_BYTES = 16 * 1024;
-/** A proposal may have the ABI of a contract. */
+/** Proposals have a higher size limit, because they may contain the ABI of a contract. */
 const MAX_PROPOSAL_BYTES = 1024 * 1024;
-/** Connections that answer nothing to a session. Further ones push out older ones: see network/strangers.ts. */
+/**
+ * The maximum number of unauthenticated connections. A connection counts as authenticated only while it
+ * handles a call with a valid session. Beyond the limit, new connections evict older ones: see
+ * `network/strangers.ts`.
+ */
 const MAX_STRANGERS = 256;
 const STRANGER_MILLIS = 30_000;
 
@@ -45,21 +57,21 @@ const querySchema = z.strictObject({
   find: z.string().max(100).default(''),
 });
 
-/** The commands of the page. A person proves each with a passkey. */
+/** The service commands that the page can call directly. Each needs an approver's passkey signature. */
 const DECISIONS = ['give-approval', 'give-freeze'] as const;
 
 export interface ConsoleOptions {
-  /** The field of the settings that has the address. */
+  /** The name of the setting that holds the address. */
   readonly setting: string;
   readonly address: ConsoleAddress;
   readonly identity?: TlsIdentity | undefined;
   readonly sessions: Sessions;
   readonly service: Service;
-  /** Called with an error of this program. */
+  /** Called when a call fails because of a bug in ecdsa-mpc. */
   readonly failed: (error: Error) => void;
 }
 
-/** Throws `PORT` when the address cannot be listened on. */
+/** Starts the console's server. Throws `PORT` if it cannot listen on the address. */
 export function serveConsole(options: ConsoleOptions): Promise<HttpServer> {
   const strangers = new Strangers({ most: MAX_STRANGERS, millis: STRANGER_MILLIS });
   return HttpServer.listen({ ...options, app: appOf(options, strangers), strangers });
@@ -67,7 +79,10 @@ export function serveConsole(options: ConsoleOptions): Promise<HttpServer> {
 
 type Call = Context<{ Bindings: HttpBindings }>;
 
-/** The sign-in, if the settings allow it. Its sessions end as soon as their people are suspended or removed. */
+/**
+ * Sets up sign-in by passkey, if the settings enable it. An approver's sessions end as soon as the approver
+ * is suspended or removed.
+ */
 function signInOf({ address, sessions, service }: ConsoleOptions): SignIn | undefined {
   if (!address.signIn) return undefined;
   const { self, clock, random, policyApprovals, statements } = service.context;
@@ -110,7 +125,7 @@ function appOf(options: ConsoleOptions, strangers: Strangers) {
         trustedTypes: ["'none'"],
       },
       xFrameOptions: 'DENY',
-      // The header would hold for all ports of the host.
+      // Do not send HSTS, because it would apply to all ports of the host.
       strictTransportSecurity: false,
     }),
   );
@@ -151,7 +166,8 @@ function appOf(options: ConsoleOptions, strangers: Strangers) {
   app.post('/sign-in', limit(MAX_BODY_BYTES), async (call) =>
     answer(call, { session: sessions.openFor(signingIn().check(await orderIn(call))) }),
   );
-  // A suspended person gets no session, and must still be able to freeze.
+  // These two routes need no session, because a suspended approver cannot sign in but must still be able to
+  // freeze a key.
   app.post('/sign-in/keys', limit(MAX_BODY_BYTES), async (call) => {
     signingIn().identify(await orderIn(call));
     return answer(call, freezableKeys(service.context));
@@ -162,7 +178,10 @@ function appOf(options: ConsoleOptions, strangers: Strangers) {
     await service.run('give-freeze', order, userOf(call));
     return answer(call, {});
   });
-  /** Returns who has signed in, if a person has. */
+  /**
+   * Throws `FORBIDDEN` unless the call has a valid session. Returns the signed-in approver, or undefined if a
+   * sign-in link opened the session.
+   */
   const checkSession = (call: Call): string | undefined => {
     const session = sessions.find(secretOf(call));
     if (session !== undefined) return session.holder?.person;
@@ -188,7 +207,7 @@ function appOf(options: ConsoleOptions, strangers: Strangers) {
     return answer(call, {});
   });
   app.get('/state', async (call) => {
-    // Programs may send other parameters, such as one against caches.
+    // Validate only the known parameters, because a tool may add others, for example to bypass a cache.
     const { seen, page, find } = call.req.query();
     const asked = parse(querySchema, { page, find });
     const view = { ...asked, person: checkSession(call) };
@@ -223,7 +242,7 @@ function appOf(options: ConsoleOptions, strangers: Strangers) {
   app.notFound(() => refuse('there is nothing at this path'));
   app.onError((error, call) => {
     const { code, message, hint } = asMpcError(error);
-    // A page that is closed takes back what it has asked for.
+    // Closing a page aborts its calls. The resulting errors are not bugs, so they are not reported.
     if (code === 'BUG' && !call.req.raw.signal.aborted) failed(error);
     const told = code === 'BUG' ? 'the console has failed; the log of the daemon says more' : message;
     return answer(
@@ -254,12 +273,12 @@ const refuse = (message: string): never => {
 async function orderIn(call: Call): Promise<Readonly<Record<string, unknown>>> {
   const order = jsonOf(await call.req.text().catch(() => ''), 'the body', 'USAGE');
   if (typeof order !== 'object' || order === null) return refuse('the body is not a JSON object');
-  // The path names the command.
+  // Drop the field `do`, because only the path may select the command.
   const { do: _, ...fields }: Readonly<Record<string, unknown>> = { ...order };
   return fields;
 }
 
-/** What needs no session, by path. */
+/** The static files, by path. They are served without a session. */
 function* pages(): Iterable<readonly [path: string, page: { readonly type: string; readonly text: string }]> {
   yield ['/', { type: 'text/html', text: DOCUMENT }];
   yield ['/style.css', { type: 'text/css', text: STYLE + SECTIONS.map(({ style }) => style).join('') }];

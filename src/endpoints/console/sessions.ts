@@ -1,8 +1,12 @@
 /**
- * Who may see the console: whoever has opened a link that `ecdsa-mpc console` has printed, or has signed in (sign-in.ts). A link
- * opens one session. If it is used again, somebody else has seen it, and the session that it has opened ends.
+ * Manages the console's sessions, sign-in links and invitations. A user gets a session by opening a link that
+ * `ecdsa-mpc console` has printed, or by signing in with a passkey (`sign-in.ts`).
  *
- * A session lets its holder read, and nothing else: every decision is a passkey's.
+ * A link opens only one session. A second use means that somebody else has seen the link, so the session of
+ * the first use is ended.
+ *
+ * A session alone cannot approve, reject, freeze or suspend. Each of these decisions needs a passkey
+ * signature.
  */
 import { createHash } from 'node:crypto';
 import type { Passkey } from '../../approvals/policy.js';
@@ -13,18 +17,21 @@ import { MpcError } from '../../core/errors.js';
 const LINK_MILLIS = 10 * 60_000;
 const INVITATION_MILLIS = 24 * 60 * 60_000;
 const SESSION_MILLIS = 12 * 60 * 60_000;
-/** The most links, and the most sessions that links have opened. */
+/**
+ * The limit that applies separately to sign-in links, to invitations, and to the sessions that links have
+ * opened.
+ */
 const MAX_LINKS = 256;
-/** The most sessions of one person. */
+/** The maximum number of sessions of one approver. */
 const MAX_OWN = 16;
 
-/** Who has signed in, and with which passkey. */
+/** The approver who has signed in, and the passkey that they used. */
 export interface Holder {
   readonly person: string;
   readonly passkey: Passkey;
 }
 
-/** A session that a link has opened has no holder. */
+/** A console session. `holder` is missing if a sign-in link opened it. */
 export interface Session {
   readonly holder?: Holder;
 }
@@ -32,11 +39,17 @@ export interface Session {
 /** Permission to enrol one passkey under one name. It opens no session. */
 export interface Invitation {
   readonly person: string;
-  /** The fingerprint of the passkey that has used it up. */
+  /**
+   * The fingerprint of the passkey that was enrolled with this invitation. Once it is set, the invitation
+   * cannot be used again.
+   */
   used?: string;
 }
 
-/** Secrets that are valid for some time. Kept by their hashes, so that the time of a look-up tells nothing. */
+/**
+ * A set of secret tokens that expire. They are stored by their hashes, so that the timing of a lookup reveals
+ * nothing about a token.
+ */
 class Tokens<T> {
   readonly #kept = new Map<string, { readonly until: number; readonly value: T }>();
 
@@ -46,7 +59,10 @@ class Tokens<T> {
     private readonly millis: number,
   ) {}
 
-  /** If `most` tokens are `alike`, the new token takes the place of the oldest of them. */
+  /**
+   * Stores `value` under a new token, and returns the token. If `most` stored values already match `alike`,
+   * the oldest of them is evicted.
+   */
   add(value: T, most: number, alike: (other: T) => boolean = () => true): string {
     const others = [...this.#kept].filter(([, each]) => alike(each.value));
     if (others.length >= most) this.#kept.delete(others[0]![0]);
@@ -72,7 +88,7 @@ class Tokens<T> {
 const nameOf = (token: string): string => createHash('sha256').update(token).digest('hex');
 
 export class Sessions {
-  /** With the session that each link has opened. */
+  /** The sign-in links, each with the session that it has opened. */
   readonly #links: Tokens<{ session?: string }>;
   readonly #sessions: Tokens<Session>;
   readonly #invitations: Tokens<Invitation>;
@@ -83,7 +99,7 @@ export class Sessions {
     this.#invitations = new Tokens(clock, random, INVITATION_MILLIS);
   }
 
-  /** The secret of a new invitation. */
+  /** Creates an invitation, and returns its secret. */
   invite(person: string): string {
     return this.#invitations.add({ person }, MAX_LINKS);
   }
@@ -95,12 +111,15 @@ export class Sessions {
     throw new MpcError('FORBIDDEN', 'this invitation has expired', { hint: 'ask an operator for a new one' });
   }
 
-  /** The secret of a new link. */
+  /** Creates a sign-in link, and returns its secret. */
   link(): string {
     return this.#links.add({}, MAX_LINKS);
   }
 
-  /** The secret of a new session, for the first who has that of a link. Throws `FORBIDDEN`. */
+  /**
+   * Exchanges the secret of a sign-in link for the secret of a new session. Throws `FORBIDDEN` if the link is
+   * unknown, expired or already used.
+   */
   open(secret: string): string {
     const link = this.#links.find(secret);
     if (link === undefined)
@@ -117,7 +136,10 @@ export class Sessions {
     return link.session;
   }
 
-  /** The secret of a new session for a person. It can push out only a session of the same person. */
+  /**
+   * Opens a session for an approver, and returns its secret. At the limit, only a session of the same
+   * approver is evicted.
+   */
   openFor(holder: Holder): string {
     return this.#sessions.add({ holder }, MAX_OWN, (other) => other.holder?.person === holder.person);
   }
@@ -130,7 +152,7 @@ export class Sessions {
     this.#sessions.remove(secret);
   }
 
-  /** Ends the sessions of all people who may not stay. */
+  /** Ends every approver's session for which `mayStay` returns false. */
   keepOnly(mayStay: (holder: Holder) => boolean): void {
     this.#sessions.removeAll(({ holder }) => holder !== undefined && !mayStay(holder));
   }

@@ -1,8 +1,10 @@
 /**
- * Sign-in by passkey. A person gives a name, gets a challenge, and signs it.
+ * Sign-in with a passkey. An approver enters a name, receives a challenge, and signs it.
  *
- * Anybody can ask for challenges, so the daemon stores none: a ticket carries its time and proves its origin by a MAC. Only a
- * right signature leaves a trace, which is one number for each person. Strangers get the same answers for every name.
+ * Anybody can request challenges, so the daemon does not store them. Instead, each challenge comes with a
+ * ticket that holds its issue time and a MAC by this daemon. Only a valid signature changes the daemon's
+ * state, which is one timestamp for each approver. The responses look the same for every name, so an
+ * unauthenticated client cannot tell which names exist.
  */
 
 import { createHmac, timingSafeEqual } from 'node:crypto';
@@ -17,7 +19,7 @@ import { hash } from '../../core/transcript.js';
 import { parse } from '../../service/parse.js';
 import type { Holder } from './sessions.js';
 
-/** How long a person has for the passkey. */
+/** How long a ticket is valid, and thus how long the approver has to complete the passkey prompt. */
 const TICKET_MICROS = 5 * 60_000_000;
 
 const NAME = /^[a-z][a-z0-9-]{0,39}$/;
@@ -32,19 +34,19 @@ const proofSchema = z.strictObject({
 });
 
 export interface SignInChallenge {
-  /** The name as the approval policy would write it. */
+  /** The name in the form that the approval policy uses: trimmed and in lower case. */
   readonly person: string;
   readonly ticket: string;
-  /** Base64url. */
+  /** The challenge, in base64url. */
   readonly challenge: string;
   readonly rpId: string;
-  /** The ids of the person's passkeys. */
+  /** The ids of the approver's passkeys. For an unknown name, they are decoys. */
   readonly passkeys: readonly string[];
 }
 
 export interface SignInContext {
   readonly self: PartyName;
-  /** That of this console. */
+  /** The origin of this console. */
   readonly origin: string;
   readonly clock: Pick<Clock, 'now' | 'millis'>;
   readonly random: Random;
@@ -55,11 +57,17 @@ export interface SignInContext {
 export class SignIn {
   readonly #context: SignInContext;
   readonly #secret: Uint8Array;
-  /** Tickets age by the monotonic clock. This hides how long the daemon has run. */
+  /**
+   * The offset that is added to the monotonic clock, by which tickets expire. With the offset, ticket times
+   * look like wall-clock times and do not reveal the daemon's uptime.
+   */
   readonly #epoch: number;
-  /** The time of the newest ticket, in microseconds. No two tickets have the same time. */
+  /** The issue time of the newest ticket, in microseconds. No two tickets have the same time. */
   #issued = 0;
-  /** The time of the last ticket that each person has used. That ticket and all older ones are void. */
+  /**
+   * The issue time of the last ticket that each approver has used. That ticket and all older ones are no
+   * longer valid for the approver.
+   */
   readonly #used = new Map<string, number>();
 
   constructor(context: SignInContext) {
@@ -68,7 +76,7 @@ export class SignIn {
     this.#epoch = context.clock.now().getTime() - context.clock.millis();
   }
 
-  /** Throws `USAGE` for an order without a name. */
+  /** Returns a sign-in challenge for a name. Throws `USAGE` if the call has no valid name. */
   challenge(order: unknown): SignInChallenge {
     const { person } = parse(nameSchema, order);
     if (!NAME.test(person))
@@ -88,7 +96,7 @@ export class SignIn {
     };
   }
 
-  /** As {@link identify}, and refuses a suspended person. */
+  /** Like {@link identify}, but also throws `FORBIDDEN` if the approver is suspended. */
   check(order: unknown): Holder {
     const holder = this.identify(order);
     if (this.mayStay(holder)) return holder;
@@ -97,13 +105,19 @@ export class SignIn {
     });
   }
 
-  /** Checks a freeze that comes without a session. Like a sign-in, its refusal does not tell which names exist. */
+  /**
+   * Verifies a freeze that is submitted without a session. As with a sign-in, the error does not reveal which
+   * names exist.
+   */
   checkFreeze(order: unknown): void {
     const { freeze } = parse(z.strictObject({ freeze: personalFreezeSchema }), order);
     this.#verify(freeze, freezeChallenge(freeze));
   }
 
-  /** Checks a signed challenge, and uses it up. Throws `FORBIDDEN`, or `USAGE` for a faulty order. */
+  /**
+   * Verifies a signed challenge, marks its ticket as used, and returns the approver. Throws `FORBIDDEN` if
+   * the proof is not accepted, and `USAGE` if the call is malformed.
+   */
   identify(order: unknown): Holder {
     const { ticket, ...assertion } = parse(proofSchema, order);
     const { person, credential } = assertion;
@@ -122,7 +136,8 @@ export class SignIn {
     const policy = this.#context.policy();
     if (policy === undefined) throw noSuchPasskey();
     try {
-      // Another party's console could pass on a challenge of this one. So only this origin counts.
+      // Accept only this console's origin. Otherwise another party's console could have an approver sign a
+      // challenge from this console, and then use the signature here.
       const consoles = new Map([[self, origin]]);
       checkAssertion({ ...policy, consoles }, assertion, challenge);
     } catch (error) {
@@ -131,7 +146,9 @@ export class SignIn {
     return policy;
   }
 
-  /** Whether the approval policy has that person with that passkey, and the person is not suspended. */
+  /**
+   * Whether the approval policy contains this approver with this passkey, and the approver is not suspended.
+   */
   mayStay({ person, passkey }: Holder): boolean {
     const passkeys = this.#context.policy()?.people.get(person)?.passkeys ?? [];
     const isListed = passkeys.some(({ id, key }) => id === passkey.id && key === passkey.key);
@@ -152,8 +169,9 @@ export class SignIn {
 }
 
 /**
- * Ids of passkeys for a name that is nobody's, as many and as long as those of some real person. They are made of a public key
- * that only the parties know, so that they are the same at every console and after a restart.
+ * Returns decoy passkey ids for a name that belongs to no approver. Their number and lengths match those of a
+ * real approver. They are derived from the public key of a passkey, which only the parties know, so they are
+ * the same at every console and after a restart.
  */
 function decoysOf(name: string, policy: ApprovalPolicy | undefined, otherSecret: Uint8Array): string[] {
   const people = [...(policy?.people.values() ?? [])];

@@ -1,4 +1,7 @@
-/** What the console shows, but for the messages of requests. The page in ./page draws it. */
+/**
+ * Builds the state that the console shows, except for the messages of requests, which are fetched separately.
+ * The scripts in `./page` render it.
+ */
 
 import { createHash } from 'node:crypto';
 import { OPERATION_NAMES } from '../../config/operations.js';
@@ -23,47 +26,50 @@ import { type Progress, progressOf } from './progress.js';
 const WORDS = Object.fromEntries(OPERATION_NAMES.map((name) => [name, operationOf(name).words]));
 
 export interface ShownRequest extends RequestDescription {
-  /** Whether any quorum may sign. `quorum` is then the asker's proposal. */
+  /** Whether any quorum may sign. If so, `quorum` is only the requester's proposal. */
   readonly isAnyQuorum: boolean;
   /** Whether this party has passed the gate, so that a rejection is too late. */
   readonly isCommitted: boolean;
-  /** The kind of the first message. */
+  /** The type of the first message. */
   readonly kind: string | undefined;
-  /** The typed parts of its summary. */
+  /** The ranges in the first message's summary that have a special meaning, such as amounts. */
   readonly marks: readonly Mark[];
-  /** Whether the escapes in the texts of the messages must stay: see escapes.ts. */
+  /** True if the page must not convert the escapes in the messages to letters: see `escapes.ts`. */
   readonly isSpelt: boolean;
-  /** What is grave about the messages, in words. */
+  /** The risk flags of the messages, as sentences. */
   readonly warnings: readonly string[];
-  /** The verdict of the approval policy, if the policy decides here. */
+  /** The verdict of the approval policy, if the policy decides on this request at this party. */
   readonly explanation?: CommandResult<'explain'> | undefined;
   readonly progress: readonly Progress[];
 }
 
 export interface ConsoleState extends View {
   readonly status: Status;
-  /** The requests of this page, the oldest first. */
+  /** The requests on this page, oldest first. */
   readonly requests: readonly ShownRequest[];
   readonly pages: number;
   /** How many open requests are not on this page. */
   readonly moreRequests: number;
   /** How many requests wait for a decision, on all pages. */
   readonly waiting: number;
-  /** The ids of the requests on this page that wait for `person`, and how many do on all pages. */
+  /**
+   * `forMe` has the ids of the requests on this page that wait for `person`. `waitingForMe` counts such
+   * requests on all pages.
+   */
   readonly forMe: readonly string[];
   readonly waitingForMe: number;
-  /** The approval policy, but for its text. */
+  /** The approval policy, without its text. */
   readonly approvals: Omit<CommandResult<'approval-policy'>, 'text'>;
   /** The newest records of the audit log, the oldest first. */
   readonly records: readonly AuditRecord[];
-  /** The words for each operation, by its name. */
+  /** The description of each operation, by operation name. */
   readonly words: Readonly<Record<string, string>>;
 }
 
-/** What differs from window to window, but for the requests. */
+/** The fields of the state that differ between windows, except for `requests`. */
 type Own = Pick<ConsoleState, keyof View | 'pages' | 'moreRequests' | 'forMe' | 'waitingForMe'>;
 
-/** Members of a JSON object, and their hash. */
+/** A fragment of JSON text, with its hash. */
 interface Piece {
   readonly json: string;
   readonly hash: string;
@@ -71,7 +77,7 @@ interface Piece {
 
 const pieceOf = (json: string): Piece => ({ json, hash: createHash('sha256').update(json).digest('hex') });
 
-/** The daemon at one moment. What several windows show is described once. */
+/** The daemon's state at one moment. Parts that several windows show are serialised only once. */
 export class Snapshot {
   readonly #service: Service;
   readonly #awaited: Awaited;
@@ -92,7 +98,7 @@ export class Snapshot {
     this.#requests = listRequests(daemon, context.self);
     const { text: _, ...approvals } = describeApprovalPolicy(service);
     const common: Omit<ConsoleState, keyof Own | 'requests'> = {
-      // Round trips change all the time.
+      // Omit the round-trip times. They change constantly, so every snapshot would count as a change.
       status: { ...status, links: links.map((link) => ({ ...link, roundTripMillis: undefined })) },
       waiting: this.#requests.filter(({ state }) => state === 'waiting').length,
       approvals,
@@ -102,7 +108,10 @@ export class Snapshot {
     this.#common = pieceOf(shownJson(common).slice(1, -1));
   }
 
-  /** The {@link ConsoleState} of a window. `change` is a number that tells it from other states, and is never 0. */
+  /**
+   * Returns the {@link ConsoleState} for one window. `change` is a number derived from the state's hash, so
+   * it differs when the state does. It is never 0.
+   */
   async stateFor(view: View): Promise<{ readonly change: number; readonly json: () => string }> {
     const { person, find } = view;
     if (person !== undefined) this.#people ??= this.#awaited.of(this.#requests);
@@ -163,7 +172,7 @@ function show(service: Service, listed: ListedRequest): ShownRequest {
   };
 }
 
-/** The text of an approval policy is long. What is in force is shown elsewhere. */
+/** Removes the long policy text from an audit record. The policy in force is shown on another page. */
 const withoutText = (record: AuditRecord): AuditRecord =>
   record.event === 'approval-policy'
     ? { ...record, text: '', approvals: undefined, gateRecords: undefined }
@@ -177,7 +186,7 @@ function explanationOf(
   try {
     return explain(service, { id });
   } catch (error) {
-    // This party has not read the request yet, or has no approval policy.
+    // An error is expected if this party has not decoded the request yet, or has no approval policy.
     if (asMpcError(error).code === 'BUG') throw error;
     return undefined;
   }

@@ -1,4 +1,6 @@
-/** The looks that all pages of the console share. A constant, as the build copies no files. */
+/**
+ * The CSS that all pages of the console share. It is a constant because the build does not copy any files.
+ */
 export const STYLE = `:root {
   color-scheme: light dark;
   --ground: #f4f5f3;

@@ -1,6 +1,6 @@
 /**
- * The backups that clients ask for. They go into the folder and to the recovery key that the settings name. There is one for
- * each share, so that no client can fill the disk.
+ * Handles the backups that clients request. The daemon's settings determine the folder and the recovery key.
+ * Each share gets only one backup, so that no client can fill the disk.
  */
 
 import { z } from 'zod';
@@ -16,13 +16,19 @@ import type { CommandResult } from '../schemas.js';
 import type { Order } from './clients.js';
 import type { ClientView } from './view.js';
 
-/** `backup` in the order of a client. With `to` a client makes sure of the recovery key. */
+/**
+ * The field `backup` in a client's call. A client can set `to` to check that the daemon uses the expected
+ * recovery key.
+ */
 export const clientBackupField = backupField.pick({ to: true }).partial().optional();
 
-/** The order of the command `backup`. */
+/** The input of the command `backup` when a client calls it. */
 export const clientBackupOrder = z.strictObject({ key: keyField, backup: clientBackupField });
 
-/** Throws `FORBIDDEN` when `backup` chooses anything else, or the settings name no recovery key. */
+/**
+ * Throws `FORBIDDEN` if `backup` names a file or a recovery key other than the configured one, or if no
+ * recovery key is configured.
+ */
 export function checkBackup({ client, service }: ClientView, backup: unknown): void {
   const refused = (what: string, hint: string): MpcError =>
     new MpcError('FORBIDDEN', `the client ${client.name} may not ${what}`, { hint });
@@ -54,7 +60,7 @@ function fingerprintIn(text: string): string | undefined {
   }
 }
 
-/** Backs up the share in force of one of the client's keys, unless its backup is in the folder already. */
+/** Backs up the current share of one of the client's keys, unless the folder already has that backup. */
 export async function backUpFor(
   view: ClientView,
   { backup, ...asked }: Order,

@@ -1,4 +1,4 @@
-/** What clients are not told of an error. */
+/** Hides the details of internal errors from clients. */
 
-/** What a client is told of an error of this program. The log says more. */
+/** The message that a client gets for a bug in ecdsa-mpc. The details are only in the daemon's log. */
 export const INTERNAL = 'the daemon has failed: its log says more';

@@ -1,4 +1,7 @@
-/** The file of clients in the state folder, in all of its formats. */
+/**
+ * Reads and writes the file in the state folder that stores the clients. All released formats of the file can
+ * be read.
+ */
 import { z } from 'zod';
 import { oneOf } from '../../approvals/fields.js';
 import { pathPattern } from '../../approvals/paths.js';
@@ -10,7 +13,7 @@ import type { Keystore } from '../../storage/keystore/keystore.js';
 import { CONTENT_MAX_BYTES } from '../../storage/keystore/sealed.js';
 import { webhookFields, webhookSchema } from './webhook.js';
 
-/** What a client may be allowed to do. Every client may list its keys. */
+/** The permissions that can be granted to a client. A client needs no permission to list its own keys. */
 export const PERMISSIONS = [
   'sign',
   'keygen',
@@ -24,38 +27,46 @@ export const PERMISSIONS = [
 export type Permission = (typeof PERMISSIONS)[number];
 
 export const MAX_CLIENTS = 1_000;
-/** Most keys that one client is given. */
+/** The maximum number of keys that can be granted to one client. */
 export const MAX_KEYS = 1_000;
-/** Most keys that one client has made, as far as they are stored here. */
+/**
+ * The maximum number of keys that one client can create. Only keys that are still stored at this party count.
+ */
 export const MAX_MADE = 100_000;
-/** As text, 40 characters. */
+/** The length of a client's secret. In base64url it has 40 characters. */
 export const SECRET_BYTES = 30;
 
 const keyIds = z.array(bytesField(16));
 
 const clientOfFormat1 = z.strictObject({
   name: clientNameField,
-  /** Names the client where it proves itself. */
+  /** Identifies the client during authentication. */
   accessKeyId: z.string().regex(/^[A-Z2-7]{20}$/),
   secret: bytesField(SECRET_BYTES),
-  /** The keys that it was given. */
+  /** The keys that the operator has granted to the client. */
   keys: keyIds.min(1).max(MAX_KEYS),
-  /** What it may have signed, as far as its keys sign it. */
+  /** The message types that the client may sign, provided that the key also allows them. */
   kinds: kindsField,
   may: z.array(z.enum(PERMISSIONS)).max(PERMISSIONS.length),
 });
 
 const clientSchema = clientOfFormat1.extend({
-  /** A client that makes keys may have been given none. */
+  /**
+   * The keys that the operator has granted to the client. The list can be empty if the client may create
+   * keys.
+   */
   keys: keyIds.max(MAX_KEYS),
-  /** The keys that it has made. */
+  /** The keys that the client has created. */
   made: keyIds.max(MAX_MADE),
-  /** Keys whose making it has begun, and not completed. It cannot use them. */
+  /** The keys that the client has started to create but has not completed. The client cannot use them. */
   begun: keyIds.max(MAX_MADE),
-  /** Whether `kinds` also holds for the keys that it has made. */
+  /** Whether the restriction to `kinds` also applies to the keys that the client has created. */
   limitsMade: z.boolean(),
   webhook: webhookSchema.nullable().default(null),
-  /** The derived keys to which it is restricted, in all its keys. */
+  /**
+   * The patterns of the derivation paths to which the client is restricted, for all its keys. Null means no
+   * restriction.
+   */
   path: z.array(z.string()).nullable().default(null),
 });
 export type Client = z.output<typeof clientSchema>;
@@ -74,7 +85,8 @@ export function readClients(store: Keystore): readonly Client[] {
   using content = store.readOwn('clients');
   if (content === undefined) return [];
   const { clients } = decodeAs(anyFormat, content.bytes, CONTENT_MAX_BYTES, Infinity);
-  // Format 1 does not tell whether the operator has chosen the kinds. So they hold for all keys.
+  // Fill in the fields that format 1 lacks. That format does not record whether the operator chose the
+  // message types, so they restrict all keys (`limitsMade`).
   return clients.map((client) => ({
     made: [],
     begun: [],
@@ -95,18 +107,24 @@ export function writeClients(store: Keystore, clients: readonly Client[]): void 
   store.writeOwn('clients', content);
 }
 
-/** The client name under which the ssh-agent asks. */
+/** The client name that the ssh-agent uses for its requests. */
 export const SSH_AGENT = 'ssh-agent';
 
 /** The fields of a new client. */
 export const newClient = z.strictObject({
   name: clientNameField.refine((name) => name !== SSH_AGENT, 'is the name of the ssh-agent'),
-  /** Names of keys, or the first digits of their ids. */
+  /** The keys to grant, each given by its name or by the first digits of its id. */
   keys: z.array(z.string().max(80)),
-  /** Default: all that these keys sign, and all that a key of its own making signs. */
+  /**
+   * The allowed message types. By default, these are all types that the granted keys sign, and a key that the
+   * client creates can be used for all of its types.
+   */
   kinds: kindsField.optional(),
   may: z.array(z.enum(PERMISSIONS)).max(PERMISSIONS.length),
-  /** Patterns of derived keys, such as `7/*`. Default: the keys themselves, and all that are derived from them. */
+  /**
+   * Patterns of derivation paths, such as `7/*`. By default, the client can use the keys themselves and all
+   * keys derived from them.
+   */
   path: oneOf(pathPattern).optional(),
   ...webhookFields,
 });

@@ -1,9 +1,16 @@
 /**
- * The clients of a daemon: programs that ask it for signatures over the network, and what each of them may do. A client uses
- * the keys that it was given and those that it has made, and no others.
+ * A client is an application that calls a daemon over the network. It can use only the keys that the operator
+ * has granted to it and the keys that it has created.
  *
- * They are stored in the state folder, sealed like shares. The daemon has to keep the secret by which a client proves itself:
- * signatures of clients of AWS are made with it.
+ * This folder stores the clients, enforces their permissions, and runs their calls:
+ *
+ * - This file and `clients-file.ts` store the clients.
+ * - `session.ts` has the actions that endpoints perform for an authenticated client.
+ * - `rights.ts` and `paths.ts` check permissions, and `view.ts` limits what a client can see.
+ * - `requests.ts` recognises repeated calls, and `quota.ts` limits the memory that a client can use.
+ *
+ * Clients are stored in the state folder, encrypted like shares. The daemon must store each client's secret
+ * itself rather than a hash, because AWS clients sign their calls with the secret.
  */
 
 import { z } from 'zod';
@@ -30,18 +37,21 @@ import { newWebhook } from './webhook.js';
 
 export { type Client, clientsSchema, PERMISSIONS, type Permission, SSH_AGENT } from './clients-file.js';
 
-/** The secret as its client has it: 40 letters, digits, `-` and `_`. */
+/** Returns the secret in the form that the client uses: 40 characters of base64url. */
 export const secretText = ({ secret }: Client): string => Buffer.from(secret).toString('base64url');
 
-/** The kinds of a client without keys: those of a key whose maker names none. */
+/**
+ * The default message types of a client that is granted no keys. They equal the default types of a new key.
+ */
 const DEFAULT_KINDS = ['bytes'] as const;
 
+/** The clients of this daemon. Every change is written to the state folder before it takes effect. */
 export class Clients implements Disposable {
-  /** Called when a client has been removed: its lasting requests must end. */
+  /** Called after a client has been removed, so that its durable requests can be ended. */
   onRemoved: (accessKeyId: string) => void = () => {};
   readonly #store: Keystore;
   #clients: readonly Client[];
-  /** By access key id: aborted when the client is removed. */
+  /** The controllers that are aborted when a client is removed, by access key id. */
   readonly #removals = new Map<string, AbortController>();
 
   constructor(store: Keystore) {
@@ -49,7 +59,7 @@ export class Clients implements Disposable {
     this.#clients = readClients(store);
   }
 
-  /** All clients, without their secrets. */
+  /** Describes all clients, without their secrets. */
   describe() {
     return this.#clients.map(({ name, accessKeyId, keys, made, kinds, limitsMade, may, path, webhook }) => ({
       name,
@@ -75,14 +85,20 @@ export class Clients implements Disposable {
     return this.#clients.find((client) => client.accessKeyId === accessKeyId);
   }
 
-  /** The client whose secret is `text`. The time tells nothing of any secret. */
+  /**
+   * Returns the client whose secret is `text`. All secrets are compared in constant time, so the timing
+   * reveals nothing about them.
+   */
   withSecret(text: string): Client | undefined {
     const secret = Buffer.from(text, 'base64url');
     if (secret.toString('base64url') !== text) return undefined;
     return this.#clients.filter((client) => equalBytes(client.secret, secret))[0];
   }
 
-  /** Aborted as soon as `client` is removed: its requests end with it. */
+  /**
+   * Returns a signal that is aborted when `client` is removed. The client's requests use it to end at that
+   * moment.
+   */
   removalOf(client: Client): AbortSignal {
     if (!this.#clients.includes(client)) return AbortSignal.abort(removed(client));
     const removal = this.#removals.get(client.accessKeyId) ?? new AbortController();
@@ -90,7 +106,10 @@ export class Clients implements Disposable {
     return removal.signal;
   }
 
-  /** Throws `USAGE` for a name that is taken, for a key that is not here, for a faulty webhook, and for one client or key too many. */
+  /**
+   * Adds a client. Throws `USAGE` if the name is taken, a key is not stored at this party, the webhook is
+   * invalid, or the limit on clients or keys would be exceeded.
+   */
   add({ name, keys, kinds, may, path, webhook, webhookCa }: z.output<typeof newClient>): Client {
     if (this.has(name))
       throw new MpcError('USAGE', `there is a client ${name} already`, {
@@ -150,8 +169,10 @@ export class Clients implements Disposable {
   }
 
   /**
-   * Gives `client` the key that its request makes. A `keygen` may also complete a key whose making was cut off. The client
-   * gets a key only if it has both begun and completed that key. Throws `USAGE` when the client has made too many.
+   * Returns the callbacks that assign a new key to the `client` that requested it. A `keygen` can also
+   * complete a key whose creation was interrupted, possibly for another caller. So the client gets a key only
+   * if it has both started and completed that key. Throws `USAGE` if the client has reached its limit of
+   * created keys.
    */
   makerFor(client: Client): KeyMaker {
     this.#makeRoom(client);
@@ -168,10 +189,14 @@ export class Clients implements Disposable {
     };
   }
 
-  /** Keys that were erased give way to a new one. */
+  /**
+   * Throws `USAGE` if the client has reached its limit of created keys. At the limit, erased keys are first
+   * removed from the client's lists.
+   */
   #makeRoom(client: Client): void {
     const isFull = (): boolean => client.made.length + client.begun.length >= MAX_MADE;
-    // A damaged key is not listed, and may be mended.
+    // Do not prune while any key is damaged. The store does not list a damaged key, so the client would lose
+    // a key that may still be repaired.
     if (isFull() && this.#store.faults.length === 0) {
       const stored = (ids: readonly Uint8Array[]) => this.#store.list(ids).map(({ keyId }) => keyId);
       this.#change(client, { made: stored(client.made), begun: stored(client.begun) });
@@ -182,7 +207,10 @@ export class Clients implements Disposable {
       });
   }
 
-  /** Changes `client` in place, since its open sessions hold it. Of a removed client nothing is stored. */
+  /**
+   * Stores the new key lists, and updates `client` in place, because its open sessions refer to that object.
+   * For a client that has been removed, nothing is stored.
+   */
   #change(client: Client, keys: Pick<Client, 'made' | 'begun'>): void {
     writeClients(
       this.#store,
@@ -204,29 +232,38 @@ export class Clients implements Disposable {
 
 const removed = ({ name }: Client): MpcError => new MpcError('FORBIDDEN', `the client ${name} was removed`);
 
-/** 80 random bits in base32, behind four letters by which a lost one is recognised. */
+/**
+ * Returns a new access key id: 80 random bits in base32, after the prefix `MPCK`, which makes a leaked id
+ * easy to recognise.
+ */
 const newAccessKeyId = (): string =>
   `MPCK${Array.from(randomBytes(16), (byte) => 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567'[byte & 31]).join('')}`;
 
 const has = (ids: readonly Uint8Array[], keyId: Uint8Array): boolean =>
   ids.some((each) => equalBytes(each, keyId));
 
-/** The ids of the keys that `client` was given or has made. */
+/** The ids of the keys that `client` was granted or has created. */
 export const keyIdsOf = ({ keys, made }: Client): readonly Uint8Array[] => keys.concat(made);
 
 export const hasMade = ({ made }: Client, keyId: Uint8Array): boolean => has(made, keyId);
 
-/** What is listed of the keys of `client` that are stored here. */
+/** Returns the list entries of the client's keys that are stored at this party. */
 export const keysOf = (client: Client, store: PublicStore): readonly ListedKey[] =>
   store.list(keyIdsOf(client));
 
-/** The key of `client` with that name or whole id. Throws `FILE` when the key of that id is the client's, and damaged. */
+/**
+ * Returns the client's key with the given name or full id. Throws `FILE` if `wanted` is the id of one of the
+ * client's keys and that key is damaged.
+ */
 export function keyNamed(client: Client, store: PublicStore, wanted: string): StoredKey | undefined {
   const keyId = isKeyName(wanted) ? idOfName(store, wanted) : fromHex(wanted);
   return keyId && (has(client.keys, keyId) || hasMade(client, keyId)) ? store.key(keyId) : undefined;
 }
 
-/** A damaged key has no name: its error would tell a client of a key that it may not have. */
+/**
+ * Returns the id of the key with this name. A damaged key is treated as not found, because its error could
+ * reveal a key that the client has no access to.
+ */
 function idOfName(store: PublicStore, name: string): Uint8Array | undefined {
   try {
     return store.find(name)[0]?.keyId;
@@ -236,22 +273,22 @@ function idOfName(store: PublicStore, name: string): Uint8Array | undefined {
   }
 }
 
-/** The kinds of content that `client` may have signed with `key`. */
+/** The message types that `client` may sign with `key`. */
 export const kindsOf = (client: Client, { keyId, terms }: StoredKey): readonly string[] =>
   terms.kinds.filter((kind) => isKindName(kind) && allowsKind(client, keyId, kind));
 
-/** Whether the rights of `client` cover `kind` with one of its keys. */
+/** Whether `client` has permission to sign the message type `kind` with its key `keyId`. */
 export const allowsKind = (client: Client, keyId: Uint8Array, kind: string): boolean =>
   client.kinds.some((own) => own === kind) || (!client.limitsMade && hasMade(client, keyId));
 
-/** The part of an order on which it depends whether a client may give it. */
+/** The fields of a call that the permission checks need. All other fields pass through unchecked. */
 export const orderSchema = z.looseObject({
   key: z.string().max(80).optional(),
   items: z.array(z.looseObject({ kind: z.string().optional() })).optional(),
 });
 export type Order = z.output<typeof orderSchema>;
 
-/** The error for what `client` was not given the right to do. */
+/** Returns the `FORBIDDEN` error for an action that `client` has no permission for. */
 export const forbidden = (
   { name }: Client,
   what: string,

@@ -1,4 +1,7 @@
-/** Tells whether this party would take an order to sign. Nobody is asked, and nothing is signed, counted or recorded. */
+/**
+ * Checks whether this party would accept a signing call. No peer or approver is asked, and nothing is signed,
+ * counted or recorded.
+ */
 import { MpcError } from '../../core/errors.js';
 import { whyNot } from '../../daemon/approvals/why-not.js';
 import { approvalRequest } from '../../daemon/requests/validate-request.js';
@@ -6,7 +9,10 @@ import type { Service } from '../service.js';
 import type { Client, Order } from './clients.js';
 import { checkPaths } from './paths.js';
 
-/** Throws what would end the request of `client` at this party. What peers and people would decide is not known. */
+/**
+ * Throws the error with which this party would end the request of `client`. The dry run cannot predict the
+ * decisions of peers and approvers.
+ */
 export async function dryRun(service: Service, client: Client, order: Order): Promise<void> {
   const { self, policyApprovals } = service.context;
   const request = await service.decode(order, client.name);

@@ -1,16 +1,24 @@
-/** Finds the kind of a message that comes without one, and whose SHA-256 is to be signed. */
+/**
+ * Detects the type of a message that arrives without a message type, and whose SHA-256 hash is to be signed.
+ */
 import { isKindName, KINDS, type KindName, kindByLooks } from '../../content/content.js';
 import { type Kind, refusal, utf8 } from '../../content/kind.js';
 import { toHex } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import { messageDigest } from '../../crypto/curve/digest.js';
 
-/** The digests of the message as one of `kind`, hex. Throws `CONTENT` when that reader refuses the message. */
+/**
+ * Decodes the message as the type `kind`, and returns its digests in hex. Throws `CONTENT` if the decoder
+ * rejects the message.
+ */
 type Read = (kind: KindName) => Promise<readonly string[]>;
 
 /**
- * The one of `kinds` whose reader accepts `message`. Throws `CONTENT` with the refusal of the reader that the message is meant
- * for, or with that of each reader if the message looks like none of the kinds.
+ * Returns the message type among `kinds` whose decoder accepts `message` and yields its SHA-256 hash as the
+ * digest.
+ *
+ * Throws `CONTENT` if there is no such type. If the message resembles one of the types, the error is that of
+ * this type's decoder. Otherwise the error lists the reasons of all decoders.
  */
 export async function identifyKind(
   message: Uint8Array,
@@ -48,10 +56,13 @@ const inOtherForm = (kind: KindName): MpcError =>
     'send exactly the bytes whose SHA-256 is to be signed',
   );
 
-/** In hex: the length of a session id, or `SSHSIG`. */
+/** Matches the hex of the first bytes of an SSH message: the length prefix of a session id, or `SSHSIG`. */
 const SSH = /^(?:000000|535348534947)/;
 
-/** The one of `kinds` that a message looks like. It chooses among refusals, and never what is signed. */
+/**
+ * Guesses which of `kinds` the message was meant to be. The guess only selects the error to report. It never
+ * affects what is signed.
+ */
 function likelyKind(message: Uint8Array, kinds: readonly string[]): KindName | undefined {
   const looks = kindByLooks(message);
   const kind =

@@ -24,7 +24,7 @@ export class KeyLabels {
     return this.#table.get(toHex(keyId));
   }
 
-  /** Resolves when the change is on the disk. */
+  /** Resolves when the change has been written to disk. */
   async change(key: ListedKey, change: Partial<Labels>): Promise<void> {
     this.#table.put(toHex(key.keyId), { description: null, tags: [], ...this.of(key), ...change });
     await this.#context.synced();

@@ -1,4 +1,4 @@
-/** A lasting request of a client, as the endpoints follow it. */
+/** Presents a client's durable request to the endpoints as a {@link ClientRequest}. */
 import type { Clock } from '../../core/clock.js';
 import { MpcError } from '../../core/errors.js';
 import type { RequestState } from '../../daemon/requests/states.js';

@@ -1,4 +1,7 @@
-/** The derived keys to which a client is restricted. Only a reader knows the paths of a PSBT, so messages are checked as read. */
+/**
+ * Enforces the derivation paths to which a client is restricted. The checks run on decoded messages, because
+ * the paths in a PSBT are known only after decoding.
+ */
 import { isAtPath, pathText } from '../../approvals/paths.js';
 import type { Reading } from '../../content/kind.js';
 import { MAX_PATH_LENGTH, type Path, parsePath } from '../../crypto/curve/derivation.js';
@@ -8,7 +11,10 @@ import { type Client, forbidden } from './clients.js';
 export const allowsPath = (client: Client, path: Path): boolean =>
   client.path === null || isAtPath(client.path, path);
 
-/** Whether the client has every key below `path`. An index that no pattern can name stands for all of them. */
+/**
+ * Whether the client may use every key derived from `path`. No pattern can name the index -1, so only a
+ * wildcard matches it, and it can represent all indices.
+ */
 const allowsAllBelow = (client: Client, path: Path): boolean =>
   path.length < MAX_PATH_LENGTH && allowsPath(client, [...path, -1]) && allowsPath(client, [...path, -1, -1]);
 
@@ -18,12 +24,12 @@ const keyText = (path: Path): string =>
 const elsewhere = (client: Client, what: string) =>
   forbidden(client, what, `use the derived keys of this client: ${client.path?.join(', ')}`);
 
-/** Throws `FORBIDDEN` unless the key at `path` is the client's. */
+/** Throws `FORBIDDEN` unless the client may use the key at `path`. */
 export function checkSigner(client: Client, path: Path): void {
   if (!allowsPath(client, path)) throw elsewhere(client, `sign with ${keyText(path)}`);
 }
 
-/** Throws `FORBIDDEN` unless each key that signs, and each to which change returns, is the client's. */
+/** Throws `FORBIDDEN` unless the client may use every key that signs, and every key that receives change. */
 export function checkPaths(client: Client, messages: readonly Pick<Reading, 'digests' | 'change'>[]): void {
   for (const { digests, change = [] } of messages) {
     for (const { path } of digests) checkSigner(client, path);
@@ -33,8 +39,9 @@ export function checkPaths(client: Client, messages: readonly Pick<Reading, 'dig
 }
 
 /**
- * What the client is told of a public key. An extended public key shows all keys below it, so the client needs all of those.
- * Throws `FORBIDDEN` for a key that is neither the client's nor above only such keys.
+ * Returns the part of a `public-key` result that the client may see. An extended public key reveals all keys
+ * derived from it, so it is included only if the client may use all of those keys. Throws `FORBIDDEN` if the
+ * client may use neither the key itself nor all keys derived from it.
  */
 export function publicKeyFor(
   client: Client,

@@ -1,20 +1,21 @@
 /**
- * Memory that all clients share, by count and by bytes. A client gets at most as much as stays free: so one client gets half,
- * and others find room however much it asks for.
+ * Limits the memory that all clients share, by number of slots and by bytes. A client can hold at most as
+ * much as remains free. A single client therefore gets at most half, and cannot use up the capacity of the
+ * others.
  */
 import { MpcError } from '../../core/errors.js';
 
 export interface QuotaLimits {
-  /** Places and bytes of all clients together. */
+  /** The maximum number of slots and of bytes, for all clients together. */
   readonly count: number;
   readonly bytes: number;
-  /** Places of one client, if that is to be less than half. */
+  /** The maximum number of slots for one client. Set it only for a limit below half of `count`. */
   readonly ofClient?: number;
 }
 
-/** Taken until it is disposed, once. */
+/** A slot in a quota. It stays reserved until it is disposed, which must happen only once. */
 export interface Place extends Disposable {
-  /** Takes so many bytes more. Throws as {@link Quota.take} does. */
+  /** Reserves `bytes` more bytes. Throws like {@link Quota.take}. */
   grow(bytes: number): void;
 }
 
@@ -26,14 +27,14 @@ interface Use {
 export class Quota {
   readonly #limits: Required<QuotaLimits>;
   readonly #all: Use = { count: 0, bytes: 0 };
-  /** Of the clients that have a place. */
+  /** The usage of each client that holds at least one slot. */
   readonly #clients = new Map<string, Use>();
 
   constructor({ count, bytes, ofClient = count }: QuotaLimits) {
     this.#limits = { count, bytes, ofClient };
   }
 
-  /** A place of so many bytes. Throws `UNREACHABLE` when `client` has its share. */
+  /** Reserves a slot of `bytes` bytes. Throws `UNREACHABLE` if `client` would exceed its quota. */
   take(client: string, bytes: number): Place {
     this.#add(client, 1, bytes);
     let taken = bytes;

@@ -1,7 +1,10 @@
 /**
- * What clients have asked for over the network. People decide on it, which takes longer than a client holds a connection. So a
- * request goes on when its client hangs up, and a client that asks for the same again gets the answer to its first request.
- * Of a request that has ended only that answer is kept, as text. All this is in memory: what outlasts the daemon is in `daemon.lasting`.
+ * Tracks the requests that clients have made over the network. Approvers can take longer to decide than a
+ * client keeps its connection open. So a request continues after its client disconnects, and a client that
+ * repeats the call gets the answer to its first request.
+ *
+ * When a request has ended, only its answer is kept, as JSON text. All of this state is in memory. Requests
+ * that survive a restart are in `daemon.lasting`.
  */
 import { createHash } from 'node:crypto';
 import type { Clock } from '../../core/clock.js';
@@ -12,16 +15,22 @@ import type { Asked, OpenOrder } from '../parts.js';
 import type { OperationResult } from '../schemas.js';
 import { Quota, type QuotaLimits } from './quota.js';
 
-/** How long the end of a request is remembered, and a message that was announced. */
+/** How long the outcome of a request, or an announced message, stays in memory. */
 export const REMEMBERED_MILLIS = 10 * 60_000;
 
-/** For all clients together: of open requests, of remembered answers, and of announced messages. One client gets half. */
+/**
+ * The limits for all clients together. They apply separately to open requests, remembered answers and
+ * announced messages. One client can use at most half.
+ */
 const LIMITS: QuotaLimits = { count: 20_000, bytes: 64 * 1024 * 1024 };
 
-/** Asks the parties. */
+/** Creates the request and sends it to the parties. */
 type Act<N extends OperationName> = () => Promise<Asked<N>>;
 
-/** How a request has ended. An error itself would hold the whole request, through its cause and its stack. */
+/**
+ * The outcome of a request. An error is kept only as a description, because the error object would keep the
+ * whole request in memory through its cause and its stack.
+ */
 type End<N extends OperationName = OperationName> =
   | { readonly result: OperationResult<N> }
   | { readonly error: ErrorDescription };
@@ -31,17 +40,20 @@ export interface ClientRequest<N extends OperationName = OperationName> {
   readonly id: string;
   readonly state: RequestState | undefined;
   readonly outcome: Promise<OperationResult<N>>;
-  /** The outcome, or `undefined` when that takes longer than so many milliseconds. */
+  /** Returns the result, or undefined if the request has not ended within `millis` milliseconds. */
   within(clock: Clock, millis: number): Promise<OperationResult<N> | undefined>;
-  /** Makes the request last. Returns whether it is still open, or has lasted already. */
+  /** Makes the request durable. Returns true if the request is still open or was already durable. */
   keep(): boolean;
 }
 
-/** An order as it is compared with earlier ones. */
+/** The hash and size of a call. The hash is used to recognise a repetition of the call. */
 export interface Repeatable {
   readonly hash: string;
   readonly bytes: number;
-  /** Stands for the rules in force at all parties. A refusal by rules answers a repetition only while this is the same. */
+  /**
+   * Identifies the current version of the rules at all parties. If the rules refused a call, a repetition
+   * gets the same refusal only while this value is unchanged.
+   */
   readonly rules?: unknown;
 }
 
@@ -50,18 +62,21 @@ export function repeatable(order: object, rules?: unknown): Repeatable {
   return { hash: createHash('sha256').update(text).digest('hex'), bytes: text.length, rules };
 }
 
-/** A request that is open or remembered. */
+/** A request that is still open, or that has ended and whose outcome is still in memory. */
 class RecentRequest<N extends OperationName = OperationName> implements ClientRequest<N> {
   readonly id: string;
-  /** The promise of its result; after its end, the {@link End} as JSON. */
+  /** While the request is open, the promise of its result. Afterwards, its {@link End} as JSON. */
   #state: Promise<OperationResult<N>> | string;
-  /** The request at the daemon; after its end, only its last state. */
+  /** While the request is open, its handle in the daemon. Afterwards, only its final state. */
   #open: OpenOrder | RequestState | undefined;
-  /** Those who wait for its end. */
+  /** The callbacks of the callers that wait for the request to end. */
   readonly #waiting = new Set<() => void>();
 
   constructor(
-    /** Its access key id: another client may get the name of one that was removed. */
+    /**
+     * The client's access key id. The name would not be enough, because a new client can reuse the name of a
+     * removed client.
+     */
     readonly client: string,
     { id, outcome, open }: Asked<N>,
   ) {
@@ -90,7 +105,10 @@ class RecentRequest<N extends OperationName = OperationName> implements ClientRe
       : Promise.reject(new MpcError(end.error.code, end.error.message, end.error));
   }
 
-  /** `Promise.race` would leave something behind at each call, for as long as the request is open. */
+  /**
+   * Does not use `Promise.race`, because each call would then leak a promise handler for as long as the
+   * request is open.
+   */
   within(clock: Clock, millis: number): Promise<OperationResult<N> | undefined> {
     if (typeof this.#state === 'string') return this.outcome;
     return new Promise((resolve) => {
@@ -106,7 +124,9 @@ class RecentRequest<N extends OperationName = OperationName> implements ClientRe
     });
   }
 
-  /** Answers those who wait, and keeps nothing but `end`. Returns its bytes. */
+  /**
+   * Wakes the waiting callers, and drops all data except `end`. Returns the size of the JSON that is kept.
+   */
   end(end: End): number {
     for (const ended of this.#waiting) ended();
     this.#waiting.clear();
@@ -116,19 +136,22 @@ class RecentRequest<N extends OperationName = OperationName> implements ClientRe
   }
 }
 
-/** The requests of one client that have ended, the oldest first. */
+/** The remembered requests of one client that have ended, oldest first. */
 interface Ended {
-  /** Each forgets one request. */
+  /** One function for each request, which removes that request from memory. */
   readonly forgetters: Set<() => void>;
   bytes: number;
 }
 
-/** The request that answers an order. */
+/** The request that answers a call and its repetitions. */
 interface Answer {
-  /** The client and the hash of the order. */
+  /** The key in `#byOrder`: the client and the hash of the call. */
   readonly name: string;
   readonly request: Promise<RecentRequest>;
-  /** The rules when the request was made, and whether they have refused it. */
+  /**
+   * The version of the rules when the request was created. `isRefusedByRules` says whether those rules
+   * refused it.
+   */
   readonly rules: unknown;
   isRefusedByRules: boolean;
 }
@@ -136,14 +159,14 @@ interface Answer {
 export class ClientRequests {
   readonly #clock: Clock;
   readonly #limits: QuotaLimits;
-  /** By client and order: those whose answer also answers a repetition. */
+  /** The requests whose answer is reused for a repeated call, by client and hash of the call. */
   readonly #byOrder = new Map<string, Answer>();
-  /** Likewise, the requests that are to last and are not stored yet. */
+  /** The requests that will be durable but are not stored yet, by client and hash of the call. */
   readonly #detaching = new Map<string, Promise<ClientRequest>>();
   readonly #byId = new Map<string, RecentRequest>();
   readonly #open: Quota;
   readonly #ended = new Map<string, Ended>();
-  /** What is remembered of all clients. */
+  /** The number and size of the remembered answers of all clients. */
   readonly #remembered = { count: 0, bytes: 0 };
 
   constructor(clock: Clock, limits: QuotaLimits = LIMITS) {
@@ -152,22 +175,26 @@ export class ClientRequests {
     this.#open = new Quota(limits);
   }
 
-  /** The request of `client` with that id, open or remembered. */
+  /** Returns the client's request with this id, if it is open or still remembered. */
   find(client: string, id: string): ClientRequest | undefined {
     const request = this.#byId.get(id);
     return request?.client === client ? request : undefined;
   }
 
   /**
-   * Has `act` carry out `order`, unless `client` has asked for the same and the answer is to come, or was a signature or a
-   * rejection. Throws what ends the request before it is understood.
+   * Calls `act` to create the request for `order`. If `client` has made the same call before, returns the
+   * earlier request instead, provided that it is still open or has ended with a signature or a rejection.
+   * Errors that occur before the request exists are thrown.
    */
   ask<N extends OperationName>(client: string, order: Repeatable, act: Act<N>): Promise<ClientRequest<N>> {
-    // An order names its operation, so an equal order has the same type of result.
+    // The hash covers the name of the operation, so an equal call has the same result type.
     return this.#ask(client, order, act) as Promise<ClientRequest<N>>;
   }
 
-  /** As {@link ask}, where `act` makes a lasting request. An earlier request that is still open is made to last. */
+  /**
+   * Like {@link ask}, but `act` creates a durable request. If an earlier request for the same call is still
+   * open, that request is made durable.
+   */
   async detach<N extends OperationName>(
     client: string,
     { hash, rules }: Repeatable,
@@ -223,7 +250,7 @@ export class ClientRequests {
     return request;
   }
 
-  /** Waits for the end of an open request. */
+  /** Waits until an open request ends, then releases its quota and remembers its outcome. */
   async #follow(request: RecentRequest, answer: Answer, place: Disposable): Promise<void> {
     let end: End;
     try {
@@ -238,7 +265,10 @@ export class ClientRequests {
     this.#remember(request, request.end(end), answer);
   }
 
-  /** Forgets `request` and its `answer` after a while, or when its room is needed. */
+  /**
+   * Keeps an ended request and its `answer` for {@link REMEMBERED_MILLIS}, or until the memory is needed for
+   * newer answers.
+   */
   #remember({ client, id }: RecentRequest, bytes: number, answer: Answer): void {
     const own = this.#ended.get(client) ?? { forgetters: new Set(), bytes: 0 };
     const all = this.#remembered;
@@ -261,7 +291,10 @@ export class ClientRequests {
     this.#makeRoom(own);
   }
 
-  /** Forgets the oldest answers: of a client that has more than half, and then of whoever has most. */
+  /**
+   * Evicts the oldest answers until the limits are met. First the client of `own` is cut down to half of the
+   * limits. Then answers are evicted from whichever client uses the most.
+   */
   #makeRoom(own: Ended): void {
     const { count, bytes } = this.#limits;
     const forgetOldest = ({ forgetters: [oldest] }: Ended): void => oldest!();
@@ -273,20 +306,23 @@ export class ClientRequests {
   }
 }
 
-/** A message to sign, as orders have it. */
+/** A message to sign, in the form in which it appears in a call. */
 type Item = Readonly<Record<string, unknown>> & { readonly kind?: string | undefined };
 
-/** Such a message, and which of its digests is meant. */
+/** A message to sign, and the index of the digest whose signature the client wants. */
 export interface Announced {
   readonly item: Item;
   readonly index: number;
 }
 
-/** The messages whose digests a client will ask to have signed. */
+/**
+ * Holds the messages that clients have announced. A client announces a message so that it can later request a
+ * signature by sending only the digest.
+ */
 export class Announcements {
   readonly #clock: Clock;
   readonly #quota: Quota;
-  /** By client, key and digest. */
+  /** The announced messages, by client, key and digest. */
   readonly #kept = new Map<string, { readonly announced: Announced; readonly forget: () => void }>();
 
   constructor(clock: Clock, limits: QuotaLimits = LIMITS) {
@@ -294,7 +330,10 @@ export class Announcements {
     this.#quota = new Quota(limits);
   }
 
-  /** `key` and `digest` are hex. Throws `UNREACHABLE` when the client has announced too much. */
+  /**
+   * Stores an announced message. `key` and `digest` are hex. Throws `UNREACHABLE` if the client would exceed
+   * its quota.
+   */
   add(client: string, key: string, digest: string, announced: Announced): void {
     const name = `${client} ${key} ${digest}`;
     const place = this.#quota.take(client, JSON.stringify(announced.item).length);

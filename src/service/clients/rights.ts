@@ -1,6 +1,7 @@
 /**
- * The rights of clients: what a client may ask of each command and operation, and what it is told. A client's rights end at its
- * keys. A client is refused every operation that is not listed here, and every command that is marked as {@link NEVER}.
+ * Defines the permission that a client needs for each command and operation, and filters the results that it
+ * gets. A client's permissions apply only to its own keys. Every operation that is not listed here, and every
+ * command that is marked {@link NEVER}, is forbidden to all clients.
  */
 import { OPERATION_NAMES, type OperationName } from '../../config/operations.js';
 import { printable } from '../../core/untrusted.js';
@@ -26,23 +27,26 @@ import {
 import { checkPaths, publicKeyFor } from './paths.js';
 import type { ClientView, Run } from './view.js';
 
-/** Only the user of the daemon may do this. */
+/** Marks a command or operation that only the operator can use. */
 const NEVER = undefined;
 
 interface Right {
-  /** What the client must have been given. */
+  /** The permission that the client needs. */
   readonly needs: Permission | 'nothing';
 }
 
 interface OperationRight extends Right {
-  /** The order as it is carried out, with the whole id of its key. Throws for one that the client may not give. */
+  /**
+   * Returns the call as it will be executed, with the full id of its key. Throws if the client may not make
+   * the call.
+   */
   readonly order: (view: ClientView, asked: Order) => Order;
 }
 
 type RunAny = <N extends CommandName>(name: N, order: object) => Promise<CommandResult<N>>;
 
 interface CommandRight<N extends CommandName> extends Right {
-  /** What the client is answered. Throws for an order that the client may not give. */
+  /** Returns the result for the client. Throws if the client may not make the call. */
   readonly answer: (
     view: ClientView,
     asked: Order,
@@ -51,10 +55,11 @@ interface CommandRight<N extends CommandName> extends Right {
 }
 
 const OPERATION_RIGHTS: { readonly [N in OperationName]?: OperationRight | typeof NEVER } = {
-  // The default is `NEVER`. A client can change terms only to give a key its first name: see `checkNaming`.
+  // The default is `NEVER`. The only key attribute that a client can change is the name of a key that has
+  // none yet: see `checkNaming`.
   ...Object.fromEntries(OPERATION_NAMES.map((name) => [name, NEVER])),
   sign: { needs: 'sign', order: signing },
-  // The new key becomes one of the client's: see `Clients.makerFor`.
+  // The new key is assigned to the client: see `Clients.makerFor`.
   keygen: { needs: 'keygen', order: (_view, asked) => asked },
   refresh: { needs: 'refresh', order: refreshing },
 };
@@ -65,7 +70,7 @@ const COMMAND_RIGHTS: { readonly [N in CommandName]: CommandRight<N> | typeof NE
     needs: 'nothing',
     answer: async (view, asked, run) => publicKeyFor(view.client, await run(onOwnKey(view, asked))),
   },
-  // These three are about the requests that the client has made itself.
+  // The next three commands apply only to the client's own requests.
   'request-state': { needs: 'nothing', answer: ownRequestState },
   cancel: { needs: 'nothing', answer: cancelOwn },
   'lasting-requests': { needs: 'nothing', answer: listOwnLasting },
@@ -101,13 +106,16 @@ const COMMAND_RIGHTS: { readonly [N in CommandName]: CommandRight<N> | typeof NE
   suspend: NEVER,
 };
 
-/** Whether some client can be given the command or operation `name`. */
+/** Whether the command or operation `name` can be made available to a client at all. */
 export const isForClients = (name: string): boolean =>
   Object.entries({ ...OPERATION_RIGHTS, ...COMMAND_RIGHTS }).some(
     ([each, right]) => each === name && right !== NEVER,
   );
 
-/** Returns `right`, which is the line of `name` in a table. Throws `FORBIDDEN` unless the client has that right. */
+/**
+ * Returns `right`, the entry for `name` in one of the permission tables. Throws `FORBIDDEN` unless the client
+ * has the permission that the entry requires.
+ */
 function granted<R extends Right>(right: R | typeof NEVER, client: Client, name: string): R {
   if (right === NEVER)
     throw forbidden(
@@ -120,19 +128,20 @@ function granted<R extends Right>(right: R | typeof NEVER, client: Client, name:
 }
 
 /**
- * The order of an operation as the client may give it. Throws `FORBIDDEN` for what it may not do, `USAGE` for a key that it
- * does not have.
+ * Authorises a client's call of an operation, and returns the call as it will be executed. Throws `FORBIDDEN`
+ * if the client lacks a permission, and `USAGE` if the key is not one of the client's keys.
  */
 export const permitted = (view: ClientView, operation: OperationName, asked: Order): Order =>
   granted(OPERATION_RIGHTS[operation], view.client, operation).order(view, asked);
 
-/** Throws `FORBIDDEN` unless the client may give the operation at all. */
+/** Throws `FORBIDDEN` unless the client has the permission for this operation. */
 export const checkRight = (client: Client, operation: OperationName): void =>
   void granted(OPERATION_RIGHTS[operation], client, operation);
 
 /**
- * Throws `FORBIDDEN` unless the client may name the key. AWS's service makes a key first and names it later. So a client that
- * could have named its key in `keygen` can do it afterwards, once. The parties judge that as any other change of terms.
+ * Throws `FORBIDDEN` unless the client may name the key. In AWS KMS, a key is created first and named later.
+ * So a client that could have named its key in `keygen` may do so afterwards, but only once. The parties
+ * evaluate this like any other change of key attributes.
  */
 export function checkNaming(client: Client, { keyId, terms }: ListedKey): void {
   checkRight(client, 'keygen');
@@ -141,7 +150,10 @@ export function checkNaming(client: Client, { keyId, terms }: ListedKey): void {
   if (terms.name !== null) throw forbidden(client, `give the key ${terms.name} another name`, hint);
 }
 
-/** The answer to a command, as far as the client may give and see it. Throws as {@link permitted} does. */
+/**
+ * Authorises and runs a client's command, and returns the part of the result that the client may see. Throws
+ * like {@link permitted}.
+ */
 export async function answerCommand(
   view: ClientView,
   command: string,
@@ -163,7 +175,10 @@ const onOwnKey = (view: ClientView, asked: Order): Order => ({
   key: printId(view.key(asked.key).keyId),
 });
 
-/** Gives each message its kind. */
+/**
+ * Authorises a signing call. Fills in the full key id and the type of each message, and throws `FORBIDDEN`
+ * for a type that the client may not sign.
+ */
 function signing(view: ClientView, asked: Order): Order {
   const key = view.key(asked.key);
   const kinds = kindsOf(view.client, key);
@@ -176,7 +191,10 @@ function signing(view: ClientView, asked: Order): Order {
   return { ...asked, key: printId(key.keyId), items };
 }
 
-/** Leaves `backup` out: the daemon backs up each refreshed share to the folder of its settings. */
+/**
+ * Authorises a refresh. The field `backup` is checked and then dropped, because the daemon backs up every
+ * refreshed share to its configured folder anyway.
+ */
 function refreshing(view: ClientView, { backup, ...asked }: Order): Order {
   if (backup !== undefined) {
     granted(COMMAND_RIGHTS.backup, view.client, 'backup');
@@ -196,7 +214,7 @@ function listRequests(view: ClientView, asked: Order): CommandResult<'requests'>
   return { event: 'requests', party: view.service.context.self, requests };
 }
 
-/** The longest time for which a client's question about a request is held back. */
+/** The longest time for which a client's `request-state` call waits for the request to end. */
 export const MAX_WAIT_MILLIS = 60_000;
 
 const isOwnLasting = ({ service, client }: ClientView, id: string): boolean =>
@@ -212,7 +230,9 @@ function ownRequestState(
   return run({ id, wait: Math.min(wait, MAX_WAIT_MILLIS), messages });
 }
 
-/** Throws the same for the request of somebody else as for one that there is not. */
+/**
+ * Cancels one of the client's own requests. Another caller's request gives the same error as an unknown id.
+ */
 function cancelOwn(view: ClientView, asked: Order, run: Run<'cancel'>): Promise<CommandResult<'cancel'>> {
   const order = parse(COMMANDS.cancel.order, asked);
   const { lasting, initiator } = view.service.daemon;
@@ -232,14 +252,20 @@ async function listOwnLasting(view: ClientView, asked: Order): Promise<CommandRe
   return page;
 }
 
-/** Throws the same for a request that the client does not see as for one that there is not. */
+/**
+ * Returns the open request `id`. A request that the client may not see gives the same error as an unknown id.
+ */
 function seenRequest(view: ClientView, id: string): ListedRequest {
   const listed = view.request(id);
   if (listed === undefined) throw notWaiting(id);
   return listed;
 }
 
-/** To approve a signing is to have something signed: so its kinds and paths must be the client's. A client is a program. */
+/**
+ * Approves a request on behalf of a client. Approving a signing request causes a signature, so the client
+ * needs permission for its message types and paths. A client is an application and not a human, so it can
+ * approve a high-risk message only if `approveAlso` lists the risk flags.
+ */
 function approve(view: ClientView, asked: Order, run: Run<'approve'>): Promise<CommandResult<'approve'>> {
   const { client, service } = view;
   const { id } = parse(COMMANDS.approve.order, asked);
@@ -250,7 +276,7 @@ function approve(view: ClientView, asked: Order, run: Run<'approve'>): Promise<C
   if (from === service.context.self || content.operation !== 'sign') return run({ id });
   const other = content.items.find(({ kind }) => !allowsKind(client, content.key, kind));
   if (other !== undefined) throw forbidden(client, `approve ${other.kind}, only ${client.kinds.join(', ')}`);
-  // Nothing waits before it has been read.
+  // A request that has not been decoded yet is not waiting for approval.
   if (valid === undefined) throw notWaiting(id);
   checkPaths(client, valid.messages);
   const why = whyTooGrave(valid.messages, new Set(service.context.settings.approveAlso));

@@ -41,10 +41,13 @@ import {
 import { answerCommand, checkNaming, checkRight, permitted } from './rights.js';
 import { ClientView } from './view.js';
 
-/** How long a client waits for an answer before it is told to come back. Some hang up after 15 s. */
+/**
+ * How long a call waits for its result before the client is asked to try again later. Some clients disconnect
+ * after 15 s.
+ */
 const ANSWER_MILLIS = 10_000;
 
-/** What the sessions of all clients share. */
+/** The state that the sessions of all clients share. */
 export interface ClientsContext {
   readonly service: Service;
   readonly requests: ClientRequests;
@@ -53,6 +56,7 @@ export interface ClientsContext {
 
 const keyDatesOf = memoized(({ folder }: PublicStore) => new KeyDates(folder));
 
+/** The actions that an endpoint performs for one authenticated client, within that client's permissions. */
 export class ClientSession {
   readonly #context: ClientsContext;
   readonly #view: ClientView;
@@ -76,17 +80,20 @@ export class ClientSession {
     return this.#context.service.context.clock;
   }
 
-  /** When this party got each of the keys. */
+  /** Returns the time at which this party obtained each of the keys. */
   datesOf(keys: readonly ListedKey[]): Promise<Date[]> {
     return keyDatesOf(this.#store).of(keys);
   }
 
-  /** The client's key with that name or whole id. Throws `FILE` when it is damaged. */
+  /** Returns the client's key with this name or full id. Throws `FILE` if the key is damaged. */
   key(wanted: string): StoredKey | undefined {
     return keyNamed(this.client, this.#store, wanted);
   }
 
-  /** The holders whose freezes keep this party from having the key sign. Empty if it can. */
+  /**
+   * Returns the holders whose freezes prevent this party from signing with the key. The list is empty if
+   * signing is possible.
+   */
   frozenAt(key: StoredKey): readonly string[] {
     const frozen = describeFrozen(this.#store, key);
     return frozen === undefined || (frozen.othersCanSign && !frozen.at.includes(this.#store.party))
@@ -94,7 +101,7 @@ export class ClientSession {
       : frozen.at;
   }
 
-  /** The result of a command that needs nobody's approval, as far as the client may see it. */
+  /** Runs a command that needs no approval, and returns the part of the result that the client may see. */
   run(command: string, asked: Order): Promise<object> {
     return answerCommand(this.#view, command, asked, async (name, order) => {
       using user = this.#user();
@@ -102,18 +109,24 @@ export class ClientSession {
     });
   }
 
-  /** Throws what would keep this party from asking that `item` is signed with the key. */
+  /**
+   * Does a dry run: throws the error that would stop this party from requesting a signature of `item` with
+   * the key.
+   */
   async checkSigning({ keyId }: StoredKey, { item }: Announced): Promise<void> {
     const order = permitted(this.#view, 'sign', { key: printId(keyId), items: [item] });
     await dryRun(this.#context.service, this.client, order);
   }
 
-  /** Asks all participants for an operation on keys, or joins the same request made before. */
+  /** Requests an operation on keys from all participants. A repeated call joins the earlier request. */
   async ask<N extends OperationName>(operation: N, asked: Order): Promise<ClientRequest<N>> {
     return await this.#ask(operation, asked, (order) => permitted(this.#view, operation, order));
   }
 
-  /** Asks for a signing with an idempotency key. A rejection of one of `predecessors` rejects it. */
+  /**
+   * Requests a signature that replaces the requests `predecessors`. The call must have an idempotency key. A
+   * rejection of any predecessor also rejects the new request.
+   */
   async signInPlaceOf(predecessors: string[] | undefined, asked: Order): Promise<ClientRequest<'sign'>> {
     return await this.#askLasting('sign', asked, {
       authorise: (order) => permitted(this.#view, 'sign', order),
@@ -121,12 +134,12 @@ export class ClientSession {
     });
   }
 
-  /** Asks for a new key, even if a request for an equal one is open. */
+  /** Requests a new key. The call never joins an earlier request, even if an identical one is open. */
   async make(asked: Order): Promise<ClientRequest<'keygen'>> {
     return await this.#ask('keygen', asked, (order) => permitted(this.#view, 'keygen', order), randomUUID());
   }
 
-  /** Asks for the first name of a key that the client has made. */
+  /** Requests the first name for a key that the client has created. */
   async name(key: StoredKey, name: string): Promise<ClientRequest<'terms'>> {
     return await this.#ask('terms', { key: printId(key.keyId), name }, (order) => {
       checkNaming(this.client, key);
@@ -134,13 +147,16 @@ export class ClientSession {
     });
   }
 
-  /** Whether any key of this party has that name. Throws `FORBIDDEN` unless `keygen` would tell the client so, too. */
+  /**
+   * Whether any key of this party has this name. Throws `FORBIDDEN` unless the client has the permission
+   * `keygen`, with which it could learn the same from an error.
+   */
   isNameTaken(name: string): boolean {
     checkRight(this.client, 'keygen');
     return this.#store.list().some(({ terms }) => terms.name === name);
   }
 
-  /** The result of a request, or `undefined` when it is not there within `millis`. */
+  /** Returns the result of a request, or undefined if the request has not ended within `millis`. */
   async answerTo<N extends OperationName>(
     request: ClientRequest<N>,
     millis = ANSWER_MILLIS,
@@ -148,13 +164,16 @@ export class ClientSession {
     try {
       return await request.within(this.clock, millis);
     } catch (error) {
-      // A stop of the daemon ends the waiting for a lasting request, and not the request.
+      // When the daemon stops, the wait for a durable request fails, but the request itself stays open.
       if (this.#context.service.daemon.lasting.isOpen(request.id)) return undefined;
       throw error;
     }
   }
 
-  /** As {@link answerTo}, for a client that will be told the id. So a request without a result is made to last, on the disk. */
+  /**
+   * Like {@link answerTo}, for an endpoint that gives the client the request id if there is no result yet.
+   * The client will ask again with that id, so the request is first made durable and written to disk.
+   */
   async answerOrKeep<N extends OperationName>(
     request: ClientRequest<N>,
     millis?: number,
@@ -168,8 +187,9 @@ export class ClientSession {
   }
 
   /**
-   * The signature of one message, or of the digest that is meant; `undefined` while it waits for approval.
-   * `once` may give an earlier request in place of a new one.
+   * Requests a signature for one message, and returns the signature of its digest number `index`. Returns
+   * undefined if the request is still waiting for approval. `once` can return an earlier request instead of
+   * creating a new one.
    */
   async sign(
     { keyId }: StoredKey,
@@ -180,7 +200,7 @@ export class ClientSession {
     return (await this.answerTo(request))?.signatures?.[index];
   }
 
-  /** The request of this client with that id, lasting, open or remembered. */
+  /** Returns the client's request with this id, if it is durable, open or still remembered. */
   request(id: string): ClientRequest | undefined {
     const { service, requests } = this.#context;
     const { accessKeyId } = this.client;
@@ -193,15 +213,17 @@ export class ClientSession {
     return transactionsOf(this.#context.service.context).describe(id);
   }
 
-  /** The request itself, or the last one that has taken its place. */
+  /**
+   * Returns the last request that has replaced `request`, or `request` itself if it has not been replaced.
+   */
   latest(request: ClientRequest): ClientRequest {
     const next = successorOf(this.#context.service, request.id);
     return next === undefined ? request : this.latest(this.#lasting(next));
   }
 
   /**
-   * Remembers a message whose digests this client will ask to have signed, so that approvers can read it. Returns the digests,
-   * hex.
+   * Stores a message whose digests the client will later submit for signing, so that approvers can see the
+   * message behind a digest. Returns the digests in hex.
    */
   async announce({ key: wanted, ...message }: Order): Promise<string[]> {
     const order = parse(orderSchema, { key: wanted, items: [message] });
@@ -215,8 +237,8 @@ export class ClientSession {
   }
 
   /**
-   * What `digest` is to be signed as: the message that was announced for it, or else a bare digest. Throws `FORBIDDEN` when
-   * nothing was announced and this client may not have bare digests signed.
+   * Returns the message to sign for `digest`: the message that the client announced for it, or otherwise the
+   * raw digest. Throws `FORBIDDEN` if no message was announced and the client may not sign raw digests.
    */
   announced(key: StoredKey, digest: Uint8Array): Announced {
     const announced = this.#context.announcements.find(
@@ -233,8 +255,9 @@ export class ClientSession {
   }
 
   /**
-   * What `message` is to be signed as, so that the signature is of its SHA-256: the kind of content that it is, or a bare digest
-   * if the key signs those. Throws `CONTENT` when the key signs no such message.
+   * Returns the item to sign in order to get a signature of the SHA-256 hash of `message`. If the key signs
+   * raw digests, the item is the hash. Otherwise it is the message with its detected type. Throws `CONTENT`
+   * if the message has no type that the key signs.
    */
   async identify(key: StoredKey, message: Uint8Array): Promise<Announced> {
     checkRight(this.client, 'sign');
@@ -242,7 +265,8 @@ export class ClientSession {
     if (kinds.includes('digest'))
       return { item: { kind: 'digest', message: base64(messageDigest(message)) }, index: 0 };
     const text = base64(message);
-    // The client's own kinds first. A message of another kind is named as such when its right is checked.
+    // Try the client's own message types first. The key's other types are tried too, so that the later
+    // permission check can name the type that the client may not sign.
     const all = new Set([...kindsOf(this.client, key), ...kinds]);
     const kind = await identifyKind(message, [...all], (each) =>
       this.#read(key, { kind: each, message: text }).then(digestsOf),
@@ -250,7 +274,10 @@ export class ClientSession {
     return { item: { kind, message: text }, index: 0 };
   }
 
-  /** Orders with different labels are different requests. */
+  /**
+   * Creates the request for a call, or joins the request of an identical earlier call. Calls with a different
+   * `label` are never treated as identical.
+   */
   async #ask<N extends OperationName>(
     operation: N,
     asked: Order,
@@ -260,7 +287,8 @@ export class ClientSession {
     const { service, requests } = this.#context;
     const { accessKeyId } = this.client;
     if (asked.idempotencyKey !== undefined) return await this.#askLasting(operation, asked, { authorise });
-    // A repetition must be allowed, too. It is found by the allowed order, whichever name it has for the key.
+    // Authorise first, because a repeated call needs permission too. The authorised call has the full key id,
+    // so a repetition is recognised whether it names the key by name or by id.
     const order = authorise(asked);
     const { asking, fields } = splitOrder(order);
     const content = sorted({ ...fields, note: asking.note || undefined }, 0);
@@ -269,7 +297,8 @@ export class ClientSession {
       service.daemon.exchange.rulesNumber + service.context.statements.changes,
     );
     const asker = { authorise, repetition: { order: same.hash } };
-    // Version 0.3.0 has stored its requests by the order as it was sent.
+    // Version 0.3.0 stored requests under the hash of the call without sorting its fields, so look for that
+    // hash too.
     const asSent = { order: repeatable({ operation, order: { ...order, detach: undefined }, label }).hash };
     const lasting =
       recentLasting(service, accessKeyId, asker.repetition) ?? recentLasting(service, accessKeyId, asSent);
@@ -322,11 +351,15 @@ export class ClientSession {
     return readOrdered(parse(itemOrder, item), key, this.#context.service.context.cluster);
   }
 
-  /** The client as the service knows it. Its orders go on when it hangs up. Those that do not last end with the daemon. */
+  /**
+   * Returns the client as a {@link User} of the service. Its signal ignores the client's connection, so
+   * requests continue after a disconnect. Requests that are not durable end when the daemon stops.
+   */
   #user(): User & Disposable {
     const { context, clients } = this.#context.service;
     const ending = anyOf(context.signal, clients.removalOf(this.client));
-    // The service answers a repeated call after a storage failure, since it knows the request.
+    // After a storage failure (`FILE`), let the call through. The service knows the request of a repeated
+    // call, and can answer with its id.
     if (ending.signal.aborted && asMpcError(ending.signal.reason).code !== 'FILE') {
       ending[Symbol.dispose]();
       throw ending.signal.reason;

@@ -1,4 +1,7 @@
-/** What one client sees of a daemon: its own keys, the requests for them, and the requests that it has made itself. */
+/**
+ * Limits a client's view of the daemon to the client's keys, the requests for those keys, and the client's
+ * own requests.
+ */
 import { MpcError } from '../../core/errors.js';
 import { printId } from '../../protocol/key-share.js';
 import type { ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
@@ -9,10 +12,10 @@ import type { CommandName, CommandResult, RequestDescription, Status } from '../
 import type { Service } from '../service.js';
 import { type Client, keyIdsOf, keyNamed, keysOf } from './clients.js';
 
-/** The most keys that are named in an error. */
+/** The maximum number of keys that an error names. */
 const MAX_TOLD = 20;
 
-/** Carries out an order of one command, in the name of the client. */
+/** Runs the command `N` on behalf of the client. */
 export type Run<N extends CommandName> = (order: object) => Promise<CommandResult<N>>;
 
 export class ClientView {
@@ -25,7 +28,11 @@ export class ClientView {
     return keysOf(this.client, this.service.context.store);
   }
 
-  /** The client's key with that name or whole id; without `wanted` the only one that it was given. Throws `USAGE`, the same for all other keys. */
+  /**
+   * Returns the client's key with this name or full id. If `wanted` is undefined and the client was granted
+   * exactly one key, returns that key. Otherwise throws `USAGE`, with the same error for an unknown key and
+   * for a key that is not the client's.
+   */
   key(wanted: string | undefined): StoredKey {
     const { client } = this;
     const [only, another] = client.keys;
@@ -39,7 +46,10 @@ export class ClientView {
     });
   }
 
-  /** The first of `listed` whose ids come after `after`, without the places of their backups. */
+  /**
+   * Describes one page of the `listed` keys, starting after the id `after`. The locations of their backups
+   * are omitted.
+   */
   describeKeys(listed: readonly ListedKey[], after?: string): Pick<Status, 'keys' | 'moreKeys'> {
     const { keys, moreKeys } = describeKeys(this.service.context.store, listed, after);
     return { keys: keys.map((key) => ({ ...key, backups: [] })), moreKeys };
@@ -58,7 +68,10 @@ export class ClientView {
     return listed !== undefined && this.#isSeen()(listed) ? listed : undefined;
   }
 
-  /** The client's part of the daemon's status. Each field is named here, so that no new one reaches a client by itself. */
+  /**
+   * Returns the part of the daemon's status that the client may see. Each field is copied by name, so that a
+   * new status field is not exposed to clients by accident.
+   */
   status(whole: Status): Status {
     const isOwnKey = this.#isOwnKey();
     const { keys } = this;
@@ -90,16 +103,20 @@ export class ClientView {
     return listRequests(daemon, context.self).filter(this.#isSeen());
   }
 
-  /** Tells whether the client sees a request. One without a key, such as `keygen`, is seen by the client that made it only. */
+  /**
+   * Returns a predicate for the requests that the client may see. A request without a key, such as `keygen`,
+   * is visible only to the client that made it.
+   */
   #isSeen(): (listed: ListedRequest) => boolean {
     const { self } = this.service.context;
     const isOwnKey = this.#isOwnKey();
-    // The name of a client is the word of the party that asks.
+    // The client name in a peer's request is only that peer's claim, so the name is compared only for this
+    // party's own requests.
     return ({ request: { from, facts } }) =>
       isOwnKey(facts) || (from === self && facts.client === this.client.name);
   }
 
-  /** Tells whether something is about one of the client's keys. */
+  /** Returns a predicate that is true for an object whose `key` is one of the client's keys. */
   #isOwnKey(): (about: { readonly key?: string | undefined }) => boolean {
     const ids = new Set(keyIdsOf(this.client).map(printId));
     return ({ key }) => key !== undefined && ids.has(key);

@@ -1,4 +1,7 @@
-/** The webhook of a client: where the ends of its lasting requests are posted. Only the operator sets it. */
+/**
+ * A client's webhook: the URL to which the daemon posts the results of the client's durable requests. Only
+ * the operator can set it.
+ */
 import { X509Certificate } from 'node:crypto';
 import { z } from 'zod';
 import { Secret } from '../../core/bytes.js';
@@ -9,12 +12,15 @@ const SECRET_BYTES = 32;
 
 export const webhookSchema = z.strictObject({
   url: z.string(),
-  /** The key of the signatures of its messages. */
+  /** The key with which the daemon signs its webhook messages. */
   secret: z.codec(bytesField(SECRET_BYTES), z.custom<Secret>(), {
     decode: (bytes) => Secret.own(bytes),
     encode: ({ bytes }) => bytes,
   }),
-  /** The only authorities that are trusted for the receiver, PEM. With `null`, those of Node.js. */
+  /**
+   * The only CA certificates that are trusted for the receiver, in PEM. If null, the default CAs of Node.js
+   * are trusted.
+   */
   ca: z.string().nullable(),
 });
 export type Webhook = z.output<typeof webhookSchema>;
@@ -22,15 +28,18 @@ export type Webhook = z.output<typeof webhookSchema>;
 /** The fields of a new client that give it a webhook. */
 export const webhookFields = {
   webhook: z.string().max(2_000).optional(),
-  /** Certificates of authorities, PEM. */
+  /** CA certificates, in PEM. */
   webhookCa: z.string().max(16_000).optional(),
 };
 
-/** The secret as the libraries of Standard Webhooks take it. */
+/** Returns the secret in the format that Standard Webhooks libraries expect. */
 export const webhookSecretText = ({ secret }: Webhook): string =>
   `whsec_${Buffer.from(secret.bytes).toString('base64')}`;
 
-/** The webhook of a new client, with a secret that the caller disposes. Throws `USAGE`, without the URL, which may hold a token. */
+/**
+ * Creates the webhook of a new client. The caller must dispose of its secret. Throws `USAGE` for invalid
+ * input. The error omits the URL, because a URL may contain an access token.
+ */
 export function newWebhook(text: string | undefined, ca: string | undefined): Webhook | null {
   const url = text === undefined ? undefined : checkedUrl(text);
   if (ca !== undefined && url?.protocol !== 'https:')
@@ -61,7 +70,7 @@ export function checkedUrl(text: string): URL {
   return url;
 }
 
-/** Only the certificates of a text in PEM: a private key beside them is not stored. */
+/** Extracts the certificates from a PEM text, so that a private key in the same text is never stored. */
 export function certificatesIn(pem: string): string {
   const blocks = pem.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g) ?? [pem];
   try {

@@ -1,10 +1,13 @@
-/** A change of the approval policy, as the daemon has put it into words: the warnings first, then each change. */
+/**
+ * Renders a change of the approval policy from the daemon's description, which lists the warnings first and
+ * then each change.
+ */
 import type { Mark } from '../../../content/marks.js';
 import { address, notice } from './components.js';
 import { element, type Part } from './elements.js';
 import { splitAtAddresses } from './segments.js';
 
-/** A line of the daemon, with its addresses and fingerprints in groups. */
+/** Renders a line from the daemon, with its addresses and fingerprints split into groups of characters. */
 export const grouped = (line: string): Part =>
   splitAtAddresses(line).map((part, at) => (at % 2 === 0 ? part : address(part)));
 
@@ -37,6 +40,6 @@ export const changeList = (
     }),
   );
 
-/** The text of an approval policy, folded away. */
+/** Renders the text of an approval policy in a collapsed section. */
 export const wholeFile = (title: string, text: string): HTMLElement =>
   element('details', {}, element('summary', {}, title), element('pre', { class: 'raw' }, text));

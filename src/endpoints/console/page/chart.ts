@@ -1,4 +1,7 @@
-/** The charts of signatures and their times, and the same figures as a table. Places are percentages, so texts keep their size. */
+/**
+ * Renders the charts of signature counts and signing times, and the same figures as a table. Horizontal
+ * positions are percentages, so a chart fits any width without scaling its text.
+ */
 import type { Chart, Span } from '../sections/cluster.js';
 import { table } from './components.js';
 import { element, type Part } from './elements.js';
@@ -33,7 +36,7 @@ const labelOf = (span: Span, { from }: Bar): string =>
     span === '30d' ? { day: 'numeric', month: 'short' } : { timeStyle: 'short' },
   );
 
-/** A round and even number that is at least `most`. */
+/** Returns the top of the y axis: a round, even number that is at least `most`. */
 function topOf(most: number): number {
   const power = 10 ** Math.floor(Math.log10(Math.max(most, 2)));
   return [2, 4, 6, 10].map((factor) => factor * power).find((top) => top >= most)!;
@@ -44,7 +47,10 @@ interface Plot {
   readonly height: number;
   readonly most: number;
   readonly words: (value: number) => string;
-  /** The marks of one bar. `x` gives a place within its width, and `y` the place of a value. */
+  /**
+   * Returns the shapes for one bar. `x` converts a fraction of the bar's width to a horizontal position, and
+   * `y` converts a value to a vertical position.
+   */
   readonly marks: (bar: Bar, x: (part: number) => number, y: (value: number) => number) => SVGElement[];
 }
 

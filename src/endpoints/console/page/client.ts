@@ -1,6 +1,6 @@
-/** Asks the daemon behind this page. */
+/** The HTTP client with which the page calls its daemon. */
 
-/** An answer that says no. */
+/** An error response from the daemon. */
 export class Refusal extends Error {
   constructor(
     readonly code: string,
@@ -11,12 +11,15 @@ export class Refusal extends Error {
   }
 }
 
-/** Of this window alone: other windows, and servers at other ports, do not get it. */
+/**
+ * The key of the session secret in `sessionStorage`. Unlike a cookie, that storage is not shared with other
+ * windows or with servers at other ports.
+ */
 const KEPT = 'session';
 
 export const isSignedIn = (): boolean => sessionStorage.getItem(KEPT) !== null;
 
-/** Exchanges the secret of a link, or a signed challenge, for a session. */
+/** Exchanges the secret of a sign-in link, or a signed challenge, for a session. */
 export async function openSession(path: '/session' | '/sign-in', proof: object): Promise<void> {
   forgetSession();
   const { session } = await ask<{ readonly session: string }>(path, proof);
@@ -25,10 +28,15 @@ export async function openSession(path: '/session' | '/sign-in', proof: object):
 
 export const forgetSession = (): void => sessionStorage.removeItem(KEPT);
 
-/** Who has signed in with a passkey. A session that a link has opened has no person. */
+/**
+ * The approver who has signed in with a passkey. `person` is undefined if a sign-in link opened the session.
+ */
 export const session: { person: string | undefined } = { person: undefined };
 
-/** With `order` a POST, else a GET. Throws {@link Refusal}, or what `fetch` throws when the daemon cannot be reached. */
+/**
+ * Sends a POST with `order` as its body, or a GET if there is no `order`. Throws {@link Refusal} for an error
+ * response, or the error of `fetch` if the daemon cannot be reached.
+ */
 export async function fetched(
   path: string,
   order?: object,
@@ -48,6 +56,6 @@ export async function fetched(
   throw new Refusal(code, message, hint);
 }
 
-/** The same, for an answer in JSON. */
+/** Like {@link fetched}, but parses the response as JSON. */
 export const ask = async <T>(path: string, order?: object, signal: AbortSignal | null = null): Promise<T> =>
   (await fetched(path, order, signal)).json();

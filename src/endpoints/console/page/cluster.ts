@@ -1,4 +1,7 @@
-/** The page Cluster: the parties and their links, signatures and their times, and the newest records of the audit log. */
+/**
+ * The Cluster page. It shows the parties and their connections, charts of signatures and signing times, and
+ * the newest audit records.
+ */
 import type { Chart, Span } from '../sections/cluster.js';
 import type { ConsoleState } from '../state.js';
 import { charts, duration, number } from './chart.js';
@@ -113,7 +116,7 @@ function parties(status: Status): HTMLElement {
   );
 }
 
-/** The end of a certificate stands out from so many days before it. */
+/** A certificate's expiry date is highlighted when fewer than this many days are left. */
 const WARN_DAYS = 30;
 
 function certificate(end: string): Part {

@@ -1,9 +1,9 @@
-/** The parts that pages are made of. ../style.ts has their looks. */
+/** The UI components from which pages are built. Their CSS is in `../style.ts`. */
 import { element, type Part } from './elements.js';
 
 export type Tone = 'plain' | 'good' | 'caution' | 'bad';
 
-/** The top of a page: its title, one line about it, and its buttons. */
+/** The header of a page, with its title, an optional subtitle and its buttons. */
 export const head = (title: Part, line?: Part, ...actions: readonly Part[]): HTMLElement =>
   element(
     'div',
@@ -17,7 +17,7 @@ export const head = (title: Part, line?: Part, ...actions: readonly Part[]): HTM
     actions.length === 0 ? undefined : buttons(actions),
   );
 
-/** A part of a page under a heading. */
+/** A section of a page with a heading. */
 export function section(title: string, ...parts: readonly Part[]): HTMLElement {
   const id = title.toLowerCase().replaceAll(/[^a-z0-9]+/g, '-');
   return element(
@@ -30,14 +30,14 @@ export function section(title: string, ...parts: readonly Part[]): HTMLElement {
 
 export const card = (...parts: readonly Part[]): HTMLElement => element('div', { class: 'card' }, parts);
 
-/** Cards side by side, as many as fit. */
+/** A grid that places as many cards side by side as fit. */
 export const cards = (...parts: readonly Part[]): HTMLElement => element('div', { class: 'cards' }, parts);
 
-/** A card that stands for an empty list. */
+/** A placeholder card that is shown instead of an empty list. */
 export const empty = (...parts: readonly Part[]): HTMLElement =>
   element('div', { class: 'card empty' }, parts);
 
-/** A list with lines between its items, which are `li`. */
+/** A list with separator lines. The items must be `li` elements. */
 export const rows = (...items: readonly Part[]): HTMLElement => element('ul', { class: 'rows' }, items);
 
 export const badge = (text: Part, tone: Tone = 'plain'): HTMLElement =>
@@ -51,7 +51,10 @@ export const quiet = (...parts: readonly Part[]): HTMLElement => element('span',
 export const buttons = (...parts: readonly Part[]): HTMLElement =>
   element('div', { class: 'buttons' }, parts);
 
-/** A button that calls the page's action of that name with `value`. Classes: `first`, `danger`, `plain`. */
+/**
+ * A button that calls the page's action named `action` with `value`. The available CSS classes are `first`
+ * (the primary button), `danger` and `plain`.
+ */
 export const button = (
   text: Part,
   action: string,
@@ -59,11 +62,14 @@ export const button = (
   attributes: Readonly<Record<string, string | undefined>> = {},
 ): HTMLElement => element('button', { type: 'button', 'data-do': action, value, ...attributes }, text);
 
-/** An `input`, `select` or `textarea` under its label. */
+/** An `input`, `select` or `textarea` with a label above it. */
 export const field = (label: string, control: HTMLElement): HTMLElement =>
   element('label', { class: 'field' }, element('span', {}, label), control);
 
-/** A table, for a card. In a narrow window each row becomes a list of facts under its first cell. */
+/**
+ * A table to put inside a card. In a narrow window, each row becomes a list of labelled values with the first
+ * cell as its heading.
+ */
 export const table = (
   columns: readonly string[],
   lines: readonly { readonly id?: string; readonly cells: readonly Part[] }[],
@@ -93,7 +99,10 @@ export const table = (
     ),
   );
 
-/** An address or a fingerprint, whole, in groups of four. A copy has no gaps. */
+/**
+ * Renders a complete address or fingerprint in groups of four characters. The gaps are only visual, so copied
+ * text has no spaces.
+ */
 export const address = (text: string): HTMLElement =>
   element(
     'span',
@@ -103,7 +112,10 @@ export const address = (text: string): HTMLElement =>
 
 const SVG = 'http://www.w3.org/2000/svg';
 
-/** A picture beside a text that says the same. `path` is the `d` of an SVG path, in a square of 24. */
+/**
+ * A decorative icon, hidden from screen readers because the text next to it says the same. `path` is the `d`
+ * attribute of an SVG path in a 24 × 24 box.
+ */
 export function icon(path: string): SVGElement {
   const picture = document.createElementNS(SVG, 'svg');
   for (const [name, value] of Object.entries({ class: 'icon', viewBox: '0 0 24 24', 'aria-hidden': 'true' }))

@@ -1,31 +1,35 @@
-/** Asks a person to look once more at what is decided, and then for the passkey. */
+/**
+ * The confirmation dialog. It shows an action once more before it runs, which usually involves a passkey
+ * prompt.
+ */
 import { Refusal } from './client.js';
 import { element, type Part } from './elements.js';
 import { capital } from './words.js';
 
 export interface Question {
   readonly title: string;
-  /** What is decided on. */
+  /** The details of the action to confirm. */
   readonly content: Part;
-  /** The words on the button. */
+  /** The label of the confirmation button. */
   readonly verb: string;
-  /** Whether the action stops or takes away something. */
+  /** Whether the action is destructive, that is, it stops or removes something. */
   readonly isDanger?: boolean;
-  /** Throws what is told to the person, who may try again. */
+  /** Performs the action. If it throws, the dialog shows the error and stays open for another attempt. */
   readonly act: () => Promise<void>;
 }
 
-/** Returns when the action is done, or the person has cancelled it. */
+/** Shows the dialog. Resolves when the action has succeeded or the user has cancelled it. */
 export async function confirm({ title, content, verb, isDanger, act }: Question): Promise<void> {
   const fault = element('p', { role: 'alert', class: 'warning' });
   const yes = element('button', { class: isDanger ? 'first danger' : 'first' }, verb);
   const no = element('button', {}, 'Cancel');
-  // One dialogue may stand above another.
+  // Dialogs can be stacked, so each needs its own id.
   const id = `question-${document.querySelectorAll('dialog').length}`;
   const dialog = element(
     'dialog',
     { 'aria-labelledby': id },
-    // The focus begins above the content, not at the buttons below it.
+    // Put the initial focus on the title, so that the user starts above the content and not at the buttons
+    // below it.
     element('h2', { id, tabindex: '-1', autofocus: '' }, title),
     content,
     element('div', { class: 'answers' }, fault, element('div', { class: 'buttons' }, yes, no)),
@@ -54,11 +58,14 @@ export async function confirm({ title, content, verb, isDanger, act }: Question)
   dialog.remove();
 }
 
-/** What is wrong and what to do, as sentences. */
+/** Formats an error and its hint as sentences for the user. */
 export const told = (error: unknown): string =>
   `${capital(whatIsWrong(error))}.${error instanceof Refusal && error.hint ? ` ${capital(error.hint)}` : ''}`;
 
-/** The words of browsers about passkeys are for programmers. */
+/**
+ * Returns the message for an error. The passkey errors of browsers are written for programmers, so they are
+ * replaced with plain messages.
+ */
 export const whatIsWrong = (error: unknown): string =>
   error instanceof DOMException
     ? error.name === 'InvalidStateError'

@@ -1,8 +1,14 @@
-/** Makes elements, and changes those on the page into others without disturbing whoever uses them. */
+/**
+ * Creates DOM elements, and updates the page in place so that the user's focus and scroll position are
+ * preserved.
+ */
 
 export type Part = Node | string | undefined | readonly Part[];
 
-/** An element with `attributes`, of which `undefined` ones are left out. Texts among `parts` stay texts. */
+/**
+ * Creates an element. Attributes whose value is undefined are omitted. Strings in `parts` become text nodes
+ * and are never parsed as HTML.
+ */
 export function element<K extends keyof HTMLElementTagNameMap>(
   name: K,
   attributes: Readonly<Record<string, string | undefined>> = {},
@@ -19,10 +25,15 @@ export function element<K extends keyof HTMLElementTagNameMap>(
 
 const PLAIN: readonly string[] = ['bdi', 'option', 'textarea'];
 const RTL = String.raw`[\u0590-\u08ff\ufb1d-\ufdff\ufe70-\ufefc\u{10800}-\u{10fff}\u{1e800}-\u{1efff}][\p{M}\p{Join_Control}]*`;
-/** As in core/untrusted.ts, which browsers do not get. */
+/**
+ * Matches a right-to-left phrase. This copies the pattern in `core/untrusted.ts`, because that module is not
+ * served to browsers.
+ */
 const RTL_PHRASE = new RegExp(`(${RTL}(?:[^A-Za-z"()\n]*${RTL})?(?:[^A-Za-z"(),;:\n]+(?=[")]|$))?)`, 'u');
 
-/** Isolates right-to-left phrases, so that they reorder no amount or address beside them. */
+/**
+ * Isolates right-to-left phrases, so that they cannot change the display order of a nearby amount or address.
+ */
 function isolated(text: string): Node | string {
   const pieces = text.split(RTL_PHRASE);
   return pieces.length === 1
@@ -39,12 +50,14 @@ const flat = (parts: readonly Part[]): (Node | string)[] =>
 
 const isList = (part: Part): part is readonly Part[] => Array.isArray(part);
 
-/** What people have done to an element, which is not ours to change. */
+/**
+ * The attributes that reflect user interaction, such as an expanded section. An update must not remove them.
+ */
 const THEIRS = ['open', 'disabled'];
 
 /**
- * Makes the children of `shown` those of `wanted`. What is there already stays, with its focus and its place on the screen:
- * children with an id are found by it, others by their position.
+ * Updates the children of `shown` to match those of `wanted`. Existing nodes are reused, so they keep their
+ * focus and their position on the screen. Children with an id are matched by id, and all others by position.
  */
 export function update(shown: Element, wanted: Element): void {
   const ids = new Set([...wanted.children].map(idOf));

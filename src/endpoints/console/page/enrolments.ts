@@ -1,4 +1,7 @@
-/** New passkeys: the form that makes one, and those that no approval policy names yet. */
+/**
+ * Renders the form that creates a passkey, and the list of new passkeys that are not in the approval policy
+ * yet.
+ */
 import type { ConsoleState } from '../state.js';
 import { session } from './client.js';
 import { address, badge, button, card, rows, section } from './components.js';

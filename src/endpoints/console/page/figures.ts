@@ -1,4 +1,4 @@
-/** The few large numbers at the top of a page. */
+/** Renders the key figures at the top of a page. */
 import { card } from './components.js';
 import { element, type Part } from './elements.js';
 

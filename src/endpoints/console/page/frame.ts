@@ -1,4 +1,4 @@
-/** What stands around every page: the name of the party, the navigation, and who is signed in. */
+/** The layout around every page: the party's name, the navigation, and the name of the signed-in approver. */
 import { button, icon } from './components.js';
 import { element, type Part } from './elements.js';
 import { addressOf, type Page, type Visit } from './page.js';
@@ -7,7 +7,10 @@ import { PAGES } from './pages.js';
 /** The `data-do` of the button that ends the session. */
 export const SIGN_OUT = 'sign-out';
 
-/** How many requests wait for the person who has signed in, or else for anybody. */
+/**
+ * The number of requests that wait for the signed-in approver. In a session without an approver, the number
+ * of all waiting requests.
+ */
 export const waitingOf = ({ person, waiting, waitingForMe }: Visit['state']): number =>
   person === undefined ? waiting : waitingForMe;
 

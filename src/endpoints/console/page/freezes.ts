@@ -1,4 +1,7 @@
-/** The freezes of a key, and the buttons with which a person freezes it, or proposes a lifting. */
+/**
+ * Renders the freezes of a key, and the buttons with which an approver freezes the key or proposes to
+ * unfreeze it.
+ */
 import type { ShownKey } from '../sections/keys.js';
 import type { ConsoleState } from '../state.js';
 import { ask } from './client.js';
@@ -12,7 +15,7 @@ import { fact, list, time } from './words.js';
 
 export const nameOf = ({ keyId, name }: ShownKey): string => name ?? keyId.slice(0, 8);
 
-/** Who has frozen the key, and whether it can still sign. */
+/** Shows who has frozen the key, and whether the key can still sign. */
 export function frozenFacts(key: ShownKey, canPropose: boolean): Part {
   const { keyId, name = keyId, frozen } = key;
   if (frozen === undefined) return undefined;
@@ -39,7 +42,10 @@ export function frozenFacts(key: ShownKey, canPropose: boolean): Part {
   ];
 }
 
-/** Only people with passkeys can freeze. */
+/**
+ * The button that freezes a key. Freezing needs a passkey, so the button is omitted if the policy has no
+ * approvers.
+ */
 export const freezeButton = (key: ShownKey, { people }: ConsoleState['approvals'], look: string): Part =>
   people.length === 0
     ? undefined

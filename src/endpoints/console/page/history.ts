@@ -1,4 +1,7 @@
-/** The page History: a search of the requests that have ended. `#/history/ID` tells the story of one. */
+/**
+ * The History page, which searches the requests that have ended. `#/history/ID` shows the details of one
+ * request.
+ */
 import type { EndState } from '../../../storage/history/entry.js';
 import type { Found } from '../sections/history.js';
 import type { Row, Story } from '../sections/history-story.js';
@@ -16,7 +19,10 @@ const FILTERS = ['text', 'since', 'until', 'key', 'person', 'payee', 'state'] as
 const filtersOf = (query: URLSearchParams): Record<string, string> =>
   Object.fromEntries(FILTERS.flatMap((name) => (query.get(name) ? [[name, query.get(name)!]] : [])));
 
-/** The page shows local times, so a day of the form is a local day. The daemon would take it for a day of UTC. */
+/**
+ * Converts the form's filters to a query for the daemon. The page shows local times, but the daemon would
+ * interpret a plain date in UTC. So each date is converted to the start or end of the local day.
+ */
 function searchOf(query: URLSearchParams): URLSearchParams {
   const search = new URLSearchParams(filtersOf(query));
   for (const [name, clock] of Object.entries({ since: '00:00:00.000', until: '23:59:59.999' })) {
@@ -27,7 +33,11 @@ function searchOf(query: URLSearchParams): URLSearchParams {
   return search;
 }
 
-/** A search may read all the history. So only the plain list of the newest requests follows the daemon's changes. */
+/**
+ * Caches the result for the current address, whose signal is the key. A search may read the whole history, so
+ * it is not repeated when the daemon's state changes. Only the unfiltered list of the newest requests is
+ * reloaded.
+ */
 const loaded = new WeakMap<AbortSignal, Found | Story>();
 
 async function load({ rest, query }: Visit, signal: AbortSignal): Promise<Found | Story> {
@@ -76,7 +86,8 @@ export const HISTORY: Page<Found | Story> = {
       const typed = new FormData(form);
       const filters = FILTERS.map((name) => [name, String(typed.get(name)).trim()]);
       const address = addressOf('history', Object.fromEntries(filters));
-      // The same search once more finds what has ended since.
+      // An unchanged address fires no event, so fire it by hand. Repeating a search then finds the requests
+      // that have ended since.
       if (address === location.hash) dispatchEvent(new HashChangeEvent('hashchange'));
       else location.assign(address);
     },

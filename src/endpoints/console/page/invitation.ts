@@ -1,4 +1,7 @@
-/** The page of an invitation. It leads an approver through creating a passkey at one console, and confirming it at another. */
+/**
+ * The invitation page. It guides an approver through creating a passkey at one console and confirming it at
+ * another.
+ */
 import type { Challenge } from '../challenge.js';
 import type { InvitationView } from '../invitations.js';
 import { ask, Refusal } from './client.js';
@@ -46,7 +49,8 @@ function unused({ party, enrolments }: InvitationView): Part {
 function steps(view: InvitationView): Part {
   const { used, enrolments, otherParties, isActive } = view;
   if (used === undefined) return unused(view);
-  // An approver must never take the fingerprint of somebody else's passkey for their own.
+  // Show the fingerprint only in the browser that enrolled the passkey. If somebody else used the invitation,
+  // the approver must not mistake that fingerprint for their own.
   if (localStorage.getItem(used) === null)
     return notice(
       'caution',
@@ -68,7 +72,10 @@ function steps(view: InvitationView): Part {
   ];
 }
 
-/** Fills `root`, and keeps it up to date until the invitation expires. */
+/**
+ * Renders the invitation into `root`, and keeps it up to date until the passkey is in the policy or the
+ * invitation expires.
+ */
 export async function showInvitation(root: HTMLElement, secret: string): Promise<void> {
   let view: InvitationView | undefined;
   let fault = '';
@@ -85,7 +92,10 @@ export async function showInvitation(root: HTMLElement, secret: string): Promise
       element('div', {}, element('main', { class: 'gate' }, brand(view?.party ?? 'Console'), content)),
     );
   };
-  /** Kept for the next attempt if the second prompt fails, so that the device does not fill with passkeys. */
+  /**
+   * The passkey that was just created. It is reused if the second prompt fails, so that retries do not fill
+   * the device with passkeys.
+   */
   let created: InvitationView['passkeys'][number] | undefined;
   const enrol = async (
     { person, rpId, passkeys, enrolments }: InvitationView,

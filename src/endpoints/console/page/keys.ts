@@ -1,4 +1,4 @@
-/** The page Keys: the addresses of each key, who holds it, what it signs, and its backups. */
+/** The Keys page. It shows each key's addresses, holders, message types and backups. */
 import type { KeysView, ShownKey } from '../sections/keys.js';
 import type { ConsoleState } from '../state.js';
 import { ask } from './client.js';
@@ -93,7 +93,10 @@ function overview(visit: Visit, data: KeysView | undefined): Part {
   ];
 }
 
-/** So many faults stand open. A replaced party may lack the shares of a hundred keys. */
+/**
+ * The number of problems that are shown without expanding the list. There can be many, because a replaced
+ * party may lack the shares of a hundred keys.
+ */
 const FIRST_FAULTS = 3;
 
 function faultsOf(status: Status): Part {
@@ -121,7 +124,7 @@ function missingBackups({ keys, complete, missing }: Status['backups']): Part {
   return notice('bad', `Backups are missing for ${named.join(', ')}${more > 0 ? `, and ${more} more` : ''}.`);
 }
 
-/** A hint has its command between backquotes. */
+/** Renders the backup hints. A hint has its command between backquotes, and that part is shown as code. */
 const backupHints = ({ hints = [] }: Status['backups']): Part =>
   hints.map((hint) =>
     notice(
@@ -162,7 +165,10 @@ const badges = ({
   awaitsTerms && badge('recovery incomplete', 'caution'),
 ];
 
-/** The addresses on the chains whose messages the key signs. A bare digest can be of any chain. */
+/**
+ * Returns the key's addresses on the chains whose message types it signs. A raw digest can be for any chain,
+ * so a key that signs raw digests shows all addresses.
+ */
 const ownAddresses = ({ addresses, kinds }: ShownKey): [string, string][] =>
   Object.entries(addresses).filter(([chain]) =>
     kinds.some((kind) => kind === 'digest' || kind.startsWith(chain)),

@@ -1,4 +1,14 @@
-/** The console: shows the page that the address names, and keeps it up to date with the state of the daemon. */
+/**
+ * This folder holds the console's scripts that run in the browser.
+ *
+ * - This file is the entry point. It shows the page that the URL names, and keeps it up to date with the
+ *   daemon's state.
+ * - `page.ts` defines the interface of a page, and `pages.ts` lists the pages: `requests.ts`, `history.ts`,
+ *   `keys.ts`, `people.ts` and `cluster.ts`.
+ * - `client.ts` calls the daemon, and `passkeys.ts` uses WebAuthn.
+ * - `elements.ts` and `components.ts` build the DOM. `segments.ts` and `text.ts` display untrusted text.
+ * - `sign-in.ts` and `invitation.ts` are the screens that need no session.
+ */
 import type { ConsoleState } from '../state.js';
 import { ask, forgetSession, isSignedIn, openSession, Refusal, session } from './client.js';
 import { notice } from './components.js';
@@ -12,21 +22,24 @@ import { PAGES } from './pages.js';
 import { askToSignIn } from './sign-in.js';
 import { capital } from './words.js';
 
-/** Between two tries to reach the daemon. */
+/** The delay between attempts to reach the daemon. */
 const RETRY_MILLIS = 2_000;
 
 const root = element('div', {});
 document.body.append(root, news);
 const show = (...parts: readonly Part[]): void => update(root, element('div', {}, parts));
 
-/** One address of one page, and what has been loaded for it. */
+/** The page and parameters that the URL names, with the data that has been loaded for them. */
 interface Place extends Pick<Visit, 'rest' | 'query'> {
   readonly page: Page<unknown>;
-  /** Aborted when the person goes elsewhere. */
+  /** Aborted when the user navigates away. */
   readonly left: AbortController;
   data?: unknown;
   fault?: string | undefined;
-  /** `again`: the state has changed since the running load began. */
+  /**
+   * Set while a load is running. `again` means that the state has changed since that load began, so another
+   * load must follow.
+   */
   loading?: 'once' | 'again' | undefined;
 }
 
@@ -61,7 +74,7 @@ function draw(): void {
     document.getElementById('title')?.focus({ preventScroll: true });
 }
 
-/** Has the page ask its routes, one load at a time, and draws the answer. */
+/** Loads the page's data and draws the page. Only one load runs at a time. */
 async function load(at: Place): Promise<void> {
   if (state === undefined || at.page.load === undefined) return draw();
   const isBusy = at.loading !== undefined;
@@ -80,7 +93,7 @@ async function load(at: Place): Promise<void> {
   if (isOld) await load(at);
 }
 
-/** The window forgets the session also when the daemon cannot be reached. */
+/** Signs out. The window forgets the session even if the daemon cannot be reached. */
 function signOut(): Promise<unknown> {
   const ended = ask('/sign-out', {});
   forgetSession();
@@ -88,7 +101,7 @@ function signOut(): Promise<unknown> {
   return ended;
 }
 
-/** Calls what the page has for the `data-do` of a button or form. */
+/** Calls the page's handler that is named by the `data-do` attribute of a button or form. */
 async function act(target: HTMLButtonElement | HTMLFormElement): Promise<void> {
   if (state === undefined) return;
   const { page, data } = place;
@@ -119,19 +132,23 @@ const invitationIn = (hash: string): string | undefined => /^#\/invitation\/([\w
 const invitation = invitationIn(location.hash);
 
 addEventListener('hashchange', () => {
-  // A link that is opened where the console is already changes nothing but the fragment.
+  // Opening a sign-in link or an invitation in a tab that already shows the console changes only the URL
+  // fragment. Reload, so that the link is processed.
   if (isLink(location.hash) || invitation || invitationIn(location.hash)) return location.reload();
   place.left.abort();
   place = placeOf(location.hash);
   forgetRequests();
   draw();
-  // Fields show what the new address says.
+  // Reset the form fields to the values of the new address.
   for (const form of root.querySelectorAll('form')) form.reset();
   scrollTo(0, 0);
   if (!(document.activeElement instanceof HTMLInputElement)) document.getElementById('title')?.focus();
 });
 
-/** Follows the state of the daemon. Returns when the person signs out, and throws when the daemon ends the session. */
+/**
+ * Polls the daemon's state and redraws the page. Returns when the user signs out, and throws when the daemon
+ * ends the session.
+ */
 async function follow(): Promise<void> {
   for (let seen = 0; isSignedIn(); ) {
     const at = place;
@@ -166,7 +183,7 @@ async function follow(): Promise<void> {
   }
 }
 
-/** Takes all that the session has shown off the screen. */
+/** Forgets the session, and removes all of its data from the screen. */
 function clear(): void {
   forgetSession();
   state = undefined;
@@ -181,7 +198,8 @@ function clear(): void {
 
 async function start(): Promise<never> {
   let link = isLink(location.hash) ? location.hash.slice(1) : undefined;
-  // The link is of no use any more, and no business of the browser's history.
+  // Remove the sign-in link from the URL. It works only once, and its secret does not belong in the browser's
+  // history.
   if (link !== undefined) history.replaceState(null, '', '/');
   for (;;) {
     let why: string | undefined;

@@ -1,4 +1,4 @@
-/** The messages of a request, open or ended, as this daemon has read them. */
+/** Renders the messages of an open or ended request, as this daemon has decoded them. */
 import type { Mark } from '../../../content/marks.js';
 import type { ShownMessage } from '../sections/history-story.js';
 import { changeList, wholeFile } from './changes.js';
@@ -10,7 +10,7 @@ import { capital, fact } from './words.js';
 
 type Marked = Pick<ShownMessage, 'marks'> & { readonly kind: string | undefined };
 
-/** A summary as a heading. */
+/** Formats a message's summary as a heading. */
 export const headingOf = (summary: string, { kind, marks = [] }: Marked, isSpelt: boolean): Segment[] =>
   isMoney(kind) || kind === 'approvals'
     ? moneySegments(
@@ -64,7 +64,7 @@ export const noteFact = (note: string | undefined): Part =>
         element('span', { class: 'quiet small' }, 'Requester’s note (unverified)'),
       ]);
 
-/** Who has asked: a party, or a client of that party. */
+/** Names the requester: a party, or a client of that party. */
 export const askerOf = ({
   from,
   client,
@@ -73,7 +73,7 @@ export const askerOf = ({
   readonly client?: string | undefined;
 }): string => (client === undefined ? from : `${from} (client ${client})`);
 
-/** The name of a key, or else the first digits of its id. */
+/** Returns the key's name, or the first digits of its id if it has no name. */
 export const keyOf = ({
   key,
   keyName,
@@ -82,7 +82,10 @@ export const keyOf = ({
   readonly keyName?: string | undefined;
 }): string | undefined => keyName ?? key?.slice(0, 8);
 
-/** The summary of an operation, with the name of its key in the place of the id, and its holders in words. */
+/**
+ * Makes the summary of an operation readable. The key id is replaced with the key's name, and the signing
+ * policy is written in words.
+ */
 export function inWords(
   summary: string,
   { key, keyName }: { readonly key?: string | undefined; readonly keyName?: string | undefined },

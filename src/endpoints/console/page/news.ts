@@ -1,17 +1,17 @@
-/** The line that tells a person what has just happened. */
+/** The status message that briefly reports to the user what has just happened. */
 import type { ConsoleState } from '../state.js';
 import { element } from './elements.js';
 import { type Request, title } from './request.js';
 
-/** How long news cover a corner of the window. */
+/** How long a status message stays visible. */
 const NEWS_MILLIS = 15_000;
 
-/** Read out by screen readers when it changes. */
+/** The element that shows the status message. Screen readers announce its changes. */
 export const news = element('p', { role: 'status', class: 'news' });
 
 let fading: ReturnType<typeof setTimeout> | undefined;
 
-/** Says something for a while, or until something else is said. */
+/** Shows a status message until it times out or another message replaces it. */
 export function tell(text: string): void {
   clearTimeout(fading);
   news.textContent = text;
@@ -20,22 +20,22 @@ export function tell(text: string): void {
   }, NEWS_MILLIS);
 }
 
-// On a phone the news cover the header, so the next touch clears them.
+// On a phone the message covers the header, so the next touch dismisses it.
 document.addEventListener('pointerdown', () => tell(''));
 
 let known: ReadonlyMap<string, Request> | undefined;
-/** When the newest request came that was shown. */
+/** The creation time of the newest request that has been shown. */
 let newest = '';
 
-/** Forgets which requests were shown, so that those of another view are no news. */
+/** Forgets which requests were shown, so that the requests of a different view are not announced as new. */
 export function forgetRequests(): void {
   known = undefined;
 }
 
-/** Tells those who do not look what is new. */
+/** Announces new and completed requests in the status message, for users who are not watching the list. */
 export function announce({ requests, records }: ConsoleState): void {
   const open = new Map(requests.map((request) => [request.id, request]));
-  // An older request has only moved up from another page.
+  // A request that is older than `newest` is not new. It has only moved here from another page of the list.
   const added =
     known === undefined ? [] : requests.filter(({ id, since }) => !known?.has(id) && since >= newest);
   const done = records.flatMap((record) => (record.event === 'done' ? (known?.get(record.id) ?? []) : []));

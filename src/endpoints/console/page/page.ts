@@ -1,16 +1,22 @@
-/** What a page of the console is. pages.ts lists the pages, and ../sections has their routes and styles. */
+/**
+ * The interface of a console page. `pages.ts` lists the pages, and `../sections` has their server routes and
+ * styles.
+ */
 import type { ConsoleState } from '../state.js';
 import type { Part } from './elements.js';
 
-/** What a page knows while a person looks at it. */
+/** The context that a page gets while it is shown. */
 export interface Visit {
   readonly state: ConsoleState;
-  /** Who has signed in with a passkey. A session that a link has opened has no person. */
+  /** The approver who has signed in with a passkey. Undefined if a sign-in link opened the session. */
   readonly person: string | undefined;
-  /** The address after the name of the page: `abc` of `#/history/abc?key=k`. Empty if there is none. */
+  /**
+   * The part of the address after the page name, for example `abc` in `#/history/abc?key=k`. Empty if there
+   * is none.
+   */
   readonly rest: string;
   readonly query: URLSearchParams;
-  /** Says something for a while, also to screen readers. */
+  /** Shows a temporary status message, which screen readers also announce. */
   tell(text: string): void;
   /** Loads and draws the page again. */
   refresh(): void;
@@ -20,20 +26,27 @@ export interface Page<Data = undefined> {
   /** The page is at `#/NAME`. */
   readonly name: string;
   readonly title: string;
-  /** The `d` of an SVG path, in a square of 24. */
+  /** The page's icon: the `d` attribute of an SVG path in a 24 × 24 box. */
   readonly icon: string;
-  /** Asks the page's own routes: when the address changes, and when the state does. */
+  /**
+   * Fetches the page's data from its server routes. Called whenever the address or the daemon's state
+   * changes.
+   */
   load?(visit: Visit, signal: AbortSignal): Promise<Data>;
   /**
-   * All of the page, beginning with `head`. `data` is `undefined` until the first `load` for this address has ended. Elements
-   * are drawn again and again, and lose their listeners: use `actions` and `forms`.
+   * Renders the whole page, starting with `head`. `data` is undefined until the first `load` for this address
+   * has finished. The page is redrawn often, which loses event listeners, so use `actions` and `forms`
+   * instead of listeners.
    */
   draw(visit: Visit, data: Data | undefined): Part;
-  /** What buttons do, by their `data-do`. `value` is that of the button. What an action throws is told to the person. */
+  /**
+   * The handlers of buttons, by their `data-do` attribute. `value` is the button's value. An error that a
+   * handler throws is shown to the user.
+   */
   readonly actions?: Readonly<
     Record<string, { act(value: string, visit: Visit, data: Data | undefined): unknown }['act']>
   >;
-  /** What forms do, by their `data-do`. */
+  /** The handlers of forms, by their `data-do` attribute. */
   readonly forms?: Readonly<
     Record<string, { act(form: HTMLFormElement, visit: Visit, data: Data | undefined): unknown }['act']>
   >;

@@ -1,10 +1,10 @@
-/** The controls that lead to every open request, also among thousands. */
+/** The search field and page buttons of the list of open requests, which can have thousands of entries. */
 import type { ConsoleState } from '../state.js';
 import { field } from './components.js';
 import { element, type Part } from './elements.js';
 import { count } from './words.js';
 
-/** A search field, where the requests do not fit on one page or a search is on. */
+/** The search field. It is shown only if the requests do not fit on one page or a search is active. */
 export const search = ({ pages, find }: ConsoleState): Part =>
   pages === 1 && find === ''
     ? undefined

@@ -1,4 +1,6 @@
-/** Uses passkeys (WebAuthn): each decision of a person is signed by one, and new ones are made here. */
+/**
+ * The WebAuthn calls of the console. They create passkeys, and sign every decision of an approver with one.
+ */
 import type { CommandResult } from '../../../service/schemas.js';
 import type { Challenge, FreezeChallenge, freezableKeys } from '../challenge.js';
 import type { SignInChallenge } from '../sign-in.js';
@@ -15,7 +17,7 @@ type Passkey = Enrolment['passkey'];
 /** ES256, RS256 and EdDSA. */
 const ALGORITHMS = [-7, -257, -8];
 
-/** Chromium refuses a longer list of passkeys. */
+/** The maximum number of passkeys that one prompt offers. Chromium rejects a longer list. */
 const MAX_OFFERED = 64;
 
 const bytesOf = (text: string): Uint8Array<ArrayBuffer> =>
@@ -27,7 +29,10 @@ const textOf = (bytes: ArrayBuffer): string =>
     .replaceAll('/', '_')
     .replaceAll('=', '');
 
-/** Has a person sign with one of `passkeys`, whose names are given. */
+/**
+ * Prompts the user to sign a challenge with one of `passkeys`, which maps each passkey id to the name of its
+ * owner.
+ */
 export async function sign<C extends Pick<Challenge, 'challenge' | 'rpId'>>(
   { challenge, rpId, ...signed }: C,
   passkeys: ReadonlyMap<string, string>,
@@ -51,7 +56,9 @@ export async function sign<C extends Pick<Challenge, 'challenge' | 'rpId'>>(
   };
 }
 
-/** Has a person decide on the request `id`, and hands that in. A rejection may have a reason. */
+/**
+ * Prompts the approver to sign a decision on the request `id`, and submits it. A rejection may have a reason.
+ */
 export async function decide(
   id: string,
   decision: Challenge['decision'],
@@ -63,26 +70,32 @@ export async function decide(
   return await ask('/give-approval', { id, approval });
 }
 
-/** Has a person freeze the key with this id, and hands that in. */
+/** Prompts the approver to sign a freeze of the key with this id, and submits it. */
 export async function freeze(key: string, people: People): Promise<CommandResult<'give-freeze'>> {
   const passkeys = await passkeysOf(people);
   const signed = await sign(await ask<FreezeChallenge>('/freeze-challenge', { key }), passkeys);
   return await ask('/give-freeze', { freeze: signed });
 }
 
-/** Has the person at this window sign a challenge. The result has its other fields, too. */
+/**
+ * Prompts the user of this window to sign a challenge. The result also contains the other fields of
+ * `challenge`.
+ */
 export const signAsPerson = async <C extends Pick<Challenge, 'challenge' | 'rpId'>>(
   challenge: C,
   people: People,
 ) => sign(challenge, await passkeysOf(people));
 
-/** Opens a session for the person of that name. */
+/** Signs the approver `name` in with a passkey, and opens a session. */
 export async function signInAs(name: string): Promise<void> {
   const { passkeys, ...challenge } = await ask<SignInChallenge>('/sign-in-challenge', { person: name });
   await openSession('/sign-in', await sign(challenge, new Map(passkeys.map((id) => [id, challenge.person]))));
 }
 
-/** Has the person of that name choose a key and freeze it, without a session. Returns the name of the key, unless they cancel. */
+/**
+ * Lets the approver `person` choose a key and freeze it without a session. Returns the name of the key, or
+ * undefined if the approver cancels.
+ */
 export async function freezeAs(person: string): Promise<string | undefined> {
   const { passkeys, ...challenge } = await ask<SignInChallenge>('/sign-in-challenge', { person });
   const own = new Map(passkeys.map((id) => [id, challenge.person]));
@@ -108,7 +121,10 @@ export async function freezeAs(person: string): Promise<string | undefined> {
   return frozen;
 }
 
-/** The passkeys that the person at this window may have: the name of their owner by their ids. */
+/**
+ * Returns the passkeys that the user of this window may have, as a map from passkey id to the name of its
+ * owner.
+ */
 async function passkeysOf(people: People): Promise<ReadonlyMap<string, string>> {
   const of = (owners: People) =>
     new Map(owners.flatMap(({ name, passkeys }) => passkeys.map((each) => [each.id, name])));
@@ -120,7 +136,10 @@ async function passkeysOf(people: People): Promise<ReadonlyMap<string, string>> 
 /** The name that was typed last. */
 let lastName = '';
 
-/** In a session that a link has opened, the person of a large team says who they are. */
+/**
+ * Asks the user for their name. This is needed if a sign-in link opened the session and the team has too many
+ * passkeys for one prompt.
+ */
 async function askWho(people: People): Promise<People[number]> {
   const name = element('input', { value: lastName, autocomplete: 'username', autocapitalize: 'none' });
   let person: People[number] | undefined;
@@ -140,19 +159,23 @@ async function askWho(people: People): Promise<People[number]> {
   return person;
 }
 
-/** Makes a passkey for a person, and offers it to all parties. */
+/** Creates a passkey for an approver, and offers it to all parties. */
 export async function enrol(person: string, { rpId, people }: ConsoleState['approvals']): Promise<void> {
   const own = people.find(({ name }) => name === person)?.passkeys ?? [];
   await useFirst({ person, passkey: await createPasskey(person, rpId!, own) });
 }
 
-/** Has the device create a passkey, unless it holds one of `own`. */
+/**
+ * Prompts the device to create a passkey. The device refuses if it already holds one of the passkeys in
+ * `own`.
+ */
 export async function createPasskey(person: string, rpId: string, own: readonly Passkey[]): Promise<Passkey> {
   const credential = (await navigator.credentials.create({
     publicKey: {
       rp: { id: rpId, name: 'ecdsa-mpc' },
       user: { id: crypto.getRandomValues(new Uint8Array(16)), name: person, displayName: person },
-      // Who made it is of no interest: the first use is what counts.
+      // The daemon does not verify the creation, only the first use of the passkey. So any random challenge
+      // will do.
       challenge: crypto.getRandomValues(new Uint8Array(32)),
       pubKeyCredParams: ALGORITHMS.map((alg) => ({ type: 'public-key', alg })),
       excludeCredentials: own.map(({ id }) => ({ type: 'public-key', id: bytesOf(id) })),
@@ -167,7 +190,10 @@ export async function createPasskey(person: string, rpId: string, own: readonly 
   };
 }
 
-/** Has a person use a new passkey at this console for the first time. It may have been made at that of another party. */
+/**
+ * Prompts an approver to use a new passkey for the first time at this console. The passkey may have been
+ * created at another party's console.
+ */
 export async function useFirst({ person, passkey }: Pick<Enrolment, 'person' | 'passkey'>): Promise<void> {
   const challenge = await ask<Challenge>('/challenge', { person, passkey });
   const proof = await sign(challenge, new Map([[passkey.id, person]]));

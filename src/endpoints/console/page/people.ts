@@ -1,4 +1,7 @@
-/** The page Approvers and rules: the approval policy in force, and the buttons that propose a change of it. */
+/**
+ * The "Approvers and rules" page. It shows the approval policy in force, with buttons that propose changes to
+ * it.
+ */
 import type { PeopleView } from '../sections/people.js';
 import type { PolicyView } from '../sections/policy-view.js';
 import type { SuspensionChallenge } from '../sections/suspending.js';
@@ -17,7 +20,7 @@ import { capital, count, list } from './words.js';
 
 const TITLE = 'Approvers and rules';
 
-/** The list that is shown whole. */
+/** The name of the allowlist that the user has expanded to show all items. */
 let opened: string | null = null;
 
 export const PEOPLE: Page<PeopleView> = {
@@ -38,7 +41,7 @@ export const PEOPLE: Page<PeopleView> = {
         ),
       ];
     const buttons = proposing(noProposals === undefined);
-    // A long list of people would push the rules far down.
+    // With many approvers, show the rules first, because the long list would push them far down the page.
     const isLarge = policy.people.length > 8;
     const why =
       noProposals === undefined || !isInForce || policy.people.length === 0

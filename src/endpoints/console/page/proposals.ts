@@ -1,4 +1,7 @@
-/** The forms that propose a change of the approval policy. Each shows the change in words before it proposes anything. */
+/**
+ * The forms that propose a change of the approval policy. Each form shows a preview of the change before it
+ * submits the proposal.
+ */
 import type { PolicyView } from '../sections/policy-view.js';
 import type { PolicyEdit, Preview } from '../sections/proposals.js';
 import { changeList } from './changes.js';
@@ -9,11 +12,14 @@ import { element, type Part } from './elements.js';
 import { addressOf, type Visit } from './page.js';
 import { capital } from './words.js';
 
-/** The most that the daemon takes, less the other fields. */
+/**
+ * The maximum length of an ABI. It leaves space for the other fields within the daemon's limit on the size of
+ * a proposal.
+ */
 const MAX_ABI = 500_000;
 const MAX_FILE_BYTES = 64 * 1024 * 1024;
 
-/** Leads to the request that a proposal has become. */
+/** Goes to the Requests page, where the new proposal appears as a request. */
 export function proposed({ tell }: Visit): void {
   location.hash = addressOf('requests');
   tell('Proposed. Nothing changes until the request has enough approvals.');
@@ -40,7 +46,7 @@ function show(edit: PolicyEdit, { hash, fields, marks, remarks }: Preview, visit
   });
 }
 
-/** Shows an edit that needs no form, and proposes it if the person wants that. */
+/** Previews an edit that needs no form, and proposes it if the user confirms. */
 export const review = async (edit: PolicyEdit, visit: Visit): Promise<void> =>
   show(edit, await ask('/proposals/preview', edit), visit);
 
@@ -66,13 +72,13 @@ async function fillIn(
   await next?.();
 }
 
-/** What stands in a form. */
+/** The values that were entered in a form. */
 class Values extends FormData {
   text(name: string): string {
     return String(this.get(name) ?? '').trim();
   }
 
-  /** People copy addresses in groups. */
+  /** Returns the address without whitespace, because users may paste an address that is split into groups. */
   address(): string {
     return this.text('address').replaceAll(/\s/g, '');
   }
@@ -119,7 +125,10 @@ const choices = (legend: string, name: string, values: readonly string[]): Part 
 const chain = (): Part =>
   input('Chain id (1 is Ethereum)', 'chain', { type: 'number', min: '1', value: '1' });
 
-/** `wanted` is the fingerprint of the passkey that the approver has picked. Without it, the form picks none. */
+/**
+ * Shows the form that adds an approver. `wanted` is the fingerprint of the passkey that the user has already
+ * chosen. If it is empty, the form preselects no passkey.
+ */
 export function addPerson(wanted: string, visit: Visit, { groups }: PolicyView): Promise<void> {
   const { enrolments, consoles } = visit.state.approvals;
   const ready = enrolments.filter(({ confirmedAt }) => confirmedAt.length > 0);
@@ -227,7 +236,7 @@ async function abiOf(values: Values): Promise<string> {
   return abi;
 }
 
-/** PowerShell saves files as UTF-16. */
+/** Reads a text file. A byte order mark selects UTF-16, because PowerShell saves files in that encoding. */
 async function textIn(file: File): Promise<string> {
   const bytes = new Uint8Array(await file.arrayBuffer());
   return new TextDecoder(bytes[0] === 0xff ? 'utf-16le' : bytes[0] === 0xfe ? 'utf-16be' : 'utf-8').decode(
@@ -235,7 +244,10 @@ async function textIn(file: File): Promise<string> {
   );
 }
 
-/** An artifact has the code and its syntax tree beside the ABI. The daemon says what is wrong with other texts. */
+/**
+ * Extracts the ABI from a build artifact, which also contains the bytecode and the syntax tree. Text that is
+ * not JSON is passed on unchanged, so that the daemon reports what is wrong with it.
+ */
 function withoutCode(text: string): string {
   try {
     const json = JSON.parse(text);

@@ -1,4 +1,4 @@
-/** The records of the audit log, each as a sentence. */
+/** Renders each record of the audit log as a sentence. */
 import type { ConsoleState } from '../state.js';
 import { element } from './elements.js';
 import { count, list, shortId, time } from './words.js';

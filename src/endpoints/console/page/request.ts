@@ -1,4 +1,4 @@
-/** An open request as people need to see it. */
+/** Renders an open request for approvers. */
 import type { CommandResult } from '../../../service/schemas.js';
 import type { Progress } from '../progress.js';
 import type { ConsoleState } from '../state.js';
@@ -16,15 +16,16 @@ export type Messages = CommandResult<'request'>['messages'];
 function titleSegments(request: Request): Segment[] {
   const { contents, more = 0, summary, kind, isSpelt, operation } = request;
   const only = contents.length + more === 1 ? contents[0] : undefined;
-  // Only a message to sign, and a change of the policy, have texts of others.
+  // Only a message to sign and a policy change contain text from other authors. The daemon writes all other
+  // summaries itself, so they can safely be reworded.
   const isOurs = only === undefined || (operation !== 'sign' && operation !== 'approvals');
   return headingOf(isOurs ? inWords(only ?? summary, request) : only, isOurs ? { kind } : request, isSpelt);
 }
 
-/** One line that says what is asked for. */
+/** The request's one-line title, as plain text. */
 export const title = (request: Request): string => plainOf(titleSegments(request));
 
-/** The key, the asker and the time, and the title below them. */
+/** Renders the key, the requester and the time, with the title below them. */
 export const heading = (request: Request): Part => [
   element(
     'p',
@@ -36,7 +37,10 @@ export const heading = (request: Request): Part => [
   element('h3', {}, drawn(titleSegments(request))),
 ];
 
-/** What a request says: what is grave about it, each message as this daemon has read it, and the asker's note. */
+/**
+ * Renders the content of a request: its risk warnings, each message as this daemon has decoded it, and the
+ * requester's note.
+ */
 export function content(request: Request, messages: Messages | undefined): Part {
   const facts = [noteFact(request.note), signers(request)].filter((each) => each !== undefined);
   return [
@@ -70,7 +74,10 @@ const earlierRejections = (request: Request): Part =>
     ),
   );
 
-/** Who is to sign. This party may be outside the proposed quorum: what people decide here counts all the same. */
+/**
+ * Shows which parties will sign. Decisions at this console count even if this party is not in the proposed
+ * quorum.
+ */
 function signers({ quorum, receivers = [], isAnyQuorum }: Request): Part {
   if (quorum === undefined) return undefined;
   const named = `${list(quorum)}, for ${list(receivers)}`;
@@ -80,12 +87,13 @@ function signers({ quorum, receivers = [], isAnyQuorum }: Request): Part {
 function stateText({ state, waitingFor, until, explanation }: Request): Part {
   if (state === 'running') return 'The request is running.';
   if (state !== 'waiting') return until === undefined ? 'Approved.' : ['Approved until ', time(until), '.'];
-  // While people are missing, the names of the parties that wait for them say nothing more.
+  // While approvals are missing, the rules already say whose. Listing the parties that wait for those
+  // approvals would add nothing.
   if (explanation?.decision === 'waiting') return undefined;
   return `${explanation?.decision === 'approved' ? 'Approved here. ' : ''}Not approved yet by ${list(waitingFor)}.`;
 }
 
-/** Who has decided, what the request waits for, and what the rules say of it. */
+/** Shows who has decided, what the request waits for, and the verdict of each rule. */
 export function standing(request: Request): Part {
   const text = stateText(request);
   const { verdicts = [], given = [] } = request.explanation ?? {};
@@ -135,14 +143,20 @@ export function standing(request: Request): Part {
   ];
 }
 
-/** A rule that waits names everybody who could approve. Of a large team, the first few are enough. */
+/**
+ * Describes the approvals that a rule still needs, and who can give them. For a large team, only the first
+ * few approvers are named.
+ */
 function missingText({ given, needed, people }: Progress): string {
   if (given === needed) return 'needs an approval on one more console';
   const few = people.length > 8 ? [...people.slice(0, 6), `${people.length - 6} others`] : people;
   return `needs ${needed - given} more from ${needed - given < people.length ? 'any of ' : ''}${list(few)}`;
 }
 
-/** The progress of the nearest rule, with links to the request at other consoles if it needs one. */
+/**
+ * Shows the progress of the rule that needs the fewest further approvals. If an approval must come from
+ * another console, adds links to the request at those consoles.
+ */
 export function progressLine({ id, progress: [nearest] }: Request): Part {
   if (nearest === undefined) return undefined;
   const { given, needed, elsewhere } = nearest;

@@ -1,4 +1,7 @@
-/** The page Requests: what waits for the person who has signed in, what waits for others, and what is running. */
+/**
+ * The Requests page. It groups the open requests into those that wait for the signed-in approver, those that
+ * wait for others, and those in progress.
+ */
 import type { CommandResult } from '../../../service/schemas.js';
 import type { Story } from '../sections/history-story.js';
 import type { ConsoleState } from '../state.js';
@@ -15,9 +18,15 @@ import { count } from './words.js';
 
 const HISTORY_MILLIS = 1_000;
 
-/** The messages of open requests by the id of their request, which is a hash of them. */
+/**
+ * A cache of the messages of open requests, by request id. The id is a hash that covers the messages, so they
+ * cannot change.
+ */
 const read = new Map<string, Messages>();
-/** The approval policy and the summaries with which each was fetched. A daemon decodes a request again when its lists change. */
+/**
+ * The policy hash and summaries that were current when each cache entry was fetched. If they change, the
+ * entry is fetched again, because the daemon decodes a request again when the policy's lists change.
+ */
 const fetchedWith = new WeakMap<Messages, string>();
 
 export const REQUESTS: Page<Story | null> = {
@@ -28,7 +37,7 @@ export const REQUESTS: Page<Story | null> = {
     await readMessages(state);
     if (rest === '' || state.requests.some(({ id }) => id === rest)) return null;
     const ended = (): Promise<Story> => ask(`/history-story/${encodeURIComponent(rest)}`, undefined, signal);
-    // A request reaches the history a moment after its end.
+    // Retry once, because a request appears in the history only a moment after it has ended.
     return await ended()
       .catch(() => new Promise((resolve) => setTimeout(resolve, HISTORY_MILLIS)).then(ended))
       .catch(() => null);
@@ -56,7 +65,10 @@ const overview = (state: ConsoleState): Part => [
   pager(state),
 ];
 
-/** The request that a notification or another console links to. `ended` is `null` if the history does not have it. */
+/**
+ * Renders the single request that a notification or another console links to. `ended` is null if the request
+ * is not in the history.
+ */
 function single(id: string, state: ConsoleState, ended: Story | null | undefined): Part {
   const request = state.requests.find((each) => each.id === id);
   if (request !== undefined)
@@ -74,7 +86,10 @@ const modeNotice = ({ status: { approval, party } }: ConsoleState): Part =>
         `${party} does not ask approvers before it signs: its approval mode is “${approval}”. You can still freeze keys${approval === 'manual' ? '' : ' and decide on policy changes'}.`,
       );
 
-/** A link leads to this page, also for a person who has come to make or confirm a passkey. */
+/**
+ * Points new approvers to the enrolment form. A sign-in link opens this page even for a user who only wants
+ * to create or confirm a passkey.
+ */
 const passkeyNotice = ({ person }: ConsoleState): Part =>
   person === undefined
     ? notice(
@@ -116,7 +131,7 @@ const item = (request: Request, state: ConsoleState): HTMLElement =>
       'div',
       {},
       heading(request),
-      // A long message scrolls, also by keyboard.
+      // A long message scrolls. `tabindex` lets keyboard users scroll it too.
       element(
         'div',
         { class: 'content', tabindex: '0', role: 'group', 'aria-label': 'Request details' },
@@ -139,7 +154,8 @@ function decisions(
     (each) => each.person === person && each.decision === 'approved',
   );
   return buttons(
-    // Nobody can approve what they cannot read.
+    // Offer approval only once the messages are loaded, so that nobody approves a request that they cannot
+    // read.
     state !== 'waiting' || !read.has(id) || (hasApproved && !isWanted)
       ? undefined
       : button('Approve…', 'approved', id, { class: isWanted && !isLastElsewhere ? 'first' : undefined }),
@@ -180,7 +196,7 @@ function askToDecide(
   });
 }
 
-/** Reads the messages of new requests, and forgets those of old ones. */
+/** Fetches the messages of new requests, and drops the messages of requests that are no longer listed. */
 async function readMessages({ requests, approvals }: ConsoleState): Promise<void> {
   for (const id of read.keys()) if (!requests.some((request) => request.id === id)) read.delete(id);
   for (const { id, contents } of requests) {
@@ -191,7 +207,8 @@ async function readMessages({ requests, approvals }: ConsoleState): Promise<void
       read.set(id, messages);
       fetchedWith.set(messages, version);
     } catch {
-      // The request has ended in the meantime, or the next state tells what is wrong.
+      // Ignore the error. Either the request has ended in the meantime, or the next poll of the state will
+      // report the problem.
     }
   }
 }

@@ -1,11 +1,14 @@
-/** What the approval policy says beside its people: rules with their limits, lists, tokens and contracts. */
+/**
+ * Renders the parts of the approval policy other than the approvers: the rules with their limits, allowlists,
+ * tokens and contracts.
+ */
 import type { Limit, PolicyView, RuleView } from '../sections/policy-view.js';
 import { bullets, grouped } from './changes.js';
 import { address, badge, button, buttons, card, quiet, rows, section } from './components.js';
 import { element, type Part } from './elements.js';
 import { capital, count } from './words.js';
 
-/** So many items of a list are shown, unless the address names the list. */
+/** The number of items that an allowlist shows until the user expands it. */
 const FIRST_ITEMS = 10;
 
 /** A section with a button beside its heading. */
@@ -15,7 +18,7 @@ export function titled(title: string, action: Part, ...parts: readonly Part[]): 
   return made;
 }
 
-/** Something on the left, and its buttons on the right. */
+/** A row with content on the left and buttons on the right. */
 export const line = (left: Part, ...right: readonly Part[]): HTMLElement =>
   element('div', { class: 'line' }, element('div', {}, left), buttons(right));
 
@@ -76,7 +79,10 @@ function bar({ sum, unit, most, spent, left, share }: Limit, name: string): HTML
   );
 }
 
-/** The buttons that propose a change, where this window can do so. */
+/**
+ * Creates the buttons that propose a change. Both methods return nothing if this session cannot make
+ * proposals.
+ */
 export interface Proposing {
   add(text: string, action: string): Part;
   remove(what: string, edit: object): Part;

@@ -1,6 +1,7 @@
 /**
- * Cuts a line of escaped text, as readers write it, into the pieces that the page draws in different ways. Needs no browser.
- * Pieces keep their order, and only separators and letters differ from the line.
+ * Splits a line of escaped text from a decoder into segments that the page styles differently. The segments
+ * keep their order. Their text differs from the line only in that amounts get thousands separators and
+ * harmless escapes become letters. This module does not need a browser.
  */
 import type { Field } from '../../../content/kind.js';
 import type { Mark } from '../../../content/marks.js';
@@ -11,11 +12,12 @@ export interface Segment {
 }
 
 /**
- * What reads as itself: Latin letters with accents, each as one character, and the signs of three currencies. Left out are
- * those that pass for plain letters: the dotless i, the i and L with dots, kra, the long s, and ligatures of i and j.
+ * The characters that are safe to show unescaped: precomposed Latin letters with accents, and three currency
+ * signs. Letters that could be mistaken for plain ones are excluded: the dotless i, the L with a middle dot,
+ * kra, the long s, and the ij ligatures.
  */
 const ORDINARY = /^[£¥€À-ÖØ-öø-İĴ-ķĹ-ľŁ-ňŊ-žƠơƯưȘ-țẞẠ-ỹ]$/u;
-/** A longer run of one letter keeps its count. */
+/** The longest run of one letter that is converted. A longer run stays an escape with its count. */
 const MAX_RUN = 3;
 const ESCAPE = /(\\u\{[0-9a-f]{1,6}(?:\*\d+)?\})/;
 
@@ -26,7 +28,7 @@ function lettersOf(escaped: string): string | undefined {
   return ORDINARY.test(letter) && Number(count) <= MAX_RUN ? letter.repeat(Number(count)) : undefined;
 }
 
-/** A text of any author. With `isSpelt`, all escapes stay. */
+/** Splits a text from any author into segments. If `isSpelt` is true, no escape is converted to a letter. */
 export const textSegments = (text: string, isSpelt = false): Segment[] =>
   text.split(ESCAPE).flatMap((piece, at): Segment[] => {
     const letters = at % 2 === 0 ? piece : isSpelt ? undefined : lettersOf(piece);
@@ -35,7 +37,10 @@ export const textSegments = (text: string, isSpelt = false): Segment[] =>
       : [letters === undefined ? { is: 'spelt', text: piece } : { is: 'text', text: letters }];
   });
 
-/** `1250000.5` as `1,250,000.5`. Any text but a decimal number stays as it is. */
+/**
+ * Adds thousands separators, so that `1250000.5` becomes `1,250,000.5`. Text that is not a decimal number is
+ * returned unchanged.
+ */
 export function amount(number: string): string {
   const [, whole, fraction = ''] = /^([1-9]\d{3,99})(\.\d+)?$/.exec(number) ?? [];
   return whole === undefined ? number : whole.replace(/\B(?=(\d{3})+$)/g, ',') + fraction;
@@ -44,19 +49,20 @@ export function amount(number: string): string {
 const ADDRESS =
   /(?<![\w.])(0x[0-9a-fA-F]{40}|(?:bc|tb|bcrt)1[02-9ac-hj-np-z]{20,87}|(?=\d*[A-Za-z])(?=[A-Za-z]*\d)[1-9A-HJ-NP-Za-km-z]{26,44}|[1-9A-HJ-NP-Za-km-z]{43,44})(?!\w)/g;
 
-/** A line about the approval policy. Every second part is an address or a fingerprint. */
+/** Splits a line about the approval policy. The parts at odd indices are addresses or fingerprints. */
 export const splitAtAddresses = (line: string): string[] =>
   line.split(
     /\b(0x[0-9a-fA-F]{40}|[0-9a-f]{64}|(?:bc|tb|bcrt)1[0-9a-z]{30,87}|[1-9A-HJ-NP-Za-km-z]{43,44})\b/,
   );
 
 /**
- * Words of a reader about money. Only its `marks` make an amount, or say whether an address is listed. Addresses are known by their
- * form, and get no groups from the first double quote to the last: that is somebody else's text.
+ * Splits a decoder's description of a payment into segments. Only the decoder's `marks` can identify an
+ * amount, or say whether an address is on an allowlist. Addresses are recognised by their format, except
+ * between the first and the last double quote, because quoted text comes from an untrusted author.
  */
 export function moneySegments(line: string, marks: readonly Mark[], isSpelt = false): Segment[] {
   const [first, last] = [line.indexOf('"'), line.lastIndexOf('"')];
-  // A line that is cut may end inside a quotation, or inside a mark.
+  // A truncated line may end inside a quotation or inside a mark.
   const isCut = line.endsWith('...');
   const isQuoted = (at: number): boolean =>
     first >= 0 && at >= first && (at <= last || first === last || isCut);
@@ -82,11 +88,14 @@ export function moneySegments(line: string, marks: readonly Mark[], isSpelt = fa
   return [...segments.flat(), ...textSegments(line.slice(end), isSpelt)];
 }
 
-/** Whether the reader of this kind writes about amounts and addresses. */
+/** Whether the decoder of this message type describes amounts and addresses. */
 export const isMoney = (kind: string | undefined): boolean =>
   /^(ethereum|ethereum-typed-data|ethereum-authorization|bitcoin|solana)$/.test(kind ?? '');
 
-/** The value of a field, with its own marks. A memo, and the text of a data output, stand without quotes. */
+/**
+ * Splits the value of a field into segments, using the field's `marks`. A memo and the text of a data output
+ * are untrusted but have no quotes around them, so they are treated as plain text.
+ */
 export const fieldSegments = (
   kind: string,
   { name, value }: Field,

@@ -1,4 +1,7 @@
-/** What there is without a session: the sign-in with a passkey, or the way to a link. */
+/**
+ * The screen that is shown without a session. It offers sign-in with a passkey, or explains how to get a
+ * sign-in link.
+ */
 import { ask } from './client.js';
 import { field, notice } from './components.js';
 import { told } from './dialogue.js';
@@ -7,10 +10,13 @@ import { brand } from './frame.js';
 import { freezeAs, signInAs } from './passkeys.js';
 
 const COMMAND = 'ecdsa-mpc console';
-/** Where the browser remembers the approver's name. */
+/** The key in `localStorage` under which the browser remembers the approver's name. */
 export const LAST_NAME = 'name';
 
-/** Fills `root`, and returns once a person has signed in. `why` says what has ended the last session. */
+/**
+ * Renders the sign-in screen into `root`, and resolves once an approver has signed in. `why` is the reason
+ * why the previous session ended.
+ */
 export async function askToSignIn(root: HTMLElement, why: string | undefined): Promise<void> {
   const { signIn, elsewhere } =
     (await ask<{ signIn: boolean; elsewhere?: string }>('/sign-in').catch(() => {})) ?? {};

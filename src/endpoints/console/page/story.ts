@@ -1,4 +1,7 @@
-/** The whole story of a request that has ended: what it said, who has decided what and when, and what came of it. */
+/**
+ * Renders the details of a request that has ended: its content, each decision with its author and time, and
+ * its outcome.
+ */
 
 import type { EndState } from '../../../storage/history/entry.js';
 import type { Row, Story } from '../sections/history-story.js';
@@ -139,7 +142,10 @@ function steps(told: Story): Part {
   ];
 }
 
-/** Why the request has ended, unless a person's rejection has said so. The reason may quote any text, so its escapes stay. */
+/**
+ * Shows why the request ended, unless an approver's rejection already gives the reason. The reason may quote
+ * untrusted text, so its escapes are not converted to letters.
+ */
 const reasonOf = ({ state, reason, people }: Story): Part =>
   state === 'rejected' && people.some(({ decision }) => decision === 'rejected')
     ? undefined
@@ -149,7 +155,8 @@ function endOf({ state, operation, quorum, receivers, unneeded }: Story): Part {
   if (state === 'undecided')
     return [strong('Outcome unknown'), ': the request may have been signed, or may have taken effect'];
   if (state !== 'done') return strong(capital(state));
-  // A party that was not needed knows only the quorum that was proposed to it.
+  // Do not name the signers. A party that was not needed knows only the quorum that was proposed to it, which
+  // may not be the one that signed.
   if (unneeded) return [strong('Done'), ' by other parties, without this one'];
   if (operation !== 'sign' || quorum === undefined) return strong('Done');
   return [

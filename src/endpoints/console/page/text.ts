@@ -1,11 +1,14 @@
-/** Draws the texts of readers and askers: letters as letters, amounts with separators, and addresses in groups. */
+/**
+ * Renders text from decoders and requesters. Harmless escapes appear as letters, amounts have thousands
+ * separators, and addresses are split into groups.
+ */
 import { address } from './components.js';
 import { element, type Part } from './elements.js';
 import { type Segment, textSegments } from './segments.js';
 
 export { amount } from './segments.js';
 
-/** A text with more marked pieces is drawn without marks, so that it cannot stall the page. */
+/** A text with more segments than this is rendered without styling, so that it cannot slow the page down. */
 const MAX_PIECES = 2_000;
 
 export const drawn = (segments: readonly Segment[]): Part =>
@@ -15,6 +18,9 @@ export const drawn = (segments: readonly Segment[]): Part =>
         is === 'text' ? text : is === 'address' ? address(text) : element('span', { class: is }, text),
       );
 
-/** An escaped text that is shown on its own, in the direction of its language. Its escapes are marked. */
+/**
+ * Renders an escaped text that is not part of a sentence, in the writing direction of its language. Remaining
+ * escapes are highlighted.
+ */
 export const readable = (text: string, isSpelt = false): Part =>
   element('bdi', {}, drawn(textSegments(text, isSpelt)));

@@ -1,4 +1,4 @@
-/** Words that several parts of the page use. */
+/** Small text formatting helpers that several pages use. */
 import { element, type Part } from './elements.js';
 
 const FORMAT = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'short' });
@@ -8,7 +8,7 @@ export const time = (when: string | number): HTMLElement => {
   return element('time', { datetime: date.toISOString() }, FORMAT.format(date));
 };
 
-/** `alice, bob and charlie` */
+/** Joins names, as in `alice, bob and charlie`. */
 export const list = (names: readonly string[]): string =>
   names.length < 2 ? names.join('') : `${names.slice(0, -1).join(', ')} and ${names.at(-1)}`;
 
@@ -17,8 +17,8 @@ export const count = (number: number, one: string, many = `${one}s`): string =>
 
 export const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
 
-/** The beginning of an id, with all of it for those who ask. */
+/** Shows the beginning of an id, with the full id as a tooltip. */
 export const shortId = (id: string): HTMLElement => element('code', { title: id }, id.slice(0, 8));
 
-/** Name and value for a list of facts, `dl`. */
+/** One name and value for a description list (`dl`). */
 export const fact = (name: string, value: Part): Part => [element('dt', {}, name), element('dd', {}, value)];

@@ -1,4 +1,13 @@
-/** The pages of the console, as the server knows them. */
+/**
+ * This folder holds the server side of each console page: its routes and its CSS. The browser side is in
+ * `../page`.
+ *
+ * - This file lists the sections, and `section.ts` defines their interface.
+ * - `requests.ts`, `history.ts`, `keys.ts`, `people.ts` and `cluster.ts` each belong to one page.
+ * - `history-search.ts` and `history-story.ts` provide the data of the History page.
+ * - `policy-view.ts`, `proposals.ts` and `suspending.ts` provide the data and actions of the "Approvers and
+ *   rules" page.
+ */
 import { CLUSTER } from './cluster.js';
 import { HISTORY } from './history.js';
 import { KEYS } from './keys.js';

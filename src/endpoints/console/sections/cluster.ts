@@ -1,4 +1,7 @@
-/** The routes and the style of the page Cluster: signatures and their times, from the history. */
+/**
+ * The routes and CSS of the Cluster page. Its charts of signature counts and signing times are computed from
+ * the history.
+ */
 import { z } from 'zod';
 import { memoized } from '../../../core/memoized.js';
 import type { PublicContext } from '../../../daemon/context.js';
@@ -15,32 +18,43 @@ const SPANS = {
 };
 export type Span = keyof typeof SPANS;
 
-/** The most requests that one chart reads. */
+/** The maximum number of requests that are read for one chart. */
 const MAX_REQUESTS = 20_000;
-/** A chart is used again for so many times as long as its making took, so that open windows cannot keep the daemon busy. */
+/**
+ * A chart is cached for this multiple of the time that it took to compute, so that open windows cannot keep
+ * the daemon busy.
+ */
 const REST = 20;
 
 const querySchema = z.strictObject({
   span: z.enum(Object.keys(SPANS) as Span[]).default('24h'),
-  /** The minutes by which the browser's clock is behind UTC. Days begin at its midnight. */
+  /**
+   * The number of minutes by which the browser's time zone is behind UTC. The days of the chart begin at
+   * midnight in that zone.
+   */
   offset: z.coerce.number().int().min(-900).max(900).multipleOf(15).default(0),
 });
 
 export interface Figures {
   readonly signed: number;
-  /** Messages of requests that have ended in another way. */
+  /** The number of messages in requests that ended without a signature. */
   readonly unsigned: number;
-  /** Milliseconds from a request, or from its last approval by a person, to its end. */
+  /**
+   * The median and maximum signing time, in milliseconds. The time runs from the last approval by an
+   * approver, or from the request's creation if there was none, to the end of the request.
+   */
   readonly median?: number | undefined;
   readonly slowest?: number | undefined;
 }
 
 export interface Chart {
   readonly span: Span;
-  /** The oldest first. `from` is in milliseconds since 1970. */
+  /** The bars, oldest first. `from` is in milliseconds since 1970. */
   readonly bars: readonly (Figures & { readonly from: number })[];
   readonly whole: Figures;
-  /** The chart lacks what has ended before this time: there are too many requests. */
+  /**
+   * Set if there were too many requests to read. The chart omits the requests that ended before this time.
+   */
   readonly cutAt?: string | undefined;
   readonly warnings: readonly string[];
 }
@@ -66,7 +80,7 @@ class Tally {
   }
 }
 
-/** The chart of the requests that `since` gives, the newest first. */
+/** Computes a chart. `since` must return the requests that have ended since a given time, newest first. */
 export async function chartOf(
   since: (time: string) => AsyncIterable<Entry> | Iterable<Entry>,
   { span, offset }: z.output<typeof querySchema>,

@@ -1,4 +1,7 @@
-/** The search of the page History: the filters of `ecdsa-mpc history`, payees by their names, and free text. */
+/**
+ * The search of the History page. It supports the filters of `ecdsa-mpc history`, recipients by name, and
+ * free text.
+ */
 
 import { setImmediate } from 'node:timers/promises';
 import { z } from 'zod';
@@ -10,16 +13,22 @@ import { payeesOf } from '../../../storage/history/words.js';
 import { searchForm } from '../escapes.js';
 import { keptOf, keyNameOf, nameOf, partsOf } from './history-story.js';
 
-/** The daemon does its other work after so much searching. */
+/** After searching for this long, the loop yields so that the daemon can do other work. */
 const TURN_MILLIS = 10;
 
 export const searchSchema = filterSchema.extend({ text: z.string().max(200).optional() });
 export type Search = z.output<typeof searchSchema>;
 
-/** What looks like an address, or like the start of one, is checked as an address. */
+/**
+ * A recipient filter that looks like an address, or like the start of one, is treated as an address and not
+ * as a name.
+ */
 const ADDRESS = /^(0x[0-9a-f]*|[0-9a-z]{26,})$/i;
 
-/** The ended requests that match, the newest first. Throws `USAGE` at once for a faulty filter. */
+/**
+ * Returns the ended requests that match the search, newest first. An invalid filter throws `USAGE`
+ * immediately, before the iteration starts.
+ */
 export function entriesOf(
   context: PublicContext,
   { text = '', payee, ...others }: Search,
@@ -44,7 +53,7 @@ export function entriesOf(
   })();
 }
 
-/** A word as it was typed, and an amount without its separators. */
+/** Returns the forms of a search word: as it was typed and, for an amount, without thousands separators. */
 const formsOf = (word: string): string[] =>
   [word, /^[\d,.]+$/.test(word) ? word.replace(/(?<=\d),(?=\d{3})/g, '') : word].map(searchForm);
 
@@ -59,7 +68,10 @@ const payeeNames = (context: PublicContext, entry: Entry): string[] =>
 const valuesOf = (value: unknown): unknown[] =>
   typeof value === 'object' && value !== null ? Object.values(value).flatMap(valuesOf) : [value];
 
-/** The texts of a request in which words are looked for. Times and signatures would match nearly every number. */
+/**
+ * Returns the text of a request that the free-text search covers. Times and signatures are omitted, because
+ * they would match nearly every number.
+ */
 function textOf(context: PublicContext, entry: Entry): string {
   const { id, from, client, operation, state, reason, rule, rules, note, people = [], messages = [] } = entry;
   return valuesOf([

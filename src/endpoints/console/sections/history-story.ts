@@ -1,4 +1,4 @@
-/** Ended requests as the page History shows them. All texts in them are escaped. */
+/** Prepares ended requests for display on the History page. All texts in the results are escaped. */
 
 import { OPERATION_NAMES } from '../../../config/operations.js';
 import { plainAddress } from '../../../content/addresses.js';
@@ -19,7 +19,7 @@ import { actionText, type Message, namedValues, payeesOf } from '../../../storag
 import { hasOwnEscapes } from '../escapes.js';
 import { withLotTitle } from '../lot-title.js';
 
-/** A line of the list. */
+/** One row of the history list. */
 export interface Row
   extends Pick<
     Entry,
@@ -27,9 +27,9 @@ export interface Row
   > {
   readonly title: string;
   readonly marks: readonly Mark[];
-  /** The kind of the message that the title is about. */
+  /** The type of the message that the title describes. */
   readonly kind: string | undefined;
-  /** See escapes.ts. */
+  /** True if the page must not convert escapes to letters: see `escapes.ts`. */
   readonly isSpelt: boolean;
   readonly people: NonNullable<Entry['people']>;
 }
@@ -41,15 +41,18 @@ export interface ShownMessage {
   readonly fields: readonly Field[];
   readonly marks?: readonly Mark[] | undefined;
   readonly grave?: readonly string[] | undefined;
-  /** Base64. */
+  /** The message, in base64. */
   readonly message?: string | undefined;
 }
 
 export interface Story extends Row, Omit<Entry, keyof Row | 'messages'> {
-  /** Whether `messages` is what people saw. Otherwise it has the facts of the audit log. */
+  /**
+   * True if `messages` is the stored copy that the approvers saw. Otherwise it is built from the decoded
+   * fields in the audit log.
+   */
   readonly isKept: boolean;
   readonly messages: readonly ShownMessage[];
-  /** What has become of the transaction, in words. */
+  /** The status of the transaction, as lines of text. */
   readonly sending: readonly string[];
   readonly hashes: readonly string[];
   readonly warnings: readonly string[];
@@ -57,23 +60,26 @@ export interface Story extends Row, Omit<Entry, keyof Row | 'messages'> {
 
 const whole = (text: string): string => legible(text, Number.POSITIVE_INFINITY);
 
-/** What the lists call an address today. */
+/** Returns the name that the current approval policy gives to an address. */
 export const nameOf = ({ policyApprovals }: PublicContext, address: string): string | undefined =>
   policyApprovals.file.policy?.names.get(plainAddress(address) ?? address);
 
-/** The name that the key had, or else the name that it has. */
+/** Returns the key's name as recorded in the history entry, or otherwise its current name. */
 export function keyNameOf({ store }: PublicContext, { key, keyName }: Entry): string | undefined {
   const keyId = key === undefined ? undefined : fromHex(key);
   return keyName ?? (keyId && store.list([keyId])[0]?.terms.name) ?? undefined;
 }
 
-/** The messages of a request, with their calls in their places. */
+/** Returns the messages of a request. A message that wraps calls is replaced with those calls. */
 export const partsOf = ({ messages = [] }: Entry): Pick<Message, 'kind' | 'facts'>[] =>
   messages.flatMap(
     ({ kind, facts, calls }) => calls?.map((call) => ({ kind, ...call })) ?? [{ kind, facts }],
   );
 
-/** What people saw of a request. A damaged copy hides nothing else of the history. */
+/**
+ * Returns the stored copy of a request as the approvers saw it. A damaged copy is treated as missing, so that
+ * the rest of the history can still be shown.
+ */
 export function keptOf({ kept }: PublicContext, { id, people }: Entry): KeptRequest | undefined {
   try {
     return people && kept.get(id);
@@ -88,7 +94,10 @@ const withName = (context: PublicContext, address: string): string =>
 
 const amountText = (amount: string): string => marked('amount', whole(amount));
 
-/** What a request did, by the facts of the audit log. A payment to `payee` comes first. */
+/**
+ * Builds a title for a request from the decoded fields in the audit log. If the request has several parts,
+ * the title prefers a payment to `payee`.
+ */
 function titleOf(context: PublicContext, entry: Entry, payee: string | undefined): string {
   const operation = OPERATION_NAMES.find((name) => name === entry.operation);
   const parts = partsOf(entry);

@@ -1,4 +1,4 @@
-/** The routes and the style of the page History. */
+/** The routes and CSS of the History page. */
 import { z } from 'zod';
 import { MpcError } from '../../../core/errors.js';
 import { parse } from '../../../service/parse.js';
@@ -8,19 +8,19 @@ import { type Row, rowOf, type Story, storyOf } from './history-story.js';
 import { type Asked, Download, type Section } from './section.js';
 
 const PAGE_SIZE = 25;
-/** The CSV is sent in pieces of about so many characters. */
+/** The CSV is sent in chunks of about this many characters. */
 const PIECE = 64 * 1024;
 
 export interface Found {
-  /** The newest first. */
+  /** The rows, newest first. */
   readonly rows: readonly Row[];
   /** Whether older requests follow. */
   readonly more: boolean;
-  /** Why the answer may lack requests. */
+  /** The reasons why the result may be incomplete. */
   readonly warnings: readonly string[];
 }
 
-/** `after` is the id of the last request of the page before. */
+/** `after` is the id of the last request on the previous page. */
 const pageSchema = searchSchema.extend({ after: z.string().max(64).optional() });
 
 async function page({ service: { context }, order, user }: Asked): Promise<Found> {
@@ -44,9 +44,10 @@ async function story({ service: { context }, params: { id = '' }, user }: Asked)
   });
 }
 
-/** All that a search finds, as `ecdsa-mpc history --csv` writes it. */
+/** Streams all results of a search, in the format of `ecdsa-mpc history --csv`. */
 function csv({ service: { context }, order, check }: Asked): Download {
-  // A window that is closed cancels the stream, which ends the search without an error.
+  // The search needs no abort signal. Closing the window cancels the stream, which ends the search without an
+  // error.
   const entries = entriesOf(context, parse(searchSchema, order), undefined);
   async function* pieces(): AsyncGenerator<string> {
     let piece = CSV_HEAD;

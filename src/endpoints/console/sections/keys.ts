@@ -1,4 +1,7 @@
-/** The routes and the style of the page Keys. There may be thousands of keys: only those of one page are read whole. */
+/**
+ * The routes and CSS of the Keys page. A party may have thousands of keys, so only the keys on the current
+ * page are loaded in full.
+ */
 import { setImmediate } from 'node:timers/promises';
 import { z } from 'zod';
 import { addressesOf } from '../../../content/addresses.js';
@@ -26,11 +29,11 @@ const querySchema = z.strictObject({
 });
 
 export interface ShownKey extends KeyDescription {
-  /** Such as `3 of alice, bob, charlie, dave`. */
+  /** The signing policy in words, such as `3 of alice, bob, charlie, dave`. */
   readonly holders: string;
-  /** By the name of the chain. A pending key has none: nobody must pay to it. */
+  /** The key's addresses, by chain name. A pending key has none, because nobody may send funds to it yet. */
   readonly addresses: Readonly<Record<string, string>>;
-  /** The holders that are not known to have a backup of their share in force. */
+  /** The holders that are not known to have a backup of their current share. */
   readonly withoutBackup: readonly string[];
 }
 
@@ -38,16 +41,19 @@ export interface KeysView {
   readonly keys: readonly ShownKey[];
   readonly page: number;
   readonly pages: number;
-  /** How many keys match the search, and how many there are. */
+  /** `found` is the number of keys that match the search, and `all` is the total number of keys. */
   readonly found: number;
   readonly all: number;
   readonly frozen: number;
   readonly noProposals: string | undefined;
-  /** On the page of one key that pays on Bitcoin: what a wallet needs to watch it, by the names of the page. */
+  /**
+   * Only on the detail page of a key that signs Bitcoin transactions: the values that a watch-only wallet
+   * needs, by their labels on the page.
+   */
   readonly wallet?: Readonly<Record<string, string | undefined>> | undefined;
 }
 
-/** The addresses of each key by its id. They never change. */
+/** A cache of each key's addresses, by key id. The addresses of a key never change. */
 const knownAddresses = memoized((_: PublicStore) => new Map<string, ShownKey['addresses']>());
 
 async function addressesIn(store: PublicStore, key: ListedKey): Promise<ShownKey['addresses']> {
@@ -77,7 +83,10 @@ function isFrozen(store: PublicStore, key: ListedKey): boolean {
   return freezes.isFrozen(id) || inForce(key).sharing.parties.some((party) => freezes.isFrozenAt(party, id));
 }
 
-/** A shorter text would be a part of many ids and addresses. */
+/**
+ * The minimum length of a search text that is compared with ids and addresses. A shorter text would match too
+ * many of them.
+ */
 const MIN_PART = 6;
 
 async function matches(store: PublicStore, key: ListedKey, find: string): Promise<boolean> {
@@ -91,7 +100,10 @@ async function matches(store: PublicStore, key: ListedKey, find: string): Promis
 
 const BY_NAME = new Intl.Collator('en', { numeric: true });
 
-/** Frozen keys come first, and keys without a name last. */
+/**
+ * Returns one page of keys. Frozen keys come first, then named keys, then unnamed keys, and archived keys
+ * last.
+ */
 async function listKeys(asked: Asked): Promise<KeysView> {
   const { service, user } = asked;
   const { store } = service.context;

@@ -1,4 +1,4 @@
-/** The routes and the style of the page Approvers and rules. */
+/** The routes and CSS of the "Approvers and rules" page. */
 import { MpcError } from '../../../core/errors.js';
 import { type PolicyView, viewOf } from './policy-view.js';
 import { preview, proposeChange, proposeLifting, proposerOf } from './proposals.js';
@@ -7,9 +7,9 @@ import { suspend, suspensionChallenge } from './suspending.js';
 
 export interface PeopleView {
   readonly policy: PolicyView | undefined;
-  /** Whether the settings of this party let the policy decide. */
+  /** Whether this party's approval mode enforces the approval policy. */
   readonly isInForce: boolean;
-  /** Why this window cannot propose anything. */
+  /** The reason why this session cannot make proposals. Undefined if it can. */
   readonly noProposals: string | undefined;
 }
 

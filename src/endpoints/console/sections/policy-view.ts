@@ -1,4 +1,4 @@
-/** The approval policy in force, as the page Approvers and rules shows it. */
+/** Prepares the approval policy in force for display on the "Approvers and rules" page. */
 import { namedLists } from '../../../approvals/changes.js';
 import type { SumName } from '../../../approvals/condition.js';
 import { payeeLists } from '../../../approvals/edits.js';
@@ -15,14 +15,16 @@ import { memoized } from '../../../core/memoized.js';
 import { visible } from '../../../core/untrusted.js';
 import type { PublicContext } from '../../../daemon/context.js';
 
-/** A limit per day, as this party counts it. Amounts have separators. */
+/**
+ * A daily limit and its use, according to this party's spend totals. The amounts have thousands separators.
+ */
 export interface Limit {
   readonly sum: SumName;
   readonly unit: string;
   readonly most: string;
   readonly spent: string;
   readonly left: string;
-  /** What is left, from 0 to 1. */
+  /** The fraction of the limit that is left, from 0 to 1. */
   readonly share: number;
 }
 
@@ -30,7 +32,7 @@ export interface RuleView extends RuleWords, Pick<Rule, 'name' | 'approvals'> {
   readonly limits: readonly Limit[];
 }
 
-/** What depends on the file alone. */
+/** The parts of the view that depend only on the policy file, and can therefore be cached. */
 const partsOf = memoized((policy: ApprovalPolicy) => ({
   text: policy.text,
   people: Array.from(policy.people, ([name, { passkeys, asks }]) => ({
@@ -83,7 +85,7 @@ function limitOf(rule: Rule, sum: SumName, policy: ApprovalPolicy, context: Publ
   const most = sum === 'fee' ? rule.feesPerDay : rule.perDay;
   if (most === undefined) return [];
   const spent = context.policyApprovals.spent(rule.name, sum);
-  // A limit may have been lowered below what is spent.
+  // Clamp at zero, because the limit may have been lowered below the amount that is already spent.
   const left = unitsOf(most) > unitsOf(spent) ? unitsOf(most) - unitsOf(spent) : 0n;
   const share = left === 0n ? 0 : Number((left * 1000n) / unitsOf(most)) / 1000;
   const unit = unitOf(rule, policy, sum);

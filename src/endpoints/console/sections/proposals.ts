@@ -1,6 +1,7 @@
 /**
- * What a person proposes at the console: a usual change of the approval policy, or the lifting of a freeze. A proposal decides
- * nothing. It is a lasting request of this party, which people approve by the rules, and whose note names the person.
+ * Handles the proposals that an approver makes at the console: common changes of the approval policy, and the
+ * lifting of a freeze. A proposal changes nothing by itself. It becomes a durable request of this party,
+ * which needs approvals under the rules. The request's note names the approver who proposed it.
  */
 
 import { z } from 'zod';
@@ -18,7 +19,10 @@ import type { Service } from '../../../service/service.js';
 import { hashOfContent } from '../../../storage/audit/request-id.js';
 import type { Asked } from './section.js';
 
-/** The most proposals of one person at one console: open ones, and all of an hour. */
+/**
+ * The limits for one approver at one console: the number of open proposals, and the number of proposals per
+ * hour.
+ */
 export const MAX_OPEN = 3;
 export const MAX_HOURLY = 20;
 const HOUR_MILLIS = 3_600_000;
@@ -52,11 +56,17 @@ const editSchema = z.discriminatedUnion('edit', [
 export type PolicyEdit = z.output<typeof editSchema>;
 
 export interface Preview {
-  /** Of the next file. The proposal must name it, so that the person proposes what they have seen. */
+  /**
+   * The hash of the new policy file. The proposal must repeat this hash, so that the approver proposes
+   * exactly the change that they previewed.
+   */
   readonly hash: string;
   readonly fields: readonly Field[];
   readonly marks: Reading['marks'];
-  /** What the reader of an ABI has left out, or why a passkey is doubtful. */
+  /**
+   * Warnings about the edit: the parts of an ABI that the parser skipped, or the reason why a passkey is
+   * doubtful.
+   */
   readonly remarks: readonly string[];
 }
 
@@ -64,7 +74,10 @@ const forbidden = (message: string, hint: string): MpcError => new MpcError('FOR
 
 const noteOf = (person: string, self: string): string => `Proposed by ${person} at the console of ${self}`;
 
-/** The person who may propose here, and the policy in force. Throws `FORBIDDEN`. */
+/**
+ * Checks that the session's approver may make proposals at this console, and returns the approver and the
+ * policy in force. Throws `FORBIDDEN` otherwise.
+ */
 export function proposerOf({ service, person }: Pick<Asked, 'service' | 'person'>): {
   readonly person: string;
   readonly policy: ApprovalPolicy;
@@ -72,7 +85,8 @@ export function proposerOf({ service, person }: Pick<Asked, 'service' | 'person'
   const { self, policyApprovals, statements } = service.context;
   const { policy } = policyApprovals.file;
   const askOperator = 'ask an operator to propose the change at the command line';
-  // In another mode this party would approve its own request, and its peers might, too.
+  // If the policy does not decide on policy changes here, this party would approve its own request
+  // automatically, and its peers might do the same.
   if (policy === undefined || !policyApprovals.decides('approvals'))
     throw forbidden(`the approval policy is not enforced at ${self}`, askOperator);
   if (person === undefined)
@@ -93,7 +107,8 @@ export function proposerOf({ service, person }: Pick<Asked, 'service' | 'person'
       'ask an operator',
     );
   if (known.asks.includes(self)) return { person, policy };
-  // The request of another party would count this person's own approval.
+  // The approver operates other parties, but not this one. An approval is ignored only for requests from a
+  // party that the approver operates, so here they could approve their own proposal.
   if (known.asks.length > 0)
     throw forbidden(
       `${person} operates ${known.asks.join(', ')}, and must not approve their own proposals`,
@@ -150,7 +165,7 @@ function edited(
   }
 }
 
-/** The change in words, as approvers will read it. */
+/** Describes the proposed change in the words that the approvers will see. */
 export function preview(asked: Asked): Preview {
   const { context } = asked.service;
   const remarks: string[] = [];
@@ -176,7 +191,10 @@ export function proposeLifting(asked: Asked): Promise<{ readonly id: string }> {
   return propose(asked, person, 'unfreeze', parse(z.strictObject({ key: text, id: text }), asked.order));
 }
 
-/** For each person: when they have proposed in the last hour, and how many proposals are not listed as requests yet. */
+/**
+ * The rate-limit state of each approver: the times of their proposals in the last hour, and the number of
+ * proposals that are not listed as requests yet.
+ */
 const tallyOf = memoized((_: Service, _person: string) => ({ times: [] as number[], underWay: 0 }));
 
 async function propose(

@@ -1,4 +1,4 @@
-/** The routes and the style of the page Requests. History draws messages in the same style. */
+/** The routes and CSS of the Requests page. The History page uses the same CSS for messages. */
 import type { Section } from './section.js';
 
 export const REQUESTS: Section = {

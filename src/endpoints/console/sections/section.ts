@@ -1,22 +1,22 @@
-/** What a page of the console has on the server. Its scripts are in ../page. */
+/** The interface of the server side of a console page. The page's scripts are in `../page`. */
 import type { User } from '../../../service/parts.js';
 import type { Service } from '../../../service/service.js';
 
 /** A call from a window that has a session. */
 export interface Asked {
   readonly service: Service;
-  /** The query of a GET, or the JSON body of a POST. Nothing has checked it. */
+  /** The query of a GET, or the JSON body of a POST. It has not been validated. */
   readonly order: Readonly<Record<string, unknown>>;
-  /** The parts of the path that the route names with a colon. */
+  /** The path parameters of the route, such as `id` for `/keys/:id`. */
   readonly params: Readonly<Record<string, string>>;
-  /** Who has signed in with a passkey. A session that a link has opened has no person. */
+  /** The approver who has signed in with a passkey. Undefined if a sign-in link opened the session. */
   readonly person: string | undefined;
   readonly user: User;
-  /** Throws once the session has ended. For answers that take long. */
+  /** Throws if the session has ended. A route whose response takes a long time calls it repeatedly. */
   readonly check: () => unknown;
 }
 
-/** An answer that is no JSON, and is made while the window reads it. */
+/** A response that is not JSON. Its content is generated while the browser reads it. */
 export class Download {
   constructor(
     readonly type: string,
@@ -35,12 +35,15 @@ export class Download {
   }
 }
 
-/** Returns the JSON of the answer, or a {@link Download}. The page gets the message and hint of an `MpcError`. */
+/**
+ * Handles a call, and returns an object to send as JSON, or a {@link Download}. If it throws an `MpcError`,
+ * the page gets the error's message and hint.
+ */
 export type Route = (asked: Asked) => object | Promise<object>;
 
 export interface Section {
   /** The CSS that only this page needs. */
   readonly style: string;
-  /** By method and path: `GET /keys/:id`. Every route needs a session. */
+  /** The routes by method and path, such as `GET /keys/:id`. Every route needs a session. */
   readonly routes: Readonly<Record<`${'GET' | 'POST'} /${string}`, Route>>;
 }

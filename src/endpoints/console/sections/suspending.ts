@@ -1,6 +1,7 @@
 /**
- * A person suspends somebody with a passkey. This daemon checks the signature, and then suspends on the word of its party, as
- * its operator could. Peers need no proof: they take a suspension from any party.
+ * Lets an approver suspend an approver with a passkey. This daemon verifies the signature, and then issues
+ * the suspension in its party's name, just as its operator could. The peers do not need the signature,
+ * because they accept a suspension from any party.
  */
 import { z } from 'zod';
 import { checkAssertion } from '../../../approvals/assertion.js';
@@ -17,10 +18,16 @@ import { personalAssertion } from '../../../storage/audit/fields.js';
 import type { Asked } from './section.js';
 
 const CHALLENGE_MILLIS = 5 * 60_000;
-/** The most challenges that wait for one person, and for all links together. A new one takes the place of the oldest. */
+/**
+ * The maximum number of pending challenges for one approver. All sessions from sign-in links share one such
+ * limit. A new challenge replaces the oldest one.
+ */
 export const MAX_CHALLENGES = 64;
 
-/** When each challenge ends, by its nonce. Each person has their own, so that nobody can void those of others. */
+/**
+ * The expiry time of each pending challenge, by nonce. Each approver has a separate map, so that nobody can
+ * evict the challenges of others.
+ */
 const challengesOf = memoized((_: PublicContext, _person: string) => new Map<string, number>());
 
 const signedSchema = z
@@ -29,7 +36,7 @@ const signedSchema = z
   .extend({ nonce: z.string().max(32) });
 
 export interface SuspensionChallenge {
-  /** Base64url. */
+  /** The challenge, in base64url. */
   readonly challenge: string;
   readonly rpId: string;
   readonly nonce: string;
@@ -77,7 +84,8 @@ export async function suspend({
     throw refused('the passkey was used at another console', 'try again');
   const { suspended } = statements;
   if (suspended.has(person)) throw refused(`${person} is suspended`, askOperator);
-  // Else one stolen passkey could lock out all who might suspend it, or reject its changes.
+  // Limit further suspensions. Otherwise one stolen passkey could lock out every approver who could suspend
+  // its owner or reject its changes.
   if (suspect !== person && suspended.size > 0 && !leavesEnough(policy, new Set([...suspended, suspect])))
     throw refused('another approver is suspended, and too few would be left', askOperator);
   if (!statements.prohibitions.describe(suspect).suspendedBy.includes(self))
@@ -86,7 +94,10 @@ export async function suspend({
   return { person: suspect, suspended: true };
 }
 
-/** Whether most people are left, and among them at least two who together meet a rule for `approvals`. */
+/**
+ * Whether a majority of the approvers remains unsuspended, including enough approvers (at least two) to
+ * satisfy a rule for policy changes.
+ */
 const leavesEnough = (policy: ApprovalPolicy, suspended: ReadonlySet<string>): boolean =>
   2 * suspended.size < policy.people.size &&
   policy.rules.some(
