@@ -1,4 +1,5 @@
-// A script that finds a request and approves it at once must not fail because the daemon is still reading that request.
+// A script that finds a request and approves it immediately must not fail because the daemon is still
+// decoding that request.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -12,14 +13,15 @@ import { itemOf } from '../support/storage/stores.js';
 const shared = new DaemonsWithKey(['alice', 'bob'], 2);
 after(() => shared[Symbol.dispose]());
 
-test('a request that is being read is listed with its content, and can be approved', async () => {
+test('a request that is still being decoded is listed with its content and can be approved', async () => {
   const { daemons, sharing } = await shared.make();
   await daemons.start('alice');
   const bob: TestDaemon = await daemons.start('bob', {
     approval: (request, signal) => bob.waiting.wait(request, signal),
   });
   const parts = { ...bob, approvals: bob.waiting, status: () => assert.fail('not asked for') };
-  // Others are served between two messages.
+  // The daemon handles other calls between decoding two messages, so many messages let the commands arrive
+  // during the decoding.
   const items = Array.from({ length: 12 }, (_, at) => itemOf(Buffer.from(`message ${at}`)));
   const signed = daemons.at('alice').daemon.ask(signContent(sharing, { items }), nobody());
   while (bob.daemon.participant.pendingDecodes.isEmpty) await setImmediate();
@@ -32,7 +34,7 @@ test('a request that is being read is listed with its content, and can be approv
   assert.equal((await signed).signatures?.length, items.length);
 });
 
-test('nobody waits long for a reading', async () => {
+test('the wait for pending decodes has a time limit', async () => {
   const timers: [number, () => void][] = [];
   const after: Clock['after'] = (millis, act) => {
     timers.push([millis, act]);

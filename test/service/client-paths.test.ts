@@ -1,4 +1,7 @@
-/** A client with `path` uses its derived keys and no others: in each message, input and change, and at each endpoint. */
+/**
+ * Tests that a client with `path` can use only its own derived keys, for every message, input and change
+ * output, and at every endpoint.
+ */
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
@@ -29,7 +32,7 @@ const policy = parsePolicy({ and: PARTIES }, PARTIES);
 const daemons = new Daemons(new Homes(PARTIES, { curve: curveByName('secp256k1'), policy, by: 'ot' }));
 after(() => daemons.dispose());
 
-/** Alice approves everything. At bob, whose clients these are, alice's requests wait. */
+/** Alice approves everything. The clients belong to bob, where alice's requests wait for a decision. */
 let alice: ServiceParts;
 let bob: ServiceParts;
 let keyId: string;
@@ -71,7 +74,7 @@ const signs = async (client: ClientSession, ...items: ReturnType<typeof itemOf>[
   (await (await client.ask('sign', { items })).outcome).signatures?.length;
 const forbidden = (what: string) => ({ code: 'FORBIDDEN', message: new RegExp(`may not ${what}$`) });
 
-test('each message is signed by a key of the client, also in a lasting request', async () => {
+test('a client can sign only at its allowed paths, also in a durable request', async () => {
   const shop = await clientAt('7/*');
   assert.equal(await signs(shop, paymentAt('7/1'), paymentAt('7/0/5')), 2);
   await assert.rejects(signs(shop, paymentAt('7/1'), paymentAt('8/1')), {
@@ -92,7 +95,7 @@ test('each message is signed by a key of the client, also in a lasting request',
   await assert.rejects(clientAt("7'/*"), /is not a path of derived keys/);
 });
 
-test('each input and each change of a PSBT belongs to the client', async () => {
+test("every input and change output of a PSBT must be at one of the client's paths", async () => {
   const { publicKey, history } = inForce(bob.context.store.key(fromHex(keyId)!)!).sharing;
   const coin = (...path: number[]) => coinAt(path, signingKeyOf(publicKey, history?.chainCode));
   const spending = (second: number, change: number) =>
@@ -105,7 +108,7 @@ test('each input and each change of a PSBT belongs to the client', async () => {
   }
 });
 
-test('the KMS endpoint signs with the key itself only for a client that has it', async () => {
+test("the KMS endpoint signs with the root key only if the client's paths include it", async () => {
   const sign = { KeyId: 'alias/wallets', Message: 'aGk=', SigningAlgorithm: 'ECDSA_SHA_256' };
   for (const DryRun of [true, false])
     await assert.rejects(
@@ -115,7 +118,7 @@ test('the KMS endpoint signs with the key itself only for a client that has it',
   assert.ok('Signature' in (await answerKms(await clientAt('m'), 'TrentService.Sign', sign)));
 });
 
-test('a client sees its own public keys, and extended ones only if it has all keys below them', async () => {
+test('a client sees only its own public keys, and an extended key only if it may use all keys below it', async () => {
   const shop = await clientAt(['m', '7/*', '8/1']);
   const isExtended = async (path?: string) => 'xpub' in (await shop.run('public-key', { path }));
   assert.deepEqual(await Promise.all(['7', '7/1', '8/1', undefined].map(isExtended)), [
@@ -129,7 +132,7 @@ test('a client sees its own public keys, and extended ones only if it has all ke
   assert.ok('xpub' in (await (await clientAt()).run('public-key', {})));
 });
 
-test('a client approves only for its own keys, and nothing grave that approveAlso lacks', async () => {
+test('a client approves only at its own paths, and no risk flag that approveAlso does not list', async () => {
   const shop = await clientAt('7/*');
   const approve = async (item: object): Promise<void> => {
     const asked = order(alice, { do: 'sign', key: 'wallets', items: [item] }).catch(() => {});

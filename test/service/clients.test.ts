@@ -1,4 +1,5 @@
-// What clients of a daemon may cost it, and what they learn of each other and of its errors.
+// Tests the limits on a client's use of resources, and that clients learn nothing about each other or about
+// internal errors.
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -19,7 +20,10 @@ import { testKey } from '../support/storage/stored-keys.js';
 const SIGNED = { signatures: [] as object[] } as OperationResult;
 const TEN_MINUTES = 600_000;
 
-/** An operation that is understood at once, and ends as `outcome`. Counts how often it is begun. */
+/**
+ * A fake operation that is accepted immediately and ends with `outcome`. `begun` records each time that it is
+ * started.
+ */
 function operation(id: string, outcome: Promise<OperationResult>) {
   const begun: string[] = [];
   const act = async () => {
@@ -32,7 +36,7 @@ function operation(id: string, outcome: Promise<OperationResult>) {
 
 const turn = () => new Promise(setImmediate);
 
-test('a repeated order gets the first answer for ten minutes, and no other client gets it', async () => {
+test('a repeated call gets the first answer for ten minutes, but not if another client makes it', async () => {
   const clock = new TestClock();
   const requests = new ClientRequests(clock);
   const { act, begun } = operation('1', Promise.resolve(SIGNED));
@@ -50,7 +54,7 @@ test('a repeated order gets the first answer for ten minutes, and no other clien
   assert.equal(begun.length, 3);
 });
 
-test('a rejection is final, and a peer that was away is not', async () => {
+test('a repeated call gets the earlier rejection, but runs again after a peer was unreachable', async () => {
   for (const [code, times] of [
     ['REJECTED', 1],
     ['UNREACHABLE', 2],
@@ -68,7 +72,7 @@ test('a rejection is final, and a peer that was away is not', async () => {
   }
 });
 
-test('open requests and announced messages of one client have a limit', async () => {
+test('limits the open requests and announced messages of each client', async () => {
   const clock = new TestClock();
   const requests = new ClientRequests(clock);
   const large = 'x'.repeat(20 * 1024 * 1024);
@@ -91,7 +95,7 @@ test('open requests and announced messages of one client have a limit', async ()
   assert.equal(announcements.find('shop', 'key', '1'), undefined);
 });
 
-test('no client is taken for the ssh-agent', () => {
+test('no client can be named ssh-agent', () => {
   const order = { keys: ['treasury'], may: ['sign'] };
   assert.ok(newClient.safeParse({ name: 'shop', ...order }).success);
   assert.ok(!newClient.safeParse({ name: 'ssh-agent', ...order }).success);
@@ -107,7 +111,7 @@ test('a key without a name has no alias', async () => {
   await assert.rejects(asked, { type: 'NotFoundException' });
 });
 
-test('the file of clients may have more values than a message', () => {
+test('the clients file may hold more values than the limit for a peer message', () => {
   using store = Keystore.inMemory('alice');
   using share = testKey().share(0);
   store.addSharing(share, 'keygen');
@@ -119,13 +123,13 @@ test('the file of clients may have more values than a message', () => {
   assert.equal(new Clients(store).describe().length, 17);
 });
 
-test('a client is not told how this program has failed', () => {
+test('hides the details of an internal error from a client', () => {
   const { status, body } = describeKmsError(new Error('/home/alice/secret'));
   assert.equal(status, 500);
   assert.doesNotMatch(JSON.stringify(body), /home/);
 });
 
-test('the client after the last that fits is refused in plain words', () => {
+test('refuses a client beyond the maximum number with a clear error', () => {
   using store = Keystore.inMemory('alice');
   using share = testKey().share(0);
   store.addSharing(share, 'keygen');

@@ -1,4 +1,4 @@
-// Every command of a daemon: what it answers, and which orders it refuses.
+// Tests the result of every daemon command, and the invalid input that each command rejects.
 import { operationResult } from '#src/service/operation-result.js';
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
@@ -47,7 +47,7 @@ const approvals = new ManualApprovals();
 const { signal } = new AbortController();
 const status = async () => ({ event: 'status', party: 'alice' }) as Status;
 
-/** The daemon of alice, and the key that she shares with bob. */
+/** Alice's daemon, and the key that alice and bob hold. */
 let alice: ServiceParts;
 let daemons: Daemons;
 let sharing: Sharing;
@@ -63,7 +63,7 @@ before(async () => {
 
 type Result = Readonly<Record<string, unknown>>;
 
-/** The result of a command as a client gets it. */
+/** Runs a command, and returns its result as the caller receives it, after a round trip through JSON. */
 async function carryOut(
   name: string,
   order: object = {},
@@ -73,17 +73,19 @@ async function carryOut(
   }: { emit?: (event: PartyEvent) => void; signal?: AbortSignal } = {},
 ): Promise<Result> {
   const user = { emit, signal: until };
-  // The control socket adds short fields to the results of some commands.
+  // Call the service directly for commands, because the control socket would add its shorthand fields to some
+  // results.
   const result = await (isCommand(name)
     ? new Service(alice).run(name, order, user)
     : handleLine(alice, { do: name, ...order }, user));
   const received = JSON.parse(JSON.stringify(result));
-  // The status of these tests is no whole one: it is described, and compared with its schema, elsewhere.
+  // These tests use an incomplete stub for the status. The real status is checked against its schema in
+  // `describe.test.ts`.
   if (name !== 'status') schemaOf(name).parse(received);
   return received;
 }
 
-/** What clients read the result by. */
+/** The schema with which callers parse the result. */
 const schemaOf = (name: string): z.ZodType =>
   isOperation(name) ? operationResult : COMMANDS[name as CommandName].result;
 
@@ -97,10 +99,10 @@ const recoveryKey = (): string =>
     format: 'pem',
   }) as string;
 
-/** The one in the settings of alice's daemon. */
+/** The recovery key in the settings of alice's daemon. */
 const OWN_KEY = recoveryKey();
 
-test('approve, reject: a request is named by its whole id, since an attacker can craft two that begin alike', async () => {
+test('approve, reject: require the full request id, since an attacker can craft two ids with the same prefix', async () => {
   const id = 'd7d4f297faac78976d931e190cbb3821'.repeat(2);
   const request: ApprovalRequest = {
     id,
@@ -124,7 +126,7 @@ test('approve, reject: a request is named by its whole id, since an attacker can
   }
 });
 
-test('add-client, remove-client: the log on the disk has both before the answer, without the secret', async () => {
+test('add-client, remove-client: write an audit record without the secret to disk before responding', async () => {
   const lastRecord = () => {
     const log = readFileSync(join(daemons.homes.folderOf('alice'), AUDIT_FILE), 'utf8');
     const {
@@ -143,7 +145,7 @@ test('add-client, remove-client: the log on the disk has both before the answer,
   assert.deepEqual(lastRecord(), { event: 'client-removed', client: 'shop' });
 });
 
-test('reject: the reason is told', async () => {
+test('reject: passes the reason on to the decision', async () => {
   const id = 'ab'.repeat(32);
   const decided = approvals.wait(
     { id, from: 'bob', operation: 'refresh', summary: 'refresh a key', messages: [] },
@@ -153,7 +155,7 @@ test('reject: the reason is told', async () => {
   assert.deepEqual(await decided, { decision: 'rejected', by: 'user', reason: 'not on a Sunday' });
 });
 
-test('public-key', async () => {
+test("public-key: returns the key's public key, and rejects an unknown key", async () => {
   const { keyId, curve, publicKey } = key;
   const pem = publicKeyPem(sharing.curve, sharing.publicKey);
   const expected = { event: 'public-key', party: 'alice', keyId, curve, publicKey, pem };
@@ -162,7 +164,7 @@ test('public-key', async () => {
   await assert.rejects(carryOut('public-key', { key: 'zz' }), { code: 'USAGE' });
 });
 
-test('keys, status', async () => {
+test("keys, status: return the key descriptions and the daemon's status", async () => {
   const { sharesSince = '', backups } = COMMANDS.keys.result.parse(await carryOut('keys')).keys[0]!;
   const expected = {
     ...{
@@ -179,7 +181,7 @@ test('keys, status', async () => {
   assert.deepEqual(await carryOut('status'), await status());
 });
 
-test('an order that no command understands is refused', async () => {
+test('rejects unknown commands and malformed input', async () => {
   const items = [HELLO];
   const backup = { to: recoveryKey(), file: '/backup.json' };
   for (const line of [
@@ -224,7 +226,7 @@ test('an order that no command understands is refused', async () => {
     );
 });
 
-test('only an unknown command or field is blamed on versions', async () => {
+test('hints at a version mismatch only for an unknown command or field', async () => {
   const id = 'ab'.repeat(32);
   const refusal = (line: object) =>
     failure(handleLine(alice, line, { emit: () => {}, signal: new AbortController().signal }));
@@ -246,7 +248,7 @@ test('only an unknown command or field is blamed on versions', async () => {
   }
 });
 
-test('requests: what waits, with its content', async () => {
+test('requests: lists the waiting requests with their content', async () => {
   assert.deepEqual(await carryOut('requests'), { event: 'requests', party: 'alice', requests: [] });
   const bob = await daemons.start('bob', { approval: undecided });
   const caller = new AbortController();
@@ -278,10 +280,10 @@ test('requests: what waits, with its content', async () => {
   daemons.kill('bob');
 });
 
-test('an operation is withdrawn when the time of its client is over, who learns for whom it waited', async ({
+test("withdraws a request when the caller's time limit expires, and names the party that it waited for", async ({
   mock,
 }) => {
-  // The test decides when the client's 500 ms are over.
+  // Use a test clock for the caller's timeout of 500 ms, so that the test controls when it expires.
   const clock = new TestClock();
   const { after: real } = systemClock;
   mock.method(systemClock, 'after', (millis: number, act: () => void) =>
@@ -306,7 +308,7 @@ test('an operation is withdrawn when the time of its client is over, who learns 
   daemons.kill('bob');
 });
 
-test('what a user hears of a request is in the log on the disk', async () => {
+test("a request's events and errors reach the caller only after the audit log on disk has them", async () => {
   const lastRecord = (): string =>
     readFileSync(join(daemons.homes.folderOf('alice'), AUDIT_FILE), 'utf8')
       .trimEnd()
@@ -323,7 +325,7 @@ test('what a user hears of a request is in the log on the disk', async () => {
   assert.equal(JSON.parse(lastRecord()).event, 'failed');
 });
 
-test('requests, reject: a flood of one peer is short to read, and rejected at once', async () => {
+test('requests, reject: a flood of requests from one peer gives a short list, and one call rejects them all', async () => {
   const manual = new ManualApprovals();
   const approval: Approval = (request, given) => manual.wait(request, given);
   const flooded = await (await shared.make()).daemons.start('alice', { approval });
@@ -353,7 +355,7 @@ test('requests, reject: a flood of one peer is short to read, and rejected at on
   assert.deepEqual(manual.waiting, []);
 });
 
-test('sign: what cannot be signed is not asked for', async () => {
+test('sign: refuses an impossible call without creating a request', async () => {
   const { n } = daemons.at('alice').audit.head;
   const both = ['alice', 'bob'];
   for (const [order, code, message] of [
@@ -373,7 +375,7 @@ test('sign: what cannot be signed is not asked for', async () => {
   assert.equal(daemons.at('alice').audit.head.n, n);
 });
 
-test('backup: the share in force, into a new file', async () => {
+test('backup: writes the current share to a new file, and only for the configured recovery key', async () => {
   const folder = daemons.homes.folderOf('alice');
   const there = join(folder, 'there');
   writeFileSync(there, 'mine');
@@ -407,7 +409,7 @@ test('backup: the share in force, into a new file', async () => {
   assert.deepEqual(more, []);
 });
 
-test('sign, refresh, keygen: all participants take part', async () => {
+test('sign, refresh, keygen: complete with all participants and return their results', async () => {
   await daemons.start('bob');
   const message = randomBytes(100);
   const events: string[] = [];

@@ -1,4 +1,4 @@
-// What `status` tells of a daemon.
+// Tests the descriptions of a daemon's status and of its open requests.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -48,7 +48,7 @@ const FACTS: Readonly<Record<string, PeerFacts>> = {
   },
 };
 
-test('a status has the links, operations, requests, keys, presignatures and the audit log as they are', async () => {
+test('the status reports peer connections, operations, requests, keys, presignatures and the audit log', async () => {
   const { daemons, sharing } = await shared.make();
   const { context, daemon, audit, keystore } = await daemons.start('alice', { approval: undecided });
   await daemons.start('bob', { approval: undecided });
@@ -127,7 +127,7 @@ test('a status has the links, operations, requests, keys, presignatures and the 
   await own;
 });
 
-test('a request that waits for its key says which request has it', async () => {
+test('a request that waits for its key names the request that has reserved the key', async () => {
   const { daemons, sharing } = await shared.make();
   const { context, daemon } = await daemons.start('alice');
   await daemons.start('bob');
@@ -141,7 +141,7 @@ test('a request that waits for its key says which request has it', async () => {
   await asked;
 });
 
-test('long summaries are whole while a list has room for them, and a cut is marked', () => {
+test("keeps long summaries complete until the list's size budget is used up, and marks truncated ones", () => {
   const listed = (summary: string) =>
     ({
       request: { operation: { name: 'sign' }, facts: {} },

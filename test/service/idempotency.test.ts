@@ -1,4 +1,5 @@
-// A repeated order is the same request: by its idempotency key for keepResults, and without one for ten minutes.
+// Tests that a repeated call joins the first request: for `keepResults` with an idempotency key, and for ten
+// minutes without one.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -20,7 +21,7 @@ function rename({ alice: { keystore }, key }: LastingPair, name: string): void {
   keystore.changeTerms(keyId, { ...keystore.key(keyId)!.terms, name });
 }
 
-test('the same key with the same content is one request, however it is written and whenever it comes', async () => {
+test('calls with the same idempotency key and content are one request, whatever their spelling and timing', async () => {
   const pair = await LastingPair.of(shared);
   rename(pair, 'treasury');
   const order = orderOf('pay', { key: 'treasury', idempotencyKey: 'invoice 17' });
@@ -46,7 +47,7 @@ test('the same key with the same content is one request, however it is written a
   assert.equal(pair.made, 1);
 });
 
-test('a key with other content is refused, and each client has keys of its own', async () => {
+test("rejects an idempotency key that is reused with other content, and keeps each client's keys separate", async () => {
   const pair = await LastingPair.of(shared);
   const order = orderOf('pay', { idempotencyKey: 'a' });
   const { id } = await pair.ask(order);
@@ -63,7 +64,7 @@ test('a key with other content is refused, and each client has keys of its own',
   assert.equal(new Set(ids).size, 5);
 });
 
-test('a key keeps its request whatever the end, and an order that reaches nobody uses up no key', async (context) => {
+test('an idempotency key stays bound to a failed request, but a call that is refused early does not use it up', async (context) => {
   const pair = await LastingPair.of(shared);
   const order = orderOf('pay', { idempotencyKey: 'a' });
   await assert.rejects(pair.ask({ ...order, key: 'nothing' }), { code: 'USAGE' });
@@ -87,7 +88,7 @@ test('a key keeps its request whatever the end, and an order that reaches nobody
   assert.notEqual((await pair.ask({ ...order, note: 'a week later' })).id, id);
 });
 
-test('faulty fields are named, and an import never lasts', async () => {
+test('names invalid fields, and never makes an import durable', async () => {
   const pair = await LastingPair.of(shared);
   const deep = JSON.parse(`${'['.repeat(100)}${']'.repeat(100)}`);
   for (const [more, message] of [
@@ -111,7 +112,7 @@ test('faulty fields are named, and an import never lasts', async () => {
   assert.deepEqual([open?.keep(), pair.alice.daemon.lasting.entry(id)], [true, undefined]);
 });
 
-test('a note reaches the approvers as it is', async () => {
+test('a note reaches the approvers unchanged', async () => {
   const pair = await LastingPair.of(shared);
   const note = `=cmd|<b>\u001b[2J\n${'ü'.repeat(487)}`;
   await pair.detach(orderOf('pay', { note }));
@@ -119,7 +120,7 @@ test('a note reaches the approvers as it is', async () => {
   assert.equal(pair.bob.daemon.participant.list()[0]?.request.facts.note, note);
 });
 
-test('without a key, a request lasts once its id is given, and answers its order for ten minutes across restarts', async () => {
+test('without an idempotency key, a request whose id was returned is durable and answers repeats for ten minutes', async () => {
   const pair = await LastingPair.of(shared);
   const shop = pair.addClient('shop');
   const ask = (message: string) => pair.sessionOf(shop).ask('sign', orderOf(message));
@@ -138,7 +139,7 @@ test('without a key, a request lasts once its id is given, and answers its order
   assert.ok(await pair.sessionOf(shop).request(told.id)?.outcome);
 });
 
-test('a client without room gets an error in the place of an id, and its request ends', async (context) => {
+test('a client over its quota gets an error instead of an id, and its request ends', async (context) => {
   const pair = await LastingPair.of(shared);
   const session = pair.sessionOf(pair.addClient('shop'));
   const full = new MpcError('UNREACHABLE', 'no room');
@@ -158,7 +159,7 @@ for (const [whose, detach] of [
   ['bob', false],
   ['bob', true],
 ] as const)
-  test(`a refusal by the rules of ${whose} is not repeated once they have changed${detach ? ', if detached' : ''}`, async () => {
+  test(`a refusal by the rules of ${whose} is not reused after the rules have changed${detach ? ', if detached' : ''}`, async () => {
     const rule = { name: 'small', operation: 'sign', approvals: 0 };
     const pair = await LastingPair.of(
       shared,
@@ -184,7 +185,8 @@ for (const [whose, detach] of [
       await assert.rejects(outcome, { code: 'REJECTED' });
       return id;
     };
-    // Parties with different files greet each other twice.
+    // Parties with different policies exchange greetings twice, and each greeting invalidates a remembered
+    // refusal. So retry until a refusal is reused.
     const isRepeated = async (first: Promise<string>) => (await first) === (await refused());
     await until(async () => (await isRepeated(refused())) || detach, 'a repeated refusal');
     pair.daemons.at(whose).context.policyApprovals.install(policyWith({ ...rule, kind: 'bytes' }));
@@ -192,7 +194,7 @@ for (const [whose, detach] of [
     assert.ok((await (await ask()).outcome).signatures);
   });
 
-test("an operator's rejection is repeated, whatever becomes of the rules and the daemon", async () => {
+test("an operator's rejection is returned again, even after a change of the rules or a restart", async () => {
   const pair = await LastingPair.of(shared);
   pair.decide({ decision: 'rejected', by: 'user', reason: 'no' });
   const shop = pair.addClient('shop');

@@ -1,4 +1,4 @@
-// A client can use the keys that it has made, and gains no others.
+// Tests that a client can use the keys that it has created, and gains access to no other keys.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
@@ -50,7 +50,7 @@ const ask = async (client: Client, operation: OperationName, order: object): Pro
 const idsOf = (client: Client): string[] => sessionOf(client).keys.map(({ keyId }) => printId(keyId));
 const items = [{ message: 'aGk=' }];
 
-test('a client signs with a key that it has made, also after a restart and under a later name', async () => {
+test('a client can sign with a key that it has created, also after a restart and a rename', async () => {
   const [maker, other] = [add('maker'), add('other')];
   const { keyId = '' } = await ask(maker, 'keygen', { kinds: ['text'] });
   await daemons.restart('alice');
@@ -58,14 +58,14 @@ test('a client signs with a key that it has made, also after a restart and under
   await operator({ do: 'terms', key: keyId, name: 'later' });
   assert.equal(sessionOf(maker).key('later')?.terms.name, 'later');
   assert.deepEqual(commands().clients.describe()[0]?.keys, [given, 'later']);
-  // An order without a key still means the key that the client was given.
+  // A call that names no key still refers to the key that the client was granted.
   assert.equal((await ask(maker, 'sign', { items })).keyId, given);
   assert.deepEqual(idsOf(other), [given]);
   commands().clients.remove('maker');
   assert.deepEqual(idsOf(add('maker')), [given]);
 });
 
-test('a client that makes keys needs no other key, and every other client needs one', async () => {
+test('a client must be granted a key unless it may create keys', async () => {
   assert.throws(
     () => commands().clients.add({ name: 'idle', keys: [], may: ['sign'] }),
     /would have no keys/,
@@ -79,7 +79,7 @@ test('a client that makes keys needs no other key, and every other client needs 
   assert.deepEqual(idsOf(client), [keyId]);
 });
 
-test('the kinds that the operator has chosen also hold for a key that the client has made', async () => {
+test('message types that the operator has chosen also restrict a key that the client has created', async () => {
   const client = add('narrow', ['bytes']);
   const { keyId } = await ask(client, 'keygen', { kinds: ['text'] });
   await assert.rejects(ask(client, 'sign', { key: keyId, items: [{ ...items[0], kind: 'text' }] }), {
@@ -87,7 +87,7 @@ test('the kinds that the operator has chosen also hold for a key that the client
   });
 });
 
-test('a key that was cut off goes to a client only if the client has begun and completed it', async (t) => {
+test('after an interrupted keygen, a client gets the key only if it both started and completed it', async (t) => {
   const client = add('completer');
   const asClient = (name: string) => ask(client, 'keygen', { name });
   const asOperator = (name: string) => operator({ do: 'keygen', name });
@@ -112,7 +112,7 @@ test('a key that was cut off goes to a client only if the client has begun and c
   }
 });
 
-test('a client of format 1 keeps its kinds for all keys', () => {
+test('the message types of a client in file format 1 restrict all its keys', () => {
   const { store } = daemons.at('alice').context;
   const {
     made: _made,
@@ -130,7 +130,7 @@ test('a client of format 1 keeps its kinds for all keys', () => {
   assert.deepEqual(kindsOf({ ...client, made: [key.keyId] }, key), []);
 });
 
-test('erased keys make room for new ones, and a client that has made too many is refused at once', (t) => {
+test("erased keys do not count towards a client's limit, and a client at the limit is refused immediately", (t) => {
   const { store } = daemons.at('alice').context;
   const full = { ...add('full'), made: new Array<Uint8Array>(MAX_MADE).fill(randomBytes(16)) };
   writeClients(store, [full]);
@@ -143,7 +143,7 @@ test('erased keys make room for new ones, and a client that has made too many is
   assert.deepEqual(client.made, []);
 });
 
-test('a file of clients that could not be read again is not written', () => {
+test('refuses to write a clients file that would be too large to read again', () => {
   const { store } = daemons.at('alice').context;
   const full = { ...add('large'), made: new Array<Uint8Array>(MAX_MADE).fill(randomBytes(16)) };
   assert.throws(() => writeClients(store, new Array(10).fill(full)), {

@@ -1,4 +1,4 @@
-// A daemon tells of thousands of keys in parts, and a damaged one hides no other.
+// Tests that a daemon lists many keys in pages, and that a damaged key does not hide the others.
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -31,7 +31,7 @@ after(() => fileKey.dispose());
 }
 const open = (): Keystore => Keystore.inMemory('alice', folder, fileKey.clone());
 
-test('an answer has a hundred keys, and says how many more there are', () => {
+test('a page has a hundred keys, and says how many more there are', () => {
   using store = open();
   const first = describeKeys(store);
   assert.deepEqual([first.keys.length, first.moreKeys, first.damagedKeys], [100, 5, undefined]);
@@ -43,7 +43,7 @@ test('an answer has a hundred keys, and says how many more there are', () => {
   );
 });
 
-test('the state of each key is known without reading it', () => {
+test('the state of each key is available without loading the key', () => {
   using store = open();
   const states = store.list().map(stateOfKey);
   const of = (...wanted: unknown[]): number =>
@@ -53,7 +53,7 @@ test('the state of each key is known without reading it', () => {
   assert.deepEqual(store.keys().map(stateOfKey), states);
 });
 
-test('a client finds its keys by name and whole id, and no others, also if one is damaged', () => {
+test('a client finds only its own keys, by name or full id, even if a key is damaged', () => {
   const name = folder.list().find((each) => each.endsWith('.key'))!;
   const whole = folder.read(name, 1e6, '')!;
   folder.replace(name, randomBytes(100));
@@ -83,7 +83,7 @@ test('a client finds its keys by name and whole id, and no others, also if one i
     assert.equal(found(text), undefined, text);
 });
 
-test('`keys` lists them all, and says what is damaged', async () => {
+test('`keys` lists all keys, and reports the damaged ones', async () => {
   const { cwd } = await clusterFolders()('many', ['alice', 'bob']);
   const state = join(cwd, 'state', 'alice');
   (await openKeystore(state))[Symbol.dispose]();

@@ -1,4 +1,5 @@
-// What clients can make a daemon hold has a limit by count and by bytes, and nothing holds a message after its request.
+// Tests that the memory that clients can occupy in a daemon is limited by count and by bytes, and that a
+// message is freed when its request ends.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
@@ -13,10 +14,10 @@ import { countHeld, heapBytes } from '../support/secrets/collected.js';
 const FULL = { code: 'UNREACHABLE' };
 const MEGABYTE = 1024 * 1024;
 
-/** The result of a signing, of about so many bytes. */
+/** A signing result with a size of about `bytes` bytes. */
 const signed = (bytes = 0) => ({ signatures: [{ der: 'a'.repeat(bytes) }] }) as OperationResult;
 
-/** `client` asks for a request of that id, which `act` carries out. */
+/** Makes a request with this id on behalf of `client`. `act` produces its result. */
 const ask = (
   requests: ClientRequests,
   client: string,
@@ -25,7 +26,7 @@ const ask = (
   order = {},
 ) => requests.ask(client, repeatable({ id, order }), async () => ({ id, outcome: act() }));
 
-test('an ended request holds its answer, and nothing of its order', async () => {
+test('an ended request keeps its answer in memory, but nothing of its call', async () => {
   const requests = new ClientRequests(new TestClock());
   const askWith = async (id: string, end: (order: object) => OperationResult): Promise<WeakRef<object>> => {
     const order = { message: id };
@@ -52,7 +53,7 @@ for (const [by, limits, bytes] of [
   ['count', { count: 8, bytes: MEGABYTE }, 0],
   ['bytes', { count: 1_000, bytes: 8_800 }, 1_000],
 ] as const)
-  test(`remembered answers have a limit by ${by}, and the client with most loses its oldest`, async () => {
+  test(`limits remembered answers by ${by}, and evicts the oldest answer of the client that has the most`, async () => {
     const requests = new ClientRequests(new TestClock(), limits);
     const idsOf = (client: string, count: number) => Array.from({ length: count }, (_, i) => `${client}${i}`);
     const kept = (client: string) => idsOf(client, 10).filter((id) => requests.find(client, id));
@@ -75,7 +76,7 @@ for (const [by, limits, bytes] of [
     ]);
   });
 
-test('a client that asks for an open request again and again leaves nothing behind', async () => {
+test('polling an open request repeatedly does not leak memory', async () => {
   const clock = new TestClock();
   let end = (_result: OperationResult): void => {};
   const request = await ask(
@@ -96,7 +97,7 @@ test('a client that asks for an open request again and again leaves nothing behi
   assert.deepEqual(await answer, signed());
 });
 
-test('all clients together have a limit, and each leaves room for the next', () => {
+test('all clients share one quota, and each leaves capacity for the next', () => {
   for (const limits of [
     { count: 16, bytes: 1_000 },
     { count: 1_000, bytes: 16 },
@@ -115,7 +116,7 @@ test('all clients together have a limit, and each leaves room for the next', () 
   }
 });
 
-test('a message that is announced again is held once', async () => {
+test('a message that is announced again is stored only once', async () => {
   const announcements = new Announcements(new TestClock(), { count: 4, bytes: MEGABYTE });
   const items = Array.from({ length: 10 }, () => {
     const item = { message: 'eA==' };
@@ -126,7 +127,7 @@ test('a message that is announced again is held once', async () => {
   assert.ok(announcements.find('shop', 'key', 'digest'));
 });
 
-test('a line that comes byte by byte takes no more memory than one that comes at once', async () => {
+test('a line that arrives byte by byte takes no more memory than one that arrives in one piece', async () => {
   const lines = new Lines(MEGABYTE);
   const before = await heapBytes();
   for (let i = 0; i < 100_000; i += 1) lines.push(Uint8Array.of(0x61));

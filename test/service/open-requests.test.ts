@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import type { Daemon } from '#src/daemon/daemon.js';
 import { idBeginningWith } from '#src/service/open-requests.js';
 
-test('the first digits of an id name a request only if no other begins so', () => {
+test('resolves an id prefix only if exactly one request begins with it', () => {
   const open = (id: string) => ({ list: () => [{ request: { id } }] });
   const lasting = { after: () => [{ id: 'aaaa01' }, { id: 'bbbb02' }] };
   const daemon = { initiator: open('aaaa01'), participant: open('bbbb01'), lasting } as unknown as Daemon;

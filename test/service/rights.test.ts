@@ -1,4 +1,5 @@
-// A client's rights end at its keys: what it sees, what it decides, and where its backups go.
+// Tests that a client's permissions apply only to its own keys. This covers the data that it sees, the
+// requests that it decides on, and the destination of its backups.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
@@ -44,11 +45,11 @@ const RECOVERY_KEY = newRecoveryKey();
 const ITEMS = [{ kind: 'text', message: 'aGk=' }];
 
 let daemons: Daemons;
-/** Alice approves everything. At bob, whose clients these are, requests wait for a decision. */
+/** Alice approves everything. The clients belong to bob, where requests wait for a decision. */
 let alice: ServiceParts;
 let bob: ServiceParts;
 let folder: string;
-/** Ids of the clients' key, and of another one. */
+/** `quick` is the id of the clients' key, and `treasury` is the id of another key. */
 let quick: string;
 let treasury: string;
 
@@ -81,7 +82,7 @@ before(async () => {
 
 let clients = 0;
 
-/** A new client of the key `quick`. */
+/** Creates a client that is granted the key `quick`. */
 function clientWith(may: readonly Permission[], kinds?: KindName[], commands = bob): ClientSession {
   const client = commands.clients.add({ name: `bot-${++clients}`, keys: ['quick'], may: [...may], kinds });
   const requests = new ClientRequests(systemClock);
@@ -91,7 +92,10 @@ function clientWith(may: readonly Permission[], kinds?: KindName[], commands = b
   );
 }
 
-/** Alice's requests wait at bob: to sign with `quick`, to sign with `treasury`, and to make a key. */
+/**
+ * Makes three requests at alice that wait for a decision at bob: to sign with `quick`, to sign with
+ * `treasury`, and to create a key.
+ */
 async function threeRequests(name: string) {
   const end = new AbortController();
   const ask = (line: object) =>
@@ -116,7 +120,7 @@ async function threeRequests(name: string) {
 const lastRecord = (event: string, id: string) =>
   JSON.parse(recordsOf(daemons, 'bob', event).findLast((line) => line.includes(id))!);
 
-test('a client with all rights is refused every other command and operation', async () => {
+test('a client with all permissions is still refused every command and operation that they do not cover', async () => {
   const bot = clientWith(PERMISSIONS);
   const given: readonly string[] = [
     ...PERMISSIONS,
@@ -140,7 +144,7 @@ test('a client with all rights is refused every other command and operation', as
   await assert.rejects(answerKms(bot, 'TrentService.Sign', dryRun), { type: 'DryRunOperationException' });
 });
 
-test('another key, by name, id or prefix, gets the error of a key that there is not', async () => {
+test("a key that is not the client's gives the same error as an unknown key, by name, id or prefix", async () => {
   const bot = clientWith(PERMISSIONS);
   const errorsOf = (key: string) =>
     Promise.all(
@@ -161,7 +165,7 @@ test('another key, by name, id or prefix, gets the error of a key that there is 
     assert.deepEqual(await errorsOf(key), unknown);
 });
 
-test('a client learns nothing of another key that is damaged', () => {
+test('a client learns nothing about a damaged key that is not its own', () => {
   const damaged = (): never => {
     throw new MpcError('FILE', 'a file of treasury is damaged');
   };
@@ -171,9 +175,9 @@ test('a client learns nothing of another key that is damaged', () => {
   assert.throws(() => keyNamed(client, store, quick), { code: 'FILE' });
 });
 
-test('requests and status show nothing of other keys', async () => {
+test('requests and status show nothing about other keys', async () => {
   const bot = clientWith(['requests', 'status']);
-  // A peer's client of the same name is another one.
+  // Alice's requests use the same client name, but a peer's client with that name is a different client.
   await using open = await threeRequests(bot.client.name);
   const { requests } = (await bot.run('requests', {})) as CommandResult<'requests'>;
   assert.deepEqual(
@@ -194,7 +198,7 @@ test('requests and status show nothing of other keys', async () => {
   assert.deepEqual([status.requests, status.waitingHere, status.backups.keys], [1, 1, 1]);
 });
 
-test('a client approves for its own keys and kinds only, and the log names it', async () => {
+test('a client approves only for its own keys and message types, and the audit log names the client', async () => {
   const bot = clientWith(['approve']);
   await using open = await threeRequests('shop');
   for (const id of [...open.others, '0'.repeat(64)])
@@ -209,7 +213,7 @@ test('a client approves for its own keys and kinds only, and the log names it', 
   assert.deepEqual([decision, by, client], ['approved', 'user', bot.client.name]);
 });
 
-test('a client rejects for its own keys only, and the log names it', async () => {
+test('a client rejects only for its own keys, and the audit log names the client', async () => {
   const bot = clientWith(['reject']);
   await using open = await threeRequests('shop');
   for (const id of open.others) await assert.rejects(bot.run('reject', { id }), { code: 'USAGE' });
@@ -219,9 +223,9 @@ test('a client rejects for its own keys only, and the log names it', async () =>
   assert.deepEqual([decision, client, reason], ['rejected', bot.client.name, 'no']);
 });
 
-test('the log names a client that takes an approval back', async () => {
+test('the audit log names a client that withdraws an approval', async () => {
   const bot = clientWith(['reject']);
-  // Alice cannot begin while the key is reserved.
+  // Reserve the key, so that alice cannot start the request after it is approved.
   const lock = alice.context.locks.of(quick);
   await lock.reserve('a', 'alice', nobody().signal);
   await using open = await threeRequests('shop');
@@ -233,7 +237,7 @@ test('the log names a client that takes an approval back', async () => {
   assert.ok(lastRecord('failed', open.own).reason.includes(`the client ${bot.client.name}`));
 });
 
-test('a client chooses neither the file nor the recovery key of a backup', async () => {
+test('a client can choose neither the file nor the recovery key of a backup', async () => {
   const bot = clientWith(['backup', 'refresh']);
   const file = join(daemons.homes.folderOf('bob'), 'spending.json');
   for (const backup of [
@@ -252,7 +256,7 @@ test('a client chooses neither the file nor the recovery key of a backup', async
   });
 });
 
-test("a client's backup goes into the folder of the settings, once for each share", async () => {
+test("a client's backup is written to the configured folder, once for each share", async () => {
   const bot = clientWith(['backup', 'refresh', 'status']);
   const backUp = async (asked = {}) => ((await bot.run('backup', asked)) as OperationResult).backup!;
   const isOfKey = (name: string): boolean => name.startsWith(basename(first.file).split('epoch')[0]!);

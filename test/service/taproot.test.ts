@@ -1,4 +1,7 @@
-/** A key on BIP-340 and its clients: `path` holds for Taproot, and the endpoints for other signatures do not offer the key. */
+/**
+ * Tests clients of a BIP-340 key. The restriction `path` applies to Taproot, and the endpoints for other
+ * signature types do not offer the key.
+ */
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
@@ -51,7 +54,7 @@ async function clientAt(path?: readonly string[]): Promise<ClientSession> {
 const publicKeyAt = async (client: ClientSession, path?: string) =>
   COMMANDS['public-key'].result.parse(await client.run('public-key', { path }));
 
-test('each input and each change of Taproot belongs to the client', async () => {
+test("every Taproot input and change output must be at one of the client's paths", async () => {
   const root = HDKey.fromExtendedKey((await publicKeyAt(await clientAt())).xpub!);
   const shop = await clientAt(['0/1', '1/1']);
   const signs = async (from: string, change: string) => {
@@ -86,7 +89,7 @@ test('KMS, PKCS#11, JWKS and Ethereum do not offer the key', async () => {
   await assert.rejects(new Accounts().list(client, { keys: [], paths: [] }), /[Ee]thereum/);
 });
 
-test("the console's page of the key has the address and what a wallet needs", async () => {
+test("the key's page in the console has its address and the data for a watch-only wallet", async () => {
   const asked = { service: new Service(bob), params: { key: 'vault' }, user: nobody() };
   const { keys, wallet } = (await KEYS.routes['GET /keys/:key']!(asked as never)) as KeysView;
   const { bitcoin, internalKey, xpub, fingerprint, descriptors } = await publicKeyAt(await clientAt());

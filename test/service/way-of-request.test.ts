@@ -1,4 +1,4 @@
-/** The way of a request, as the service gives it to the endpoints. */
+/** Tests how the service runs a request for an endpoint, from authorisation to the result. */
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -19,7 +19,7 @@ const operator = (): Asker => ({ ...nobody(), authorise: (order) => order });
 const serviceOf = (started: TestDaemon): Service =>
   new Service({ ...started, approvals: started.waiting, status: () => assert.fail('not asked for') });
 
-test('an order that is not authorised reaches neither the log nor a peer', async () => {
+test('an unauthorised call reaches neither the audit log nor a peer', async () => {
   const { daemons } = await shared.make();
   await daemons.startAll();
   const before = daemons.linesOf('alice');
@@ -32,7 +32,7 @@ test('an order that is not authorised reaches neither the log nor a peer', async
   assert.deepEqual(daemons.linesOf('alice'), before);
 });
 
-test('the order that is carried out is the one that the authorisation returns', async () => {
+test('executes the call that the authorisation returns, not the one that was sent', async () => {
   const { daemons } = await shared.make();
   await daemons.startAll();
   const asker: Asker = { ...nobody(), authorise: (order) => ({ ...order, receiver: 'alice' }) };
@@ -40,7 +40,7 @@ test('the order that is carried out is the one that the authorisation returns', 
   assert.deepEqual((await outcome).receivers, ['alice']);
 });
 
-test('the id is given only when the request is on the disk', async (context) => {
+test('returns the request id only after the request is on disk', async (context) => {
   const { daemons } = await shared.make();
   await daemons.startAll();
   const alice = daemons.at('alice');

@@ -1,4 +1,4 @@
-// People approve at the consoles of real daemons, with passkeys in a real browser.
+// Tests approvals at the consoles of real daemons, with passkeys in a real browser.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -37,13 +37,13 @@ async function install(text: string): Promise<void> {
     );
 }
 
-/** An unsigned payment of so many tenths of 1 ETH. */
+/** An unsigned Ethereum payment of `tenths` × 0.1 ETH. */
 const payment = (tenths: number) => {
   const value = (BigInt(tenths) * 10n ** 17n).toString(16).padStart(16, '0');
   return Buffer.from(`02f00107843b9aca008506fc23ac0082520894${'35'.repeat(20)}88${value}80c0`, 'hex');
 };
 
-/** Has alice's daemon ask for a signature by her and bob. */
+/** Requests a signature by alice and bob at alice's daemon. */
 const signed = (kind: 'ethereum' | 'text', message: Uint8Array) =>
   daemons.request('alice', 'sign', { quorum: ['alice', 'bob'], items: [{ kind, message }] });
 
@@ -83,7 +83,7 @@ before(async () => {
   });
 });
 
-test('three people make passkeys, each seen at two consoles', { skip: NO_BROWSER }, async () => {
+test('three approvers create passkeys and use each at two consoles', { skip: NO_BROWSER }, async () => {
   for (const name of ['ann', 'ben', 'cleo']) {
     const person = await Approver.arrive(name, faults);
     people.push(person);
@@ -101,7 +101,7 @@ test('three people make passkeys, each seen at two consoles', { skip: NO_BROWSER
   assert.deepEqual(faults, []);
 });
 
-test('a payment that two people approve at two consoles is signed', { skip: NO_BROWSER }, async () => {
+test('a payment is signed after two approvers approve it at two consoles', { skip: NO_BROWSER }, async () => {
   const [ann, ben] = people;
   const result = signed('ethereum', payment(5));
   await visit(ann!, 'alice');
@@ -117,7 +117,7 @@ test('a payment that two people approve at two consoles is signed', { skip: NO_B
   assert.deepEqual(faults, []);
 });
 
-test('what one person rejects is not signed', { skip: NO_BROWSER }, async () => {
+test('a request that one approver rejects is not signed', { skip: NO_BROWSER }, async () => {
   const cleo = people[2]!;
   const refused = assert.rejects(signed('text', Buffer.from('nonsense')), /rejected by cleo/);
   await visit(cleo, 'bob');
@@ -134,7 +134,7 @@ test('what one person rejects is not signed', { skip: NO_BROWSER }, async () => 
   await again;
 });
 
-test('one person freezes a key at all parties, and two lift the freeze', { skip: NO_BROWSER }, async () => {
+test('one approver freezes a key at all parties, and two approvers lift the freeze', { skip: NO_BROWSER }, async () => {
   const [ann, ben, cleo] = people as [Approver, Approver, Approver];
   await visit(cleo, 'charlie');
   await cleo.goTo('Keys');
@@ -156,14 +156,14 @@ test('one person freezes a key at all parties, and two lift the freeze', { skip:
     await person.decide('Approve', /^The lifting of cleo's freeze of the key treasury/);
   }
   assert.match((await lifted).stdout, /✓ Unfrozen/);
-  // The key has these words, and so has the request until it ends.
+  // The text appears both on the key and in the unfreeze request, so wait until it has disappeared from both.
   await cleo.page.getByText('frozen by').first().waitFor({ state: 'detached' });
   await cleo.goTo('Cluster');
   await cleo.page.getByText(/the freeze of the key \w+ by cleo is lifted/).waitFor();
   assert.deepEqual(faults, []);
 });
 
-test('a holder outside the proposed quorum shows a request, with its note as text', {
+test('a holder outside the proposed quorum shows the request, with its note as plain text', {
   skip: NO_BROWSER,
 }, async () => {
   const ann = people[0]!;
@@ -179,7 +179,7 @@ test('a holder outside the proposed quorum shows a request, with its note as tex
   assert.deepEqual(faults, []);
 });
 
-test('each of many requests can be reached and approved', { skip: NO_BROWSER }, async () => {
+test('paging and search reach each of many open requests, and each can be approved', { skip: NO_BROWSER }, async () => {
   const ann = people[0]!;
   const { page } = ann;
   const results: Promise<unknown>[] = [];
@@ -204,10 +204,11 @@ test('each of many requests can be reached and approved', { skip: NO_BROWSER }, 
   assert.deepEqual(faults, []);
 });
 
-test('a console that lies gets one approval, which counts for that console alone', {
+test('approvals that a malicious console obtains count only for that one console', {
   skip: NO_BROWSER,
 }, async () => {
-  // Alice's server shows a text, and has the passkeys sign that they approve a payment.
+  // Simulate a malicious console at alice: it shows a text, but has the passkeys sign the approval of a
+  // payment.
   const ended = Promise.allSettled([
     signed('ethereum', payment(99)),
     signed('text', Buffer.from('good morning')),
@@ -251,7 +252,7 @@ test('a console that lies gets one approval, which counts for that console alone
   for (const { status } of await ended) assert.equal(status, 'rejected');
 });
 
-test('the keyboard is enough, the focus stays, and every control has a name', {
+test('the console works by keyboard alone, preserves the focus, and gives every control an accessible name', {
   skip: NO_BROWSER,
 }, async () => {
   const ann = people[0]!;
@@ -262,7 +263,7 @@ test('the keyboard is enough, the focus stays, and every control has a name', {
   await approve.waitFor();
   for (let presses = 0; presses < 20 && !(await isFocused(approve)); presses += 1)
     await page.keyboard.press('Tab');
-  // Another request appears, and what the person is at stays.
+  // When another request appears, the focus must stay on the same button.
   const second = signed('text', Buffer.from('second'));
   await page.getByRole('heading', { name: 'second' }).waitFor();
   assert.ok(await isFocused(approve.first()));
@@ -287,7 +288,7 @@ test('the keyboard is enough, the focus stays, and every control has a name', {
 const isFocused = (control: Locator): Promise<boolean> =>
   control.first().evaluate((element) => element === element.ownerDocument.activeElement);
 
-/** Roles of the controls that a screen reader could not name. */
+/** Returns the roles of the controls that have no accessible name for screen readers. */
 async function namelessControls(page: Page): Promise<unknown[]> {
   const devTools = await page.context().newCDPSession(page);
   const { nodes } = await devTools.send('Accessibility.getFullAXTree');

@@ -1,4 +1,5 @@
-// The whole way of names, titles, notes and reasons in other languages: real daemons, commands and a browser.
+// An end-to-end test of names, titles, notes and reasons in other languages, with real daemons, commands and
+// a browser.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -14,7 +15,7 @@ const [NAME, RULE, NOTE, REASON] = [
   'Неверная сумма 🤷‍♀️',
 ];
 
-test('names, titles, notes and reasons read the same everywhere', { skip: NO_BROWSER }, async () => {
+test('non-English names, titles, notes and reasons appear the same in the console and in commands', { skip: NO_BROWSER }, async () => {
   const team = await Team.start();
   const { daemons } = team;
   await team.install({

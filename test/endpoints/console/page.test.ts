@@ -1,4 +1,5 @@
-// The console in a real browser: what people see of requests, keys and links, while it changes.
+// Tests how the console shows requests, keys and sign-in links in a real browser, and how it updates when
+// they change.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
@@ -34,7 +35,7 @@ before(async () => {
   await daemons.startAll();
 });
 
-test('requests appear, and end, without a reload, with all that they say', { skip: NO_BROWSER }, async () => {
+test('requests appear with their full content, and disappear when they end, without a reload', { skip: NO_BROWSER }, async () => {
   const page = await openPage(await newBrowser(), await linkOf('bob'), faults);
   await page.getByText('No requests are open.').waitFor();
   assert.equal(new URL(page.url()).hash, '', 'the secret of the link is not kept');
@@ -47,7 +48,7 @@ test('requests appear, and end, without a reload, with all that they say', { ski
   await page.getByRole('heading', { name: 'releases', exact: true }).waitFor();
 
   await goTo(page, 'Requests');
-  // Markup, and characters that turn the text around.
+  // The message contains HTML markup and a character that reverses the text direction.
   const message = Buffer.from('<img src=x onerror=alert(1)>\n\u202eevil');
   const signed = daemons.request('alice', 'sign', { items: [{ kind: 'text', message }] });
   await page
@@ -62,7 +63,7 @@ test('requests appear, and end, without a reload, with all that they say', { ski
   assert.deepEqual(faults, []);
 });
 
-test('a deleted key says what is lost, and then when', { skip: NO_BROWSER }, async () => {
+test('a deletion request explains what will be lost, and the key then shows its deletion date', { skip: NO_BROWSER }, async () => {
   const page = await openPage(await newBrowser(), await linkOf('bob'), faults);
   const asked = daemons.request('alice', 'delete', { key: 'releases' });
   await page.getByRole('heading', { name: /^The deletion of the key releases, 30 days after/ }).waitFor();
@@ -78,7 +79,7 @@ test('a deleted key says what is lost, and then when', { skip: NO_BROWSER }, asy
   assert.deepEqual(faults, []);
 });
 
-test('a request says first what is grave about it', { skip: NO_BROWSER }, async () => {
+test('a request shows its risk warnings first', { skip: NO_BROWSER }, async () => {
   const made = daemons.request('alice', 'keygen', {
     name: 'treasury',
     curve: 'secp256k1',
@@ -98,7 +99,7 @@ test('a request says first what is grave about it', { skip: NO_BROWSER }, async 
   assert.deepEqual(faults, []);
 });
 
-test('a narrow window needs no scrolling to the side', { skip: NO_BROWSER }, async () => {
+test('a narrow window needs no horizontal scrolling', { skip: NO_BROWSER }, async () => {
   const page = await openPage(await newBrowser(320), await linkOf('bob'), faults);
   await goTo(page, 'Keys');
   await page.getByRole('heading', { name: 'releases', exact: true }).waitFor();
@@ -106,7 +107,7 @@ test('a narrow window needs no scrolling to the side', { skip: NO_BROWSER }, asy
   assert.deepEqual(faults, []);
 });
 
-test('a window whose link was used says what to do', { skip: NO_BROWSER }, async () => {
+test('when a sign-in link is used twice, both windows explain what happened', { skip: NO_BROWSER }, async () => {
   const link = await linkOf('bob');
   const first = await openPage(await newBrowser(), link, faults);
   await first.getByRole('heading', { name: 'Requests' }).waitFor();
@@ -116,7 +117,7 @@ test('a window whose link was used says what to do', { skip: NO_BROWSER }, async
   await first.getByText('ecdsa-mpc console').waitFor();
 });
 
-test('texts stand out from the paper, by day and by night', () => {
+test('text colours have enough contrast in both the light and the dark theme', () => {
   for (const palette of STYLE.split('prefers-color-scheme: dark')) {
     const colours = new Map(
       [...palette.matchAll(/--([a-z-]+): (#[0-9a-f]{6});/g)].map(([, name, colour]) => [name, colour!]),
@@ -127,7 +128,7 @@ test('texts stand out from the paper, by day and by night', () => {
   }
 });
 
-/** WCAG 2.2, contrast ratio. */
+/** The contrast ratio of two colours, as defined by WCAG 2.2. */
 function contrast(one: string, other: string): number {
   const luminance = (colour: string): number => {
     const [red, green, blue] = [1, 3, 5].map((at) => {

@@ -1,4 +1,4 @@
-// Which requests stand on which page of the console.
+// Tests how open requests are divided among the pages of the console's list.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { PAGE_SIZE, pageOf } from '#src/endpoints/console/paging.js';
@@ -14,14 +14,14 @@ interface Asked {
 
 let made = 0;
 
-/** As much of a request as the pages need. */
+/** A stub request with only the fields that paging needs. */
 const listed = ({ from = 'alice', name = 'sign', state = 'waiting', ...facts }: Asked): ListedRequest =>
   ({ state, request: { id: `id${++made}.`, from, operation: { name }, facts } }) as ListedRequest;
 
 const many = (count: number, asked: (i: number) => Asked): ListedRequest[] =>
   Array.from({ length: count }, (_, i) => listed(asked(i)));
 
-test('no client, operator or party hides the request of another', () => {
+test('a flood of requests from one client, operator or party does not hide the requests of another', () => {
   const floods = [
     ...many(500, () => ({ client: 'noisy' })),
     ...many(500, () => ({})),
@@ -34,7 +34,7 @@ test('no client, operator or party hides the request of another', () => {
   assert.deepEqual(shown.slice(-3), few);
 });
 
-test('each request stands on exactly one page', () => {
+test('each request appears on exactly one page', () => {
   const all = many(205, (i) => ({
     from: i % 7 === 0 ? 'bob' : 'alice',
     client: `client${i % 50 === 0 ? i : i % 2}`,
@@ -53,7 +53,7 @@ test('a request is found by its id or its note', () => {
     assert.deepEqual(pageOf(all, { page: 1, find }).shown, [all[77]]);
 });
 
-test('what waits for the person comes before all that waits for others', () => {
+test('requests that wait for the signed-in approver get onto the first page before all others', () => {
   const all = many(100, () => ({}));
   const { shown } = pageOf(all, { page: 1, find: '' }, (each) => each === all[99]);
   assert.deepEqual(shown, [...all.slice(0, PAGE_SIZE - 1), all[99]]);

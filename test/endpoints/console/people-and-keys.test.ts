@@ -1,4 +1,5 @@
-// The pages Approvers and rules, Keys and Cluster in a real browser, up to changes that forms have proposed being in force.
+// Tests the pages "Approvers and rules", Keys and Cluster in a real browser. Changes that are proposed in
+// forms are followed until they take effect.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
@@ -30,7 +31,7 @@ let daemons: DaemonProcesses;
 let ann: Approver;
 let ben: Approver;
 
-/** A payment of so many tenths of 1 ETH. */
+/** Requests the signature of a payment of `tenths` × 0.1 ETH. */
 const pay = (tenths: number, to = ACME) => {
   const value = (BigInt(tenths) * 10n ** 17n).toString(16).padStart(16, '0');
   const message = Buffer.from(`02f00107843b9aca008506fc23ac0082520894${to.slice(2)}88${value}80c0`, 'hex');
@@ -81,7 +82,7 @@ before(async () => {
   await ben.signIn(origins.get('bob')!);
 });
 
-/** What the window shows has no serious fault, and fits a phone. */
+/** Asserts that the page has no serious accessibility problem, and fits the width of a phone. */
 async function assertUsable(page: Page): Promise<void> {
   await page.setViewportSize({ width: 390, height: 800 });
   assert.equal(await page.evaluate('document.documentElement.scrollWidth'), 390);
@@ -91,7 +92,7 @@ async function assertUsable(page: Page): Promise<void> {
 
 const click = (name: string) => ann.page.getByRole('button', { name, exact: true }).click();
 
-/** ann fills in a form, and sends it with the keyboard. */
+/** Opens the form behind `button` as ann, and fills in `values`. */
 async function fillIn(button: string, values: Readonly<Record<string, string>>): Promise<void> {
   await ann.goTo('Approvers and rules');
   await click(button);
@@ -102,7 +103,10 @@ async function fillIn(button: string, values: Readonly<Record<string, string>>):
       .fill(value);
 }
 
-/** ann proposes what the dialogue shows, both approve it, and all parties put it in force. Returns what ann has read. */
+/**
+ * Has ann propose the change in the open dialog, has ann and ben approve it, and waits until it is in force
+ * at all parties. Returns the text of the preview.
+ */
 async function carryThrough(title: RegExp, isInForce: (text: string) => boolean): Promise<string> {
   const read = await ann.page.getByRole('dialog', { name: 'Propose this change?' }).innerText();
   await click('Propose');
@@ -119,7 +123,7 @@ async function carryThrough(title: RegExp, isInForce: (text: string) => boolean)
   return read;
 }
 
-test('rules are sentences, and a bar shows what is left of each limit', { skip: NO_BROWSER }, async () => {
+test('rules are shown as sentences, with a bar for the remainder of each limit', { skip: NO_BROWSER }, async () => {
   await ann.goTo('Approvers and rules');
   await ann.page
     .getByText(/^Spending ETH on Ethereum .* up to 2 ETH in 24 hours, needs no human approval/)
@@ -133,7 +137,7 @@ test('rules are sentences, and a bar shows what is left of each limit', { skip: 
   await assertUsable(ann.page);
 });
 
-test('a payee that a form has proposed can be paid', { skip: NO_BROWSER }, async () => {
+test('a recipient that was added through the form can be paid', { skip: NO_BROWSER }, async () => {
   await fillIn('Add a payee', { Address: '0x4242', Name: 'Bolt <b>Ltd' });
   await ann.page.keyboard.press('Enter');
   await ann.page.getByRole('alert').filter({ hasText: 'is not an Ethereum' }).waitFor();
@@ -151,7 +155,7 @@ test('a payee that a form has proposed can be paid', { skip: NO_BROWSER }, async
   await pay(1, BOLT);
 });
 
-test('forms add a token, and a contract from the file of a compiler', { skip: NO_BROWSER }, async () => {
+test("the forms add a token, and a contract from a compiler's artifact file", { skip: NO_BROWSER }, async () => {
   await fillIn('Add a token', { Symbol: 'USDC', Address: TOKEN, Decimals: '6' });
   await click('Preview change');
   await carryThrough(/dds the token USDC on Ethereum/, (text) => text.includes(TOKEN));
@@ -171,7 +175,7 @@ test('forms add a token, and a contract from the file of a compiler', { skip: NO
   assert.match(read, /calls of "function sweep0\(address to\)" can be decoded/);
 });
 
-test('a person is added with a fingerprint, suspended, and removed', { skip: NO_BROWSER }, async () => {
+test('an approver is added by fingerprint, then suspended and removed', { skip: NO_BROWSER }, async () => {
   const cleo = await Approver.arrive('cleo', faults);
   await cleo.open((await daemons.order('alice', 'console', {})).link);
   await cleo.makePasskey();
@@ -205,7 +209,7 @@ test('a person is added with a fingerprint, suspended, and removed', { skip: NO_
   await carryThrough(/emoves the person cleo/, (text) => !text.includes('cleo'));
 });
 
-test('a signed-in approver enrols only for themselves, and the form picks no passkey', {
+test('a signed-in approver can enrol only under their own name, and the form preselects no passkey', {
   skip: NO_BROWSER,
 }, async () => {
   const { page } = ann;
@@ -242,7 +246,7 @@ test('a signed-in approver enrols only for themselves, and the form picks no pas
   await carryThrough(/hanges the person ben/, (text) => text.includes(spare.passkey.key));
 });
 
-test('a key is found by its address, is frozen, and is freed by a proposal', {
+test('a key is found by its address, frozen, and unfrozen through a proposal', {
   skip: NO_BROWSER,
 }, async () => {
   const { page } = ann;
@@ -271,7 +275,7 @@ test('a key is found by its address, is frozen, and is freed by a proposal', {
   );
 });
 
-test('missing backups are shown with their command, and so is a missing folder', {
+test('shows missing backups with the command that fixes them, and reports a missing backup folder', {
   skip: NO_BROWSER,
 }, async () => {
   const { page } = ann;
@@ -287,7 +291,7 @@ test('missing backups are shown with their command, and so is a missing folder',
   await assertUsable(page);
 });
 
-test('the cluster shows signatures, and a link that is down', { skip: NO_BROWSER }, async () => {
+test('the Cluster page shows the signature chart and a disconnected peer', { skip: NO_BROWSER }, async () => {
   const { page } = ann;
   await ann.goTo('Cluster');
   await page.getByRole('img', { name: 'Chart of signatures: 2 signed, 1 not signed' }).waitFor();

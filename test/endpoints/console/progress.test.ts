@@ -8,7 +8,10 @@ import { policyWith, TWO_PEOPLE } from '../../support/approvals/people.js';
 
 const policy = parseApprovalPolicy(policyWith({ ...TWO_PEOPLE, of: ['ann', 'bea'] }), 'test');
 
-/** The progress at alice after approvals such as `ann@bob`, for a request that charlie does not have. */
+/**
+ * Returns the progress at alice after the given approvals, each written as approver and console (`ann@bob`).
+ * Charlie does not take part in the request.
+ */
 function after(...approvals: string[]): unknown[] {
   const request = { from: 'alice', parties: ['alice', 'bob'] };
   const given = approvals.map((each) => {

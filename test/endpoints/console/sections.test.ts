@@ -1,4 +1,5 @@
-// The routes of the pages Approvers and rules, Keys and Cluster, at daemons in memory: who may propose and suspend, and what is shown.
+// Tests the routes of the pages "Approvers and rules", Keys and Cluster with in-memory daemons. This covers
+// the permission to propose and to suspend, and the data that the pages get.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -83,7 +84,7 @@ async function start(change: (file: PolicyFile) => unknown = () => {}, settings:
 const payee = (number: number) => ({ edit: 'add-payee', address: `0x${String(number).padStart(40, '0')}` });
 const forbidden = (message: RegExp) => ({ code: 'FORBIDDEN', message });
 
-test('a proposal changes nothing until people approve it, and the logs name who has made it', async () => {
+test('a proposal changes nothing until it is approved, and the audit logs name its author', async () => {
   const { daemons, alice, bob, propose } = await start();
   const { id } = await propose('cleo', { ...payee(1), name: 'Acme Ltd' });
   const hasPayee = (self: string) =>
@@ -96,7 +97,7 @@ test('a proposal changes nothing until people approve it, and the logs name who 
   assert.match(recordsOf(daemons, 'bob').join(), /Proposed by cleo at the console of alice/);
 });
 
-test('only a person who has signed in and is not suspended can propose, and only where people decide', async () => {
+test('only a signed-in, unsuspended approver can propose, and only where the approval policy is enforced', async () => {
   const { alice, call, propose } = await start();
   await assert.rejects(propose(undefined, payee(1)), forbidden(/^only a signed-in approver/));
   await assert.rejects(call('POST /proposals', undefined, payee(1)), forbidden(/signed-in/));
@@ -115,7 +116,7 @@ test('only a person who has signed in and is not suspended can propose, and only
   await assert.rejects(propose('ann', payee(1)), forbidden(/is not enforced at alice/));
 });
 
-test('a proposal gets around neither `asks` nor `from`', async () => {
+test('a proposal cannot bypass `asks` or `from`', async () => {
   const { propose } = await start((file) => {
     file.people.ann!.asks = 'bob';
     file.people.cleo!.asks = 'alice';
@@ -126,13 +127,13 @@ test('a proposal gets around neither `asks` nor `from`', async () => {
   await propose('cleo', payee(1));
 });
 
-test('a person proposes only what they have seen', async () => {
+test('rejects a proposal that differs from the previewed change', async () => {
   const { call } = await start();
   const { hash } = await call<Preview>('POST /proposals/preview', 'ann', payee(1));
   await assert.rejects(call('POST /proposals', 'ann', { ...payee(2), hash }), /has changed since/);
 });
 
-test('nobody floods the consoles with proposals', async () => {
+test("limits each approver's open proposals and proposals per hour", async () => {
   const { alice, propose } = await start();
   const many = await Promise.allSettled(Array.from({ length: 8 }, (_, at) => propose('ann', payee(at))));
   assert.equal(many.filter(({ status }) => status === 'fulfilled').length, MAX_OPEN);
@@ -146,7 +147,7 @@ test('nobody floods the consoles with proposals', async () => {
   await assert.rejects(propose('bea', payee(1)), forbidden(/within an hour/));
 });
 
-test('a new person needs a passkey that two consoles have seen, and faulty input is named', async () => {
+test('a new approver needs a passkey that was used at two consoles, and invalid input gets a clear error', async () => {
   const { alice, call } = await start();
   const look = (edit: object) => call<Preview>('POST /proposals/preview', 'ann', edit);
   const fingerprint = alice.daemon.exchange.enrol(firstUseAt(alice, 'dan', new Authenticator()));
@@ -170,7 +171,7 @@ test('the lifting of a freeze can be proposed', async () => {
   await until(() => !isFrozen(alice, key) && !isFrozen(bob, key), 'the freeze is lifted');
 });
 
-test('a suspension needs a fresh signature for that person, at this console', async () => {
+test('a suspension needs a fresh signature that names the suspended approver and was made at this console', async () => {
   let ahead = 0;
   const clock = { ...systemClock, millis: () => systemClock.millis() + ahead };
   const { daemons, alice, bob, signedSuspension, suspend } = await start(undefined, { clock });
@@ -194,7 +195,7 @@ test('a suspension needs a fresh signature for that person, at this console', as
   await assert.rejects(suspend('cleo', signed), /already used/);
 });
 
-test('one passkey cannot suspend everybody, and a suspended one nobody', async () => {
+test('one passkey cannot suspend everybody, and a suspended approver cannot suspend anybody', async () => {
   const { signedSuspension, suspend } = await start();
   await suspend('cleo', await signedSuspension('ann', 'cleo'));
   await assert.rejects(
@@ -219,7 +220,7 @@ test('one passkey cannot suspend half of a larger team', async () => {
   );
 });
 
-test('nobody voids the challenge for their own suspension by asking for many', async () => {
+test('an approver cannot evict the challenge for their own suspension by requesting many challenges', async () => {
   const { call, signedSuspension, suspend } = await start();
   const signed = await signedSuspension('ann', 'cleo');
   for (let at = 0; at < 5 * MAX_CHALLENGES; at += 1)
@@ -227,7 +228,7 @@ test('nobody voids the challenge for their own suspension by asking for many', a
   await suspend('cleo', signed);
 });
 
-test('the title of a lot says what is asked for, and leaves the names of the keys to the fields', async () => {
+test('the title of a batch operation names the operation and omits the key names', async () => {
   const { alice, bob, service, call } = await start((file) =>
     file.rules.push({ name: 'new shares', operation: 'refresh', approvals: 2 }),
   );
@@ -249,7 +250,7 @@ test('the title of a lot says what is asked for, and leaves the names of the key
   assert.ok(title.startsWith(row.title), row.title);
 });
 
-test('a limit shows what the daemon counts, and nothing below zero', async () => {
+test("a daily limit shows the daemon's spend totals, and never a negative remainder", async () => {
   const { alice, call } = await start((file) =>
     Object.assign(file.rules[0]!, { perDay: '1000000', feesPerDay: '0.5' }),
   );
@@ -261,7 +262,7 @@ test('a limit shows what the daemon counts, and nothing below zero', async () =>
   ]);
 });
 
-test('each of more than a hundred keys is on a page, is found, and can be frozen', async () => {
+test('with more than a hundred keys, each key appears on a page, can be found and can be frozen', async () => {
   const { alice, call } = await start();
   for (let index = 0; index < 105; index += 1) {
     using share = testKey().share(0);
@@ -282,7 +283,7 @@ test('each of more than a hundred keys is on a page, is found, and can be frozen
   assert.deepEqual([frozen, shown[0]!.keyId, shown[0]!.frozen?.people[0]?.person], [1, last, 'ann']);
 });
 
-test('the chart counts messages, takes times from the last approval, and reads a bounded number of requests', async () => {
+test('the chart counts messages, measures time from the last approval, and reads a limited number of requests', async () => {
   const at = (minutes: number) => new Date(Date.UTC(2026, 2, 2, 12, 0, minutes * 60)).toISOString();
   const message = { kind: 'text', hash: '', bytes: 1 };
   const entry = (since: number, time: number, more: Partial<Entry> = {}): Entry => ({

@@ -1,4 +1,4 @@
-// How the console writes letters, amounts and addresses, and what it leaves as it is.
+// Tests how the console formats letters, amounts and addresses, and which text it leaves unchanged.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
@@ -20,12 +20,12 @@ import { keyFor } from '../../support/corpus/message.js';
 
 const shown = (text: string): string => plainOf(textSegments(visible(text)));
 
-test('ordinary letters and the euro read as themselves', () => {
+test('shows ordinary accented letters and currency signs unescaped', () => {
   for (const text of ['Müller zahlt 5 €', 'créée à Besançon', 'Łódź, Århus, Straße', 'Nguyễn', 'ää £'])
     assert.equal(shown(text), text);
 });
 
-test('invisible characters, direction marks and look-alikes are spelt out', () => {
+test('shows invisible characters, direction marks and look-alike letters as escapes', () => {
   assert.equal(shown('p\u0430yp\u03b1l'), 'p\\u{430}yp\\u{3b1}l');
   for (const odd of '\u200b\u202e\u2066\u00a0\u00ad\u0301\u0131\u017f\u212a\uff41\u201d\u00d7\u{1d41a}\u{100e9}')
     assert.equal(shown(`a${odd}b`), `a\\u{${odd.codePointAt(0)!.toString(16)}}b`);
@@ -55,7 +55,7 @@ test('different texts never look alike', () => {
   fc.assert(fc.property(fc.string({ unit }), (text) => unshown(shown(text)) === text));
 });
 
-test('the summary of a text with an escape of its own differs from that with the letter', async () => {
+test('a text with a literal escape sequence gets a different summary from the text with the real letter', async () => {
   const encoded = (value: object): string => Buffer.from(JSON.stringify(value)).toString('base64url');
   const forms = {
     text: (name: string) => name,
@@ -111,14 +111,14 @@ async function highlights(
   );
 }
 
-test('amounts get separators, and no other number does', async () => {
+test('adds thousands separators to amounts, and to no other number', async () => {
   const { amount, nonce } = await highlights(PAYEE);
   assert.deepEqual([amount, nonce], [['amount 1,250'], []]);
   assert.equal(plainOf(moneySegments('a payment of 5000 USDC', [])), 'a payment of 5000 USDC');
   assert.equal(plainOf(moneySegments('50000...', [{ is: 'amount', from: 0, to: 7 }])), '50000...');
 });
 
-test('only the reader can mark an address as listed', async () => {
+test('only the decoder can mark an address as being on an allowlist', async () => {
   const { summary, to, reference } = await highlights(PAYEE, `of 5000 ETH ${PAYEE} (Acme)`);
   assert.deepEqual(to, ['address', 'listed (WARNING Ltd :))']);
   assert.deepEqual([summary, reference], [['amount 1,250', ...to], []]);
@@ -143,14 +143,14 @@ test('only the reader can mark an address as listed', async () => {
   assert.equal(marks, undefined);
 });
 
-test('a line about money loses and gains nothing but separators', () => {
+test('formatting a line about a payment changes nothing except separators', () => {
   const unit = fc.constantFrom('of ', '1', '000', '.', ' USDC', '"', ' (', ')', PAYEE, ' ', '\\u{202e}');
   fc.assert(
     fc.property(fc.string({ unit }), (line) => plainOf(moneySegments(line, [])).replaceAll(',', '') === line),
   );
 });
 
-test('a change of the policy shows the addresses of every chain in groups', () => {
+test('a policy change shows the addresses of every chain in groups of characters', () => {
   for (const address of [
     PAYEE,
     'bcrt1qw508d6qejxtdg4y5r3zarvary0c5xw7kygt080',

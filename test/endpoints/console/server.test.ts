@@ -1,4 +1,4 @@
-// What strangers, and other web pages, can do to the console of a daemon: nothing.
+// Tests that unauthenticated clients and other websites can neither use nor disrupt a daemon's console.
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
@@ -39,7 +39,7 @@ interface Answer {
   readonly body: string;
 }
 
-/** What the page would be answered, but for `headers`. */
+/** Sends an HTTP request as the console's page would. `headers` adds or overrides headers. */
 function ask(path: string, { method = 'GET', headers, body }: Asked = {}): Promise<Answer> {
   const options = { host: HOST, port, path, method, headers: { host: `localhost:${port}`, ...headers } };
   return new Promise((resolve, reject) => {
@@ -52,7 +52,7 @@ function ask(path: string, { method = 'GET', headers, body }: Asked = {}): Promi
   });
 }
 
-/** The secret of a new link. */
+/** Creates a sign-in link, and returns its secret. */
 async function newLink(): Promise<string> {
   const { link } = await daemons.order('alice', 'console', {});
   const [, origin, secret] = /^(.+)\/#([\w-]{43})$/.exec(link)!;
@@ -67,7 +67,7 @@ async function newSession(): Promise<Readonly<Record<string, string>>> {
   return { authorization: `Bearer ${JSON.parse(body).session}` };
 }
 
-test('nothing of the daemon is shown without a session, and a session decides nothing', async () => {
+test("the daemon's state needs a session, and a session alone cannot run commands", async () => {
   for (const headers of [{}, { authorization: 'Bearer' }, { authorization: `Bearer ${'A'.repeat(43)}` }])
     assert.equal((await ask('/state?seen=0', { headers })).status, 403);
   const headers = await newSession();
@@ -79,7 +79,7 @@ test('nothing of the daemon is shown without a session, and a session decides no
     assert.match((await ask(`/${command}`, { method: 'POST', headers, body: {} })).body, /no such command/);
 });
 
-test('a session can search the history, and nobody else', async () => {
+test('searching the history requires a session', async () => {
   for (const path of ['/history', `/history/${'0'.repeat(64)}`])
     assert.equal((await ask(path, {})).status, 403);
   const headers = await newSession();
@@ -95,7 +95,7 @@ test('a session can search the history, and nobody else', async () => {
   assert.match((await ask(`/history/${'0'.repeat(64)}`, { headers })).body, /does not keep the messages/);
 });
 
-test('nobody signs in with a passkey unless the settings say so', async () => {
+test('sign-in with a passkey is refused unless the settings enable it', async () => {
   assert.equal((await ask('/sign-in')).body, '{"signIn":false}');
   for (const path of ['/sign-in-challenge', '/sign-in']) {
     const { status, body } = await ask(path, { method: 'POST', body: { person: 'ann' } });
@@ -103,7 +103,7 @@ test('nobody signs in with a passkey unless the settings say so', async () => {
   }
 });
 
-test('a body with a field twice is refused', async () => {
+test('rejects a body with a duplicate field', async () => {
   const { status, body } = await ask('/session', { method: 'POST', body: '{"link":"a","link":"b"}' });
   assert.deepEqual([status, JSON.parse(body).message], [400, 'the body: the field link appears twice']);
 });
@@ -120,7 +120,7 @@ test('a link opens one session, which ends when the link is used again', async (
   assert.equal((await signIn('A'.repeat(43))).status, 403);
 });
 
-test('a name that leads to this machine by DNS rebinding is refused, also for the page itself', async () => {
+test('rejects a wrong Host header (DNS rebinding), even for the static page', async () => {
   const session = await newSession();
   for (const host of [`rebound.example:${port}`, `${HOST}:${port}`, 'localhost', `localhost:${port + 1}`])
     for (const path of ['/', '/page/main.js', '/state?seen=0']) {
@@ -130,14 +130,14 @@ test('a name that leads to this machine by DNS rebinding is refused, also for th
     }
 });
 
-test('another web page, also one at another port of this machine, can use nothing', async () => {
+test('rejects calls from another origin, including another port of this machine', async () => {
   const session = await newSession();
   const link = await newLink();
   for (const origin of ['https://example.com', `http://localhost:${port + 1}`, 'null']) {
     const headers = { ...session, origin };
     assert.equal((await ask('/state?seen=0', { headers })).status, 403, origin);
     assert.equal((await ask('/session', { method: 'POST', headers, body: { link } })).status, 403, origin);
-    // What a browser asks before it sends a header such as that of a session.
+    // The CORS preflight that a browser sends before a call with an `Authorization` header.
     const preflight = await ask('/state', { method: 'OPTIONS', headers: { origin } });
     assert.equal(preflight.status, 403);
     assert.ok(!Object.keys(preflight.headers).some((name) => name.startsWith('access-control-')));
@@ -145,7 +145,7 @@ test('another web page, also one at another port of this machine, can use nothin
   assert.equal((await signIn(link)).status, 200, 'the link was not used up');
 });
 
-test('no answer sets a cookie, and every one has a strict content security policy', async () => {
+test('no response sets a cookie, and every response has a strict content security policy', async () => {
   const headers = await newSession();
   for (const path of ['/', '/style.css', '/page/main.js', '/state?seen=0', '/nothing']) {
     const answer = await ask(path, { headers });
@@ -157,12 +157,12 @@ test('no answer sets a cookie, and every one has a strict content security polic
   }
 });
 
-test('a long body is refused before it is read', async () => {
+test('rejects an oversized body before reading it', async () => {
   const body = { link: 'A'.repeat(100_000) };
   assert.match((await ask('/session', { method: 'POST', body })).body, /too long/);
 });
 
-test('thousands of connections, and clients that are slow, keep nobody out', async () => {
+test('thousands of slow connections do not lock users out', async () => {
   const headers = await newSession();
   const sockets = Array.from({ length: 3_000 }, () => connect(port, HOST));
   const closed = sockets.map(
@@ -174,14 +174,14 @@ test('thousands of connections, and clients that are slow, keep nobody out', asy
           .once('close', resolve),
       ),
   );
-  // None of them ever ends its header.
+  // No connection ever completes its HTTP headers.
   for (const socket of sockets) socket.write('GET / HTTP/1.1\r\nHost: ');
   assert.equal((await daemons.status('alice')).party, 'alice', 'the daemon goes on');
   assert.equal((await ask('/state?seen=0', { headers })).status, 200, 'a person sees the console');
   await Promise.all(closed);
 });
 
-test('other machines get HTTPS, with a certificate that is read again when the user says so', async () => {
+test('serves HTTPS, and reloads the certificate on SIGHUP', async () => {
   const { cwd } = daemons;
   const securePort = await freePort();
   const state = daemons.stateOf('bob');
@@ -219,7 +219,8 @@ test('other machines get HTTPS, with a certificate that is read again when the u
   daemons.at('bob').child.kill('SIGHUP');
   await until(async () => (await certificate()) === second, 'the new certificate is in use');
 
-  // A certificate of another key stops the whole reload, the approval mode too.
+  // A certificate that does not match the key makes the whole reload fail, so the approval mode is not
+  // changed either.
   writeFileSync(join(state, 'console-cert.pem'), readFileSync(join(cwd, 'certs', 'alice-cert.pem')));
   daemons.configure('bob', { console, approval: 'auto' });
   daemons.at('bob').child.kill('SIGHUP');
@@ -228,14 +229,14 @@ test('other machines get HTTPS, with a certificate that is read again when the u
   assert.equal(await certificate(), second);
 });
 
-test('a page that is closed while it waits for news is no fault of the daemon', async () => {
+test('closing a page during a long poll is not logged as an error', async () => {
   const headers = await newSession();
   const { change } = JSON.parse((await ask('/state?seen=0', { headers })).body);
   const options = { host: HOST, port, path: `/state?seen=${change}`, agent: false };
   const waiting = request({ ...options, headers: { host: `localhost:${port}`, ...headers } }).end();
   waiting.on('error', () => {});
   await once(waiting, 'finish');
-  // The answer to a later request shows that the daemon has seen what came before it.
+  // Once a later HTTP request is answered, the daemon must also have handled the events before it.
   await ask('/state?seen=0', { headers });
   waiting.destroy();
   await ask('/state?seen=0', { headers });

@@ -1,4 +1,5 @@
-// Who gets a session at the console by a passkey, what strangers learn, and which sessions push out which.
+// Tests sign-in with a passkey, the information that unauthenticated clients can get from it, and the
+// eviction of sessions.
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
 import { test } from 'node:test';
@@ -43,7 +44,7 @@ const NO_PASSKEY = {
   message: 'that passkey does not sign in under that name at this console',
 };
 
-test('a challenge signs in once, with a passkey of any algorithm', () => {
+test('a challenge can be used for one sign-in, with a passkey of any algorithm', () => {
   const { signIn } = consoleOfAlice();
   for (const [person, authenticator] of Object.entries(PEOPLE)) {
     const challenge = signIn.challenge({ person: ` ${person.toUpperCase()} ` });
@@ -54,19 +55,19 @@ test('a challenge signs in once, with a passkey of any algorithm', () => {
   }
 });
 
-test('a challenge ends after five minutes', () => {
+test('a challenge expires after five minutes', () => {
   const { signIn, clock } = consoleOfAlice();
   const proof = signed(signIn.challenge({ person: 'ann' }));
   clock.pass(5 * 60_000 + 1);
   assert.throws(() => signIn.check(proof), TOO_OLD);
 });
 
-test('a challenge of an earlier daemon counts for nothing', () => {
+test('rejects a challenge that was issued before a restart', () => {
   const proof = signed(consoleOfAlice().signIn.challenge({ person: 'ann' }));
   assert.throws(() => consoleOfAlice().signIn.check(proof), TOO_OLD);
 });
 
-test('a signature counts for its own challenge, person and console', () => {
+test('a signature is valid only for its own challenge, approver and console', () => {
   const { signIn } = consoleOfAlice();
   const challenge = signIn.challenge({ person: 'ann' });
   const { ticket } = signIn.challenge({ person: 'ann' });
@@ -82,7 +83,7 @@ test('a signature counts for its own challenge, person and console', () => {
   assert.equal(signIn.check(signed(challenge)).person, 'ann', 'failures use up nothing');
 });
 
-test('nobody signs in or stays who is suspended, or whose passkey is gone', () => {
+test('an approver who is suspended, or whose passkey was removed, can neither sign in nor stay signed in', () => {
   const { signIn, state } = consoleOfAlice();
   const holder = signIn.check(signed(signIn.challenge({ person: 'ann' })));
   state.suspended = 'ann';
@@ -101,7 +102,7 @@ test('nobody signs in or stays who is suspended, or whose passkey is gone', () =
   assert.throws(() => signIn.check(signed(signIn.challenge({ person: 'ann' }))), NO_PASSKEY);
 });
 
-test('a stranger gets a like answer for every name, and voids no challenge', () => {
+test('an unauthenticated client gets similar responses for all names, and cannot invalidate a challenge', () => {
   const { signIn } = consoleOfAlice();
   const real = signIn.challenge({ person: 'ann' });
   const { passkeys } = signIn.challenge({ person: 'nobody' });
@@ -117,7 +118,7 @@ test('a stranger gets a like answer for every name, and voids no challenge', () 
     assert.throws(() => signIn.challenge(order), { code: 'USAGE' });
 });
 
-test('sessions push out only those of the same person, and end after twelve hours', () => {
+test('a new session evicts only sessions of the same approver, and sessions expire after twelve hours', () => {
   const clock = new TestClock();
   const sessions = new Sessions(clock, randomBytes);
   const open = (person: string): string => sessions.openFor({ person, passkey: PEOPLE.ann.passkey });

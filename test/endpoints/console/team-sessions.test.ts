@@ -1,4 +1,4 @@
-// Sessions of people at the consoles of real daemons: how many there can be, and what ends them.
+// Tests approvers' sessions at the consoles of real daemons: how many can be open, and which events end them.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
@@ -22,7 +22,10 @@ const newsOf = async (session: string) =>
 const statusOf = async (session: string): Promise<number> =>
   (await team.call('bob', '/history-page', session)).status;
 
-/** The status with which a window is left that follows the state, once `act` is done. */
+/**
+ * Polls the state like an open window while `act` runs, until the session's approver is no longer active.
+ * Returns the HTTP status of the last poll.
+ */
 async function endOfPolling(session: string, act: () => Promise<unknown>): Promise<number> {
   const follow = async (seen: number): Promise<number> => {
     const answer = await team.call('bob', `/state?seen=${seen}`, session);
@@ -36,7 +39,7 @@ async function endOfPolling(session: string, act: () => Promise<unknown>): Promi
   return status;
 }
 
-test('200 people are signed in together, and each sees what waits for them', async () => {
+test('200 approvers are signed in at once, and each sees how many requests wait for them', async () => {
   const names = [...team.people.keys()];
   const sessions: string[] = [];
   for (const name of names) sessions.push(await team.session('bob', name));
@@ -51,21 +54,21 @@ test('200 people are signed in together, and each sees what waits for them', asy
   await ended;
 });
 
-test('a suspension ends a session, also one that waits for news', async () => {
+test('a suspension ends a session, even during a long poll', async () => {
   const [waiting, other] = [await team.session('bob', 'person1'), await team.session('bob', 'ann')];
   const suspend = () => team.daemons.order('alice', 'suspend', { person: 'person1', on: true });
   assert.equal(await endOfPolling(waiting, suspend), 403);
   assert.equal(await statusOf(other), 200);
 });
 
-test('the lifting of a suspension brings no session back', async () => {
+test('lifting a suspension does not restore an ended session', async () => {
   const session = await team.session('bob', 'person2');
   for (const on of [true, false]) await team.daemons.order('bob', 'suspend', { person: 'person2', on });
   assert.equal(await statusOf(session), 403);
   assert.equal(await statusOf(await team.session('bob', 'person2')), 200);
 });
 
-test('a session ends with its person, and with its passkey', async () => {
+test('a session ends when its approver or its passkey is removed from the policy', async () => {
   const sessions = [];
   for (const name of ['person3', 'person4', 'person5']) sessions.push(await team.session('bob', name));
   team.people.delete('person3');
@@ -74,7 +77,7 @@ test('a session ends with its person, and with its passkey', async () => {
   assert.deepEqual(await Promise.all(sessions.map(statusOf)), [403, 403, 200]);
 });
 
-test('signing out ends that session, and a session is of one console', async () => {
+test('signing out ends only that session, and a session is valid at only one console', async () => {
   const [first, second] = [await team.session('bob', 'ann'), await team.session('bob', 'ann')];
   await team.call('bob', '/sign-out', first, {});
   assert.deepEqual([await statusOf(first), await statusOf(second)], [403, 200]);
@@ -83,7 +86,7 @@ test('signing out ends that session, and a session is of one console', async () 
     assert.equal((await team.call('bob', path)).status, 403);
 });
 
-test('without a passkey, the freeze on the sign-in page tells nothing of keys or names', async () => {
+test('without a valid passkey, the freeze routes of the sign-in page reveal nothing about keys or names', async () => {
   for (const person of ['ann', 'nobody']) {
     const asked = await team.call('bob', '/sign-in-challenge', '', { person });
     const { ticket, challenge } = (await asked.json()) as { ticket: string; challenge: string };

@@ -1,4 +1,5 @@
-// A team of 200 at the console, in a real browser: sign-in, requests, history, and accessibility.
+// Tests the console for a team of 200 approvers in a real browser: sign-in, requests, history and
+// accessibility.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -24,7 +25,7 @@ before(async () => {
   await ann.page.setViewportSize({ width: 390, height: 800 });
 });
 
-/** axe-core finds nothing serious, and nothing reaches beyond the window. */
+/** Asserts that axe-core finds no serious accessibility problem, and that nothing overflows the window. */
 async function assertUsable(page: Page): Promise<void> {
   assert.deepEqual(await seriousFaults(page), []);
   const beyond =
@@ -32,13 +33,13 @@ async function assertUsable(page: Page): Promise<void> {
   assert.equal(await page.evaluate(beyond), false);
 }
 
-/** In a session that a link has opened, says who uses the passkey. */
+/** Answers the "Who are you?" dialog, which appears in a session that a sign-in link has opened. */
 async function sayName({ page, name }: Approver): Promise<void> {
   await page.getByRole('dialog', { name: 'Who are you?' }).getByLabel('Your name').fill(name);
   await page.keyboard.press('Enter');
 }
 
-test('a person signs in by name and passkey, and a wrong name is told', BROWSER, async () => {
+test('an approver signs in with a name and passkey, and a wrong name shows an error', BROWSER, async () => {
   const { page } = ann;
   await page.goto(team.origins.alice);
   await page.getByLabel('Your name').fill('anne');
@@ -50,7 +51,7 @@ test('a person signs in by name and passkey, and a wrong name is told', BROWSER,
   assert.deepEqual(faults, []);
 });
 
-test('each page has an address, which outlives a reload and Back', BROWSER, async () => {
+test('each page has its own URL, which works with reload and the Back button', BROWSER, async () => {
   const { page } = ann;
   await ann.goTo('History');
   await ann.goTo('Keys');
@@ -61,7 +62,7 @@ test('each page has an address, which outlives a reload and Back', BROWSER, asyn
   await ann.goTo('Requests');
 });
 
-test('a payment reads well, and a person without a sign-in approves it among 200', BROWSER, async () => {
+test('a payment is shown readably, and one of 200 approvers approves it through a sign-in link', BROWSER, async () => {
   const { page } = ann;
   const ended = team.pay(1_250_000_500_000n, PAYEE, '=SUM(A1) für Müller, 12000 €');
   const mine = page.getByRole('region', { name: 'Waiting for me' });
@@ -79,7 +80,7 @@ test('a payment reads well, and a person without a sign-in approves it among 200
   await page.getByRole('region', { name: 'Waiting for others' }).getByText('ann approved').waitFor();
   const decided = page.getByRole('listitem').filter({ hasText: 'ann approved' });
   assert.deepEqual(await decided.getByRole('button').allTextContents(), ['Reject…']);
-  // The news cover the header, until the next touch.
+  // The status message covers the header until the next touch.
   await page.locator('.news:not(:empty)').waitFor();
   await page.getByRole('heading', { name: 'Requests', level: 1 }).click();
   assert.equal(await page.locator('.news').textContent(), '');
@@ -94,7 +95,7 @@ test('a payment reads well, and a person without a sign-in approves it among 200
   assert.deepEqual(faults, []);
 });
 
-test('a rejection has a reason, and a real letter differs from its escape', BROWSER, async () => {
+test('a rejection can have a reason, and a real letter looks different from its escape sequence', BROWSER, async () => {
   const ended = [
     team.sign('text', 'Müller'),
     team.sign('text', 'M\\u{fc}ller'),
@@ -131,7 +132,7 @@ async function found(page: Page, query: Record<string, string>): Promise<string[
   return titles.map((title) => title.replace(/ to 0x.*/, '')).sort();
 }
 
-test('the history is searched by time, key, person, payee, state and words', BROWSER, async () => {
+test('the history can be searched by time, key, approver, recipient, state and text', BROWSER, async () => {
   const [paid, refused] = ['A payment of 1,250,000.5 USDC', 'A payment of 7 USDC'];
   for (const [query, titles] of [
     [{ person: 'ben' }, [paid, refused]],
@@ -146,7 +147,7 @@ test('the history is searched by time, key, person, payee, state and words', BRO
   assert.deepEqual(faults, []);
 });
 
-test('the story of a request says who asked, what people saw, and who decided what', BROWSER, async () => {
+test("the details of an ended request show its requester, its content and each approver's decision", BROWSER, async () => {
   const { page } = ann;
   const steps = page.getByRole('region', { name: 'What happened' }).getByRole('listitem');
   await page.getByRole('link', { name: '7 USDC' }).click();
@@ -171,7 +172,7 @@ test('the story of a request says who asked, what people saw, and who decided wh
   assert.deepEqual(faults, []);
 });
 
-test('the CSV of a search is that of the command', BROWSER, async () => {
+test('the CSV download of a search equals the output of `history --csv`', BROWSER, async () => {
   const { page } = ann;
   await found(page, { person: 'ben' });
   const [download] = await Promise.all([
@@ -184,7 +185,7 @@ test('the CSV of a search is that of the command', BROWSER, async () => {
   assert.deepEqual(faults, []);
 });
 
-test('a long history comes in pages', BROWSER, async () => {
+test('a long history is split into pages', BROWSER, async () => {
   const { page } = ann;
   const ended = Promise.all(Array.from({ length: 27 }, (_, at) => team.sign('text', `${at}`, `bulk ${at}`)));
   await ann.goTo('Requests');
@@ -211,7 +212,7 @@ test('all five pages can be used in a narrow and in a wide window', BROWSER, asy
   assert.deepEqual(faults, []);
 });
 
-test('one of 200 freezes a key without a sign-in', BROWSER, async () => {
+test('one of 200 approvers freezes a key through a sign-in link', BROWSER, async () => {
   await ben.goTo('Keys');
   await ben.page.getByRole('button', { name: 'Freeze treasury' }).click();
   await assertUsable(ben.page);
@@ -220,7 +221,7 @@ test('one of 200 freezes a key without a sign-in', BROWSER, async () => {
   await ben.page.getByText('Frozen: the key treasury').waitFor();
 });
 
-test('signing out, and a suspension, take everything off the screen', BROWSER, async () => {
+test('signing out, or being suspended, clears all data from the screen', BROWSER, async () => {
   const { page } = ann;
   await page.getByRole('button', { name: 'Sign out' }).click();
   await page.getByRole('heading', { name: 'Sign in' }).waitFor();
@@ -233,7 +234,7 @@ test('signing out, and a suspension, take everything off the screen', BROWSER, a
   await page.getByRole('alert').getByText('is suspended').waitFor();
 });
 
-test('a suspended person freezes a key from the sign-in page', BROWSER, async () => {
+test('a suspended approver can freeze a key from the sign-in page', BROWSER, async () => {
   const { page, name } = await Approver.arrive('person9', faults, team.people.get('person9'));
   await team.daemons.order('alice', 'suspend', { person: name, on: true });
   await page.goto(team.origins.alice);
