@@ -1,4 +1,7 @@
-/** Reads what the user types, a line each, from standard input. A program may write it there, too. */
+/**
+ * Reads the answers to prompts from standard input, one per line. They may be typed by the user or piped in
+ * by a script.
+ */
 
 import { createInterface } from 'node:readline';
 import { Transform } from 'node:stream';
@@ -29,13 +32,13 @@ export class Answers implements Disposable {
 
   constructor(signal: AbortSignal) {
     this.#signal = signal;
-    // The next question gets the error, if there is one.
+    // Ignore the error here. The next call of `ask` rejects with it.
     this.#text.on('error', () => {});
   }
 
   /**
-   * Asks on standard error. The answer without spaces around it; `undefined` at the end of the input. Rejects with the
-   * reason of the signal once that is aborted.
+   * Prints the question on standard error. Returns the trimmed answer, or undefined at the end of the input.
+   * Rejects with the signal's reason if the signal is aborted.
    */
   async ask(question: string): Promise<string | undefined> {
     process.stderr.write(question);

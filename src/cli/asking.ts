@@ -1,4 +1,7 @@
-/** The flags that say how a daemon is asked for an operation: `--note`, `--idempotency-key` and `--detach`. */
+/**
+ * The flags that control how a request is submitted to a daemon: `--note`, `--idempotency-key` and
+ * `--detach`.
+ */
 import { type Command, Option } from 'commander';
 
 export interface AskingOptions {
@@ -23,7 +26,7 @@ export const withAskingOptions = (command: Command): Command =>
       'print the request id and exit; get the result with `requests ID --wait`; needs a daemon',
     );
 
-/** The first of these flags that is given. */
+/** Returns the name of one of these flags that was given, or undefined if none was. */
 export function askingFlagOf({ detach, idempotencyKey, note }: AskingOptions): string | undefined {
   if (detach) return '--detach';
   if (idempotencyKey !== undefined) return '--idempotency-key';

@@ -1,4 +1,4 @@
-/** What `status`, and the commands that create shares, say about missing backups. */
+/** Warnings about missing backups, for `status` and for the commands that create shares. */
 import { MpcError } from '../core/errors.js';
 import { terminalSafe } from '../core/untrusted.js';
 import type { OperationName } from '../party/operations/table.js';
@@ -27,7 +27,7 @@ function missingText({ keys, complete, missing }: Backups, most = missing.length
   return `${named.join(', ')}${more > 0 ? `, and ${more} more` : ''}`;
 }
 
-/** The lines `Backups` of `status`, which name up to `most` keys. */
+/** Returns the `Backups` lines of `status`. They name at most `most` keys. */
 export function backupStatusLines(backups: Backups, most?: number): string[] {
   const { keys, missing, problems = [], hints = [] } = backups;
   const coverage =
@@ -37,7 +37,10 @@ export function backupStatusLines(backups: Backups, most?: number): string[] {
   return [...(keys === 0 ? [] : [coverage]), ...problems, ...hints];
 }
 
-/** Warns on standard error if the operation has left its key, or for a batch operation any key, without a backup. */
+/**
+ * Warns on standard error if the operation's key lacks a backup afterwards. After a batch operation, checks
+ * all keys.
+ */
 export async function warnOfMissingBackups(
   operation: string,
   result: { readonly party: string; readonly keyId?: string | undefined },
@@ -52,7 +55,8 @@ export async function warnOfMissingBackups(
     warn(`backups are MISSING for ${missingText(backups)}`);
     for (const hint of hints) process.stderr.write(`  hint: ${terminalSafe(withSelf(hint, result.party))}\n`);
   } catch (error) {
-    // The operation has succeeded, whatever fails here. `USAGE`: this party no longer holds the key.
+    // The operation has succeeded, so a failed check is only a warning. `USAGE` means that this party no
+    // longer holds the key, which needs no warning.
     if (!(error instanceof MpcError)) throw error;
     if (error.code !== 'USAGE') warn(`the backups could not be checked: ${error.message}`);
   }

@@ -1,4 +1,7 @@
-/** OpenBSD's bcrypt_pbkdf(3), which makes the key of an encrypted OpenSSH key file. OpenSSL does not have it. */
+/**
+ * Implements OpenBSD's bcrypt_pbkdf(3), which derives the encryption key of an OpenSSH private key file.
+ * OpenSSL does not provide this function.
+ */
 import { createHash } from 'node:crypto';
 import { Secret, viewOf } from '../core/bytes.js';
 
@@ -8,7 +11,7 @@ const WORDS = SUBKEYS + 4 * 256;
 const HASH_BYTES = 32;
 const MAGIC = new TextEncoder().encode('OxychromaticBlowfishSwatDynamite');
 
-/** `length` bytes from a passphrase. The caller disposes them. */
+/** Derives `length` bytes from a passphrase. The caller must dispose the result. */
 export function bcryptPbkdf(passphrase: Secret, salt: Uint8Array, rounds: number, length: number): Secret {
   const initial = fractionOfPi();
   const key = Secret.own(new Uint8Array(length));
@@ -19,7 +22,7 @@ export function bcryptPbkdf(passphrase: Secret, salt: Uint8Array, rounds: number
     for (let round = 0; round < rounds; round += 1) {
       using salted = next;
       using hash = bcryptHash(initial, wordsOf(hashed.bytes), wordsOf(salted.bytes));
-      // The bytes of the blocks take turns in the key.
+      // The output blocks are interleaved in the key, byte by byte.
       for (let at = 0; at * blocks + block < length; at += 1)
         key.bytes[at * blocks + block]! ^= hash.bytes[at]!;
       next = sha512(hash.bytes);
@@ -35,9 +38,12 @@ const sha512 = (...parts: readonly Uint8Array[]): Secret =>
 const wordsOf = (bytes: Uint8Array): Int32Array =>
   Int32Array.from({ length: bytes.length / 4 }, (_, at) => viewOf(bytes).getInt32(4 * at));
 
-/** Blowfish's first state: the digits of π after the point, by Machin's formula π = 16 atan(1/5) − 4 atan(1/239). */
+/**
+ * Computes Blowfish's initial state, which is the fractional part of π, with Machin's formula π = 16
+ * atan(1/5) − 4 atan(1/239).
+ */
 function fractionOfPi(): Int32Array {
-  // Two more words take the errors of rounding.
+  // Compute two extra words of precision, which absorb the rounding errors.
   const one = 1n << BigInt(32 * (WORDS + 2));
   const atanOfInverse = (x: bigint): bigint => {
     let sum = 0n;
@@ -50,7 +56,7 @@ function fractionOfPi(): Int32Array {
   );
 }
 
-/** One hash of 16 words of passphrase and 16 of salt. Wipes both. */
+/** Computes one bcrypt hash from 16 words of passphrase and 16 words of salt. Wipes both inputs. */
 function bcryptHash(initial: Int32Array, passphrase: Int32Array, salt: Int32Array): Secret {
   const state = initial.slice();
   expand(state, passphrase, salt);

@@ -1,4 +1,7 @@
-/** The everyday lines of operations and of a daemon: keys by name, policies in words, no epochs and no inner steps. */
+/**
+ * The default, short output of operations and of the daemon. It shows keys by name and signing policies in
+ * words, and omits epochs and internal steps.
+ */
 import type { PartyName } from '../core/errors.js';
 import type { PartyEvent } from '../party/events.js';
 import { briefSummary, policyWords, shortId } from './brief.js';
@@ -11,10 +14,10 @@ import {
   WITHOUT_SHARES,
 } from './narrator.js';
 
-/** The name that this party has stored for a key, by its id. */
+/** Returns the name that this party has stored for the key with the given id. */
 export type NameOfKey = (keyId: string) => string | undefined;
 
-/** An event that is not named here has the lines of {@link Narrator}. */
+/** Shortens the output of some events. All other events are formatted as in {@link Narrator}. */
 export class BriefNarrator extends Narrator {
   readonly #nameOf: NameOfKey;
   #command: CommandEvent | undefined;
@@ -34,13 +37,15 @@ export class BriefNarrator extends Narrator {
         const summary = briefSummary(event.summary, event.key, this.#name(event.key));
         const [line = '', ...note] = super.tell({ ...event, summary });
         if (this.#command === undefined) return [line, ...note];
-        // The asker has read the summary already. The event comes again with each other quorum.
+        // Omit the summary, which the command has already printed. Print the request only once, although the
+        // event is repeated for each new quorum.
         const isTold = this.#request === event.id;
         this.#request = event.id;
         return isTold ? [] : [`Request ${shortId(event.id)} of ${askerOf(event)}`, ...note];
       }
       case 'decision':
-        // This party's refusal ends the command, whose error has the reason.
+        // Do not print this party's own rejection. It makes the command fail, and the error message gives the
+        // reason.
         return this.#command !== undefined && event.decision === 'rejected' && event.peer === undefined
           ? []
           : super.tell(event);

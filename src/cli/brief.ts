@@ -1,7 +1,10 @@
-/** Short words for keys, policies and requests in everyday output. `--verbose` prints whole ids and formulas instead. */
+/**
+ * Short forms of keys, signing policies and requests for the default output. With `--verbose`, full ids and
+ * policy formulas are printed instead.
+ */
 import { policyWords } from '../crypto/access/policy-words.js';
 
-/** A key as people call it: its name, or else the first digits of its id. `--key` takes both. */
+/** Returns the name of a key, or the first digits of its id if it has no name. `--key` accepts both. */
 export const keyLabel = ({
   name,
   keyId,
@@ -10,12 +13,12 @@ export const keyLabel = ({
   readonly keyId: string;
 }): string => name ?? keyId.slice(0, 8);
 
-/** The first digits of the id of a request. Commands that only read take them. */
+/** Returns the first digits of a request id. Read-only commands accept this short form. */
 export const shortId = (id: string): string => id.slice(0, 16);
 
 export { policyWords };
 
-/** `text` with each policy in {@link policyWords}. */
+/** Replaces each signing policy formula in `text` with its description from {@link policyWords}. */
 export function withPolicyWords(text: string): string {
   let [done, from, depth] = ['', 0, 0];
   for (const { 0: token, index } of text.matchAll(/\b(?:Threshold|And|Or|Leaf)\(|\)/g)) {
@@ -27,8 +30,9 @@ export function withPolicyWords(text: string): string {
 }
 
 /**
- * The summary of a request with its policy in words, and the name that this party has stored for its key. A key without a
- * name keeps its whole id: people decide by these words.
+ * Shortens the summary of a request: shows its signing policy in words, and its key by the name that this
+ * party has stored. A key without a name keeps its full id, because approvers base their decision on this
+ * text.
  */
 export const briefSummary = (summary: string, key: string | undefined, name: string | undefined): string =>
   withPolicyWords(key === undefined || name === undefined ? summary : summary.replace(key, name));

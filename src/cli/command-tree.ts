@@ -1,14 +1,16 @@
-/** What help, completion and errors need to know of the tree of commands. */
+/** Helpers that inspect the tree of commands, for help texts, shell completion and error messages. */
 
 import type { Command, Option } from 'commander';
 import { MpcError } from '../core/errors.js';
 import { didYouMean } from '../core/similar.js';
 
-/** `keys freeze`; empty for the program. */
+/**
+ * Returns the full name of a command, such as `keys freeze`. Returns an empty string for the root command.
+ */
 export const pathOf = (command: Command): string =>
   command.parent ? `${pathOf(command.parent)} ${command.name()}`.trimStart() : '';
 
-/** `command` and all commands below it. */
+/** Returns `command` and all of its subcommands, at any depth. */
 export const treeOf = (command: Command): Command[] => [command, ...command.commands.flatMap(treeOf)];
 
 export const programOf = (command: Command): Command =>
@@ -24,7 +26,10 @@ const TIMES = ['--timeout', '--connect-timeout'];
 const OF_CEREMONY = [...OF_CLUSTER, '--multiplication', ...TIMES];
 const ALL = [...OF_KEYS, '--multiplication', ...TIMES];
 
-/** The shared flags that have an effect on a command. A subcommand without an entry has those of its parent, and others have all. */
+/**
+ * The shared flags that affect each command. A subcommand that is not listed inherits the flags of its
+ * parent, and a top-level command that is not listed has all flags.
+ */
 const SHARED_FLAGS: Readonly<Record<string, readonly string[]>> = {
   run: [...OF_CEREMONY, '--self'],
   demo: OF_CEREMONY,
@@ -73,7 +78,10 @@ const SHARED_FLAGS: Readonly<Record<string, readonly string[]>> = {
 export const sharedFlagsOf = (command: Command): readonly string[] =>
   SHARED_FLAGS[pathOf(command)] ?? (command.parent ? sharedFlagsOf(command.parent) : ALL);
 
-/** The options of the commands above that have an effect on `command`. Every command accepts the others, too. */
+/**
+ * Returns the options of the parent commands that affect `command`. The command also accepts their other
+ * options, which have no effect on it.
+ */
 export function sharedOptionsOf(command: Command): Option[] {
   const [program, flags] = [programOf(command), sharedFlagsOf(command)];
   const isOwn = (long: string, { options }: Command): boolean =>
@@ -84,7 +92,7 @@ export function sharedOptionsOf(command: Command): Option[] {
   );
 }
 
-/** The error for a `word` that is no subcommand of `parent`. */
+/** Returns the error for a `word` that is not a subcommand of `parent`. */
 export function unknownCommand(parent: Command, word: string): MpcError {
   const names = parent.commands.map((each) => each.name());
   const below = parent.commands.flatMap(({ commands }) => commands.filter((each) => each.name() === word));

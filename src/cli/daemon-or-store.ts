@@ -1,4 +1,7 @@
-/** Commands that work with and without a daemon: they ask the daemon of `--self` if one is up, and else open its state folder. */
+/**
+ * Support for commands that work with and without a daemon. They call the daemon of `--self` if it is
+ * running, and otherwise open the party's state folder.
+ */
 
 import { safeEncode } from 'zod';
 import { MpcError } from '../core/errors.js';
@@ -17,13 +20,17 @@ import type { SharedOptions } from './options.js';
 import type { FindKey, PartyAccess, PartyKeys } from './party-keys.js';
 import { WaitingTeller } from './waiting.js';
 
-/** Runs `body` with the keys of the party: at its daemon if one is up, and else in its state folder. */
+/**
+ * Runs `body` with access to the party's keys: through its daemon if that is running, and otherwise directly
+ * in its state folder.
+ */
 export async function withDaemonOrStore<T>(
   access: PartyAccess,
   body: (party: PartyKeys) => Promise<T>,
 ): Promise<T> {
   const socket = await findDaemon(access.options, access.self).catch((error) => {
-    // If a daemon runs after all, its lock on the state folder stops this command.
+    // An emergency stop continues even if the search for the daemon fails. If a daemon is running after all,
+    // its lock on the state folder stops this command.
     if (access.isEmergency) return undefined;
     throw error;
   });
@@ -36,7 +43,7 @@ export async function withDaemonOrStore<T>(
     });
     return await body(keysAt(later, access));
   }
-  // A command that has found a daemon does not load the keystore.
+  // Import the key store lazily, so that a command that has found a daemon does not load it.
   const { withStoredKeys } = await import('./stored-keys.js');
   return await withStoredKeys(access, body);
 }
@@ -72,11 +79,17 @@ export const findKeyAt =
 
 export interface OperationOptions<Order> extends PartyAccess {
   readonly emit: EventSink;
-  /** Makes the final order, where the order depends on the key. If this function throws, nothing is requested. */
+  /**
+   * Builds the final parameters of the operation, if they depend on the key. If this function throws, nothing
+   * is requested.
+   */
   readonly complete?: ((findKey: FindKey) => Promise<Order>) | undefined;
 }
 
-/** Checks an order, and has the party carry out the operation. With `--detach` it prints the id, and returns no result. */
+/**
+ * Validates the parameters, and has the party run the operation. With `--detach`, prints the request id and
+ * returns undefined.
+ */
 export async function runOperation<N extends OperationName>(
   name: N,
   order: OrderOf<N>,
@@ -92,7 +105,7 @@ export async function runOperation<N extends OperationName>(
   });
 }
 
-/** Throws `USAGE` for a note or an idempotency key that no daemon takes. */
+/** Throws `USAGE` for a note or an idempotency key that a daemon would reject. */
 function checkAsking({ note, idempotencyKey }: SharedOptions): void {
   for (const [flag, field, value] of [
     ['--note', noteField, note],

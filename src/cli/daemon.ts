@@ -1,4 +1,4 @@
-/** How commands reach the daemon of `--self`. */
+/** Finds the daemon of the party `--self`, and sends it API calls. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { loadSetting, type SettingsSource } from '../config/settings.js';
 import { MpcError, type PartyName, throwIfAborted } from '../core/errors.js';
@@ -10,24 +10,27 @@ import { requireSelf } from './party-command.js';
 import { settingsSource } from './party-files.js';
 import type { PartyAccess } from './party-keys.js';
 
-/** The control socket of the daemon of `self`; undefined when none is up. */
+/** Returns the control socket of the daemon of `self`, or undefined if no daemon is running. */
 export const findDaemon = async (options: SharedOptions, self: PartyName): Promise<string | undefined> =>
   await findDaemonOf(settingsSource(options, self));
 
-/** A running daemon is found whatever has become of its settings. Throws if none is found, and `control` cannot be read. */
+/**
+ * Returns the control socket of a running daemon, even if its settings file has since been changed or
+ * damaged. Throws if no daemon is found and the `control` setting cannot be read.
+ */
 export async function findDaemonOf(source: SettingsSource): Promise<string | undefined> {
   const configured = async (): Promise<string | undefined> => {
     const socket = loadSetting(source, 'control');
     return (await isDaemonUp(socket)) ? socket : undefined;
   };
-  // The file of --settings may belong to a daemon with another state folder.
+  // Try the file of --settings first, because it may belong to a daemon with a different state folder.
   const named = source.file && (await configured().catch(() => undefined));
   if (named) return named;
   for (const socket of socketsOf(source.stateFolder)) if (await isDaemonUp(socket)) return socket;
   return await configured();
 }
 
-/** The control socket, for a command that needs a daemon. Throws `UNREACHABLE`. */
+/** Returns the control socket for a command that needs a daemon. Throws `UNREACHABLE` if none is running. */
 export async function requireDaemon(options: SharedOptions, self: PartyName): Promise<string> {
   const socket = await findDaemon(options, self);
   if (socket === undefined) throw noDaemon(self);
@@ -42,8 +45,9 @@ export const noDaemon = (self: PartyName): MpcError =>
 const PAUSE_MILLIS = 250;
 
 /**
- * The result of a first question to the daemon, which must be safe to repeat. With `--connect-timeout`, a daemon that is down has
- * so long to come up, within `--timeout`. Without the flag it has no time: the daemon may never have run.
+ * Makes a command's first call to the daemon, which must be safe to repeat. With `--connect-timeout`, retries
+ * for that long (at most for `--timeout`) while the daemon is not running. Without the flag it fails at once,
+ * because the daemon may never have been started.
  */
 export async function whenDaemonIsUp<T>(
   { self, options, context: { signal } }: PartyAccess,
@@ -63,7 +67,10 @@ export async function whenDaemonIsUp<T>(
   }
 }
 
-/** The whole id of the open or lasting request whose id begins with `digits`. Throws `USAGE` unless there is exactly one. */
+/**
+ * Returns the full id of the open or durable request whose id begins with `digits`. Throws `USAGE` unless
+ * there is exactly one.
+ */
 export async function wholeId(
   digits: string,
   options: SharedOptions,
@@ -72,7 +79,7 @@ export async function wholeId(
   return digits.length === 64 ? digits : (await askDaemon('request-id', { digits }, options, context)).id;
 }
 
-/** Has the daemon of `--self` run a command. Throws `UNREACHABLE` when none is up. */
+/** Sends an API call to the daemon of `--self`. Throws `UNREACHABLE` if no daemon is running. */
 export async function askDaemon<N extends CommandName>(
   name: N,
   order: CommandOrder<N>,

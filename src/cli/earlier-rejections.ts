@@ -1,4 +1,4 @@
-/** The warning for a request with a message that a person has rejected before. */
+/** Formats the warning for a request whose message an approver has rejected before. */
 import { folded, quotedText } from '../core/untrusted.js';
 import type { RequestDescription } from '../service/schemas.js';
 

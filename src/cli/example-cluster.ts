@@ -1,6 +1,6 @@
 /**
- * The example cluster: alice, bob, charlie and dave on this machine. Only the ceremony, which throws its key away, gets certificates
- * without asking for them, and only for this cluster.
+ * The example cluster, with alice, bob, charlie and dave on this machine. Certificates are created
+ * automatically only for this cluster, and only for the ceremony, which discards its key.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -16,10 +16,16 @@ const NAMES = ['alice', 'bob', 'charlie', 'dave'];
 const HOST = '127.0.0.1';
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url));
-/** A clone has this script, and a package has not. */
+/**
+ * A script that runs a command under a lock. It exists in a clone of the repository, but not in an installed
+ * package.
+ */
 const ALONE = join(ROOT, 'scripts', 'alone.js');
 
-/** Whether `cluster` is the cluster.json of the clone that runs, and nobody has made a real cluster of that file. */
+/**
+ * Whether `cluster` is the example cluster.json of the repository clone that is running, and has not been
+ * edited into a real cluster.
+ */
 const isExampleOfClone = ({ path, parties }: ClusterConfig): boolean =>
   path === join(ROOT, 'cluster.json') &&
   exists(ALONE) &&
@@ -28,11 +34,14 @@ const isExampleOfClone = ({ path, parties }: ClusterConfig): boolean =>
   );
 
 /**
- * Makes the certificates of a clone's example cluster, if it has no CA yet, and says so on standard error. Several terminals may start at
- * once: they take turns as `make run-alice` does. After a failure, loading the identity names the file that is missing.
+ * Creates the certificates of a clone's example cluster if it has no CA yet, and reports that on standard
+ * error. Parties in several terminals may start at once, so they take turns under the same lock as `make
+ * run-alice`. If the certificates cannot be created, this function does not throw: loading the party's
+ * identity then names the missing file.
  */
 export async function certifyExample(cluster: ClusterConfig, signal: AbortSignal): Promise<void> {
-  // The CA alone proves nothing: another terminal may be writing the rest.
+  // Check all certificates and not only the CA's, because a party in another terminal may still be writing
+  // the others.
   const files = [cluster.caCertPath, ...cluster.parties.map(({ certPath }) => certPath)];
   if (!isExampleOfClone(cluster) || files.every(exists)) return;
   const certs = [join(ROOT, 'dist', 'cli', 'main.js'), 'certs', '--if-none'];
@@ -44,7 +53,10 @@ export async function certifyExample(cluster: ClusterConfig, signal: AbortSignal
   await once(child, 'close');
 }
 
-/** Writes an example cluster with certificates into a folder that goes when the process ends. Returns the path of the cluster file. */
+/**
+ * Writes an example cluster with certificates into a temporary folder, which is deleted when the process
+ * exits. Returns the path of the cluster file.
+ */
 export async function temporaryExample(): Promise<string> {
   const folder = withFile(tmpdir(), 'name a folder that you may write in TMPDIR', () =>
     mkdtempSync(join(tmpdir(), 'ecdsa-mpc-demo-')),

@@ -1,4 +1,4 @@
-/** The files that `backup export` writes. private-key-file.ts reads each of them. */
+/** The file formats that `backup export` writes. `src/cli/private-key-file.ts` can read each of them. */
 import { networkOf } from '../content/networks.js';
 import { fromHex, Secret, toHex } from '../core/bytes.js';
 import { invariant, MpcError } from '../core/errors.js';
@@ -8,9 +8,9 @@ import { reducedScalar } from '../crypto/schnorr/seed.js';
 import type { Backup } from '../protocol/backup/backup-file.js';
 
 export interface KeyFileForm {
-  /** The content of the file for the private key x, which the caller disposes. */
+  /** Returns the file content for the private key `x`. The caller must dispose the result. */
   readonly write: (x: Secret) => Secret;
-  /** What the user must know of the file. */
+  /** A note about the file that must be shown to the user. */
   readonly note: string | undefined;
 }
 
@@ -22,7 +22,10 @@ const TAPROOT =
 const NO_CHAIN_CODE =
   'The file does not cover derived keys, such as the addresses of a wallet: use --xprv for that';
 
-/** The form of the file for a key. Throws `USAGE` if the key has no extended private key, and one is wanted. */
+/**
+ * Chooses the file format for a key. Throws `USAGE` if an extended private key is requested and the key has
+ * none.
+ */
 export async function formOf(
   { curve, publicKey, history }: Backup['subject'],
   isExtended: boolean,
@@ -54,7 +57,10 @@ export async function formOf(
 
 const lineOf = (text: string): Secret => Secret.own(new TextEncoder().encode(`${text}\n`));
 
-/** A key that parties have made has no seed, and a PEM file holds one. The file is read back as `import` reads it. */
+/**
+ * Writes an Ed25519 key as a hex scalar. PEM is not possible, because it stores a seed, and a key that the
+ * parties generated has none. As a check, the text is parsed back in the same way as `import` does.
+ */
 function scalarFile(x: Secret, X: Point): Secret {
   using littleEndian = Secret.own(Uint8Array.from(x.bytes).reverse());
   const text = toHex(littleEndian.bytes);

@@ -1,4 +1,4 @@
-/** Finds the request that the first digits of an id mean, for commands that only read: among open, lasting and ended requests. */
+/** Resolves a request id prefix for read-only commands. Searches the open, durable and finished requests. */
 
 import { MpcError } from '../core/errors.js';
 import { severalRequests } from '../core/several-requests.js';
@@ -14,20 +14,27 @@ import { printJson, printLine } from './ui.js';
 
 export interface FoundRequest {
   readonly id: string;
-  /** Of a request that has ended, if it was named by its first digits. */
+  /** The history entry, if the request has finished and was looked up by an id prefix. */
   readonly ended?: Entry | undefined;
-  /** Whether the request is open, or lasting and still kept. */
+  /**
+   * Whether the daemon still has the request, because it is open or is a durable request that is still
+   * retained.
+   */
   readonly isAtDaemon?: boolean;
 }
 
-/** Throws `USAGE` unless exactly one request begins with `digits`. A whole id is not looked up. */
+/**
+ * Finds the request whose id begins with `digits`. Throws `USAGE` unless there is exactly one. A full id is
+ * returned without a lookup.
+ */
 export async function findRequest(
   digits: string,
   options: SharedOptions,
   context: CommandContext,
 ): Promise<FoundRequest> {
   if (digits.length === 64) return { id: digits };
-  // The daemon comes first: a request that ends in between is then found in the history.
+  // Ask the daemon before the history, so that a request that finishes between the two lookups is found in
+  // the history.
   const { ids } = await askDaemon('request-ids', { digits }, options, context);
   const ended = await endedRequests(digits, options, context);
   const all = [...new Set([...ids, ...ended.map(({ id }) => id)])];
@@ -39,7 +46,10 @@ export async function findRequest(
   });
 }
 
-/** The newest requests of the history whose ids begin with `digits`. Whoever may use only the socket of the daemon finds none. */
+/**
+ * Returns the newest requests in the history whose ids begin with `digits`. Returns none if the history
+ * cannot be read, as for a user who has access only to the daemon's socket.
+ */
 export async function endedRequests(
   digits: string,
   options: SharedOptions,
@@ -56,7 +66,7 @@ export async function endedRequests(
   return found;
 }
 
-/** Prints an ended request as `history ID` does. */
+/** Prints a finished request in the same way as `history ID`. */
 export function printEnded(entry: Entry, { json }: SharedOptions): void {
   if (json) printJson({ event: 'history-entry', ...entry });
   else wholeLines(entry).forEach(printLine);

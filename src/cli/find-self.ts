@@ -1,4 +1,7 @@
-/** Finds the party of a command without `--self`: in the environment, or by the files of this machine. A doubt names no party. */
+/**
+ * Determines the party for a command without `--self`, from the environment or from the files on this
+ * machine. If the evidence is ambiguous, no party is chosen.
+ */
 import { dirname, join, resolve, sep } from 'node:path';
 import { loadCluster, partiesOf } from '../config/cluster.js';
 import { MpcError, type PartyName } from '../core/errors.js';
@@ -8,10 +11,16 @@ import { displayPath, exists, listFolder } from '../storage/files/files.js';
 import { SELF_VARIABLE, type SharedOptions } from './options.js';
 import { hasStateFolder, ownerOf, stateFolder } from './party-files.js';
 
-/** What may name the party, besides the environment: nothing, its private TLS key, or also its state folder. */
+/**
+ * The files that may identify the party, in addition to the environment: no files (`none`), its private TLS
+ * key (`key`), or that key and its state folder (`all`).
+ */
 export type Evidence = 'none' | 'key' | 'all';
 
-/** The party; or the error for a command that needs one; or undefined, where nothing speaks of a party. */
+/**
+ * Returns the party, or undefined if nothing points to any party. If the evidence is ambiguous or invalid,
+ * returns an error, which a command throws only if it needs a party.
+ */
 export function findSelf(
   options: SharedOptions,
   named: string | undefined,
@@ -26,7 +35,10 @@ export function findSelf(
   }
 }
 
-/** The party that the environment names. Throws `USAGE` if the files contradict. */
+/**
+ * Returns the party that the environment names. Throws `USAGE` if the state folder or the cluster file
+ * contradicts that name.
+ */
 function checked(named: string, options: SharedOptions): PartyName {
   const { state, config } = options;
   const owner = state === undefined ? undefined : ownerOf(state);
@@ -52,7 +64,8 @@ function byFiles(options: SharedOptions, evidence: Evidence): PartyName | undefi
   if (owner !== undefined) return owner;
   const { parties, withKey } = knownParties(options, evidence);
   const withState = parties.filter((name) => exists(stateFolder({ ...options, state: undefined }, name)));
-  // A trial has the keys of all parties in one folder. The only state folder then tells, unless the command uses another one.
+  // A trial cluster has the TLS keys of all parties in one folder, so the keys identify nobody. The existing
+  // state folder decides in that case, unless --state names another one.
   const stateTells =
     evidence === 'all' && state === undefined && withState.some((name) => withKey.includes(name));
   const here = [...withState, ...(stateTells ? [] : withKey)];
@@ -69,7 +82,10 @@ function byFiles(options: SharedOptions, evidence: Evidence): PartyName | undefi
   );
 }
 
-/** The parties of the cluster file, and those whose TLS key is here. Without a valid file, the parties that have a state folder. */
+/**
+ * Returns the parties of the cluster file, and those of them whose TLS key is on this machine. Without a
+ * valid cluster file, returns the parties that have a state folder.
+ */
 function knownParties(
   options: SharedOptions,
   evidence: Evidence,
@@ -88,7 +104,10 @@ function knownParties(
   }
 }
 
-/** The parties whose folders the command line seems to name: `--state state/bob` is not for alice, even if it is new. */
+/**
+ * Returns the parties whose folders the command line seems to name. For example, `--state state/bob` must not
+ * be used for alice, even if that folder does not exist yet.
+ */
 function namedByPaths({ state, settings }: SharedOptions, parties: readonly PartyName[]): PartyName[] {
   const folders = [state, settings && dirname(settings)].filter((folder) => folder !== undefined);
   const names = folders.map((folder) => ownerOf(folder) ?? resolve(folder).split(sep).at(-1));

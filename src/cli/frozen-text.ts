@@ -1,7 +1,10 @@
-/** The words of the command line for the freezes of a key. */
+/** Describes the freezes of a key for the command line. */
 import type { FrozenDescription } from '../service/freeze-schemas.js';
 
-/** Who has frozen the key, one line for each, and a last line that says whether the key can still sign. */
+/**
+ * Returns one line for each operator or approver who has frozen the key, and a last line that says whether
+ * the key can still sign.
+ */
 export function frozenLines({ operators, people, at, others, othersCanSign }: FrozenDescription): string[] {
   const elsewhere = at.filter((party) => !operators.includes(party));
   return [

@@ -1,24 +1,29 @@
-/** How far the heap of a daemon may grow between two full garbage collections. */
+/** Controls how much a daemon's heap may grow between two full garbage collections. */
 import { constants, type NodeGCPerformanceDetail, PerformanceObserver } from 'node:perf_hooks';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 
 /**
- * A small heap may grow to three times its size. V8 would choose a factor of 1.1 to 4, by how fast
- * objects are made. It overlooks the megabytes of messages, and then collects three times a second under load.
- * Measured with and without the flag in turns (Node.js 20, `ot`): it saves 8 to 10 % of the CPU of a signature with 64 requests at a
- * time; with one at a time, no gain is clear. A daemon under load holds 30 to 50 MB more.
+ * The maximum growth: a small heap may grow to three times its size. By default, V8 chooses a factor of 1.1
+ * to 4 from the rate at which objects are allocated. That rate ignores the megabytes of message buffers, so
+ * under load V8 collects three times a second.
+ *
+ * Measured in alternating runs with and without the flag (Node.js 20, `ot`): with 64 concurrent requests, the
+ * flag saves 8 to 10 % of the CPU time of a signature. With one request at a time, there is no clear gain. A
+ * daemon under load uses 30 to 50 MB more memory.
  */
 const MOST_PERCENT = 200;
 
-/** Thousands of waiting requests make the heap large. Beyond so many bytes it grows by a tenth only. */
+/**
+ * Above this size, the heap may grow by only a tenth. Thousands of waiting requests can make it this large.
+ */
 const LARGE_BYTES = 192 * 1024 * 1024;
 const LEAST_PERCENT = 10;
 
-/** The growth, in percent, of a heap in which so many bytes are in use. */
+/** Returns the allowed growth, in percent, for a heap with `bytes` in use. */
 const growthOf = (bytes: number): number =>
   Math.min(MOST_PERCENT, Math.max(LEAST_PERCENT, Math.round((100 * (LARGE_BYTES - bytes)) / bytes)));
 
-/** Sets the growth for the whole process, and again after each full collection. */
+/** Sets the heap growth for the whole process, and adjusts it after each full collection. */
 export function steerHeapGrowth(): void {
   let percent = 0;
   const set = (next: number): void => {

@@ -2,7 +2,10 @@
 import type { Command } from 'commander';
 import { ERROR_CODES, type ErrorCode, exitStatus } from '../core/errors.js';
 
-/** The exit statuses, one line per error code that leads to one; made from the table of core/errors.ts. */
+/**
+ * Returns the table of exit statuses, with one line for each error code. It is generated from
+ * {@link ERROR_CODES}.
+ */
 export function exitStatusTable(): string {
   const codes = Object.keys(ERROR_CODES) as ErrorCode[];
   const lines = [line(0, 'done')];

@@ -1,4 +1,4 @@
-/** What people saw of a request that they have decided on, from the daemon that keeps it. */
+/** Fetches from the daemon, and formats, the content that approvers saw when they decided on a request. */
 
 import { loadSetting, type SettingsSource } from '../config/settings.js';
 import { describe } from '../content/content.js';
@@ -10,7 +10,10 @@ import { findDaemonOf } from './daemon.js';
 
 export type Kept = Omit<CommandResult<'kept-request'>, 'event' | 'party' | 'id'>;
 
-/** Throws `UNREACHABLE` when no daemon is up, and `USAGE` when the daemon does not keep the request. */
+/**
+ * Fetches the retained content of a request. Throws `UNREACHABLE` if no daemon is running, and `USAGE` if the
+ * daemon has not retained the request.
+ */
 export async function askForKept(id: string, source: SettingsSource, signal: AbortSignal): Promise<Kept> {
   const socket = (await findDaemonOf(source)) ?? loadSetting(source, 'control');
   const { summary, note, messages } = await runCommand({ socket, signal }, 'kept-request', { id });

@@ -5,7 +5,10 @@ import type { Ledger } from '../storage/history/ledger.js';
 import { ClusterCheck, logFilesOf } from '../storage/history/log-set.js';
 import { placeOf, verifyFiles } from './actions/audit.js';
 
-/** Returns sentences that say what the ledger covers. Throws `FILE` for logs that are invalid, or of several clusters. */
+/**
+ * Verifies the logs and reads them into `ledger`. Returns notes for the user on what the ledger covers.
+ * Throws `FILE` if the logs are invalid or belong to several clusters.
+ */
 export async function readLedger(
   ledger: Ledger,
   given: readonly string[],
@@ -42,7 +45,10 @@ export async function readLedger(
   ];
 }
 
-/** An auditor may have only the logs. */
+/**
+ * Returns the parties of the cluster file, or none if it cannot be loaded, because an auditor may have only
+ * the logs.
+ */
 function configuredParties(config: string): readonly PartyName[] {
   try {
     return partiesOf(loadCluster(config));

@@ -1,4 +1,7 @@
-/** Ended requests as lines for people. Words of others are folded, so that they cannot draw lines of their own. */
+/**
+ * Formats finished requests as human-readable lines. Text from requesters and peers is wrapped with a marker,
+ * so that it cannot imitate other lines of the output.
+ */
 
 import { graveLines } from '../content/grave-words.js';
 import { countOf } from '../content/kind.js';
@@ -38,7 +41,9 @@ function messageText({ kind, hash, bytes, facts = {} }: Message, payee: string |
 const pays = ({ facts, calls = [] }: Pick<Message, 'facts' | 'calls'>, payee: string | undefined): boolean =>
   payeesOf(facts).some((each) => each.toLowerCase() === payee) || calls.some((call) => pays(call, payee));
 
-/** A message in a list. Its inner calls stand in its place. */
+/**
+ * Formats a message for a list. If the message contains inner calls, they are shown instead of the message.
+ */
 function messageTexts(message: Message, payee: string | undefined): string[] {
   const { calls } = message;
   if (calls === undefined) return [messageText(message, payee)];
@@ -67,7 +72,9 @@ function decisionsText({ people = [], rule, rules, lot }: Entry): string {
     .join('; ');
 }
 
-/** What the logs of a merged request do not agree on. */
+/**
+ * Returns warnings about the points on which the merged logs of a request disagree, and about missing logs.
+ */
 const comparisonLines = ({
   states = {},
   disagreements,
@@ -80,7 +87,7 @@ const comparisonLines = ({
     missingLogs && `! no record from ${missingLogs.join(', ')}`,
   ].flatMap((text) => (text ? indented(text) : []));
 
-/** A request in a list. `payee` was searched for, in lower case. */
+/** Formats a request for a list. `payee` is the recipient that the user searched for, in lower case. */
 export function listedLines(entry: Entry, payee?: string): string[] {
   const { time, id, state, operation, key, keyName = key, messages = [], note, code, reason } = entry;
   const what =
@@ -110,7 +117,7 @@ const DECIDERS: Readonly<Record<string, string>> = {
   policy: 'the approval policy',
 };
 
-/** All that the history has of a request. */
+/** Formats everything that the history has recorded about a request. */
 export function wholeLines(entry: Entry): string[] {
   const { key, keyName, code, reason, people = [], note, messages = [], signatures = [] } = entry;
   const fields: readonly (readonly [name: string, value: string | undefined])[] = [

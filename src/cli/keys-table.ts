@@ -1,11 +1,14 @@
-/** Many keys as a table, with one line for each. */
+/** Formats a long list of keys as a table, with one line for each key. */
 import type { KeyDescription } from '../service/schemas.js';
 import { policyWords } from './brief.js';
 
-/** So many keys are listed one by one. More keys get a table in `keys`, and a count in `status`. */
+/**
+ * Up to this many keys are listed individually. With more keys, `keys` prints a table and `status` prints a
+ * count.
+ */
 export const FEW_KEYS = 10;
 
-/** Keys with names come first, by their names. */
+/** Sorts keys by name. Keys without a name come last. */
 export const byName = <Key extends Pick<KeyDescription, 'name'>>(keys: readonly Key[]): Key[] =>
   keys.toSorted(
     (a, b) =>
@@ -15,7 +18,7 @@ export const byName = <Key extends Pick<KeyDescription, 'name'>>(keys: readonly 
 
 const ORDER = new Intl.Collator('en', { numeric: true });
 
-/** What is unusual about a key. */
+/** Returns short remarks on anything unusual about a key, such as a freeze. */
 export const remarksOf = ({ state, deletedAt, frozen, share, unfinished }: KeyDescription): string[] =>
   [
     frozen !== undefined && 'frozen',

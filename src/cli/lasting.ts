@@ -1,4 +1,7 @@
-/** What commands do and say about a request that lasts: it goes on when the command ends, and when the daemon restarts. */
+/**
+ * Submits durable requests and waits for them. A durable request continues after the command exits, and
+ * across restarts of the daemon.
+ */
 import { anyOf } from '../core/abort-signal.js';
 import { formatDuration } from '../core/duration.js';
 import { MpcError, type PartyName } from '../core/errors.js';
@@ -13,7 +16,7 @@ import type { SharedOptions } from './options.js';
 import type { PartyAccess } from './party-keys.js';
 import { printJson, printLine, tellResult, voidBackups } from './ui.js';
 
-/** An order for an operation, and the daemon that gets it. */
+/** An API call that starts an operation, and the connection to the daemon that receives it. */
 export interface Ordered<N extends OperationName> {
   readonly client: ClientOptions;
   readonly name: N;
@@ -29,13 +32,16 @@ const goesOn = (id: string | undefined, self: PartyName): string =>
     : `the request goes on: \`${waitCommand(id, self)}\` waits for it, and ` +
       `\`ecdsa-mpc requests cancel ${id} --self ${self}\` withdraws it`;
 
-/** The user's interruption, with a hint. main.ts prints an error whose cause is the interruption. */
+/**
+ * Returns the interruption error with a hint that the request continues. The original interruption is set as
+ * the cause, because `main.ts` prints the hint only in that case.
+ */
 function interrupted(id: string | undefined, { self, context: { signal } }: PartyAccess): MpcError {
   const reason: MpcError = signal.reason;
   return new MpcError(reason.code, reason.message, { hint: goesOn(id, self), cause: reason });
 }
 
-/** Has the daemon make a lasting request, and prints its id. Standard output gets nothing else. */
+/** Submits a durable request and prints its id. Nothing else is written to standard output. */
 export async function detach<N extends OperationName>(
   { client, name, order, asking }: Ordered<N>,
   access: PartyAccess,
@@ -53,14 +59,16 @@ export async function detach<N extends OperationName>(
   process.stderr.write(`[${self}] For the result: ${waitCommand(detached.id, self)}${flag}\n`);
 }
 
-/** Has the daemon carry out an order with an idempotency key, and waits for the result through restarts of the daemon. */
+/**
+ * Submits an operation with an idempotency key, and waits for its result, even across restarts of the daemon.
+ */
 export async function requestLasting<N extends OperationName>(
   { client, name, order, asking }: Ordered<N>,
   access: PartyAccess,
 ): Promise<OperationResult<N>> {
   const began = performance.now();
   let id: string | undefined;
-  /** Whether events tell what the request does. A repeated order gets only its result. */
+  /** Whether events have reported the request's progress. A repeated call receives only the result. */
   let isTold = false;
   const emit: EventSink = (event) => {
     if (event.event === 'lasting') id = event.id;
@@ -74,7 +82,8 @@ export async function requestLasting<N extends OperationName>(
     if (access.context.signal.aborted) throw interrupted(id, access);
     if (id === undefined || !(error instanceof MpcError && error.code === 'UNREACHABLE')) throw error;
     isTold = false;
-    // A daemon that is up ends the request at its time limits. They also limit the waiting for a daemon that is away.
+    // A running daemon enforces the request's time limits itself. Apply the same limits to the wait for a
+    // daemon that is unreachable.
     const { timeout = Number.POSITIVE_INFINITY, connectTimeout = AWAY_MILLIS } = asking;
     const left = Math.min(connectTimeout, began + timeout - performance.now());
     result = await resultOfEnded<N>(await follow(client.socket, id, access, { connectTimeout: left }));
@@ -84,7 +93,10 @@ export async function requestLasting<N extends OperationName>(
   return result;
 }
 
-/** Returns the request once it has ended. `timeout` limits the waiting, and `connectTimeout` an absence of the daemon. */
+/**
+ * Waits until the request has finished, and returns it. `timeout` limits the whole wait, and `connectTimeout`
+ * limits how long the daemon may be unreachable.
+ */
 export async function follow(
   socket: string,
   id: string,
@@ -109,7 +121,7 @@ export async function follow(
   }
 }
 
-/** The result of an operation other than `sign`, for somebody who has not seen its progress. */
+/** Formats the result of an operation other than `sign`, for a user who has not seen its progress events. */
 export const doneLines = (
   { command, keyId, epoch, publicKey, backup }: OperationResult,
   { verbose }: Pick<SharedOptions, 'verbose'>,

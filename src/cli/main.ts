@@ -1,6 +1,17 @@
 /**
- * Entry point of `ecdsa-mpc`: runs a command, prints its error, and ends the process. No other code ends the process. After
- * an interruption a command has less than a second, unless it asks for more.
+ * Entry point of `ecdsa-mpc`: runs a command, prints its error, and exits. No other code exits the process.
+ * After an interruption, a command has less than a second to stop, unless it asks for more time.
+ *
+ * This folder is the command-line interface.
+ *
+ * - `src/cli/program.ts` assembles the commands. `src/cli/commands` declares their flags and help, and
+ *   `src/cli/actions` implements them.
+ * - `src/cli/daemon.ts`, `src/cli/daemon-or-store.ts` and `src/cli/stored-keys.ts` give a command access to
+ *   the party's daemon, or to its state folder if no daemon is running.
+ * - `src/cli/ui.ts` and `src/cli/narrator.ts` print events, results and errors.
+ * - `src/cli/private-key-file.ts` reads the key formats that `import` accepts.
+ * - `src/cli/ceremony` is the demo ceremony, `src/cli/completion` is shell completion, and `src/cli/cosign`
+ *   is the plug-in for cosign.
  */
 
 import { asMpcError, MpcError } from '../core/errors.js';
@@ -9,19 +20,23 @@ import { isForDevelopers, type SharedOptions } from './options.js';
 import { buildProgram, runProgram } from './program.js';
 import { printError } from './ui.js';
 
-/** Time for an interrupted command to tell its peers and clean up, milliseconds. */
+/** The time in milliseconds that an interrupted command has to notify its peers and clean up. */
 const GRACE_MILLIS = 800;
 
 const interruption = new AbortController();
 /** Set by a command that runs as a service. */
 let service: ServiceControl | undefined;
-/** The kind of the command, once the command line is parsed. */
+/** Whether the command is `serve` or another one. Undefined until the command line has been parsed. */
 let command: 'serve' | 'other' | undefined;
-/** Whether the command only prints a long list, whose reader may leave early, as `head` does. */
+/**
+ * Whether the command only prints a long list, so that its consumer may close the pipe early, as `head` does.
+ */
 let mayLoseReader = false;
-/** The ceremony has no short output. */
+/** Whether the command runs the ceremony, whose output is always verbose. */
 let isCeremony = false;
-/** A SIGHUP has come, and waits until the command is known or the service has started. */
+/**
+ * Whether a SIGHUP has arrived that cannot be handled until the command is known or the service has started.
+ */
 let isHungUp = false;
 const program = buildProgram({
   signal: interruption.signal,
@@ -38,7 +53,10 @@ program.hook('preAction', (_program, chosen) => {
   if (isHungUp) hangUp();
 });
 
-/** SIGHUP has a daemon read its files again, which may have changed since its start read them. SIGHUP ends other commands. */
+/**
+ * Handles SIGHUP, which makes a daemon reload its files and interrupts any other command. A daemon that is
+ * still starting reloads once it has started, because the files may have changed since it read them.
+ */
 function hangUp(): void {
   isHungUp = service === undefined && command !== 'other';
   if (service !== undefined) service.reload();
@@ -47,7 +65,7 @@ function hangUp(): void {
 
 function interrupt(): void {
   if (!interruption.signal.aborted) endSoon(new MpcError('INTERRUPTED', 'interrupted'));
-  // A service has more time, and can be interrupted again.
+  // A service has longer to stop, so a second interruption makes it exit at once.
   else if (service !== undefined) process.exit(fail(undefined));
 }
 
@@ -56,7 +74,10 @@ function endSoon(reason: MpcError): void {
   setTimeout(() => process.exit(fail(undefined)), service?.stopMillis ?? GRACE_MILLIS);
 }
 
-/** Prints the error that ends the program: after an interruption, the interruption, which a command may have given a hint. Returns the exit status. */
+/**
+ * Prints the fatal error, and returns the exit status. After an interruption, prints the interruption instead
+ * of `cause`, with the hint that the command may have added to it.
+ */
 function fail(cause: unknown): number {
   const { aborted, reason } = interruption.signal;
   const hasHint = cause instanceof MpcError && cause.cause === reason && cause.code === reason?.code;
@@ -67,7 +88,8 @@ function fail(cause: unknown): number {
 }
 
 async function end(status: number): Promise<void> {
-  // Pipes are asynchronous: flush them before the process ends. Their reader may take its time, unless this is a service.
+  // Writes to pipes are asynchronous, so flush them before exiting. An ordinary command waits as long as its
+  // consumer needs, but a service waits only for a short time.
   const flushed = Promise.all(
     [process.stdout, process.stderr].map((stream) => new Promise((resolve) => stream.write('', resolve))),
   );
@@ -76,11 +98,11 @@ async function end(status: number): Promise<void> {
   process.exit(status === 0 && unwritten !== undefined ? fail(unwritten) : status);
 }
 
-/** Why standard output could not be written. */
+/** The error that occurred when writing to standard output, if any. */
 let unwritten: MpcError | undefined;
 
 function outputFailed({ code }: NodeJS.ErrnoException): void {
-  // A service goes on without its output.
+  // A service keeps running even if its output fails.
   if (service !== undefined || unwritten !== undefined) return;
   if (mayLoseReader && code === 'EPIPE') process.exit(0);
   const reason =
@@ -97,15 +119,17 @@ function outputFailed({ code }: NodeJS.ErrnoException): void {
 
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, interrupt);
 process.on('SIGHUP', hangUp);
-// Otherwise Node.js starts its debugger, and everybody who reaches its port can read all memory.
+// Ignore SIGUSR1. Otherwise Node.js would start its debugger, and anybody who can reach the debugger's port
+// could read all memory.
 process.on('SIGUSR1', () => {});
 if (process.channel) {
-  // Started by `demo`: this party ends when the parent process does.
+  // This process was started by `demo`, and must exit when its parent does.
   process.on('disconnect', interrupt);
   process.channel.unref();
 }
 process.stdout.on('error', outputFailed);
-// A failure of standard error cannot be reported. Without a listener, reporting it would cause the next one.
+// An error on standard error cannot be reported. Without this listener, the attempt to report it would cause
+// another error.
 process.stderr.on('error', () => {});
 process.on('uncaughtException', (error) => void end(fail(error)));
 

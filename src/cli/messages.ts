@@ -1,4 +1,4 @@
-/** The messages that a command line gives to `sign`: as an argument, in files, or on standard input. */
+/** Reads the messages for `sign` from an argument, from files, or from standard input. */
 
 import { fstatSync } from 'node:fs';
 import { addAbortSignal } from 'node:stream';
@@ -16,15 +16,21 @@ export interface MessageOptions {
   readonly digest?: string;
 }
 
-/** A daemon signs 1 MiB. Files may have that as spaced hex in UTF-16. */
+/**
+ * The limit on input for a daemon. A daemon signs at most 1 MiB, but a file can be larger than its message,
+ * for example as space-separated hex in UTF-16.
+ */
 const MAX_DAEMON_INPUT_BYTES = 8 * 2 ** 20;
 
 const tooLarge = (): Error => Object.assign(new Error('too large'), { code: 'EFBIG' });
 
-/** The system cannot open /dev/stdin where standard input is a socket, as in the children of Node.js. */
+/**
+ * Whether `file` means standard input. /dev/stdin is not opened as a file, because that fails if standard
+ * input is a socket, as it is in child processes of Node.js.
+ */
 const isStandardInput = (file: string): boolean => file === '-' || file === '/dev/stdin';
 
-/** The messages as they are given. Throws `USAGE` or `FILE`. */
+/** Returns the messages as the user gave them, without decoding them. Throws `USAGE` or `FILE`. */
 export async function messagesOf(
   { message, messageFile = [], digest, kind }: MessageOptions,
   signal: AbortSignal,
@@ -57,7 +63,8 @@ export async function messagesOf(
       );
     } catch (error) {
       const { code } = Object((error as Error).cause) as NodeJS.ErrnoException;
-      // No way of signing takes a file beyond the general limit.
+      // Report the daemon's size limit only if signing without a daemon would accept the file. A file above
+      // the general limit keeps its original error.
       const isForCommand = (): boolean => isStandardInput(file) || sizeOf(file) <= MAX_MESSAGE_BYTES;
       throw code === 'EFBIG' && maxBytes === room && isForCommand() ? tooLong() : error;
     }

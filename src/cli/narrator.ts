@@ -1,4 +1,7 @@
-/** The lines of the ceremony, and those of other commands with `--verbose`. brief-narrator.ts shortens them. */
+/**
+ * Formats events as the detailed output of the ceremony, and of other commands with `--verbose`.
+ * `src/cli/brief-narrator.ts` produces the shorter default output.
+ */
 import { formatDuration } from '../core/duration.js';
 import type { PartyName } from '../core/errors.js';
 import { folded, quotedText, terminalSafe, WIDTH } from '../core/untrusted.js';
@@ -8,7 +11,7 @@ import { shortId } from './brief.js';
 type StartEvent = Extract<PartyEvent, { event: 'start' }>;
 export type CommandEvent = Extract<PartyEvent, { event: 'command' }>;
 
-/** The result of the ceremony, which is its last line of JSON. */
+/** The result of the ceremony. With `--json`, it is the last line of output. */
 export interface DoneEvent extends CeremonyDone {
   readonly event: 'done';
   readonly party: PartyName;
@@ -42,7 +45,7 @@ export class Narrator {
     this.#party = party;
   }
 
-  /** The lines for `event`, if it has any. */
+  /** Returns the lines to print for `event`. Some events have none. */
   lines(event: PartyEvent | DoneEvent): string[] {
     return this.tell(event).map((line) => this.#begin + terminalSafe(line));
   }
@@ -51,7 +54,10 @@ export class Narrator {
     return `[${this.#party}] `;
   }
 
-  /** Folds a line with words of peers. A terminal would break the line where a peer wants, and so draw false lines. */
+  /**
+   * Wraps a line that contains text from peers. If the terminal wrapped it instead, a peer could choose where
+   * the break falls, and so forge lines of output.
+   */
   #folded = (line: string): string[] => folded(line, '', '  > ', WIDTH - this.#begin.length);
 
   protected commandDetails({ command, parties: all, curve, epoch, policy }: CommandEvent): string[] {
@@ -115,7 +121,8 @@ export class Narrator {
           : ['✓ Signature created (I am the receiver) and verified', `  Signature: ${event.der}`];
       case 'backup':
         return [
-          // The same key is used for the refreshed share.
+          // Print this only for the first backup, because the refreshed share is backed up to the same
+          // recovery key.
           ...(event.ownKey && event.epoch === 0 ? ['  Backup Encryption Key generated'] : []),
           `✓ Key backed up with PVE (${event.scheme})`,
           `  Backup Label: ${event.label}`,
@@ -217,7 +224,7 @@ export class Narrator {
 export const voidBackups = (backedUp: boolean): string =>
   `! All earlier backups are now superseded${backedUp ? '' : ': create a new one with `ecdsa-mpc backup setup PUBLIC-KEY`'}`;
 
-/** Who asks for a request: a party, and its client if it asks in the name of one. */
+/** Formats the requester: the party, followed by its client if the party submitted the request for one. */
 export const askerOf = ({
   from,
   client,
@@ -226,11 +233,14 @@ export const askerOf = ({
   readonly client?: string | undefined;
 }) => (client === undefined ? from : `${from} (client ${client})`);
 
-/** The line for the note of a request, which is to be folded. Nobody has checked that the note is true. */
+/**
+ * Formats the note of a request, which the caller must wrap. It is marked as unverified, because nobody has
+ * checked that it is true.
+ */
 export const noteLines = ({ note }: { readonly note?: string | undefined }): string[] =>
   note === undefined ? [] : [`  note (unverified): ${quotedText(note, Number.POSITIVE_INFINITY)}`];
 
-/** The lines of a daemon. Ids are shortened, because nobody decides by these lines. */
+/** Formats the events of a daemon. Ids are shortened, because nobody bases an approval on these lines. */
 function daemonLines(event: DaemonEvent): string[] {
   switch (event.event) {
     case 'serving':
@@ -311,7 +321,9 @@ const because = (reason: string | undefined): string => (reason === undefined ? 
 
 const parties = (count: number): string => `${count} ${count === 1 ? 'party' : 'parties'}`;
 
-/** These operations use no share: curve and policy of their events are stand-ins. */
+/**
+ * The operations that use no share. The curve and the signing policy in their events are only placeholders.
+ */
 export const WITHOUT_SHARES = ['approvals', 'unfreeze'];
 
 const commandLines = (
@@ -323,7 +335,7 @@ const commandLines = (
   ...contents.flatMap((content) => fold(`  Content: ${content}`)),
 ];
 
-/** `bob (connection refused)` */
+/** Appends a peer's connection problem to its name, if there is one: `bob (connection refused)`. */
 function withProblem(peer: PartyName, problems: Readonly<Record<PartyName, string>>): string {
   return Object.hasOwn(problems, peer) ? `${peer} (${problems[peer]})` : peer;
 }

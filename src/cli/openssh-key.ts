@@ -1,4 +1,4 @@
-/** Private keys as ssh-keygen writes them (OpenSSH's PROTOCOL.key), with or without a passphrase. */
+/** Reads private keys in the format of ssh-keygen (OpenSSH's PROTOCOL.key), with or without a passphrase. */
 
 import { createDecipheriv, type DecipherGCM } from 'node:crypto';
 import { equalBytes, Secret, viewOf } from '../core/bytes.js';
@@ -14,7 +14,10 @@ const CURVES: ReadonlyMap<string, CurveName> = new Map([
   ['ecdsa-sha2-nistp256', 'P-256'],
   ['ssh-ed25519', 'Ed25519'],
 ]);
-/** ssh-keygen takes 16 or 24. A hundred take about a second. */
+/**
+ * The maximum number of bcrypt rounds. ssh-keygen uses 16 or 24 by default, and 100 rounds take about a
+ * second.
+ */
 const MAX_ROUNDS = 2000;
 
 const OTHER_TYPES: Readonly<Record<string, string>> = {
@@ -29,7 +32,7 @@ const damaged = (): MpcError =>
     hint: 'copy the whole file, from its line BEGIN to its line END',
   });
 
-/** Reads the fields of RFC 4251 §5. Returns parts of its bytes, not copies. */
+/** Reads the data types of RFC 4251 §5 from a buffer. Byte fields are views into the buffer, not copies. */
 class Fields {
   constructor(private rest: Uint8Array) {}
 
@@ -61,7 +64,10 @@ interface PublicKey {
   readonly point: Uint8Array;
 }
 
-/** The scalar of the key in `pem`, 32 bytes, which the caller disposes. Throws `FILE` unless the key is on P-256 or Ed25519. */
+/**
+ * Returns the curve and the 32-byte scalar of the key in `pem`. The caller must dispose the scalar. Throws
+ * `FILE` unless the key is on P-256 or Ed25519.
+ */
 export async function opensshKey(pem: string, unlock: Unlock): Promise<{ key: Secret; curve: CurveName }> {
   const bytes = savedBase64(/-----BEGIN OPENSSH PRIVATE KEY-----([^-]*)-----END/.exec(pem)?.[1] ?? '');
   if (bytes === undefined) throw damaged();
@@ -86,7 +92,10 @@ export async function opensshKey(pem: string, unlock: Unlock): Promise<{ key: Se
   return { key, curve };
 }
 
-/** The file shows the public key without a passphrase, so nobody is asked for one in vain. */
+/**
+ * Parses the public key, which is not encrypted. An unsupported key type is therefore refused before the user
+ * is asked for a passphrase.
+ */
 function publicKeyOf(blob: Uint8Array): PublicKey {
   const fields = new Fields(blob);
   const type = fields.text();
@@ -101,7 +110,10 @@ function publicKeyOf(blob: Uint8Array): PublicKey {
   return { curve, point: fields.string() };
 }
 
-/** Decrypts `sealed`, or finds that the passphrase is wrong. In `after` follows the tag of GCM. */
+/**
+ * Returns a function that decrypts `sealed` with a passphrase, or returns undefined if decryption fails. For
+ * GCM, the authentication tag is read from `after`.
+ */
 function decryptorOf(
   cipher: string,
   kdf: string,
@@ -136,7 +148,10 @@ function decryptorOf(
   };
 }
 
-/** The private key of `point` in the private part of a file. `undefined` when that part is anything else. */
+/**
+ * Extracts the private key from the decrypted private section of the file. Returns undefined unless it is the
+ * private key of `point`.
+ */
 function keyIn(plain: Uint8Array, { curve, point }: PublicKey): Secret | undefined {
   let key: Secret | undefined;
   try {
@@ -145,14 +160,15 @@ function keyIn(plain: Uint8Array, { curve, point }: PublicKey): Secret | undefin
     const x = key.toBigint();
     if (x > 0n && x < group.q && equalBytes(group.multiplyBase(x).toUncompressed(), point)) return key;
   } catch {
-    // The fields are none.
+    // The fields are malformed, for example because the passphrase was wrong.
   }
   key?.dispose();
   return undefined;
 }
 
 function scalarIn(fields: Fields, curve: CurveName): Secret {
-  // Two numbers that show a wrong passphrase; then the type and the public key. The caller's comparison finds more.
+  // Skip the two check numbers that reveal a wrong passphrase, and then the key type and the public key. The
+  // caller compares the result with the public key, which is a stronger check.
   fields.bytes(8);
   for (let left = curve === 'P-256' ? 3 : 2; left > 0; left -= 1) fields.string();
   const secret = fields.string();

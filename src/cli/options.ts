@@ -19,16 +19,18 @@ export const isForDevelopers = (level: LogLevel): boolean => level === 'debug' |
 
 const MULTIPLICATIONS: readonly Multiplication['name'][] = ['paillier', 'ot'];
 
-/** The variable of the environment that stands for `--self`. */
+/** The environment variable that can replace `--self`. */
 export const SELF_VARIABLE = 'ECDSA_MPC_SELF';
 
-/** Values of the shared options; durations in milliseconds. */
+/** The values of the shared options. Durations are in milliseconds. */
 export interface SharedOptions extends AskingOptions {
-  /** The flag, or the party that the environment or the files of this machine name. */
+  /**
+   * The party from `--self`, or else the party that the environment or the files on this machine identify.
+   */
   readonly self?: string;
-  /** Whether `self` does not come from the flag. */
+  /** Whether `self` was inferred instead of being given with the flag. */
   readonly isSelfImplied?: boolean;
-  /** Why there is no `self`, if there is more to say than that the flag is missing. */
+  /** The reason why `self` could not be inferred, if it is more specific than a missing flag. */
   readonly selfDoubt?: MpcError;
   readonly verbose?: boolean;
   readonly config: string;
@@ -51,13 +53,13 @@ export interface CeremonyOptions extends SharedOptions {
   readonly threads?: number;
 }
 
-/** What a command gets besides its options. */
+/** The process-level facilities that a command receives in addition to its options. */
 export interface CommandContext {
-  /** Aborts with an INTERRUPTED error when the user interrupts the program. */
+  /** Aborts with an `INTERRUPTED` error when the user interrupts the command. */
   readonly signal: AbortSignal;
   /**
-   * Makes the command a service: a service reads its files again on SIGHUP, goes on when nobody reads its output, and has
-   * more time to end after an interruption. A second interruption ends the service at once.
+   * Turns the command into a service. A service reloads its files on SIGHUP, keeps running if nobody reads
+   * its output, and has more time to stop after an interruption. A second interruption makes it exit at once.
    */
   readonly becomeService: (service: ServiceControl) => void;
 }
@@ -84,7 +86,7 @@ export function namesOption(text: string): string[] {
   return names;
 }
 
-/** Gives the program the options of {@link SharedOptions}. */
+/** Adds the options of {@link SharedOptions} to the root command. */
 export const addSharedOptions = (program: Command): Command =>
   program
     .option(
@@ -158,17 +160,23 @@ export function requestOption(text: string): string {
   return id;
 }
 
-/** The id of a request for a command that decides nothing. */
+/**
+ * Parses a request id or id prefix. A prefix is acceptable only for commands that do not approve or reject a
+ * request.
+ */
 export function digitsOption(text: string): string {
   if (!/^[0-9a-f]{4,64}$/i.test(text))
     throw new InvalidArgumentError('give the id of a request, or at least 4 of its first hex digits');
   return text.toLowerCase();
 }
 
-/** `requests` lists at most so many requests of one party, so that no party can hide the requests of others. */
+/**
+ * The maximum number of requests that `requests` lists for one party, so that no party can push the requests
+ * of others out of view.
+ */
 export const LISTED_REQUESTS = 5;
 
-/** Without `--limit`, `history` lists so many requests as text. */
+/** The number of requests that `history` lists as text if `--limit` is not given. */
 export const LISTED_ENDS = 20;
 
 function kindsArgument(text: string): readonly KindName[] {
@@ -183,7 +191,10 @@ export const kindsOption = (otherwise: string): Option =>
     `allowed message types, separated by commas: ${KIND_NAMES.join(', ')} (default: ${otherwise})`,
   ).argParser(kindsArgument);
 
-/** Help needs the names only, and loads no table for them. */
+/**
+ * The names of the Bitcoin networks. They are repeated here so that the help can list them without loading
+ * the table of networks.
+ */
 export const NETWORK_NAMES = Object.keys({
   mainnet: true,
   testnet: true,
@@ -219,13 +230,13 @@ function threadsOption(text: string): number {
   return Number(text);
 }
 
-/** Gives `run` or `demo` its options. */
+/** Adds the ceremony options to the command `run` or `demo`. */
 export function addCeremonyOptions(command: Command): Command {
   for (const option of ceremonyOptions()) command.addOption(option);
   return command;
 }
 
-/** The value of `--policy`. */
+/** Parses the value of `--policy`. Throws `USAGE` if it is not JSON. */
 export function parseJson(text: string): unknown {
   const value = jsonOf(text, '--policy', 'USAGE');
   if (value !== undefined) return value;

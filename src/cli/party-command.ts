@@ -1,4 +1,4 @@
-/** Helpers of the commands that run one party, `--self`. */
+/** Helpers for the commands that act as one party, which `--self` names. */
 
 import { createRequire } from 'node:module';
 import type { ClusterConfig } from '../config/cluster.js';
@@ -12,13 +12,16 @@ import { type CommandContext, LOG_LEVELS, type LogLevel, type SharedOptions } fr
 import { printToStandardError, type Severity } from './standard-error.js';
 import { humanSink, isRead, jsonSink, type OutputSink } from './ui.js';
 
-/** Default of `--timeout` by security level. Safe primes take most of the time. */
+/** The default of `--timeout` for each security level. Generating safe primes takes most of this time. */
 const TIMEOUT_MILLIS = { 112: 90_000, 128: 300_000 } as const;
 
 /** Default of `--connect-timeout`. */
 const CONNECT_TIMEOUT_MILLIS = 300_000;
 
-/** The party that `--self`, the environment or the files of this machine name. Throws `USAGE` when there is none. */
+/**
+ * Returns the party that `--self`, the environment or the files on this machine identify. Throws `USAGE` if
+ * there is none.
+ */
 export function requireSelf({ self, selfDoubt }: SharedOptions, alternative = ''): PartyName {
   if (self !== undefined) return self;
   if (selfDoubt?.code === 'USAGE')
@@ -29,7 +32,11 @@ export function requireSelf({ self, selfDoubt }: SharedOptions, alternative = ''
   });
 }
 
-/** Runs `body` with a sink for the events of `self`. If it fails, the sink gets an `error` event. Text goes to `talk`. `nameKeys` tells the sink where the names of keys are. */
+/**
+ * Runs `body` with a sink that prints the events of the party `self`. If `body` fails, emits an `error` event
+ * and rethrows. Human-readable output goes to the stream `talk`. `body` can call `nameKeys` to give the sink
+ * a function that looks up key names.
+ */
 export async function asParty(
   self: PartyName,
   { json, detach, verbose }: SharedOptions,
@@ -50,7 +57,7 @@ export async function asParty(
   }
 }
 
-/** The options of a party that the command line gives. */
+/** Builds the options for running a party from the command-line options. */
 export function partyOptions(
   { self, cluster, emit }: { self: PartyName; cluster: ClusterConfig; emit: EventSink },
   { timeout, connectTimeout, logLevel }: SharedOptions,
@@ -69,16 +76,19 @@ export function partyOptions(
 
 const require = createRequire(import.meta.url);
 
-/** A daemon calls this at its start: its first warning may be that no file can be opened. */
+/**
+ * Loads the logging library. A daemon does this at start-up, because its first warning may be that no more
+ * files can be opened, and then loading would fail too.
+ */
 export const loadPino = (): typeof import('pino') => require('pino');
 
-/** A logger for lines of `level` and above. */
+/** Creates a logger that prints messages of `level` and above. */
 function createLogger(party: PartyName, level: LogLevel): TransportLogger {
   const writer = (severity: Severity): TransportLogger[Severity] => {
     let pino: TransportLogger | undefined;
     return (fields, message) => {
       if (LOG_LEVELS.indexOf(severity) > LOG_LEVELS.indexOf(level)) return;
-      // Pino is loaded for the first line, since often there is none.
+      // Load Pino only for the first log line, because many commands log nothing.
       pino ??= startPino(party, severity);
       pino[severity](fields, message);
     };
@@ -91,7 +101,10 @@ function createLogger(party: PartyName, level: LogLevel): TransportLogger {
   });
 }
 
-/** Log collectors know the level by its name, and the time in ISO 8601. */
+/**
+ * Creates the Pino logger. It writes the level as a name and the time in ISO 8601, which are the forms that
+ * log collectors recognise.
+ */
 function startPino(party: PartyName, severity: Severity): TransportLogger {
   const { pino } = loadPino();
   const options = {

@@ -9,17 +9,23 @@ import { exists, readText } from '../storage/files/files.js';
 import { HEADER_FILE, parseHeader } from '../storage/keystore/header.js';
 import type { SharedOptions } from './options.js';
 
-/** Where the party `self` keeps its keys and its audit log. */
+/** Returns the path of the state folder, where the party `self` keeps its keys and its audit log. */
 export const stateFolder = ({ state, config }: SharedOptions, self: PartyName): string =>
   state ?? resolve(dirname(config), 'state', self);
 
-/** The party that the header of a state folder names. Throws `FILE` for a damaged header. */
+/**
+ * Returns the party that the header of a state folder names, or undefined if there is no header. Throws
+ * `FILE` if the header is damaged.
+ */
 export function ownerOf(folder: string): PartyName | undefined {
   const path = join(folder, HEADER_FILE);
   return exists(path) ? parseHeader(new TextEncoder().encode(readText(path)), path).party : undefined;
 }
 
-/** Whether `self` has a state folder. It is a party then, whatever has become of the cluster file. */
+/**
+ * Whether `self` has a state folder. If so, it counts as a party even if the cluster file is missing or no
+ * longer lists it.
+ */
 export function hasStateFolder(options: SharedOptions, self: PartyName): boolean {
   if (options.state === undefined) return isPartyName(self) && exists(stateFolder(options, self));
   try {
@@ -29,7 +35,7 @@ export function hasStateFolder(options: SharedOptions, self: PartyName): boolean
   }
 }
 
-/** The state folder of `self`. Throws `USAGE` for an unknown party. */
+/** Returns the state folder of `self`. Throws `USAGE` for an unknown party. */
 export function partyFolder(options: SharedOptions, self: PartyName): string {
   if (!hasStateFolder(options, self)) clusterParty(loadCluster(options.config), self);
   return stateFolder(options, self);

@@ -1,6 +1,13 @@
 /**
- * Private keys in the files of other programs: PKCS #8 and SEC 1 as OpenSSL writes them, in PEM or DER; a key of OpenSSH; 64 hex
- * digits; an Ethereum keystore of version 3; a key pair of Solana; a WIF key of Bitcoin; an extended private key of BIP-32.
+ * Reads private keys from the files of other tools. The supported formats are:
+ *
+ * - PKCS #8 and SEC 1 as OpenSSL writes them, in PEM or DER
+ * - an OpenSSH key
+ * - 64 hex digits
+ * - an Ethereum keystore of version 3
+ * - a Solana key pair
+ * - a Bitcoin WIF key
+ * - a BIP-32 extended private key
  */
 
 import { createPrivateKey, type KeyObject } from 'node:crypto';
@@ -23,17 +30,20 @@ import type { Prompt } from './prompt.js';
 import { looksLikeWif, WRITTEN_NETWORKS, type WrittenNetwork, wifKey } from './wif-key.js';
 
 export interface PrivateKeyFile extends Disposable {
-  /** 32 bytes: the big-endian scalar, unless the file names no curve. Wiped when the whole is disposed. */
+  /**
+   * The 32 bytes of the key. They are the big-endian scalar if the file names a curve, and otherwise the
+   * bytes as written. They are wiped when this object is disposed.
+   */
   readonly privateKey: Secret;
   /** The curve, if the file names one. */
   readonly curve?: CurveName;
-  /** 32 bytes, hex: of a key from which others are derived. */
+  /** The 32-byte chain code in hex, if the key is an extended key from which others are derived. */
   readonly chainCode?: string;
-  /** The Bitcoin network, if the file names one. `testnet` stands for all test networks. */
+  /** The Bitcoin network, if the file names one. `testnet` means any test network. */
   readonly network?: WrittenNetwork;
-  /** What the key signs unless the user says otherwise, if the file shows its use. */
+  /** The default message types for the key, if the file format shows what the key is used for. */
   readonly kinds?: readonly KindName[];
-  /** What the user must know before they destroy the file. */
+  /** A warning that the user must see before destroying the file. */
   readonly warning?: string | undefined;
 }
 
@@ -41,8 +51,9 @@ const FORMS =
   'give a private key in PEM or DER, a key of OpenSSH, 64 hex digits, an Ethereum keystore of version 3, a WIF key, or an xprv';
 
 /**
- * Reads the private key in the file at `path`, which the caller disposes. Asks for its passphrase if it is encrypted; there is no
- * `prompt` without a terminal. Throws `FILE` for anything but one key on a curve of this program, and for a wrong passphrase.
+ * Reads the private key in the file at `path`. The caller must dispose the result. If the file is encrypted,
+ * asks for its passphrase with `prompt`, which is undefined without a terminal. Throws `FILE` if the
+ * passphrase is wrong, or unless the file holds exactly one key on a supported curve.
  */
 export async function readPrivateKey(path: string, prompt: Prompt | undefined): Promise<PrivateKeyFile> {
   const ask: Prompt = (question) => {
@@ -81,7 +92,7 @@ export async function readPrivateKey(path: string, prompt: Prompt | undefined): 
   }
 }
 
-/** What to do about a text that is no private key. `word` is the text without white space. */
+/** Returns a hint for a text that is not a private key. `word` is the text without white space. */
 function hintFor(word: string): string {
   const digits = /^(?:0x)?([0-9a-f]+)$/i.exec(word)?.[1];
   if (digits !== undefined) return `the file has ${digits.length} hex digits, and a private key has 64`;
@@ -93,7 +104,10 @@ function hintFor(word: string): string {
   return FORMS;
 }
 
-/** Asks for the passphrase of `what`, and returns what `attempt` opens with it. Pasted spaces around it do no harm. */
+/**
+ * Asks for the passphrase of `what`, and returns the result of decrypting with `attempt`. Tolerates spaces
+ * that were pasted around the passphrase.
+ */
 async function unlocked<T>(
   ask: Prompt,
   what: string,
@@ -116,10 +130,10 @@ const found = (
   [Symbol.dispose]: () => privateKey.dispose(),
 });
 
-// Errors have no cause: those of libraries could quote the key.
+// These errors deliberately have no `cause`, because a library's error message could quote the key.
 const unreadable = (what: string, hint = FORMS): MpcError => new MpcError('FILE', what, { hint });
 
-/** The same bytes, not a copy. */
+/** Returns a Buffer that shares memory with `bytes`, so that no copy of the secret is made. */
 const bufferOf = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 
 /** OpenSSL's names of the curves. */
@@ -155,10 +169,13 @@ async function opensslKey(
   return found(Secret.own(Buffer.from(d, 'base64url')), { curve });
 }
 
-/** Codes of the errors for encrypted keys, PKCS #8 and SEC 1. */
+/** The error codes that mean that a key is encrypted, for PKCS #8 and SEC 1. */
 const NO_PASSPHRASE = ['ERR_MISSING_PASSPHRASE', 'ERR_OSSL_CRYPTO_INTERRUPTED_OR_CANCELLED'];
 
-/** The key in `bytes`; `encrypted` if a passphrase is missing, undefined if the key is unreadable. */
+/**
+ * Parses the key in `bytes`. Returns `encrypted` if a passphrase is missing, and undefined if the key is
+ * unreadable.
+ */
 function openKey(
   bytes: Uint8Array,
   isPem: boolean,
@@ -184,7 +201,7 @@ export const SEED =
 
 const WHOLE_PAIR = 'copy the whole key as solana-keygen or the wallet has written it';
 
-/** What solana-keygen writes: the seed and the public key, as a JSON list of 64 bytes. */
+/** Parses the format of solana-keygen: the seed and the public key, as a JSON list of 64 bytes. */
 function listedPair(word: string): Uint8Array {
   const numbers = /^\[\d{1,3}(?:,\d{1,3}){63}\]$/.test(word) ? word.slice(1, -1).split(',').map(Number) : [];
   if (numbers.length === 0 || numbers.some((byte) => byte > 255))
@@ -194,11 +211,14 @@ function listedPair(word: string): Uint8Array {
   return pair;
 }
 
-/** Wallets of Solana export the same 64 bytes in base58. */
+/** Whether the text looks like the format that Solana wallets export: the same 64 bytes, in base58. */
 const isBase58Pair = (word: string): boolean =>
   /^[1-9A-HJ-NP-Za-km-z]{86,88}$/.test(word) && /[^0-9a-f]/i.test(word);
 
-/** Wipes `bytes`. As `bytes`, the default kind, the key would sign payments that nobody reads. */
+/**
+ * Reads a Solana key pair, and wipes `bytes`. The key gets the message type `solana`, because with the
+ * default type it would sign payments without decoding them.
+ */
 function solanaKey(bytes: Uint8Array): PrivateKeyFile {
   using pair = Secret.own(bytes);
   const x = scalarOfSeed(pair.bytes.subarray(0, 32));
@@ -241,7 +261,10 @@ function bitcoinKey(word: string): PrivateKeyFile {
   return found(privateKey, { curve: 'secp256k1', network, warning: isCompressed ? undefined : UNCOMPRESSED });
 }
 
-/** The JSON of a keystore, with plain hex. No field that counts has white space, so wrapped lines can be joined. */
+/**
+ * Parses the JSON of an Ethereum keystore, and normalises its hex fields. White space is removed first to
+ * join wrapped lines, which is safe because no relevant field contains any.
+ */
 function keystoreIn(text: string, path: string): unknown {
   const joined = unwrapped(text).replace(
     /"(?:0x)?([0-9a-f]{32,})"/gi,
@@ -261,7 +284,7 @@ async function ethereumKey(json: unknown, ask: Prompt): Promise<PrivateKeyFile> 
   const { privFromLegacyKeystore } = await import('micro-eth-signer/keystore.js');
   const privateKey = await unlocked(ask, 'the Ethereum keystore', async ({ bytes }) => {
     try {
-      // Old programs write some names with capitals.
+      // Parse leniently, because old wallets capitalise some field names.
       return await privFromLegacyKeystore(store as never, new TextDecoder().decode(bytes), true);
     } catch {
       return undefined;

@@ -1,4 +1,7 @@
-/** The help of the program, which fits a screen; the command `help` with its topics; and the options that each command's help lists. */
+/**
+ * The top-level help, which fits on one screen, and the `help` command with its topics. This file also
+ * configures which shared options each command's help lists.
+ */
 import { Argument, Command, Help, type HelpConfiguration, type Option } from 'commander';
 import { MpcError } from '../core/errors.js';
 import { didYouMean } from '../core/similar.js';
@@ -6,7 +9,7 @@ import { pathOf, sharedOptionsOf, unknownCommand } from './command-tree.js';
 import { exitStatusTable } from './help.js';
 import { ceremonyOptions, SELF_VARIABLE } from './options.js';
 
-/** A command that is missing here comes last. */
+/** The groups of commands in the top-level help. A command that is missing here is listed last. */
 const GROUPS: Readonly<Record<string, readonly string[]>> = {
   'Signing commands': ['sign', 'requests', 'approve', 'reject', 'history'],
   'Key commands': ['keys', 'keygen', 'import', 'refresh', 'reshare', 'backup'],

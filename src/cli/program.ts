@@ -1,6 +1,7 @@
 /**
- * The command line: all commands, and errors for a faulty command line. The files in `commands` declare flags and help, and
- * import nothing heavy. Each command loads its module of `actions` when it runs.
+ * Assembles all commands, parses the command line, and reports usage errors. The files in `src/cli/commands`
+ * declare flags and help, and import nothing heavy. Each command loads its module from `src/cli/actions` only
+ * when it runs.
  */
 import { Command, CommanderError } from 'commander';
 import { MpcError } from '../core/errors.js';
@@ -36,14 +37,14 @@ import { HELP_CONFIGURATION, helpCommand } from './program-help.js';
 import { usageError } from './usage-error.js';
 import { programVersion } from './version.js';
 
-/** The program with all its commands. */
+/** Builds the root command with all of its subcommands. */
 export function buildProgram(context: CommandContext): Command {
   const program: Command = new Command('ecdsa-mpc')
     .description('Threshold signatures (ECDSA, Ed25519, Taproot): no single machine holds a key.')
     .usage('[options] [command]')
     .version(programVersion())
     .exitOverride()
-    // main.ts prints all errors.
+    // `main.ts` prints all errors.
     .configureOutput({ outputError: () => {} })
     .helpCommand(false)
     .configureHelp(HELP_CONFIGURATION);
@@ -83,7 +84,10 @@ export function buildProgram(context: CommandContext): Command {
   return program;
 }
 
-/** Gives `command` and its subcommands the settings of the program. `addCommand` does not do that. */
+/**
+ * Copies the root command's settings to `command` and its subcommands, which Commander's `addCommand` does
+ * not do.
+ */
 function inherit(program: Command, command: Command): Command {
   command.copyInheritedSettings(program);
   for (const each of command.commands) inherit(program, each);
@@ -91,16 +95,18 @@ function inherit(program: Command, command: Command): Command {
 }
 
 /**
- * Runs the command that `args` name. Returns the exit status of success or help.
- * Throws `USAGE` for a faulty command line, and what the command throws.
+ * Runs the command that `args` name, and returns the exit status after success or help. Throws `USAGE` for an
+ * invalid command line, and passes on any error of the command.
  */
 export async function runProgram(program: Command, args: readonly string[]): Promise<number> {
-  // Node.js has put this character where bytes are not UTF-8: other bytes than were given would be signed.
+  // Node.js replaces bytes that are not valid UTF-8 with U+FFFD. Refuse such arguments, because the bytes
+  // signed would differ from the bytes given.
   if (args.some((arg) => arg.includes('\ufffd')))
     throw new MpcError('USAGE', 'the command line is not UTF-8', {
       hint: 'use a UTF-8 terminal, or write the message into a file and name the file with --message-file',
     });
-  // Who types only the program's name wants to learn it, and not to start a ceremony as the folder's one party.
+  // A user who types only `ecdsa-mpc` wants help. Do not infer the party from the files here, because that
+  // would start a ceremony.
   if (args.length === 0 && !process.env.ECDSA_MPC_SELF)
     throw new MpcError('USAGE', '--self is missing', {
       hint: 'see the commands with ecdsa-mpc --help; for the ceremony say for example --self alice, or run all parties on this machine: ecdsa-mpc demo',

@@ -5,8 +5,9 @@ import { MpcError } from '../core/errors.js';
 export type Prompt = (question: string) => Promise<Secret>;
 
 /**
- * Asks on standard error and reads the answer from standard input. Undefined if one of them is not a terminal.
- * Rejects with `INTERRUPTED` on Ctrl-C and Ctrl-D, and with the reason of `signal` once that is aborted.
+ * Returns a prompt that asks on standard error and reads the answer from standard input, or undefined if
+ * either is not a terminal. The prompt rejects with `INTERRUPTED` on Ctrl-C and Ctrl-D, and with the reason
+ * of `signal` when that aborts.
  */
 export function terminalPrompt(signal: AbortSignal): Prompt | undefined {
   const { stdin, stderr } = process;
@@ -27,11 +28,14 @@ export function terminalPrompt(signal: AbortSignal): Prompt | undefined {
 
 const interrupted = (): MpcError => new MpcError('INTERRUPTED', 'interrupted');
 
-/** Rejects when no answer will come. The package `read` notices neither the end of its input nor `signal`. */
+/**
+ * Rejects when the input ends or `signal` aborts. The npm package `read` notices neither, and would wait
+ * forever.
+ */
 function unanswered(signal: AbortSignal): Promise<never> {
   return new Promise((_resolve, reject) => {
     signal.addEventListener('abort', () => reject(signal.reason), { once: true });
-    // After an answer the input is paused, too.
+    // The input is also paused after an answer, so delay the rejection to let that answer win the race.
     process.stdin.once('pause', () => setImmediate(() => reject(interrupted())));
   });
 }

@@ -12,11 +12,11 @@ export type PublicFormat = 'pem' | 'jwk' | 'jwks' | 'ssh' | 'solana';
 
 export interface PublicKeyText {
   readonly file: string;
-  /** What `--json` adds. */
+  /** Additional fields for the `--json` output. */
   readonly fields: object;
 }
 
-/** Throws `USAGE` for a key that has no such format. */
+/** Encodes a public key in `format`. Throws `USAGE` if the format does not apply to this key. */
 export function publicKeyText(key: CommandResult<'public-key'>, format: PublicFormat): PublicKeyText {
   if (format === 'pem') return { file: key.pem, fields: {} };
   if (format === 'solana') {

@@ -1,4 +1,7 @@
-/** Whether the settings of a recovered party name a replaced recovery key, for commands without a daemon. */
+/**
+ * Checks whether the settings of a recovered party name a recovery key that has been replaced. Used by
+ * commands that run without a daemon.
+ */
 import { loadSetting } from '../config/settings.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import { lossesOf } from '../party/backups/losses.js';
@@ -29,7 +32,8 @@ export function replacedKeyOfSettings(
     const error = replacedKeyError(store, recipient);
     return error && { recipient, error };
   } catch (error) {
-    // Settings that cannot be read get no share either, and the daemon checks them when it starts.
+    // Unreadable settings need no warning here: no share can be backed up with them, and the daemon checks
+    // them when it starts.
     if (error instanceof MpcError) return undefined;
     throw error;
   }

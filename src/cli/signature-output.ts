@@ -1,4 +1,4 @@
-/** Gives signatures to the user of `sign` and `requests --wait`: on the terminal, as JSON, or in files. */
+/** Outputs the signatures of `sign` and `requests --wait`: on the terminal, as JSON, or in files. */
 import { joined } from '../approvals/wording.js';
 import type { OperationResult } from '../service/schemas.js';
 import { checkNewFile, PUBLIC, writeNewFile } from '../storage/files/files.js';
@@ -15,11 +15,14 @@ export interface OutputOptions {
 const isPiped = ({ format, out, json }: OutputOptions): boolean =>
   format === 'signed' && out === undefined && !json;
 
-/** The stream for text about the progress. `undefined`: the usual one. */
+/**
+ * Returns the stream for progress messages: standard error if standard output is reserved for signed
+ * messages, and otherwise undefined, which selects the default.
+ */
 export const talkOf = (options: OutputOptions): NodeJS.WriteStream | undefined =>
   isPiped(options) ? process.stderr : undefined;
 
-/** Throws `FILE` unless the files for `count` outputs can be made. */
+/** Throws `FILE` unless the files for `count` outputs can be created. */
 export function checkOutputFiles(out: string | undefined, count: number): void {
   if (out !== undefined) for (let at = 0; at < count; at += 1) checkNewFile(fileOf(out, at, count));
 }
@@ -40,7 +43,7 @@ export async function tellSignatures(
     return tell({}, result.receivers ? [`✓ Signature created for ${result.receivers.join(' and ')}`] : []);
   const outputs = await write(signatures);
   const lines = [signers.length > 0 ? `✓ Signed by ${joined(signers)}` : '✓ Signed'];
-  /** Why a file could not be written. The signatures are printed all the same. */
+  /** The first error in writing a file. It is thrown only after the signatures have been printed. */
   let failure: unknown;
   const made = outputs.map(({ text, bytes, recovery }, at) => {
     const file = out === undefined ? undefined : fileOf(out, at, outputs.length);
@@ -61,7 +64,10 @@ export async function tellSignatures(
   if (failure !== undefined) throw failure;
 }
 
-/** Prints to standard error what standard output does not take: a signature must not get lost. */
+/**
+ * Writes the signed messages to standard output. If that fails, prints them on standard error, so that no
+ * signature is lost.
+ */
 function printData(outputs: readonly Output[]): void {
   const text = outputs.map((each) => `${each.text.trimEnd()}\n`).join('');
   const isBinary = !process.stdout.isTTY && outputs.some((each) => each.isBinary);
@@ -70,5 +76,5 @@ function printData(outputs: readonly Output[]): void {
   });
 }
 
-/** The file of output `at` of `count`. */
+/** Returns the file name for the output with index `at`, out of `count` outputs. */
 const fileOf = (out: string, at: number, count: number): string => (count === 1 ? out : `${out}-${at + 1}`);

@@ -1,4 +1,6 @@
-/** What the options of `sign` ask for, and the signatures in the format that the options name. */
+/**
+ * Builds the signing request from the options of `sign`, and encodes the signatures in the requested format.
+ */
 
 import type { KindName } from '../content/kind-names.js';
 import { fromHex } from '../core/bytes.js';
@@ -12,7 +14,10 @@ import type { DescribedSignature } from '../service/schemas.js';
 import { type MessageOptions, messagesOf } from './messages.js';
 import type { FindKey } from './party-keys.js';
 
-/** Signatures alone, in hex. `undefined`: the scheme has no such form. */
+/**
+ * Hex encoders for a bare signature, by format. An encoder returns undefined if the signature scheme has no
+ * such format.
+ */
 const ENCODINGS = {
   der: ({ der }) => der,
   compact: ({ r, s }) => r + s,
@@ -31,18 +36,18 @@ export interface SigningOptions extends MessageOptions {
   readonly derive?: string;
   readonly quorum?: readonly string[];
   readonly receiver?: string;
-  /** Default: the usual form of the scheme. */
+  /** The output format. Default: the usual format of the signature scheme. */
   readonly format?: Format | undefined;
 }
 
 /** One signature, or one signed message. */
 export interface Output {
   readonly text: string;
-  /** For a file. */
+  /** The bytes to write to a file. */
   readonly bytes: Uint8Array;
-  /** Whether a pipe gets the bytes, too. */
+  /** Whether a pipe also receives `bytes` instead of `text`. */
   readonly isBinary?: boolean;
-  /** Of a signature alone. */
+  /** The recovery id, if the output is a bare signature. */
   readonly recovery?: number | undefined;
 }
 
@@ -58,7 +63,10 @@ export const signatureWriter =
       return { text, bytes: fromHex(text)!, recovery: each.recovery };
     });
 
-/** `publicKey` is the signer's, as users get it, hex. Throws `USAGE` if the messages have no signed form. */
+/**
+ * Returns a writer that combines the messages with their signatures. `publicKey` is the signing key in hex,
+ * in the form that is shown to users. Throws `USAGE` if the messages have no signed form.
+ */
 export async function signedWriter(
   kind: KindName,
   messages: readonly Uint8Array[],
@@ -99,7 +107,10 @@ export class Signing {
     return new Signing(options, messages, await orderOf(options, messages, options.key, kind));
   }
 
-  /** The order that is carried out. Throws `USAGE` if the messages cannot be written in the format. */
+  /**
+   * Returns the final parameters of the request, and chooses the writer for its signatures. Throws `USAGE` if
+   * the output format does not apply to the key or the messages.
+   */
   readonly complete = async (findKey: FindKey): Promise<Order> => {
     const { format } = this.#options;
     if (format !== 'signed') {
@@ -124,14 +135,17 @@ export class Signing {
   };
 }
 
-/** A message of a known kind travels as plain bytes: its text may be too long for the daemon's socket. */
+/**
+ * Builds the parameters of the `sign` call. If the message type is known, a message is converted from text to
+ * raw bytes here, because its text form may be too long for the daemon's socket.
+ */
 async function orderOf(
   { derive: path, quorum, receiver }: SigningOptions,
   messages: readonly Uint8Array[],
   key: string | undefined,
   kind: KindName | undefined,
 ): Promise<Order> {
-  // Texts and bytes are never converted, so the command starts without the decoders.
+  // The types `text` and `bytes` need no conversion, so the command does not load the decoders for them.
   const isPlain = kind === undefined || kind === 'text' || kind === 'bytes';
   const plain = isPlain
     ? undefined

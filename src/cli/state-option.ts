@@ -1,4 +1,7 @@
-/** `--state` names the state folder for the whole program. Commands that list requests also take the state of a request there. */
+/**
+ * Handles the two meanings of `--state`. For all commands, the flag names the state folder. Commands that
+ * list requests also accept a request state as its value, to filter by.
+ */
 
 import { type Command, Option } from 'commander';
 import { MpcError } from '../core/errors.js';
@@ -7,8 +10,9 @@ import { REQUEST_STATES } from '../core/request-states.js';
 export const STATE_NAMES: readonly string[] = REQUEST_STATES;
 
 /**
- * Gives `command` the filter `--state`. The program takes that flag first. So a hook leaves only the folder to the
- * program, before the action runs. The result then returns the state of requests.
+ * Adds the `--state` filter to `command`, and returns a function that gives the requested state. The root
+ * command parses this flag first and takes every value as a folder. A hook therefore separates the values
+ * before the action runs, and leaves only the folder in the root command's options.
  */
 export function stateFilter(
   program: Command,
@@ -30,7 +34,7 @@ export function stateFilter(
       throw new MpcError('USAGE', '--state is given too often, or names no state', {
         hint: `give one state of requests and one state folder at most; see \`ecdsa-mpc ${command.name()} --help\``,
       });
-    // The program has kept the last value of either kind.
+    // The root command has kept the last value, which may be a request state instead of a folder.
     program.setOptionValue('state', folders[0]);
     [state] = states;
   });

@@ -1,4 +1,7 @@
-/** The everyday form of `status`: keys by name, and what is in order in few words. */
+/**
+ * The default, short output of `status`. It shows keys by name, and says little about things that are
+ * healthy.
+ */
 
 import type { Status } from '../service/schemas.js';
 import { backupStatusLines } from './backup-warnings.js';
@@ -9,7 +12,10 @@ export type StatusLine = readonly [name: string, text: string];
 
 export const field = (name: string, text: string): StatusLine => [name, text];
 
-/** Shortens the `lines` of `--verbose`. A field that is not named here stays, with names in the place of key ids. */
+/**
+ * Shortens the `lines` of the verbose output. Fields that are not replaced below are kept, with key names
+ * instead of key ids.
+ */
 export function briefStatus(status: Status, lines: readonly StatusLine[]): StatusLine[] {
   const instead = new Map([
     ['Address', []],
@@ -41,10 +47,10 @@ function linkText({ peer, up, version, problem }: Status['links'][number], own: 
   return `${peer} is up${version === own ? '' : version === undefined ? ', no daemon' : `, version ${version}`}`;
 }
 
-/** So many keys without all backups are named. */
+/** The maximum number of keys with missing backups that are named. */
 const FEW_MISSING = 3;
 
-/** Of many keys, the count and the first unusual ones. */
+/** Lists the keys. If there are many, shows only their count and the first keys that need attention. */
 function keyLines({ keys, moreKeys = 0 }: Status): StatusLine[] {
   const lineOf = (key: Status['keys'][number]): StatusLine =>
     field('Key', [`${key.name ?? key.keyId}, ${policyWords(key.policy)}`, ...remarksOf(key)].join('; '));

@@ -1,4 +1,7 @@
-/** The lines of `status` about missing, recovered and old shares and stuck transactions, each as a name and a text. */
+/**
+ * The lines of `status` about missing, recovered and outdated shares, and about stuck transactions. Each line
+ * is a label and a text.
+ */
 import { formatPeriod } from '../core/duration.js';
 import type { Status } from '../service/schemas.js';
 
@@ -25,7 +28,10 @@ export function shareLines(status: Status): Line[] {
   ];
 }
 
-/** One line for all missing shares of a party, or for all old ones. */
+/**
+ * Returns one line for a group of keys: either all keys of which a party has no share, or all of which it has
+ * only an outdated share.
+ */
 function staleLine(group: readonly Stale[]): Line {
   const { party, epoch, message, hint } = group[0]!;
   const title = epoch === undefined ? 'No share' : 'Stale share';

@@ -14,17 +14,23 @@ import { terminalPrompt } from './prompt.js';
 
 export interface StoreOptions extends CommandContext {
   readonly self: PartyName;
-  /** Make the folder when there is none, and say so. For commands that begin something. */
+  /**
+   * Whether to create the folder if it does not exist, and report that. Set by commands that may be the
+   * party's first, such as `init`.
+   */
   readonly create?: boolean;
-  /** Whether the user is told of deleted keys whose shares can be erased. Default: yes. */
+  /** Whether to print a reminder for each deleted key whose share can now be erased. Default: true. */
   readonly tellsDue?: boolean;
-  /** Stands for a cluster file that is not written yet. */
+  /** The cluster configuration to use if the cluster file has not been written yet. */
   readonly cluster?: ClusterConfig;
   /** Runs when the passphrase has been read, before the folder is opened or created. */
   readonly beforeOpen?: () => Promise<void>;
 }
 
-/** Opens the state folder of a party of the cluster file, runs `body` with both, and closes it. */
+/**
+ * Checks that the party is in the cluster file, and opens its state folder. Runs `body` with the key store
+ * and the cluster, and then closes the folder.
+ */
 export async function withStore<T>(
   options: SharedOptions,
   how: StoreOptions,

@@ -1,4 +1,7 @@
-/** What commands do with the keys in a state folder when no daemon is up: see daemon-or-store.ts. */
+/**
+ * Runs the key commands directly on the state folder when no daemon is running. See
+ * `src/cli/daemon-or-store.ts`.
+ */
 
 import { clusterParty, loadCluster } from '../config/cluster.js';
 import { loadSetting } from '../config/settings.js';
@@ -37,10 +40,13 @@ type Handlers = {
   ) => Promise<CommandResult<N>>;
 };
 
-/** The fields in which an order names a recovery key. */
+/** The parameters in which an API call names a recovery key. */
 type BackupFields = Partial<Record<'backup' | 'backups', { readonly to: string } | undefined>>;
 
-/** Throws `CONFIG` if the order names the recovery key of the settings, and that may have been replaced. */
+/**
+ * Throws `CONFIG` if the call uses the recovery key from the settings, and the recovered backups suggest that
+ * this key was replaced.
+ */
 function checkRecipient(store: Keystore, order: BackupFields, { options, self }: PartyAccess): void {
   const to = (order.backup ?? order.backups)?.to;
   if (to === undefined) return;
@@ -94,7 +100,8 @@ export async function withStoredKeys<T>(
 ): Promise<T> {
   const { self, options, context, emit = () => {}, create = false, tellsDue = true } = access;
   const source = settingsSource(options, self);
-  // Invalid files must not leave a new state folder behind.
+  // Validate the settings and the cluster file first, so that invalid files do not leave a new state folder
+  // behind.
   if (create) loadSetting(source, 'backup');
   if (!access.isEmergency) clusterParty(loadCluster(options.config), self);
   return await withKeystore(source.stateFolder, options, { self, create, tellsDue, ...context }, (store) =>
@@ -106,7 +113,7 @@ export async function withStoredKeys<T>(
         const approval = loadSetting(source, 'approval');
         const backup = CREATE_SHARES.has(name) ? loadSetting(source, 'backup') : undefined;
         const autoBackup = backup && new AutoBackup(backup, cluster, self);
-        // Only operations need the network.
+        // Only operations with peers need the network, so its code is imported lazily below.
         const party = {
           ...partyOptions({ self, cluster, emit }, options, context),
           store,

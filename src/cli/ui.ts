@@ -11,31 +11,38 @@ import { withSelf } from './with-self.js';
 
 export { askerOf, type DoneEvent, Narrator, noteLines, STEP_TITLES, voidBackups } from './narrator.js';
 
-/** One line on standard output, made safe for terminals. */
+/** Prints one line on standard output, made safe for terminals. */
 export const printLine = (line: string): void => {
   process.stdout.write(`${terminalSafe(line)}\n`);
 };
 
-/** Prints a line that may hold words of others, folded, so that they cannot choose where a terminal breaks it. */
+/**
+ * Prints a line that may contain untrusted text. The line is wrapped here, so that the text's author cannot
+ * choose where the terminal breaks it.
+ */
 export const printFolded = (line: string, begin = ''): void => {
   const indent = /^ */.exec(line)![0];
   folded(line.trimStart(), `${indent}${begin}`, `${indent}  > `).forEach(printLine);
 };
 
-/** One line of JSON on standard output. */
+/** Prints one line of JSON on standard output. */
 export const printJson = (value: object): void => {
   process.stdout.write(`${asciiJson(value)}\n`);
 };
 
-/** The last lines of a program that fails: what, and what to do; with `debug`, details for developers follow. */
+/**
+ * Prints the error of a failed command, and a hint on what to do. With `debug`, details for developers
+ * follow.
+ */
 export function printError(error: MpcError, debug: boolean, self?: PartyName, isBrief = false): void {
   const hint =
     error.hint ??
     (error.code === 'BUG'
       ? 'run the command again with --log-level debug, and report its output'
       : undefined);
-  // Errors with these statuses involve peers, and may quote their words. The message is folded, also in a file that somebody
-  // reads later: a terminal would break the line where a peer wants, and so draw false lines.
+  // Errors with these exit statuses involve peers, and may quote their text. Wrap the message, even if it
+  // goes to a file that is read later. Otherwise a peer could choose where a terminal breaks the line, and so
+  // forge lines of output.
   const width = error.exitStatus === 3 || error.exitStatus === 4 ? WIDTH : Number.POSITIVE_INFINITY;
   const lines = folded(
     terminalSafe(isBrief ? withPolicyWords(error.message) : error.message),
@@ -48,16 +55,19 @@ export function printError(error: MpcError, debug: boolean, self?: PartyName, is
   printToStandardError('error', lines.join('\n'));
 }
 
-/** The most bytes that may wait for the reader of an output. */
+/** The maximum number of bytes that may be buffered for an output stream. */
 const MAX_UNREAD = 1024 * 1024;
 
-/** Whether `output` is read. A log collector may stop reading, and what a daemon tells it must not fill the memory then. */
+/**
+ * Whether the consumer of a stream is keeping up. If a log collector stops reading, the daemon must drop its
+ * output instead of filling the memory with it.
+ */
 export const isRead = ({ writableLength }: Pick<NodeJS.WriteStream, 'writableLength'>): boolean =>
   writableLength < MAX_UNREAD;
 
 /**
- * Prints the result of an operation: as JSON, or as `lines` for people. The result must not be lost: if standard output
- * cannot be written, the result goes to standard error.
+ * Prints the result of an operation, as JSON or as the human-readable `lines`. If standard output cannot be
+ * written, the result goes to standard error, so that it is not lost.
  */
 export function tellResult(
   result: { readonly party: PartyName; readonly [field: string]: unknown },
@@ -74,10 +84,10 @@ export function tellResult(
 /** Prints events, and the result of the ceremony. */
 export type OutputSink = (event: PartyEvent | DoneEvent) => void;
 
-/** Prints each event as one JSON object a line. */
+/** Prints each event as one line of JSON. */
 export const jsonSink: OutputSink = printJson;
 
-/** A step shows its progress after so many milliseconds. */
+/** A step shows its progress only after it has run for this many milliseconds. */
 const PATIENCE_MILLIS = 1_000;
 
 /** Prints events as text. On a terminal, a long step has a progress line that is overwritten. */
@@ -104,6 +114,6 @@ interface Output {
   write(text: string): unknown;
 }
 
-/** `safe primes 1/2` */
+/** Formats a progress event, for example `safe primes 1/2`. */
 export const progressText = (event: Extract<PartyEvent, { event: 'progress' }>): string =>
   terminalSafe(event.total > 1 ? `${event.stage} ${event.done}/${event.total}` : event.stage);

@@ -1,4 +1,7 @@
-/** The error for a faulty command line: what is wrong, and what may have been meant. */
+/**
+ * Builds the error for an invalid command line. It says what is wrong, and suggests what the user may have
+ * meant.
+ */
 import type { Command, CommanderError } from 'commander';
 import { MpcError } from '../core/errors.js';
 import { didYouMean, similarNames } from '../core/similar.js';
@@ -9,12 +12,14 @@ export function usageError(program: Command, error: CommanderError): MpcError {
   const isOfWords = ['commander.excessArguments', 'commander.unknownCommand'].includes(error.code);
   if (word !== undefined && command.commands.length > 0) {
     const names = command.commands.map((each) => each.name());
-    // Commander takes an unknown command for an argument: of the default command, or of a command that works without a subcommand.
+    // Commander treats an unknown command as an argument, either of the default command or of a command that
+    // also works without a subcommand.
     const takesArgument = command.registeredArguments.length > 0;
     if (command === program || (takesArgument ? similarNames(word, names).length > 0 : isOfWords))
       return unknownCommand(command, word);
   }
-  // "error: <what>. <advice>" or "error: <what>\n(Did you mean <suggestion>?)"
+  // Commander's message has the form "error: <what>. <advice>" or "error: <what>\n(Did you mean
+  // <suggestion>?)".
   const see = `see \`${`ecdsa-mpc ${pathOf(command)}`.trimEnd()} --help\``;
   const [, what = '', advice = see] =
     /^error: (.*?)(?:\.?$|\. (.*?)\.?$|\n\((.*)\)$)/s.exec(error.message)?.filter(Boolean) ?? [];
@@ -27,12 +32,12 @@ export function usageError(program: Command, error: CommanderError): MpcError {
 
 const defaultOf = (program: Command): Command => program.commands.find((each) => each.name() === 'run')!;
 
-/** The last command that the line names, and the word after it. */
+/** Returns the innermost command that the command line names, and the word after it. */
 function lastCommand(command: Command): { readonly command: Command; readonly word: string | undefined } {
   const [first] = command.args;
   const next = command.commands.find((each) => each.name() === first);
   if (next !== undefined) return lastCommand(next);
-  // Options of the default command may stand before the word.
+  // Options of the default command may come before the word.
   const [word] = !command.parent && first?.startsWith('-') ? defaultOf(command).args : command.args;
   return { command, word: word?.startsWith('-') ? undefined : word };
 }
@@ -45,7 +50,7 @@ function meantOption(what: string, command: Command): string {
   return similar.length === 0 ? '' : `did you mean ${similar.map((name) => `--${name}`).join(' or ')}? `;
 }
 
-/** The curves and kinds that people mean by other words. */
+/** Maps other common names to the curves and message types that the user probably means. */
 const MEANT = new Map([
   ['taproot', ['BIP-340', 'bitcoin']],
   ['p2tr', ['BIP-340', 'bitcoin']],
@@ -65,7 +70,7 @@ function meantWord(typed: string, choices: readonly string[]): string {
   return meant.length === 0 ? didYouMean(typed, choices) : `did you mean ${meant.join(' or ')}? `;
 }
 
-/** The value may be a list, separated by commas. */
+/** Suggests a valid choice for an invalid option value, which may be a comma-separated list. */
 function meantChoice(what: string, advice: string): string {
   const [, typed = ''] = /'([^']*)' is invalid/.exec(what) ?? [];
   const choices = /(?:Allowed choices are|choose from) ([^;]*)/.exec(advice)?.[1]?.split(', ') ?? [];

@@ -1,4 +1,4 @@
-/** The program's version. */
+/** Reads the version of ecdsa-mpc from its package.json. */
 import { readFileSync } from 'node:fs';
 
 export function programVersion(): string {

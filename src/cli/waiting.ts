@@ -1,4 +1,4 @@
-/** Tells the user for whom a request waits, and again whenever that changes. */
+/** Prints what a request is waiting for, and prints it again whenever that changes. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { PartyName } from '../core/errors.js';
 import { folded, terminalSafe, WIDTH } from '../core/untrusted.js';
@@ -9,14 +9,20 @@ import type { SharedOptions } from './options.js';
 import type { PartyAccess } from './party-keys.js';
 import { type OutputOptions, talkOf } from './signature-output.js';
 
-/** The pause before each question. A request that nobody has to decide on is mostly done sooner. */
+/**
+ * The pause before each poll of the daemon. Most requests that need no manual approval finish before the
+ * first poll.
+ */
 const PAUSE_MILLIS = 500;
-/** Any one of the waiting rules is enough, so the first ones will do. */
+/**
+ * The maximum number of pending rules to list. Satisfying any one of them is enough, so the first few
+ * suffice.
+ */
 const LISTED_RULES = 3;
 
 type Waits = Pick<CommandResult<'waits-for'>, 'rules' | 'parties' | 'keyTakenBy'>;
 
-/** No lines where the request waits for nobody. */
+/** Describes what the request is waiting for. Returns no lines if it is not waiting for anybody. */
 export function waitingLines({ rules, parties, keyTakenBy }: Waits): string[] {
   if (keyTakenBy !== undefined)
     return [`Waiting until the request ${shortId(keyTakenBy)} is done with the key`];
@@ -51,7 +57,10 @@ function ruleLines(rules: Waits['rules']): string[] {
   ];
 }
 
-/** Follows one request until it is disposed of. With `--json` and `--verbose` it prints nothing. */
+/**
+ * Polls the daemon and reports what one request is waiting for, until this object is disposed. Prints nothing
+ * with `--json` or `--verbose`.
+ */
 export class WaitingTeller {
   readonly #socket: string;
   readonly #access: PartyAccess;
@@ -78,7 +87,7 @@ export class WaitingTeller {
     const begin = `[${self}] `;
     let told = '';
     while (await sleep(PAUSE_MILLIS, true, { signal }).catch(() => false)) {
-      // The command itself reports a daemon that is away, and a request that has ended.
+      // Ignore errors. The command itself reports an unreachable daemon or a finished request.
       const waits = await runCommand({ socket: this.#socket, signal }, 'waits-for', { id: this.#id! }).catch(
         () => undefined,
       );

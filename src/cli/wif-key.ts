@@ -1,4 +1,7 @@
-/** Private keys in Bitcoin's wallet import format (WIF): Base58Check of a network's byte, the key, and 1 if it is compressed. */
+/**
+ * Reads private keys in Bitcoin's wallet import format (WIF). The format is Base58Check of a network byte,
+ * the key, and a final byte 1 if the public key is compressed.
+ */
 
 import { createHash } from 'node:crypto';
 import { NETWORKS } from '../content/networks.js';
@@ -6,17 +9,20 @@ import { bigintToBytes, equalBytes, Secret } from '../core/bytes.js';
 import { MpcError } from '../core/errors.js';
 
 const BASE58 = '123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz';
-/** The networks that a written key can tell apart: all test networks write theirs alike. */
+/** The networks that a serialised key can distinguish. All test networks use the same format. */
 export const WRITTEN_NETWORKS = ['mainnet', 'testnet'] as const;
 export type WrittenNetwork = (typeof WRITTEN_NETWORKS)[number];
 
-/** Wider than a sound key, so that a slip of the pen is named. Electrum puts the type of the address in front. */
+/**
+ * Matches more than valid keys, so that a key with a typo is recognised and gets a specific error. The
+ * optional prefix is the address type that Electrum adds.
+ */
 const WIF = /^(?:p2[a-z0-9-]+:)?([59KLc][0-9A-Za-z]{47,54})$/;
 
 export const looksLikeWif = (word: string): boolean => WIF.test(word) && /[^0-9a-f]/i.test(word);
 
 export interface WifKey {
-  /** 32 bytes. The caller disposes them. */
+  /** The 32 bytes of the key, which the caller must dispose. */
   readonly privateKey: Secret;
   readonly isCompressed: boolean;
   readonly network: WrittenNetwork;
@@ -24,7 +30,7 @@ export interface WifKey {
 
 const sha256 = (bytes: Uint8Array): Uint8Array => createHash('sha256').update(bytes).digest();
 
-/** The key in a word that {@link looksLikeWif}. Throws `FILE` when it is none. */
+/** Decodes a word for which {@link looksLikeWif} is true. Throws `FILE` if it is not a valid WIF key. */
 export function wifKey(word: string): WifKey {
   const digits = [...WIF.exec(word)![1]!].map((digit) => BASE58.indexOf(digit));
   if (digits.includes(-1)) throw mistyped('has 0, O, I or l, which no such key has');

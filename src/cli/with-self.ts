@@ -10,10 +10,15 @@ const OF_ONE_PARTY = [
   ],
 ];
 
-/** A command ends at a backquote, at punctuation, or with the text. */
+/**
+ * Matches a command in a hint. The command ends at a backquote, a comma, a semicolon or the end of the text.
+ */
 const COMMAND = new RegExp(`ecdsa-mpc (?:${OF_ONE_PARTY.join('|')})\\b[^\`;,]*`, 'g');
 
-/** `text` with `--self` in each command that needs it. A command for other parties stays as it is. */
+/**
+ * Returns `text` with `--self` added to each command that needs it. Commands that are to be run at other
+ * parties are not changed.
+ */
 export function withSelf(text: string, self: PartyName | undefined): string {
   if (self === undefined) return text;
   return text.replace(COMMAND, (command: string, at: number) =>

@@ -1,4 +1,7 @@
-/** `ecdsa-mpc approvals init`, `install` and `propose`: how a new approval policy is drafted and comes into force. */
+/**
+ * `ecdsa-mpc approvals init`, `install` and `propose`: the commands that draft a new approval policy and put
+ * it into effect.
+ */
 
 import { firstApprovers } from '../../approvals/adoption.js';
 import { stillSuspended } from '../../approvals/changes.js';
@@ -69,7 +72,10 @@ export async function proposeFile(
   await propose(soundFile(file).text, options, context);
 }
 
-/** Asks all parties for the policy `text`, and waits unless the options say otherwise. */
+/**
+ * Proposes `text` to all parties as the next approval policy. Waits for the result unless the options say
+ * otherwise.
+ */
 export async function propose(text: string, options: SharedOptions, context: CommandContext): Promise<void> {
   const self = requireSelf(options);
   await asParty(self, options, async (emit) => {

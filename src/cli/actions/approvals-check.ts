@@ -1,4 +1,7 @@
-/** `ecdsa-mpc approvals check`: what a file with an approval policy allows. Needs no daemon. */
+/**
+ * `ecdsa-mpc approvals check`: validates an approval policy file, and summarises what it allows. The command
+ * needs no daemon.
+ */
 
 import { readApprovalPolicy } from '../../approvals/flaws.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
@@ -13,7 +16,7 @@ export async function checkFile(file: string, options: SharedOptions): Promise<v
   const policy = soundFile(file);
   tellStraySpace(file, policy);
   const { hash, previous, tests } = policy;
-  // The first file cannot have people yet: they enrol under it.
+  // Do not warn that the first policy has no approvers: they can enrol only after a policy is installed.
   const isFirst = previous === null && policy.people.size === 0;
   const warnings = [...warningsOf(policy)].filter((each) => !(isFirst && each === NO_PEOPLE));
   if (options.json)
@@ -24,14 +27,15 @@ export async function checkFile(file: string, options: SharedOptions): Promise<v
   if (isFirst) printLine(`next, add the approvers: ecdsa-mpc approvals setup NAME… --file ${file}`);
 }
 
-/** The approval policy in a file, if it is sound and its tests hold. */
+/** Reads the approval policy in `file`. Throws if the policy is invalid or one of its tests fails. */
 export function soundFile(file: string): ApprovalPolicy {
   return readApprovalPolicy(readText(file), file);
 }
 
 /**
- * Names white space that a copy has probably gained or lost on its way. The white space must stay: it counts for the hash,
- * and the same file may be in force at other parties.
+ * Prints a note about white space that the file has probably gained or lost when it was copied. The white
+ * space is not corrected, because it affects the hash, and the same file may already be active at other
+ * parties.
  */
 export function tellStraySpace(file: string, { text }: ApprovalPolicy): void {
   const lines = text.replace(/\n$/, '').split('\n');

@@ -1,4 +1,7 @@
-/** Where the commands of `approvals` find the draft that they work on while no policy with people is in force. */
+/**
+ * Finds or creates the draft that the `approvals` commands edit as long as the active approval policy has no
+ * approvers.
+ */
 
 import { join } from 'node:path';
 import { firstDraft, nextDraft } from '../../approvals/draft.js';
@@ -12,16 +15,19 @@ import type { CommandContext, SharedOptions } from '../options.js';
 import { requireSelf } from '../party-command.js';
 import { partyFolder } from '../party-files.js';
 
-/** What a daemon says of its approval policy. */
+/** A daemon's report on its approval policy. */
 export type Known = CommandResult<'approval-policy'>;
 
 export const inStateFolder = (options: SharedOptions, name: string): string =>
   join(partyFolder(options, requireSelf(options)), name);
 
-/** The draft that `approvals setup` takes by itself. */
+/** Returns the path of the default draft, which `approvals setup` uses if no `--file` is given. */
 export const usualDraft = (options: SharedOptions): string => inStateFolder(options, 'approvals-draft.json');
 
-/** Missing when no party is named, or its daemon is down. */
+/**
+ * Asks the daemon about its approval policy. Returns undefined if the options name no party, or if the
+ * party's daemon is not running.
+ */
 export async function knownAtDaemon(
   options: SharedOptions,
   context: CommandContext,
@@ -30,7 +36,10 @@ export async function knownAtDaemon(
   return isUp ? await askDaemon('approval-policy', {}, options, context) : undefined;
 }
 
-/** The text from which a new draft begins: the policy in force, unless that is only there for people to enrol. */
+/**
+ * Returns the initial text of a new draft, which is based on the active approval policy. Uses the starter
+ * draft instead if there is no active policy, or if that policy exists only to let approvers enrol.
+ */
 export function newDraft(options: SharedOptions, known: Known | undefined): string {
   const inForce = known?.text === undefined ? undefined : parseAcceptedPolicy(known.text, 'approvals.json');
   const cluster = loadCluster(options.config);

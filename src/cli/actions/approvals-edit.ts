@@ -1,4 +1,7 @@
-/** `ecdsa-mpc approvals add-person`, `add-payee` and their like: each makes the next policy, shows the change, and proposes it. */
+/**
+ * `ecdsa-mpc approvals add-person`, `add-payee` and the other editing commands. Each command builds the next
+ * approval policy and shows the change. It then proposes the policy, or writes it to a draft file.
+ */
 
 import { checkChosen, passkeysOf } from '../../approvals/adoption.js';
 import { changesOf, newWarnings, readingOfChange } from '../../approvals/changes.js';
@@ -24,12 +27,12 @@ import { inStateFolder, type Known, knownAtDaemon, newDraft, usualDraft } from '
 import { reportedConsoles } from './approvals-settings.js';
 
 export interface EditOptions extends SharedOptions {
-  /** A draft to change in the place of the policy in force. */
+  /** A draft file to edit instead of the active approval policy. */
   readonly file?: string;
   readonly dryRun?: boolean;
 }
 
-/** Makes the next text from a draft. */
+/** Applies one edit to the text of a draft, and returns the new text. */
 type Change = (text: string, known: Known | undefined) => string | Promise<string>;
 
 async function change(options: EditOptions, context: CommandContext, apply: Change): Promise<void> {
@@ -37,7 +40,8 @@ async function change(options: EditOptions, context: CommandContext, apply: Chan
   const isAdopted = known !== undefined && known.people.length > 0;
   const file = options.file ?? (isAdopted ? undefined : usualDraft(options));
   const isThere = file !== undefined && exists(file);
-  // Only the daemon knows which policy is in force.
+  // Only the daemon knows which policy is active. If a policy is installed, the command therefore needs the
+  // daemon, unless --file names an existing draft.
   if (known === undefined && !(isThere && options.file) && hasPolicy(options))
     throw noDaemon(requireSelf(options));
   const flag = file === undefined ? undefined : askingFlagOf(options);
@@ -52,7 +56,7 @@ async function change(options: EditOptions, context: CommandContext, apply: Chan
   const after = parseAcceptedPolicy(await apply(before.text, known), APPROVALS_FILE);
   const changes = changesOf(before, after);
   const warnings = newWarnings(before, after, known?.unnamedSuspended);
-  // With these flags, standard output is for programs.
+  // With --json or --detach, standard output is reserved for machine-readable output.
   const output = options.json || options.detach ? process.stderr : process.stdout;
   for (const line of describe(readingOfChange(changes, warnings))) output.write(`${terminalSafe(line)}\n`);
   if (file === undefined && !options.dryRun) return await propose(after.text, options, context);
@@ -68,7 +72,7 @@ async function change(options: EditOptions, context: CommandContext, apply: Chan
 const hasPolicy = (options: SharedOptions): boolean =>
   options.self !== undefined && exists(inStateFolder(options, APPROVALS_FILE));
 
-/** The command for an edit that needs nothing from the daemon. */
+/** Builds the command handler for an edit that needs no data from the daemon. */
 const commandOf =
   <C>(edit: edits.Edit<C>) =>
   (what: C, options: EditOptions, context: CommandContext): Promise<void> =>
@@ -84,7 +88,7 @@ export const removeParty = commandOf(edits.removeParty);
 export interface PersonOptions extends EditOptions {
   readonly group?: string[];
   readonly asks?: string[];
-  /** Beginnings of fingerprints. */
+  /** Prefixes of the fingerprints of the passkeys to add. */
   readonly passkey?: string[];
 }
 
@@ -93,7 +97,8 @@ export const addPerson = (name: string, options: PersonOptions, context: Command
     const { group: groups, asks, passkey: chosen = [] } = options;
     if (known === undefined) throw noDaemon(requireSelf(options));
     const isKnown = parseAcceptedPolicy(text, APPROVALS_FILE).people.has(name);
-    // An operator who changes the groups or parties of an approver has not asked for a passkey.
+    // Do not look for a new passkey if the operator only changes the groups or parties of an existing
+    // approver.
     const wantsPasskey = !isKnown || chosen.length > 0 || (groups ?? asks) === undefined;
     const enrolled = wantsPasskey ? passkeysOf(name, known.enrolments, chosen) : [];
     checkChosen(chosen, enrolled);

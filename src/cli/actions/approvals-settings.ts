@@ -13,21 +13,28 @@ import { readFiles } from '../party-files.js';
 import { editSettings } from '../settings-file.js';
 import { inStateFolder } from './approvals-drafts.js';
 
-/** The console address that each connected party reports, or `undefined` if it has none that works. */
+/**
+ * Returns the console URL that this party and each connected peer reports. The value is undefined for a party
+ * that has no working console.
+ */
 export async function reportedConsoles(
   options: SharedOptions,
   context: CommandContext,
 ): Promise<ReadonlyMap<PartyName, string | undefined>> {
   const { party, links } = await askDaemon('status', {}, options, context);
   const consoles = new Map<PartyName, string | undefined>();
-  // A peer reports its version and its console in one message.
+  // A peer reports its version and its console in one message, so a known version means that the console has
+  // been reported too.
   for (const peer of partiesOf(loadCluster(options.config)))
     if (peer === party || links.some((link) => link.peer === peer && link.version !== undefined))
       consoles.set(peer, (await askDaemon('offered-approvals', { peer }, options, context)).console);
   return consoles;
 }
 
-/** Throws unless passkeys can work at this party's console, and under `policy` if there is one with approvers. */
+/**
+ * Throws unless passkeys can work at this party's console. If `policy` is given, the console must also have
+ * the address that this approval policy names.
+ */
 export async function requireConsole(
   options: SharedOptions,
   context: CommandContext,
@@ -37,7 +44,8 @@ export async function requireConsole(
   if (policy?.consoles.has(self) === false) return;
   const { settings } = readFiles(options, self);
   const served = (await askDaemon('offered-approvals', { peer: self }, options, context)).console;
-  // The daemon may read a settings file that this command was not given.
+  // The daemon may use a settings file that this command was not given. So accept a console that the daemon
+  // serves, even if the settings that were read here have none.
   if (!settings.console && served !== undefined && served === (policy?.consoles.get(self) ?? served)) return;
   const mismatch = consoleMismatch(settings, self, policy);
   if (mismatch !== undefined) throw mismatch;
@@ -59,7 +67,10 @@ export async function requireConsole(
     process.stderr.write(`warning: approvers cannot sign in at ${own.origin}: set console.signIn to true\n`);
 }
 
-/** Has the daemon decide by its approval policy, now and after a restart. Throws `CONFIG` when that fails. */
+/**
+ * Sets `"approval": "policy"` in the settings file and reloads the daemon, so that the approval policy
+ * decides on requests, also after a restart. Throws `CONFIG` if that fails.
+ */
 export async function letPolicyDecide(options: SharedOptions, context: CommandContext): Promise<void> {
   const self = requireSelf(options);
   const decides = async (): Promise<boolean> =>

@@ -1,9 +1,13 @@
 /**
- * `ecdsa-mpc approvals setup`: brings a cluster from no approval policy to one with people, by one command at each party.
+ * `ecdsa-mpc approvals setup`: takes a cluster from having no approval policy to having one with approvers.
+ * The operator of each party runs the command once.
  *
- * 1. Each party checks the addresses of all consoles, and installs a policy that allows nothing, under which people can enrol.
- * 2. The party whose operator names the people waits for their passkeys, writes the policy, and offers it to the others.
- * 3. Each operator reads the policy, compares its hash with the other operators, and installs it at the own party.
+ * 1. Each party checks the addresses of all consoles. It then installs an enrolment policy, which allows no
+ *    request but lets approvers enrol.
+ * 2. One operator names the approvers. That operator's party waits for their passkeys, writes the policy, and
+ *    offers it to the other parties.
+ * 3. Each operator reads the policy, compares its hash with the other operators, and installs it at their own
+ *    party.
  */
 
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -37,9 +41,11 @@ import { letPolicyDecide, reportedConsoles, requireConsole } from './approvals-s
 export interface SetupOptions extends SharedOptions {
   readonly file?: string;
   readonly group?: string[];
-  /** Beginnings of fingerprints. */
+  /** Prefixes of the fingerprints of the passkeys to use. */
   readonly passkey?: string[];
-  /** The hash that the operator has agreed to. */
+  /**
+   * The hash of the policy that the operator agrees to in advance. It replaces the interactive confirmation.
+   */
   readonly hash?: string;
 }
 
@@ -55,7 +61,10 @@ class Setup {
   readonly #self: PartyName;
   readonly #began = performance.now();
   readonly #told = new Set<string>();
-  /** Whether the policy in force has the consoles' addresses, and passkeys can work there. */
+  /**
+   * Whether the active policy contains the addresses of the consoles, and passkeys can work at these
+   * addresses.
+   */
   #isSettled = false;
 
   constructor(
@@ -77,7 +86,10 @@ class Setup {
     else this.#tell(`✓ The approval policy ${hash.slice(0, 16)} decides at ${this.#self}`);
   }
 
-  /** A policy with people is in force. If it does not decide yet, the operator must agree to it. */
+  /**
+   * Handles the case that a policy with approvers is already installed, and keeps that policy. If the daemon
+   * does not yet use it to decide on requests, the operator must confirm it first.
+   */
   async #keep({ text = '' }: Known): Promise<ApprovalPolicy> {
     const policy = parseAcceptedPolicy(text, APPROVALS_FILE);
     if (this.options.file !== undefined || this.names.some((name) => !policy.people.has(name)))
@@ -94,13 +106,18 @@ class Setup {
     return policy;
   }
 
+  /**
+   * Writes the first policy with approvers, or receives it from a peer. Installs it after the operator has
+   * confirmed it.
+   */
   async #adopt(known: Known): Promise<ApprovalPolicy> {
     const { names, options } = this;
     const usual = usualDraft(options);
     const file = options.file ?? (exists(usual) ? usual : undefined);
     const draft = file === undefined ? undefined : soundFile(file);
     const isAuthor = names.length > 0 || options.file !== undefined || (draft?.people.size ?? 0) > 0;
-    // The addresses are checked later, with better errors.
+    // Leave the reported console addresses out of this draft. They are checked later, with clearer error
+    // messages.
     if (isAuthor)
       this.#checkNames(
         draft ?? parseAcceptedPolicy(newDraft(options, { ...known, consoles: {} }), APPROVALS_FILE),
@@ -117,11 +134,13 @@ class Setup {
       if (rules.length > 0)
         this.#tell(`warning: the following replaces the rules in force, those of ${hash}`);
       await this.#agree(policy);
-      // An answer can take long.
+      // Check again, because another policy may have been installed while the command waited for the
+      // operator's answer.
       await this.#withoutPeople();
       await this.#ask('install-approvals', { text: policy.text });
     } finally {
-      // Also after Ctrl-C. A daemon that cannot be reached has forgotten the offer.
+      // Withdraw the offer even after Ctrl-C, which needs a new signal. Errors are ignored, because a daemon
+      // that cannot be reached has already lost the offer.
       const context = { ...this.context, signal: AbortSignal.timeout(2_000) };
       if (isAuthor) await askDaemon('offer-approvals', {}, options, context).catch(() => {});
     }
@@ -129,7 +148,10 @@ class Setup {
     return policy;
   }
 
-  /** Refuses at once what would fail after everybody has enrolled. */
+  /**
+   * Checks the names, groups and number of the approvers up front, so that the command does not fail only
+   * after everybody has enrolled.
+   */
   #checkNames({ people, groups, rules }: ApprovalPolicy): void {
     const wrong = this.names.find((name) => !personName.safeParse(name).success);
     if (wrong !== undefined)
@@ -152,7 +174,9 @@ class Setup {
       });
   }
 
-  /** The policy of the draft, with the people once they have enrolled. */
+  /**
+   * Waits until the named approvers have enrolled, and returns the draft's policy with these approvers added.
+   */
   async #write(draft: ApprovalPolicy | undefined): Promise<ApprovalPolicy> {
     const { options } = this;
     const { passkey: chosen = [], group: groups } = options;
@@ -169,7 +193,7 @@ class Setup {
     const enrolled = names.flatMap((name) => passkeysOf(name, known.enrolments, chosen));
     checkChosen(chosen, enrolled);
     let text = setAt(draft?.text ?? newDraft(options, known), ['previous'], known.hash);
-    // The passkeys were made for this domain, and these consoles.
+    // Keep the domain and the consoles of the enrolment policy, because the passkeys were created for them.
     text = setAt(text, ['rpId'], known.rpId);
     for (const [party, origin] of Object.entries(known.consoles))
       text = setAt(text, ['consoles', party], origin);
@@ -182,14 +206,15 @@ class Setup {
     });
   }
 
-  /** The policy that a peer offers. */
+  /** Waits until a peer offers an acceptable policy, and returns that policy. */
   #awaitOffer(): Promise<ApprovalPolicy> {
     let [last, sorted] = ['', sortOffers([], [])];
     return this.#until(async ({ peers, enrolments }) => {
       const offers: Offer[] = [];
       for (const { peer, hash } of peers)
         offers.push({ peer, hash, text: (await this.#ask('offered-approvals', { peer })).text });
-      // The tests of a policy can take a second.
+      // Evaluate the offers again only if something has changed, because running the tests of a policy can
+      // take a second.
       const now = JSON.stringify([offers, enrolments]);
       if (now !== last) [last, sorted] = [now, sortOffers(offers, enrolments)];
       const { fit, doubts } = sorted;
@@ -207,7 +232,10 @@ class Setup {
     });
   }
 
-  /** What the daemon knows. Throws `USAGE` if a policy with people is in force, which this command must not replace. */
+  /**
+   * Returns the daemon's report on its approval policy. Throws `USAGE` if the active policy has approvers,
+   * because this command must not replace such a policy.
+   */
   async #withoutPeople(): Promise<Known> {
     const known = await this.#ask('approval-policy', {});
     if (known.people.length === 0) return known;
@@ -216,7 +244,10 @@ class Setup {
     });
   }
 
-  /** Lets people enrol, until `look` returns something. */
+  /**
+   * Polls the daemon until `look` returns a value. Meanwhile it prepares enrolment, and invites approvers to
+   * confirm their new passkeys at this party.
+   */
   async #until<T>(look: (known: Known) => Promise<T | undefined>): Promise<T> {
     const { signal } = this.context;
     for (;;) {
@@ -243,8 +274,9 @@ class Setup {
   }
 
   /**
-   * Checks the addresses that the parties report, and installs the policy under which approvers enrol there, unless a peer is
-   * further. Returns whether it has installed one. Throws `CONFIG` if passkeys cannot work.
+   * Checks the console addresses that the parties report, and installs an enrolment policy for these
+   * addresses, unless a peer already has a different policy. Returns whether it installed a policy. Throws
+   * `CONFIG` if passkeys cannot work at these addresses.
    */
   async #settleAddresses({ hash, rpId, consoles: named, rules, peers }: Known): Promise<boolean> {
     const reported = await reportedConsoles(this.options, this.context);
@@ -287,10 +319,11 @@ class Setup {
     return true;
   }
 
-  /** Shows the policy. Throws unless the operator agrees to it. */
+  /** Shows the policy to the operator, and throws unless the operator confirms it. */
   async #agree(policy: ApprovalPolicy): Promise<void> {
     const { options } = this;
-    // A title is a peer's text, and could read like any other line.
+    // Prefix each rule with "rule: ". A rule's title is text from a peer, and could otherwise imitate any
+    // other line of the output.
     for (const line of [...summaryOf(policy, 'rule: '), ...listsOf(policy)]) this.#tellFolded(line);
     for (const warning of warningsOf(policy)) this.#tellFolded(`warning: ${warning}`);
     this.#tell('Ask each approver whether the console has shown this fingerprint:');
@@ -322,7 +355,10 @@ class Setup {
     (this.options.json ? process.stderr : process.stdout).write(`${terminalSafe(line)}\n`);
   }
 
-  /** For a line with words of a peer, which must not pass for the lines of this command. */
+  /**
+   * Prints a line that contains text from a peer. Wrapped parts start with "> ", so that the text cannot
+   * imitate this command's own lines.
+   */
   #tellFolded(line: string): void {
     const indent = /^ */.exec(line)![0];
     for (const part of folded(line.trimStart(), indent, `${indent}  > `)) this.#tell(part);
@@ -340,7 +376,10 @@ class Setup {
   }
 }
 
-/** What the rules do not say by themselves: whom and what they mean. */
+/**
+ * Yields a line for each definition that the rules depend on but do not show: the parties that approvers
+ * operate, and the consoles, list entries, tokens, chains, contracts and wallets.
+ */
 function* listsOf({
   people,
   consoles,

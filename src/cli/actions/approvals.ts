@@ -1,4 +1,7 @@
-/** `ecdsa-mpc approvals show`, `suspend` and `explain`: the approval policy in force at the daemon. */
+/**
+ * `ecdsa-mpc approvals show`, `suspend` and `explain`: the commands that work with the daemon's active
+ * approval policy.
+ */
 
 import { terminalSafe } from '../../core/untrusted.js';
 import { askDaemon } from '../daemon.js';
@@ -16,7 +19,8 @@ export async function showFile(options: SharedOptions, context: CommandContext):
   const found = await askDaemon('approval-policy', {}, options, context);
   if (options.json) return printJson(found);
   const { party, hash, text = '', peers, people } = found;
-  // The text is printed unchanged, so that a copy has the same hash. The text is ASCII without control characters.
+  // Print the text unchanged, so that a copy has the same hash. This is safe for the terminal, because a
+  // policy is ASCII without control characters.
   process.stdout.write(text);
   if (text !== '' && !text.endsWith('\n')) process.stderr.write('\n');
   const tell = (line: string) => process.stderr.write(`${terminalSafe(line)}\n`);

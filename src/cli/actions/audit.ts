@@ -1,4 +1,7 @@
-/** `ecdsa-mpc audit`: reads and verifies the logs of what parties were asked, decided and signed. */
+/**
+ * `ecdsa-mpc audit`: shows and verifies audit logs, which record the requests, decisions and signatures of
+ * each party.
+ */
 
 import { setFlagsFromString } from 'node:v8';
 import { faultOfGateRecords } from '../../approvals/gate-records.js';
@@ -32,7 +35,10 @@ interface ShowOptions extends SharedOptions {
   readonly request?: string;
 }
 
-/** The named files, or those of the log of the party --self. */
+/**
+ * Returns the files named on the command line. If there are none, returns the audit log files in the state
+ * folder that --state or --self selects.
+ */
 function logFiles(files: readonly string[], options: SharedOptions): readonly string[] {
   if (files.length > 0) return files;
   if (options.state !== undefined) return auditFiles(options.state);
@@ -40,13 +46,14 @@ function logFiles(files: readonly string[], options: SharedOptions): readonly st
   return auditFiles(partyFolder(options, self));
 }
 
-/** Verifies logs, with the signatures of their approvers. */
+/** Verifies audit logs, including the approvers' signatures that they contain. */
 export const verifyFiles: typeof verifyLogs = (paths, options) => {
   const peopleChecker = (): PeopleChecker => {
     const approvals = new RecordedApprovals();
     return { faultOf: (record) => approvals.faultOf(record) ?? faultOfGateRecords(record) };
   };
-  // The command runs beside the daemon. By default the heap grows to four times its live data.
+  // Limit heap growth, because this command may share the machine with the daemon. By default, V8 lets the
+  // heap grow to four times the live data.
   setFlagsFromString('--heap-growing-percent=50');
   return verifyLogs(paths, { ...options, peopleChecker });
 };
@@ -164,7 +171,7 @@ export async function show(
     if (isOf(record, request)) json ? printJson(record) : printLine(lineOf(record));
   };
   if (named === undefined) return await eachRecord(paths, signal, print);
-  // The records wait until it is certain that they are of one request.
+  // Buffer the records, and print them only once it is certain that the id prefix matches a single request.
   const [records, ids] = [[] as AuditRecord[], new Set<string>()];
   try {
     await eachRecord(paths, signal, (record) => {
@@ -185,7 +192,7 @@ const idOf = (record: AuditRecord): string | undefined =>
 const isOf = (record: AuditRecord, request: string | undefined): boolean =>
   request === undefined || idOf(record)?.startsWith(request.toLowerCase()) === true;
 
-/** Throws `FILE` at the first faulty line. */
+/** Calls `take` for each record of the logs. Throws `FILE` at the first invalid line. */
 async function eachRecord(
   paths: readonly string[],
   signal: AbortSignal,
@@ -202,7 +209,7 @@ async function eachRecord(
   }
 }
 
-/** Fields for programs: with --json they are shown. */
+/** Long, machine-readable fields of a record, which are shown only with --json. */
 const LONG: ReadonlySet<string> = new Set([
   'text',
   'approvals',
@@ -216,16 +223,21 @@ const LONG: ReadonlySet<string> = new Set([
 /** Fields with free text. */
 const TEXTS: ReadonlySet<string> = new Set(['reason', 'note', 'rules']);
 
-/** JSON in which no escape ends with a letter that would join the next word. */
+/**
+ * Returns `value` as JSON. A line break before a non-ASCII character is written as `\u{a}`, because the
+ * letter of `\n` would look like a part of the next word.
+ */
 const textOf = (value: unknown): string =>
   JSON.stringify(value).replace(/\\\\|\\n(?=[^ -~])/g, (found) => (found === '\\n' ? '\\u{a}' : found));
 
-/** A fact that cannot be mistaken for further fields. */
+/**
+ * Matches values that can be printed without quotes, because they cannot be mistaken for additional fields.
+ */
 const PLAIN = /^[\w.:*@/-]+$/;
 const factText = (value: unknown): string =>
   PLAIN.test(String(value)) ? String(value) : printable(JSON.stringify(value), Number.POSITIVE_INFINITY);
 
-/** Values by their names, such as `to=0x12…` and `arguments.receiver=0x34…`. */
+/** Formats nested values as `name=value` pairs, such as `to=0x12…` and `arguments.receiver=0x34…`. */
 const valuesText = (values: object, prefix: string): string[] =>
   Object.entries(values).flatMap(([name, value]) =>
     typeof value === 'object' && !Array.isArray(value)
@@ -233,7 +245,10 @@ const valuesText = (values: object, prefix: string): string[] =>
       : `${prefix}${factText(name)}=${[value].flat().map(factText)}`,
   );
 
-/** The facts and the reading of each message. `2.to` is the payee of the second message, `call3.to` that of the third call. */
+/**
+ * Formats the decoded fields of each message of a request. For example, `2.to` is the recipient of the second
+ * message, and `call3.to` is the recipient of the third call in a message.
+ */
 const factsText = ({ facts, readings }: AuditEventOf<'facts'>): string[] =>
   facts.flatMap((each, at) => {
     const prefix = facts.length > 1 ? `${at + 1}.` : '';
@@ -244,7 +259,7 @@ const factsText = ({ facts, readings }: AuditEventOf<'facts'>): string[] =>
     ];
   });
 
-/** A record in a line for people; texts in quotation marks. */
+/** Formats a record as one human-readable line. Free text is put in quotation marks. */
 function lineOf(record: AuditRecord): string {
   const { n, time, event, previous: _previous, hash: _hash, ...fields } = record;
   const told = Object.entries(fields)

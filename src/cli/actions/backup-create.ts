@@ -36,14 +36,17 @@ interface CreateOptions extends SharedOptions {
   readonly folder?: string;
 }
 
-/** Where backups go: the recovery key as orders have it, its fingerprint, and an absolute path. */
+/**
+ * The destination of backups: the recovery key as text (the form that API calls use), the key's fingerprint,
+ * and the absolute path of the folder.
+ */
 interface Place {
   readonly to: string;
   readonly recipient: string;
   readonly folder: string;
 }
 
-/** Errors of these codes concern one key, and do not stop the others. */
+/** Error codes that concern only one key. After such an error, the command continues with the other keys. */
 const OF_ONE_KEY: ReadonlySet<ErrorCode> = new Set(['FILE', 'BACKUP', 'USAGE']);
 
 export async function create(options: CreateOptions, context: CommandContext): Promise<void> {
@@ -91,7 +94,9 @@ function missing(flag: string, setting: string): never {
   });
 }
 
-/** Backs up all keys, or the one with the id `only`. Throws `BACKUP` if keys are left. */
+/**
+ * Backs up all keys, or only the key with the id `only`. Throws `BACKUP` if any key could not be backed up.
+ */
 async function backUpAll(
   party: PartyKeys,
   self: PartyName,
@@ -160,7 +165,11 @@ async function listKeys(party: PartyKeys): Promise<{ keys: KeyDescription[]; dam
   }
 }
 
-/** Whether the folder has a whole backup of the share in force, to this recovery key, and its manifest names it. */
+/**
+ * Whether the folder holds a readable backup of the key's current share for this recovery key. If the folder
+ * has a valid manifest, it must name the same sharing, unless the key is still waiting for its attributes
+ * after a recovery.
+ */
 function hasBackup(self: PartyName, key: KeyDescription, place: Place): boolean {
   const { epoch, backups } = key;
   const { recipient, folder } = place;
@@ -182,13 +191,18 @@ function hasBackup(self: PartyName, key: KeyDescription, place: Place): boolean 
 const manifestFile = (self: PartyName, { keyId }: KeyDescription, { folder }: Place): string =>
   join(folder, manifestName(self, fromHex(keyId)!));
 
-/** Whether the folder has a current manifest of the key, as far as this party knows its attributes. */
+/**
+ * Whether the folder holds a manifest with the key's current epoch and attributes. Always true for a
+ * recovered key whose attributes are not verified yet.
+ */
 function hasManifest(self: PartyName, key: KeyDescription, place: Place): boolean {
   const { sharing, attributes } = validManifest(manifestFile(self, key, place)) ?? {};
   const found = [sharing?.epoch, attributes?.name ?? undefined, attributes?.kinds, attributes?.state];
   return key.awaitsTerms ?? isDeepStrictEqual(found, [key.epoch, key.name, key.kinds, key.state]);
 }
 
-/** A name like those that a daemon gives. */
+/**
+ * Returns an unused path for a backup, with a file name similar to those of the daemon's automatic backups.
+ */
 const freeFile = (self: PartyName, { keyId, epoch }: KeyDescription, { recipient, folder }: Place): string =>
   freeBackupFile(folder, `${self}-${keyId.slice(0, 8)}-epoch-${epoch}-to-${recipient.slice(0, 8)}`);

@@ -1,4 +1,7 @@
-/** `ecdsa-mpc backup verify FOLDER...`: says for each key whether recovery from these folders would rebuild it. It needs no secret. */
+/**
+ * `ecdsa-mpc backup verify FOLDER...`, the restore drill: reports for each key whether a recovery from these
+ * folders would rebuild it. The command needs no secret.
+ */
 import { setImmediate } from 'node:timers/promises';
 import { randomBytes, toHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -26,12 +29,12 @@ import {
   readBackupFolder,
 } from './backup-folder.js';
 
-/** All that the folders hold of one key. */
+/** The backups and manifests of one key that were found in the folders. */
 interface FoundKey {
   readonly sharing: Sharing;
   readonly files: BackupFile[];
   readonly manifests: BackupManifest[];
-  /** The recovery keys of the backups of each party. */
+  /** For each party, the recovery keys that its backups are encrypted to. */
   readonly uses: Map<PartyName, readonly KeyUse[]>;
 }
 
@@ -40,7 +43,10 @@ interface Verdict {
   readonly name: string | undefined;
   readonly publicKey: string;
   readonly manifest: object | undefined;
-  /** False for a key that is deleted, was never completed, or belongs to other parties now. */
+  /**
+   * Whether the folders must be able to rebuild the key. False if the key is deleted, was never completed, or
+   * has moved to other parties.
+   */
   readonly needed: boolean;
   readonly rebuilds: boolean;
   readonly epoch?: number;
@@ -52,11 +58,14 @@ interface Verdict {
 
 export interface DrillOptions {
   readonly json?: boolean | undefined;
-  /** Limits the drill to one key, which must be there. */
+  /** Limits the drill to one key. The drill fails if the folders have no backup of that key. */
   readonly isWanted?: ((sharing: Sharing) => boolean) | undefined;
 }
 
-/** Throws `BACKUP` if a key cannot be rebuilt, or a file that may be needed is damaged. */
+/**
+ * Runs the restore drill and prints its results. Throws `BACKUP` if a key cannot be rebuilt, or if a file
+ * that may be needed is damaged.
+ */
 export async function verifyFolders(
   folders: readonly string[],
   { json, isWanted }: DrillOptions,
@@ -101,7 +110,9 @@ const labelOf = ({ name, keyId }: Verdict): string =>
 const listed = (items: readonly string[]): string =>
   `${items.slice(0, 10).join(', ')}${items.length > 10 ? `, and ${items.length - 10} more` : ''}`;
 
-/** Reads each folder as `backup recover` would, for each party in it. */
+/**
+ * Reads the files of every party in each folder, in the same way as `backup recover`, and groups them by key.
+ */
 function readFolders(folders: readonly string[], problems: Map<string, FileProblem>): FoundKey[] {
   const keys = new Map<string, FoundKey>();
   const keyOf = (sharing: Sharing): FoundKey => {
@@ -118,7 +129,8 @@ function readFolders(folders: readonly string[], problems: Map<string, FileProbl
         { file: displayPath(folder), reason: 'it holds no valid backup' },
       ])
         problems.set(each.file, each);
-    // All files of a party may be damaged.
+    // Also take party names from the names of skipped files, because a party whose files are all damaged is
+    // not in `parties`.
     for (const party of new Set([...parties, ...skipped.flatMap(({ file }) => ownerInName(file) ?? [])])) {
       const found = readBackupFolder(folder, party);
       for (const each of found.damaged) problems.set(each.file, each);
@@ -175,7 +187,8 @@ async function judge(key: FoundKey, problems: Map<string, FileProblem>, isNamed:
 }
 
 function whyUnused(newest: BackupManifest, { files, manifests }: FoundKey): string | undefined {
-  // One party's manifest must not exempt a key, and neither must those that old shares have signed.
+  // Exempt a deleted key from the drill only if a quorum of manifests of the current sharing says so. One
+  // party's manifest is not enough, and manifests signed with old shares do not count.
   const current = manifests.filter(({ sharing }) => isSameSharing(sharing, newest.sharing));
   const isDeleted = ({ attributes }: BackupManifest): boolean =>
     attributes !== null && isDue(attributes, new Date());
@@ -187,7 +200,10 @@ function whyUnused(newest: BackupManifest, { files, manifests }: FoundKey): stri
   return isUnfinished ? `its ${newest.pending} was not finished` : undefined;
 }
 
-/** The backups that are not superseded, by sharing: that of the manifest first, and then the newest first. */
+/**
+ * Groups the backups that are not superseded by sharing. The manifest's sharing comes first, and the others
+ * follow from newest to oldest.
+ */
 function candidates(files: readonly BackupFile[], newest: BackupManifest | undefined): BackupFile[][] {
   const groups = new Map<string, BackupFile[]>(newest ? [[toHex(recordOf(newest.sharing)), []]] : []);
   for (const each of files.toSorted((a, b) => epochOf(b) - epochOf(a))) {
@@ -216,7 +232,10 @@ async function verified(
   return valid;
 }
 
-/** Says which of the folders are behind, although the others rebuild the key. */
+/**
+ * Returns warnings about parties whose backups or manifests are missing or outdated, for a key that can be
+ * rebuilt nevertheless.
+ */
 function warningsOn(
   { files, manifests }: FoundKey,
   { parties: holders, epoch }: Sharing,
@@ -235,7 +254,10 @@ function warningsOn(
   });
 }
 
-/** Says which parties have changed their recovery key, since their copies of the settings may be older. */
+/**
+ * Returns a warning for each party that has changed its recovery key, because the off-site copy of that
+ * party's settings may still name the old key.
+ */
 function replacedKeysOf({ uses }: FoundKey): string[] {
   return [...uses].flatMap(([party, all]) => {
     const [last, ...earlier] = all

@@ -1,4 +1,7 @@
-/** `ecdsa-mpc backup export`: the whole key, from the backups of a quorum. */
+/**
+ * `ecdsa-mpc backup export`: rebuilds the whole private key from the backups of a quorum, and writes it to a
+ * file.
+ */
 
 import type { Secret } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -61,7 +64,10 @@ export async function exportKey(
     printLine(`  The file does not name the key's network: import it with --network ${network}`);
 }
 
-/** The share in the backup, opened with the matching key of `keys`, or by its trustees. */
+/**
+ * Decrypts the share in a backup, with the matching recovery key in `keys` or with the help of the backup's
+ * trustees.
+ */
 async function openBackup(
   file: string,
   backup: Backup,
@@ -77,7 +83,10 @@ async function openBackup(
   });
 }
 
-/** Throws `USAGE` unless the user types how the key id begins. */
+/**
+ * Asks the user to confirm the export by typing the first eight digits of the key id. Throws `USAGE` for any
+ * other answer.
+ */
 async function confirm(keyId: string, out: string, answers: Answers): Promise<void> {
   process.stderr.write(
     `This command puts the whole key ${keyId} into ${out}.\n` +

@@ -1,4 +1,4 @@
-/** What the commands on backup files have in common. */
+/** Options and helpers that are shared by the commands that read backup files. */
 
 import { spawnSync } from 'node:child_process';
 import { statSync } from 'node:fs';
@@ -38,11 +38,14 @@ export function isFolder(path: string): boolean {
   }
 }
 
-/** A shell pattern for all files of a folder names its manifests, too. */
+/**
+ * Drops the manifests from a list of files, because a shell pattern such as `folder/*` matches them too. A
+ * list that has only manifests is returned unchanged.
+ */
 export const withoutManifests = (files: readonly string[]): readonly string[] =>
   files.every(isManifestName) ? files : files.filter((file) => !isManifestName(file));
 
-/** Reads a backup file. Nothing in it is proved yet. */
+/** Reads and parses a backup file, without verifying any of its proofs. */
 export function readBackup(file: string): Backup {
   return parseBackup(readText(file));
 }
@@ -59,7 +62,7 @@ export function printOutcome(backup: Backup, { json }: SharedOptions, outcome: o
   printLine(`  ${note}`);
 }
 
-/** Runs `action`, and begins the message of its error with the name of the file. */
+/** Runs `action`. If it throws an `MpcError`, prefixes the error's message with the file name. */
 export async function inFile<T>(file: string, action: () => T | Promise<T>): Promise<T> {
   try {
     return await action();
@@ -69,7 +72,10 @@ export async function inFile<T>(file: string, action: () => T | Promise<T>): Pro
   }
 }
 
-/** The private recovery key in a PEM file; with a `program`, the file holds the public key, and the program decrypts. */
+/**
+ * Reads the private recovery key from a PEM file. If `program` (the --decrypt-with command) is given, the
+ * file holds only the public key, and that command does the decryption.
+ */
 export function readRecoveryKey(file: string, program?: string): RecipientPrivateKey {
   if (program !== undefined)
     return recoveryKeyOf(recipientFromPem(readText(file)), (input) => runWith(program, input));
@@ -81,7 +87,10 @@ export function readRecoveryKey(file: string, program?: string): RecipientPrivat
   }
 }
 
-/** The output of `program` for `input`. The program may prompt its user on the terminal. */
+/**
+ * Runs `program` with `input` on standard input, and returns its standard output. The command may prompt the
+ * user on the terminal.
+ */
 function runWith(program: string, input: Uint8Array): Uint8Array {
   const { status, stdout, error } = spawnSync(program, {
     input,

@@ -1,4 +1,4 @@
-/** Reads a folder of backups, and finds those of each key that may hold the share in force. */
+/** Reads a backup folder, and finds for each key the backups that may hold its current share. */
 import { basename, join } from 'node:path';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { isPartyName } from '../../crypto/access/policy.js';
@@ -18,13 +18,22 @@ import { isSameSharing } from '../../protocol/stored-sharing.js';
 import { displayPath, isPlainFile, listFolder } from '../../storage/files/files.js';
 import { isFolder, readBackup } from './backup-files.js';
 
-/** Most files in a folder: monthly backups of a thousand keys for eight years. */
+/**
+ * The maximum number of files in a folder. This is enough for monthly backups of a thousand keys for eight
+ * years.
+ */
 const MAX_FILES = 100_000;
 
-/** Most backups of a key that are taken beside that of its manifest: the newest. A party allows 200 failed refreshes in a row. */
+/**
+ * The maximum number of backups of one key that are used in addition to those of the manifest's sharing. The
+ * newest ones are chosen. The limit is above the 200 consecutive failed refreshes that a party allows.
+ */
 const MAX_TAKEN = 256;
 
-/** Party, first digits of the key id, and epoch in the name that a daemon gives a file. */
+/**
+ * Matches the name that a daemon gives to a backup or manifest. Captures the party, the first digits of the
+ * key id and, for a backup, the epoch.
+ */
 const DAEMON_NAME = /^(.+)-([0-9a-f]{8})(?:-epoch-(\d+)-.*\.backup|[0-9a-f]{24}\.manifest)$/;
 
 export type ManifestFile = BackupManifest & { readonly file: string };
@@ -32,13 +41,20 @@ export type ManifestFile = BackupManifest & { readonly file: string };
 export interface KeyBackups {
   readonly keyId: string;
   readonly manifest: ManifestFile | undefined;
-  /** The backups of the manifest's sharing, and then of all later ones. Without a manifest: those of the highest epoch. */
+  /**
+   * The backups of the manifest's sharing, followed by all later backups. If there is no manifest, the
+   * backups of the highest epoch.
+   */
   readonly newest: readonly BackupFile[];
-  /** Without a manifest: all others. A share is backed up before it comes into force, so any of them may be the valid one. */
+  /**
+   * The remaining backups if there is no manifest, and otherwise empty. Any of them may hold the current
+   * share, because a share is backed up before it takes effect, so the highest epoch may belong to a failed
+   * refresh.
+   */
   readonly earlier: readonly BackupFile[];
 }
 
-/** A file that is of no use, and why. */
+/** A file that cannot be used, with the reason. */
 export interface FileProblem {
   readonly file: string;
   readonly keyId?: string | undefined;
@@ -46,23 +62,35 @@ export interface FileProblem {
 }
 
 export interface BackupFolder {
-  /** Sorted by key id. */
+  /** The backups of each key, sorted by key id. */
   readonly keys: readonly KeyBackups[];
-  /** The manifest that counts for each key, also if the party has left the key, or its backup is missing. */
+  /**
+   * The authoritative manifest of each key. It is included even if the party no longer holds the key, or if
+   * the key's backup is missing.
+   */
   readonly manifests: readonly ManifestFile[];
-  /** By key id in hex: the recovery keys of all its backups, also of superseded ones. */
+  /** For each key id (in hex), the recovery keys of all backups of that key, including superseded backups. */
   readonly uses: ReadonlyMap<string, readonly KeyUse[]>;
   /** Files that cannot be used, and may be needed. */
   readonly damaged: readonly FileProblem[];
-  /** Files that are not needed, and that the user may not expect: superseded damaged ones, manifests that do not count, and one of each other party. */
+  /**
+   * Files that are not needed, but are reported because the user may not expect them: damaged backups that
+   * are superseded, manifests that are not authoritative, and one file of each other party.
+   */
   readonly skipped: readonly FileProblem[];
   /** The other parties that have backups here. */
   readonly others: readonly PartyName[];
-  /** How many files are of no use: superseded backups, those of other parties, and files that are no backups. */
+  /**
+   * The number of files that were ignored: superseded backups, backups of other parties, and files that are
+   * not backups.
+   */
   readonly ignored: number;
 }
 
-/** The entries of `folder`, and of its subfolder `party`. For the party `''`, of all subfolders that could be a party's. */
+/**
+ * Lists the entries of `folder` and of its subfolder named `party`. If `party` is the empty string, includes
+ * every subfolder whose name is a valid party name.
+ */
 function filesIn(folder: string, party: PartyName): string[] {
   const files = listFolder(folder).flatMap((name) => {
     const path = join(folder, name);
@@ -75,9 +103,9 @@ function filesIn(folder: string, party: PartyName): string[] {
   });
 }
 
-/** The backups of `party` in `folder`. Throws `FILE` when the folder cannot be listed. */
+/** Reads the backups and manifests of `party` in `folder`. Throws `FILE` if the folder cannot be listed. */
 export function readBackupFolder(folder: string, party: PartyName): BackupFolder {
-  // Reading a pipe would never end.
+  // Read only regular files, because reading a named pipe could block forever.
   const files = filesIn(folder, party).filter((file) => isPlainFile(file));
   const unread: FileProblem[] = [];
   const read = <T>(file: string, reader: (file: string) => T): T | undefined => {
@@ -112,7 +140,10 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
     const manifest = manifestThatCounts(all, []);
     if (manifest !== undefined) manifests.set(keyId, manifest);
   }
-  /** Drops an unconfirmed manifest if any party's file names another sharing that `party` holds. */
+  /**
+   * Drops the key's unconfirmed manifest if a file of any party names a different sharing in which `party` is
+   * a holder.
+   */
   const compare = (sharing: Sharing): void => {
     const keyId = printId(sharing.keyId);
     const manifest = manifests.get(keyId);
@@ -154,7 +185,8 @@ export function readBackupFolder(folder: string, party: PartyName): BackupFolder
     for (const manifest of all) {
       const { file, sharing } = manifest;
       const hasBackup = allBackups.get(keyId)?.some(({ backup }) => isSameSharing(backup.subject, sharing));
-      // Without a manifest that counts, any of them may name the share in force.
+      // Report a missing backup for the authoritative manifest. If no manifest is authoritative, report it
+      // for each manifest, because any of them may name the current share.
       if (!hasLeft(manifest) && !hasBackup && (counted ?? manifest) === manifest)
         damaged.push({ file, keyId, reason: `its backup of epoch ${sharing.epoch} is missing or damaged` });
       else if (counted === undefined || !(isConfirmed(manifest) || isSameSharing(sharing, counted.sharing)))
@@ -189,7 +221,7 @@ export const allOf = ({ newest, earlier }: KeyBackups): BackupFile[] => [...newe
 
 export const ownerInName = (file: string): string | undefined => DAEMON_NAME.exec(basename(file))?.[1];
 
-/** Whether the manifest proves that `sharing` can never be in force again. */
+/** Whether the manifest proves that `sharing` can never become the current sharing again. */
 export function isSuperseded(sharing: Sharing, manifest: BackupManifest | undefined): boolean {
   if (!manifest || !isConfirmed(manifest) || isSameSharing(sharing, manifest.sharing)) return false;
   if (lacksChainCodeOf(sharing, manifest.sharing)) return true;
@@ -197,7 +229,10 @@ export function isSuperseded(sharing: Sharing, manifest: BackupManifest | undefi
   return sharing.epoch === epoch ? !manifest.siblings.includes(printId(sharing.shid)) : sharing.epoch < epoch;
 }
 
-/** A record without a history may have taken the shid of a real one, and never follows one that has a history. */
+/**
+ * Sort key that prefers backups whose sharing has a history. A sharing without a history may have copied the
+ * sharing id (`shid`) of a real sharing, and is never the successor of a sharing that has a history.
+ */
 const hasHistory = ({ backup }: BackupFile): number => Number(backup.subject.history !== undefined);
 
 function keyBackups(
@@ -216,7 +251,7 @@ function keyBackups(
   return { keyId, manifest, newest, earlier: rest.filter((each) => !newest.includes(each)) };
 }
 
-/** The date and the attributes of a manifest, for people. */
+/** Returns the date and the key attributes of a manifest as human-readable text. */
 export function describeManifest({ written, attributes, pending }: BackupManifest): string {
   const unfinished = pending === null ? '' : `; its ${pending} was not finished`;
   if (attributes === null) return `manifest of ${written}, without attributes`;
@@ -224,7 +259,7 @@ export function describeManifest({ written, attributes, pending }: BackupManifes
   return `manifest of ${written}: ${name ?? 'no name'}, signs ${kinds.join(', ')}, ${state}${unfinished}`;
 }
 
-/** The same in JSON. */
+/** Returns the date, the epoch and the key attributes of a manifest for JSON output. */
 export const manifestFacts = (manifest: BackupManifest | undefined): object | undefined =>
   manifest && { written: manifest.written, epoch: manifest.sharing.epoch, ...manifest.attributes };
 

@@ -1,4 +1,4 @@
-/** `ecdsa-mpc backup inspect`: prints what a backup says about itself. */
+/** `ecdsa-mpc backup inspect`: prints the metadata of a backup, without verifying it. */
 
 import { type BackupDescription, describeBackup } from '../../protocol/backup/backup-file.js';
 import type { SharedOptions } from '../options.js';

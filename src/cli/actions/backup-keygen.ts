@@ -1,4 +1,4 @@
-/** `ecdsa-mpc backup keygen`: makes a recovery key pair. */
+/** `ecdsa-mpc backup keygen`: creates a recovery key pair. */
 
 import { MpcError } from '../../core/errors.js';
 import { makeKeyPair } from '../../party/backups/recovery-key.js';
@@ -14,7 +14,8 @@ interface KeygenOptions extends SharedOptions {
 export async function keygen({ type, out, json }: KeygenOptions, signal: AbortSignal): Promise<void> {
   const publicKey = `${out}.pub.pem`;
   const privateKey = `${out}.key.pem`;
-  // Before a key is made, and before one of the two files is written.
+  // Check both paths first, so that the command fails before it has generated a key or written one of the two
+  // files.
   for (const path of [publicKey, privateKey])
     if (exists(path))
       throw new MpcError('FILE', `${path} exists already`, { hint: 'choose other names with --out PREFIX' });

@@ -1,4 +1,7 @@
-/** Opening a backup that is encrypted to trustees: the command of each trustee, and the side that collects answers. */
+/**
+ * Opens a backup that is encrypted to trustees. This file has both sides: `ecdsa-mpc backup open`, which each
+ * trustee runs, and the code that collects the trustees' answers on the recovering machine.
+ */
 
 import { randomBytes, type Secret, toHex } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
@@ -51,7 +54,10 @@ export async function answer(file: string, options: OpenOptions, signal: AbortSi
   else printLine(text);
 }
 
-/** The share, 32 bytes, once enough trustees have answered. Shows on standard error what they have to do. */
+/**
+ * Prints instructions for the trustees on standard error, and reads their answers. Returns the 32-byte share
+ * once enough trustees have answered.
+ */
 export async function openWithTrustees(
   file: string,
   backup: TrusteeBackup,
@@ -88,14 +94,17 @@ export async function openWithTrustees(
   }
 }
 
-/** The next answer, from as many lines as mail has made of it. `undefined` at the end of the input. */
+/**
+ * Reads the next answer, which email may have wrapped into several lines. Returns undefined at the end of the
+ * input.
+ */
 async function nextAnswer(answers: Answers, opening: Opening): Promise<string | undefined> {
   let text = '';
   do {
     const line = await answers.ask(text === '' ? 'answer: ' : 'the rest of that answer: ');
     if (line === undefined) return undefined;
     const joined = `${text} ${line}`.trim();
-    // A line with more than hex digits is no rest, but begins anew.
+    // Only a line of hex digits continues the current answer. Any other line starts a new answer.
     text = /^(?:0x)?[0-9a-f]*$/i.test(line) ? joined : line;
   } while (text === '' || opening.isBegun(text));
   return text;

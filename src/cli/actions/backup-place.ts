@@ -1,4 +1,4 @@
-/** Where a command writes a backup, and for which recovery key. */
+/** Turns command-line options into the destination of a backup: the file and the recovery key. */
 import { resolve } from 'node:path';
 import { MpcError } from '../../core/errors.js';
 import { readRecipientText } from '../../party/backups/recipient-text.js';
@@ -6,13 +6,17 @@ import type { CommandOrder, OperationResult } from '../../service/schemas.js';
 
 type Place = CommandOrder<'backup'>['backup'];
 
-/** The recovery key as text, and an absolute path: a daemon runs in another folder, and may not read its user's files. */
+/**
+ * Returns the destination in the form that the daemon needs. The recovery key is passed as text, because the
+ * daemon may be unable to read the user's files. The path is absolute, because the daemon has a different
+ * working folder.
+ */
 export const backupPlace = (to: string, out: string): Place => ({
   to: readRecipientText(to),
   file: resolve(out),
 });
 
-/** The options of commands that make a new share, and back it up before it is in force. */
+/** The options of commands that create a new share and back it up before it takes effect. */
 export interface NewShareOptions {
   readonly verbose?: boolean;
   readonly backupTo?: string;
@@ -28,7 +32,10 @@ export function backupOf({ backupTo, backupOut }: NewShareOptions): Place | unde
   return backupPlace(backupTo, backupOut);
 }
 
-/** Tells where the new share was backed up: as the user has named the file, or as the settings of the daemon have. */
+/**
+ * Returns the output line that says where the new share was backed up. It shows the path as the user typed
+ * it, or else the path that the daemon chose from its settings.
+ */
 export const backupLines = (
   { epoch, backup }: OperationResult<'refresh' | 'reshare'>,
   { backupOut, verbose }: NewShareOptions,

@@ -43,24 +43,27 @@ import {
 } from './backup-folder.js';
 import { onlyParty, openAllWithTrustees } from './backup-trustees.js';
 
-/** Where the shares go. */
+/** The store that receives the recovered shares. */
 interface Destination {
-  /** Whether this share, or one that has replaced it, is there. */
+  /** Whether the store already has the backup's share, or a share that has replaced it. */
   readonly has: (backup: Backup) => boolean;
-  /** Takes note of backups whose shares are there already. */
+  /**
+   * Examines backups of shares that are already stored, and records if a later backup is for a new recovery
+   * key.
+   */
   readonly note?: (files: readonly BackupFile[], compute?: Compute) => Promise<void>;
   readonly store: (opened: Opened) => void;
-  /** Returns why the manifest does not count there, if it does not. */
+  /** Applies a manifest to the stored key. Returns the reason if the manifest is skipped. */
   readonly restore: (manifest: BackupManifest) => string | undefined;
 }
 
 interface Job {
   readonly folder: string;
   readonly found: BackupFolder;
-  /** Missing where trustees open the backups. */
+  /** The private recovery key, or undefined if trustees open the backups. */
   readonly key: RecipientPrivateKey | undefined;
   readonly signal: AbortSignal;
-  /** Verifies backups that are not opened. */
+  /** Runs the computations that verify backups without decrypting them. */
   readonly compute?: Compute;
   readonly tell: (key: KeyBackups, opened: BackupFile, count: number, total: number) => void;
 }
@@ -86,7 +89,8 @@ export async function recoverFolder(
   const found = readBackupFolder(folder, party);
   if (found.keys.length === 0) throw noBackups(folder, party, found);
   const key = recoveryKey === undefined ? undefined : readRecoveryKey(recoveryKey, decryptWith);
-  // Before a passphrase is asked for, and a state folder is made.
+  // Fail early if no backup can be opened, before the command asks for a passphrase and creates a state
+  // folder.
   const reasons = found.keys.flatMap(allOf).map(({ backup }) => whyClosed(backup, key));
   if (!reasons.includes(undefined))
     throw new MpcError(
@@ -139,7 +143,10 @@ export async function recoverFolder(
   });
 }
 
-/** Stores the shares of a backup folder in an open key store. `trust` names the peers that the operator believes. */
+/**
+ * Recovers the shares of a backup folder into an open key store. `trust` lists the peers that the operator
+ * has chosen to trust (--trust).
+ */
 export async function recoverInto(
   store: Keystore,
   cluster: ClusterConfig,
@@ -152,7 +159,10 @@ export async function recoverInto(
   return outcome;
 }
 
-/** Warns if the settings name another recovery key than the recovered backups. Returns the warning. */
+/**
+ * Warns if the recovery key in the settings differs from the key that the recovered backups are encrypted to.
+ * Returns the warning, if there is one.
+ */
 export function warnOfReplacedKey(
   store: Keystore,
   options: RecoverOptions,
@@ -185,7 +195,10 @@ const destinationOf = (store: Keystore, cluster: ClusterConfig, log: KeyLog): De
   restore: (manifest) => restoreManifest(new KeyRing(store, log), manifest),
 });
 
-/** Why the backup does not open with this key, or without one by its trustees. */
+/**
+ * Returns the reason why `key` cannot open the backup, or undefined if it can. If `key` is undefined, only a
+ * backup with trustees can be opened.
+ */
 function whyClosed(backup: Backup, key: RecipientPrivateKey | undefined): string | undefined {
   if (isTrusteeBackup(backup)) return key && 'it has trustees; leave --recovery-key out';
   const wanted = fingerprint(backup.recipient);
@@ -201,7 +214,10 @@ async function recoverAll(
   destination: Destination,
 ): Promise<Outcome> {
   const errors = new Map<Backup, MpcError>();
-  /** Runs `act`. Its error is the reason why this backup is left. */
+  /**
+   * Runs `act`. If it throws an `MpcError`, records the error as the reason why this backup was not
+   * recovered.
+   */
   const attempt = <T>(backup: Backup, act: () => T): T | undefined => {
     try {
       return act();
@@ -211,7 +227,8 @@ async function recoverAll(
       return undefined;
     }
   };
-  // Several files may hold the same share. A forged one may have the same shid.
+  // Track the opened shares, because several files may hold the same share. Compare the whole record of the
+  // sharing, because a forged backup may have the same sharing id (`shid`) as a real one.
   const opened = new Set<string>();
   const isThere = ({ backup }: BackupFile): boolean =>
     opened.has(toHex(recordOf(backup.subject))) || attempt(backup, () => destination.has(backup)) === true;
@@ -225,7 +242,7 @@ async function recoverAll(
   );
   for (const backups of found.keys) {
     throwIfAborted(signal);
-    // A damaged key is reported with its backups.
+    // Skip a key whose stored files are damaged. That error is reported below, for each of the key's backups.
     if (!allOf(backups).some(({ backup }) => errors.has(backup)))
       await destination.note?.(allOf(backups), compute);
   }
@@ -240,7 +257,7 @@ async function recoverAll(
     if (!isThere(each))
       destination.store({ ...each, share, manifest: backups.manifest, newer: newer.get(backup) });
     opened.add(toHex(recordOf(backup.subject)));
-    // A key counts only with the share that is most likely in force.
+    // Count a key as recovered only once the share that is most likely the current one has been stored.
     const { epoch } = backups.manifest?.sharing ?? backups.newest[0]!.backup.subject;
     const hasThatShare = backups.newest.some((file) => epochOf(file) === epoch && isThere(file));
     if (!hasThatShare || recovered.has(backups.keyId)) return;
@@ -276,7 +293,8 @@ async function recoverAll(
     for (const each of allOf(backups).filter((file) => !isThere(file))) {
       const [closed, error] = [whyClosed(each.backup, key), errors.get(each.backup)];
       const reason = error ? withHint(error) : closed;
-      // An old folder has backups for earlier recovery keys, and with parties that have left the cluster.
+      // A folder with a long history contains backups for earlier recovery keys, and backups that name
+      // parties which have left the cluster. Report such earlier backups as skipped, not as failures.
       const isOld = earlier.includes(each) && (closed !== undefined || error?.code === 'CONFIG');
       (isOld ? skipped : left).push({
         file: each.file,
@@ -288,24 +306,30 @@ async function recoverAll(
   return { recovered: [...recovered], present: present.toSorted(), left, skipped };
 }
 
-/** Of two keys with the same name, the first gets it: a key in use, and then the one with the newer manifest. */
+/**
+ * Sorts keys by their priority for a name, because of two keys with the same name only the first gets it.
+ * Keys in use come first, and then keys with newer manifests.
+ */
 function byClaimToName({ manifest: a }: KeyBackups, { manifest: b }: KeyBackups): number {
   const isUnused = (manifest: BackupManifest | undefined): number =>
     Number(Boolean(manifest?.pending ?? manifest?.attributes?.deletedAt));
   return isUnused(a) - isUnused(b) || (b?.written ?? '').localeCompare(a?.written ?? '');
 }
 
-/** A new machine needs a TLS key, and a request for its certificate. Returns the file of the request. */
+/**
+ * Creates a TLS key and a CSR, which a new machine needs. Returns the path of the CSR, or undefined if the
+ * party already has a TLS key.
+ */
 async function requestCertificate(cluster: ClusterConfig, self: PartyName): Promise<string | undefined> {
   if (exists(clusterParty(cluster, self).keyPath)) return undefined;
   const { makeRequest } = await import('../../certificates/requests.js');
   return displayPath((await makeRequest(cluster, self)).request);
 }
 
-/** The most skipped files that are printed. */
+/** The maximum number of skipped files to print. */
 const MAX_SKIPPED = 20;
 
-/** Prints the count, and throws `BACKUP` if files are left. */
+/** Prints the summary of the recovery. Throws `BACKUP` if any file that may be needed was not recovered. */
 function finish(
   party: PartyName,
   { recovered, present, left, skipped }: Outcome,

@@ -99,7 +99,8 @@ async function recoverIntoStore(
   await withStore(options, { self, create: true, ...context }, async (keystore, cluster) => {
     using log = new CommandLog(keystore, programVersion(), () => {});
     const { trust } = options;
-    // The command may be repeated only to name trusted peers.
+    // The operator may repeat the command only to add --trust. In that case, a share that is already stored
+    // is not an error.
     const isRepeated = keystore
       .key(backup.subject.keyId)
       ?.sharings.some(({ sharing }) => isSameSharing(sharing, backup.subject));
@@ -109,7 +110,8 @@ async function recoverIntoStore(
       if (!(trust && isRepeated))
         restoreShare(keystore, cluster, { file, backup, share, manifest: beside, isSingle: true, newer });
     } finally {
-      // A share that is there already is refused, and its backup may still show a newer recovery key.
+      // Warn even after an error. A share that is already stored is refused, but its backup may still reveal
+      // a newer recovery key.
       warning = warnOfReplacedKey(keystore, options, self);
     }
     const overruled = beside && restoreManifest(new KeyRing(keystore, log), beside);
@@ -133,13 +135,16 @@ async function recoverIntoStore(
 }
 
 interface Beside {
-  /** The manifest that counts for the backup. */
+  /** The manifest that applies to the backup, if there is one. */
   readonly manifest: ManifestFile | undefined;
-  /** The other backups of its party and key. */
+  /** The other backups of the same party and key. */
   readonly others: readonly BackupFile[];
 }
 
-/** What the folder of a backup says about it, if it has a manifest of the key. Throws `BACKUP` if that is damaged. */
+/**
+ * Reads the manifest and the other backups of the same key from the backup's folder. Returns neither if the
+ * folder has no manifest of the key. Throws `BACKUP` if the manifest is damaged.
+ */
 async function filesBeside({ file, backup }: BackupFile): Promise<Beside> {
   const { party, keyId } = backup.subject;
   const path = join(dirname(file), manifestName(party, keyId));
@@ -169,7 +174,10 @@ function writeShare(file: string, share: Secret): void {
   }
 }
 
-/** The hex of a secret and a newline, in bytes that can be wiped. */
+/**
+ * Encodes a secret as hex followed by a newline. The result is a byte array because, unlike a string, it can
+ * be wiped.
+ */
 function hexLine({ bytes }: Secret): Uint8Array {
   const digit = (value: number): number => value + (value < 10 ? 0x30 : 0x57);
   const text = new Uint8Array(2 * bytes.length + 1).fill(0x0a);

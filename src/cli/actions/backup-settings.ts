@@ -1,6 +1,7 @@
 /**
- * The setting `backup`, as `backup setup` and `init --backup-to` write it. The public recovery key is copied beside the
- * settings: a daemon does not start without it, and the original may be on a removable disk.
+ * Validates and writes the `backup` setting, for `backup setup` and `init --backup-to`. The public recovery
+ * key is copied into the folder of the settings file, because the daemon does not start without it and the
+ * original may be on a removable disk.
  */
 import { realpathSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
@@ -32,9 +33,9 @@ export interface SetupOptions extends SharedOptions {
 }
 
 interface RecoveryKey {
-  /** The PEM, or the list of trustees with their PEM. */
+  /** The public key as PEM, or the list of trustees with their PEM keys. */
   readonly text: string;
-  /** Its fingerprint. */
+  /** The fingerprint of the recovery key. */
   readonly recipient: string;
 }
 
@@ -45,7 +46,7 @@ export interface BackupPlan extends RecoveryKey {
   readonly control: string;
   readonly folder: string;
   readonly setsFolder: boolean;
-  /** The settings cannot be written, and name this recovery key and folder already. */
+  /** True if the settings file cannot be written, but already names this recovery key and folder. */
   readonly isReadOnly: boolean;
 }
 
@@ -108,7 +109,10 @@ export function writeBackupSettings(plan: BackupPlan, created: (path: string) =>
   };
 }
 
-/** Warns if the loss of one disk would take both shares and backups. Returns whether it did. */
+/**
+ * Warns if the backup folder and the state folder are on the same file system, where one disk failure would
+ * destroy both. Returns whether it warned.
+ */
 export function warnOfSameFileSystem({ folder, state }: BackupPlan): boolean {
   const isSame = statSync(folder, { throwIfNoEntry: false })?.dev === statSync(state).dev;
   if (isSame)
@@ -127,7 +131,10 @@ async function readPublicKey(file: string): Promise<RecoveryKey> {
   return { text, recipient: fingerprint(await inFile(file, () => recipientFromText(text))) };
 }
 
-/** The names contain the fingerprint, so that a new key never replaces the one in use. */
+/**
+ * Returns the files to write as copies of the public recovery key, and the file name for the `backup.to`
+ * setting. The names contain the fingerprint, so that a new key never overwrites the key in use.
+ */
 function copiesOf({ text, recipient }: RecoveryKey): {
   to: string;
   files: (readonly [name: string, text: string])[];

@@ -30,7 +30,7 @@ type Result = CommandResult<'backup-all'>;
 /** Writes the settings, and returns a function that restores them. */
 type Write = () => () => void;
 
-/** The most keys that the error names. */
+/** The maximum number of keys that the error message names. */
 const MAX_NAMED = 20;
 
 export async function setup(file: string, options: SetupOptions, context: CommandContext): Promise<void> {
@@ -89,7 +89,10 @@ function warnIfOverruled(event: PartyEvent): void {
   );
 }
 
-/** Restores the old settings if the daemon refuses the new ones, does not read them, or cannot write to the folder. */
+/**
+ * Writes the settings, reloads the running daemon, and has it back up all shares. Restores the old settings
+ * if the daemon refuses the new ones, does not read them, or cannot write to the folder.
+ */
 async function atDaemon(
   { control: socket, recipient, folder }: BackupPlan,
   write: Write,
@@ -105,13 +108,17 @@ async function atDaemon(
     const { code, message, hint } = asMpcError(cause);
     if (isReloaded && code !== 'CONFIG') throw cause;
     undo();
-    // The old settings may name a recovery key that is gone. The daemon logs that.
+    // Ignore a failed reload: the old settings may name a recovery key that no longer exists, and the daemon
+    // logs that error itself.
     if (isReloaded) await runCommand({ socket }, 'reload', {}).catch(() => {});
     throw new MpcError(code, `the settings were not changed: ${message}`, { hint, cause });
   }
 }
 
-/** The passphrase is checked, and the state folder locked, before anything is written. */
+/**
+ * Writes the settings and backs up all shares without a daemon. Checks the passphrase and locks the state
+ * folder before it writes anything.
+ */
 function inStateFolder(
   self: PartyName,
   write: Write,

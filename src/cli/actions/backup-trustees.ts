@@ -1,6 +1,7 @@
 /**
- * Trustees open a whole folder of backups in one round: each confirms once, and answers with a line for each backup. A line is the
- * answer about one backup, after a tag that names the backup.
+ * Lets trustees open a whole folder of backups in one round. Each trustee confirms once, and sends back one
+ * line for each backup. A line consists of a tag that identifies the backup, followed by the trustee's answer
+ * for that backup.
  */
 import { randomBytes, type Secret, toHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -25,10 +26,12 @@ import { allOf, noBackups, readBackupFolder } from './backup-folder.js';
 
 const say = (text: string): boolean => process.stderr.write(`${terminalSafe(text)}\n`);
 
-/** The salt is new in every backup. */
+/**
+ * Returns the tag that identifies a backup. It is taken from the salt, which is different in every backup.
+ */
 const tagOf = ({ ciphertext }: Backup): string => toHex(ciphertext.salt).slice(0, 12);
 
-/** `backup open FOLDER`: the answers of one trustee about the backups of one party. */
+/** `ecdsa-mpc backup open FOLDER`: prints one trustee's answers for all backups of one party. */
 export async function answerFolder(folder: string, options: OpenOptions, signal: AbortSignal): Promise<void> {
   const party = options.shareOf ?? onlyParty(folder);
   const found = readBackupFolder(folder, party);
@@ -72,7 +75,10 @@ export async function answerFolder(folder: string, options: OpenOptions, signal:
   else lines.forEach(printLine);
 }
 
-/** Throws `USAGE` unless all backups in the folder are those of one party. Shares of several could rebuild keys. */
+/**
+ * Returns the party whose backups are in the folder. Throws `USAGE` unless there is exactly one, because
+ * opening the shares of several parties could rebuild whole keys.
+ */
 export function onlyParty(folder: string, flag = '--share-of'): PartyName {
   const { others } = readBackupFolder(folder, '');
   if (others.length === 1) return others[0]!;
@@ -87,8 +93,8 @@ const policiesOf = (backups: readonly TrusteeBackup[]): readonly string[] => [
 ];
 
 /**
- * Shows what the trustees have to do, and hands each share to `take` as soon as enough have answered. Ends when all backups are open,
- * and at the end of the input.
+ * Prints instructions for the trustees, and passes each share to `take` as soon as enough trustees have
+ * answered. Returns when all backups are open or the input ends.
  */
 export async function openAllWithTrustees(
   folder: string,
@@ -115,7 +121,7 @@ export async function openAllWithTrustees(
   const heard = new Set<PartyName>();
   try {
     showRequest();
-    // Mail may have made several lines of one answer.
+    // Collect each answer in `text`, because email may have wrapped it into several lines.
     let [tag, text] = ['', ''];
     while (open.size > 0) {
       const line = await answers.ask(heard.size === 0 ? 'answers: ' : '');
@@ -133,7 +139,7 @@ export async function openAllWithTrustees(
         say('That line is not an answer to this request. Copy all lines that the trustee was shown.');
         continue;
       }
-      // A trustee answers about backups that are not needed, too.
+      // The tag may be unknown here, because a trustee also answers for backups that are not needed.
       const { backup, opening } = open.get(tag) ?? {};
       if (backup === undefined || opening === undefined || text === '' || opening.isBegun(text)) continue;
       const trustee = opening.take(text);

@@ -1,4 +1,7 @@
-/** `ecdsa-mpc backup verify`: proves what backups hold, without any secret. */
+/**
+ * `ecdsa-mpc backup verify`: verifies that backups contain the shares that they claim to contain. The command
+ * needs no secret.
+ */
 
 import { randomBytes } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -68,7 +71,7 @@ const AGAINST: Readonly<Record<VerifiedAgainst, string>> = {
   'public share': 'public share of the party',
 };
 
-/** The key, party and public share that the options expect in the backup. */
+/** Returns the public key, party and public share that the backup must match according to the options. */
 function expectation(curve: Curve, { publicKey, shareOf, publicShare }: VerifyOptions): Expected {
   return {
     publicKey: publicKey === undefined ? undefined : readPublicKey(curve, publicKey),
@@ -77,7 +80,10 @@ function expectation(curve: Curve, { publicKey, shareOf, publicShare }: VerifyOp
   };
 }
 
-/** Folders may hold keys on several curves. */
+/**
+ * Whether the sharing belongs to the given public key. A key that is not valid on the sharing's curve is not
+ * an error, because folders may hold keys on several curves.
+ */
 function isKey({ curve, publicKey }: Sharing, fileOrHex: string): boolean {
   try {
     const point = readPublicKey(curve, fileOrHex);
@@ -107,7 +113,10 @@ function notAPoint(curve: Curve): never {
   );
 }
 
-/** The point of `hex`, in 33 bytes or as users get it. */
+/**
+ * Parses a point from hex, either in the compressed form of 33 bytes or in the form that the commands print.
+ * Returns undefined if the point is invalid.
+ */
 function pointOfHex(curve: Curve, hex: string): Point | undefined {
   const bytes = Buffer.from(savedHex(hex) ?? []);
   if (bytes.length === 33) return curve.point(bytes);

@@ -1,4 +1,4 @@
-/** `ecdsa-mpc certs`: makes, signs, installs and checks the TLS certificates of the cluster. */
+/** `ecdsa-mpc certs`: creates, signs, installs and checks the TLS certificates of the cluster. */
 
 import {
   checkBundle,
@@ -50,7 +50,7 @@ export async function makeCa({ config, json }: SharedOptions): Promise<void> {
   printLine(`${fingerprintLine('CA', caFingerprint)}, which every party compares`);
 }
 
-/** The SHA-256 of something, as people compare it. */
+/** Formats a labelled SHA-256 fingerprint for operators to compare. */
 const fingerprintLine = (what: string, fingerprint: string): string =>
   `  ${`${what}:`.padEnd(12)} SHA-256 ${fingerprint}`;
 
@@ -73,7 +73,10 @@ export async function request(options: RequestOptions): Promise<void> {
   printLine(`${fingerprintLine('Public key', made.publicKey)}, which the holder of the CA's key compares`);
 }
 
-/** The party --self, which the subcommand `name` needs. */
+/**
+ * Returns the party that --self names. If there is none, throws an error whose hint shows the subcommand
+ * `name`.
+ */
 function partyOf({ self, selfDoubt }: SharedOptions, name: string): PartyName {
   if (self !== undefined) return self;
   throw (
@@ -98,7 +101,8 @@ export async function sign(files: readonly string[], options: SignOptions): Prom
     });
   const cluster = loadCluster(options.config);
   const signed = await signRequests(cluster, files, { out, days, publicKey });
-  // Bundles hold the certificates that the cluster file names, and so none of --out.
+  // Create no bundles with --out. Bundles hold the certificates at the paths in the cluster file, so they
+  // would not contain the new one.
   const { bundles = [], missing = [], clusterHash = '' } = out === undefined ? makeBundles(cluster) : {};
   if (options.json) {
     for (const each of signed) printJson({ event: 'certs-sign', ...each });
@@ -141,9 +145,9 @@ export async function install(file: string, options: InstallOptions): Promise<vo
   else if (result) printJson(result);
 }
 
-/** Returns the party whose certificate it is. */
+/** Installs a certificate or a bundle. Returns the party that the certificate belongs to. */
 function installFile(file: string, options: SharedOptions): PartyName {
-  // A bundle says whose it is.
+  // A bundle names its own party, so only an explicit --self is checked against it.
   const named = options.isSelfImplied ? undefined : options.self;
   const bundle = isBundle(file) ? installBundle(options.config, file, named) : undefined;
   const installed =

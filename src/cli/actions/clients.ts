@@ -1,4 +1,7 @@
-/** `ecdsa-mpc clients`: which programs may use the daemon over the network, and for what. */
+/**
+ * `ecdsa-mpc clients`: manages the applications that may use the daemon over the network, and their
+ * permissions.
+ */
 
 import type { KindName } from '../../content/content.js';
 import type { Permission } from '../../service/clients/clients.js';

@@ -1,4 +1,7 @@
-/** `ecdsa-mpc console setup`, and the same flags of `init`. */
+/**
+ * Validates and writes the console settings, for `ecdsa-mpc console setup` and for the console flags of
+ * `init`.
+ */
 import { resolve } from 'node:path';
 import { consoleOrigin } from '../../approvals/console-addresses.js';
 import { removeAt, setAt } from '../../approvals/json-edits.js';
@@ -23,7 +26,10 @@ export interface ConsoleOptions extends SharedOptions {
   readonly consoleListen?: string;
 }
 
-/** The console that the flags describe. Writes nothing. Throws `USAGE`, `CONFIG` or `FILE` if it could not work. */
+/**
+ * Returns the console settings that the flags describe, without writing anything. Throws `USAGE`, `CONFIG` or
+ * `FILE` if such a console could not work.
+ */
 export function planConsole(
   url: string | undefined,
   options: ConsoleOptions,

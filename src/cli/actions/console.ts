@@ -1,4 +1,4 @@
-/** `ecdsa-mpc console`: a link to the web page of this party's daemon. */
+/** `ecdsa-mpc console`: prints a sign-in link for the console of this party's daemon. */
 import { askDaemon } from '../daemon.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { printJson, printLine } from '../ui.js';

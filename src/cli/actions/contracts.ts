@@ -1,4 +1,7 @@
-/** `ecdsa-mpc contracts entry`: the entry of a contract for the catalog. Needs no daemon and no cluster file. */
+/**
+ * `ecdsa-mpc contracts entry`: prints a contract's entry for the catalog. The command needs no daemon and no
+ * cluster file.
+ */
 
 import { declarationsIn } from '../../config/abi-file.js';
 import { contractFaults, contractSchema } from '../../config/contract-list.js';
@@ -16,7 +19,7 @@ interface EntryOptions extends SharedOptions {
   readonly name: string;
 }
 
-/** An artifact may have the whole syntax tree of its source. */
+/** The size limit is high, because a compiler artifact may contain the whole syntax tree of its source. */
 const MAX_ARTIFACT_MIB = 64;
 
 const LIMITS_NOTE =
@@ -35,7 +38,7 @@ export function printEntry(file: string, { chain, address, name, json }: EntryOp
   else for (const line of JSON.stringify(entry, undefined, 2).split('\n')) printLine(line);
 }
 
-/** Throws `USAGE` unless a file would take these values. */
+/** Throws `USAGE` unless these values would be valid in a catalog entry. */
 function checkFlags(flags: Pick<EntryOptions, 'chain' | 'address' | 'name'>): void {
   const parsed = contractSchema.safeParse(flags, { reportInput: true });
   if (!parsed.success) {

@@ -1,6 +1,7 @@
 /**
- * `ecdsa-mpc demo`: runs every party of the cluster file as a process of its own on this machine, in one terminal. Each
- * process is `ecdsa-mpc run --json`; the display is made from its events.
+ * `ecdsa-mpc demo`: runs every party of the cluster file as a separate process on this machine, and shows
+ * them in one terminal. Each process runs `ecdsa-mpc run --json`, and the display is built from the events
+ * that it prints.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -20,10 +21,13 @@ import { type CeremonyOptions, type CommandContext, isForDevelopers } from '../o
 import { printToStandardError } from '../standard-error.js';
 import { type DoneEvent, printLine } from '../ui.js';
 
-/** After one party has failed, the others have so many milliseconds to end by themselves. */
+/** After one party has failed, the other parties have this many milliseconds to exit by themselves. */
 const GRACE_MILLIS = 2_000;
 
-/** An interrupted party is killed after so many milliseconds. Less than main.ts gives this process. */
+/**
+ * An interrupted party is killed after this many milliseconds. The time is shorter than the time that
+ * `main.ts` allows this process for stopping.
+ */
 const STOP_MILLIS = 400;
 
 export async function demo(
@@ -48,7 +52,10 @@ export async function demo(
   if (!options.json) for (const line of summary(done)) printLine(line);
 }
 
-/** The path of a temporary cluster file that stands in for the `missing` one. */
+/**
+ * Creates a temporary example cluster to use instead of the `missing` cluster file, and returns the path of
+ * its cluster file.
+ */
 async function exampleInstead(missing: string): Promise<string> {
   printToStandardError(
     'info',
@@ -57,7 +64,7 @@ async function exampleInstead(missing: string): Promise<string> {
   return temporaryExample();
 }
 
-/** The cluster of the file `config`, checked for faults that would make every party fail. */
+/** Loads the cluster file `config`, and checks for problems that would make every party fail. */
 async function loadChecked(
   config: string,
   options: CeremonyOptions,
@@ -71,7 +78,10 @@ async function loadChecked(
   return cluster;
 }
 
-/** Waits until all members have ended. Throws the interruption, or the error of the member that caused the failure. */
+/**
+ * Waits until all party processes have exited. Throws the abort reason after an interruption, or the error of
+ * the party that caused a failure.
+ */
 async function finish(members: readonly Member[], signal: AbortSignal): Promise<DoneEvent[]> {
   const stopAll = () => {
     for (const member of members) member.stop();
@@ -92,7 +102,7 @@ async function finish(members: readonly Member[], signal: AbortSignal): Promise<
   return members.map(({ done }) => done!);
 }
 
-/** The failure of a member. */
+/** The failure of one party's process. */
 export interface Failure {
   readonly party: PartyName;
   readonly code: ErrorCode;
@@ -105,10 +115,16 @@ export interface Failure {
   readonly stopped: boolean;
 }
 
-/** Codes that another party's failure can cause, from the least to the most likely effect. */
+/**
+ * Error codes that can be a consequence of another party's failure, ordered from the least to the most likely
+ * to be one.
+ */
 const VICTIMS: readonly ErrorCode[] = ['INTERRUPTED', 'UNREACHABLE', 'TIMEOUT', 'PEER_ABORTED', 'PEER_LEFT'];
 
-/** The failure that most likely caused the others; of several, the earliest. */
+/**
+ * Returns the failure that most likely caused the others. If several are equally likely, returns the
+ * earliest.
+ */
 export function causeOf(failures: readonly Failure[]): Failure | undefined {
   const rank = ({ party, code, culprits, stopped }: Failure) =>
     stopped ? VICTIMS.length : culprits.includes(party) ? -1 : VICTIMS.indexOf(code);
@@ -117,7 +133,7 @@ export function causeOf(failures: readonly Failure[]): Failure | undefined {
 
 /** The process of one party, and its result so far. */
 class Member {
-  /** Resolves when the process has ended and its whole output has been read. */
+  /** Resolves when the process has exited and all of its output has been read. */
   readonly ended: Promise<void>;
   done: DoneEvent | undefined;
   failure: Failure | undefined;
@@ -132,7 +148,8 @@ class Member {
     private readonly display: Display,
   ) {
     const main = fileURLToPath(new URL('../main.js', import.meta.url));
-    // The channel tells the party when this process ends, even if it is killed.
+    // The IPC channel closes when this process exits, even if it is killed. That lets the party notice the
+    // exit.
     this.#child = spawn(process.execPath, [main, ...partyArguments(name, options, cluster)], {
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
     });
@@ -147,7 +164,7 @@ class Member {
     });
   }
 
-  /** Interrupts the party, and kills it if it does not end. */
+  /** Interrupts the party's process, and kills it if it does not exit in time. */
   stop(): void {
     if (this.#stopped || this.#child.exitCode !== null || this.#child.signalCode !== null) return;
     this.#stopped = true;
@@ -160,7 +177,7 @@ class Member {
     createInterface({ input: stream, crlfDelay: Number.POSITIVE_INFINITY }).on('line', hear);
   }
 
-  /** A line of standard output: an event. */
+  /** Handles a line of standard output, which is a JSON event. */
   #hear(line: string): void {
     const event: PartyEvent | DoneEvent = JSON.parse(line);
     if (event.event === 'done') this.done = event;
@@ -168,14 +185,17 @@ class Member {
     this.display.show(this.name, event, line);
   }
 
-  /** A line of standard error: a log line, or part of an error that came as an event already. */
+  /**
+   * Handles a line of standard error, which is either a log line or part of an error that has already arrived
+   * as an event.
+   */
   #overhear(line: string, debug: boolean): void {
     if (line.startsWith('{') || debug) this.display.log(line);
     else this.#lastWords = line;
   }
 
   #close(status: number | null, signal: NodeJS.Signals | null): void {
-    // A party may end without an event if it is interrupted early.
+    // A party that is interrupted early may exit without printing an event.
     if (this.#stopped || status === exitStatus('INTERRUPTED')) this.#fail('INTERRUPTED', 'interrupted');
     else if (signal !== null) this.#fail('PEER_LEFT', `was killed by ${signal}`);
     else if (status !== 0) this.#fail('BUG', `ended with status ${status}: ${this.#lastWords}`);
@@ -194,14 +214,15 @@ class Member {
   }
 }
 
-/** The command line of one party. */
+/** Returns the command-line arguments for one party's process. */
 function partyArguments(
   name: PartyName,
   options: CeremonyOptions,
   { path, parties }: ClusterConfig,
 ): string[] {
   const { message, multiplication, quorum, receiver, backupKey, timeout, connectTimeout } = options;
-  // More threads than cores finish no sooner, and each has to load and compile the program.
+  // Divide the cores among the parties. More threads than cores would not finish sooner, and each thread has
+  // to load and compile the code.
   const threads = options.threads ?? Math.max(1, Math.floor(availableParallelism() / parties.length));
   return [
     ...[`--self=${name}`, '--json', `--config=${path}`, `--log-level=${options.logLevel}`],

@@ -20,7 +20,8 @@ export async function dev(
 ): Promise<void> {
   const say = (text: string): void =>
     json ? printToStandardError('info', text) : text.split('\n').forEach(printLine);
-  // The cleanup gets the time of a service. Until then this is a command, which ends on SIGHUP or a closed output.
+  // Become a service only when interrupted, so that the cleanup gets a service's longer time to stop. Until
+  // then the process is an ordinary command, which exits on SIGHUP or when its output is closed.
   whenAborted(signal, () => becomeService({ stopMillis: 10_000, reload: () => {} }));
   printToStandardError('warn', WARNING);
   if (!json) say('Starting alice, bob and charlie. Any two of them can sign.');

@@ -1,4 +1,7 @@
-/** `ecdsa-mpc history`: searches the requests that have ended. Reads the files of the state folder, beside a daemon or without one. */
+/**
+ * `ecdsa-mpc history`: searches the finished requests. The command reads the files of the state folder, so it
+ * works whether or not a daemon is running.
+ */
 
 import { asMpcError, MpcError, throwIfAborted } from '../../core/errors.js';
 import { severalRequests } from '../../core/several-requests.js';
@@ -31,12 +34,15 @@ const textOf = (lines: readonly string[]): string => lines.map((line) => `${term
 
 const jsonOf = (entry: object): string => `${asciiJson({ event: 'history-entry', ...entry })}\n`;
 
-/** Writes to standard output, and waits for a slow reader. */
+/** Writes to standard output, and waits for it to drain if the consumer is slow. */
 async function write(text: string): Promise<void> {
   if (!process.stdout.write(text)) await new Promise((resolve) => process.stdout.once('drain', resolve));
 }
 
-/** Throws `FILE` for a folder in which no daemon has run: an empty answer would hide a wrong name. */
+/**
+ * Returns the state folder to search. Throws `FILE` if no daemon has ever run in it, because an empty result
+ * would hide a mistyped folder name.
+ */
 function folderOf(options: SharedOptions): string {
   let folder = options.state;
   if (folder === undefined) {
@@ -79,7 +85,8 @@ export async function history(
       `this is the history of ${party} only, and may be partial: --merge combines the logs of all parties`,
     );
   }
-  // A misspelled state would be taken for a folder, and filter nothing.
+  // --state is either a request state or a state folder. Validate it here too: a misspelled request state
+  // would otherwise be taken for a folder, and silently filter nothing.
   if (options.state !== undefined) folderOf(options);
   using ledger = new Ledger();
   const { readLedger } = await import('../history-merge.js');
@@ -88,7 +95,7 @@ export async function history(
 }
 
 interface Source {
-  /** The state folder, unless logs are merged. */
+  /** The state folder, or undefined if logs are merged. */
   readonly folder?: string;
   readonly find: (filter: Filter, warn: (warning: string) => void) => AsyncIterable<Entry>;
 }
@@ -137,7 +144,10 @@ async function onlyOne(found: AsyncIterable<Entry>, id: string): Promise<Entry |
   return all.values().next().value;
 }
 
-/** `hidden` is the request of that id, if only the filters hide it. */
+/**
+ * Returns the error for a request that was not found. `hidden` is the request with that id, if it exists but
+ * the filters exclude it.
+ */
 function notFound(id: string, hidden: Entry | undefined): MpcError {
   if (hidden !== undefined)
     return new MpcError(
@@ -170,7 +180,10 @@ async function showOne(
   await write(textOf(keptLines(kept)));
 }
 
-/** What people saw of a request. Only the daemon can unseal that. */
+/**
+ * Returns the messages that the approvers saw for a request. They are stored encrypted, and only the daemon
+ * can decrypt them.
+ */
 async function keptOf(id: string, folder: string, options: SharedOptions, signal: AbortSignal) {
   const { askForKept } = await import('../history-kept.js');
   try {

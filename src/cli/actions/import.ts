@@ -1,4 +1,4 @@
-/** `ecdsa-mpc import`: a private key from elsewhere becomes a key of all parties. */
+/** `ecdsa-mpc import`: splits an existing private key into shares for the parties. */
 
 import type { KindName } from '../../content/content.js';
 import { MAIN_NETWORK, type NetworkName } from '../../core/bitcoin-networks.js';
@@ -37,7 +37,7 @@ export async function importKey(
   const named =
     options.network === undefined ? undefined : (orderedNetwork(options.network).network ?? MAIN_NETWORK);
   await asParty(self, options, async (emit) => {
-    // The daemon is looked for before the user is asked for a passphrase.
+    // Check for the daemon first, so that the user does not type a passphrase in vain.
     await requireDaemon(options, self);
     using read = await inFile(file, () => readPrivateKey(file, terminalPrompt(context.signal)));
     const { chainCode, warning = options.seed ? SEED : undefined } = read;
@@ -62,7 +62,10 @@ export async function importKey(
   });
 }
 
-/** The scalar of the key, which the caller disposes. On Ed25519 the same hex digits are one key as a seed, and another as a scalar. */
+/**
+ * Returns the scalar of the private key, which the caller must dispose. On Ed25519, the same hex digits give
+ * different keys as a seed and as a scalar, so the user must say which is meant.
+ */
 function scalarOf(
   file: string,
   read: PrivateKeyFile,
@@ -83,7 +86,10 @@ function scalarOf(
   });
 }
 
-/** The curve that the file or the user names. */
+/**
+ * Returns the curve that the file or the user names. Throws `USAGE` if they conflict, or if neither names
+ * one.
+ */
 function curveOf(file: string, read: CurveName | undefined, named: CurveName | undefined): CurveName {
   if (read !== undefined && named !== undefined && read !== groupNameOf(named))
     throw new MpcError('USAGE', `${file} has a key on ${read}, not on ${named}`, {
@@ -96,7 +102,10 @@ function curveOf(file: string, read: CurveName | undefined, named: CurveName | u
   });
 }
 
-/** The network that the file or the user names. Keys of all test networks are written alike, so the user may name any of them. */
+/**
+ * Returns the network that the file or the user names. Keys of all test networks have the same format, so the
+ * user may name any test network for a test key.
+ */
 function networkOf(
   file: string,
   read: NetworkName | undefined,

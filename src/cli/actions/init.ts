@@ -1,4 +1,4 @@
-/** `ecdsa-mpc init`: makes all files of a new party that its machine can make by itself. */
+/** `ecdsa-mpc init`: creates the files of a new party, except for its certificate, which the CA must sign. */
 
 import { dirname, join } from 'node:path';
 import { makeRequest } from '../../certificates/requests.js';
@@ -80,7 +80,7 @@ export async function init(options: InitOptions, context: CommandContext): Promi
   };
   await withStore(options, { self, create: true, cluster, beforeOpen, ...context }, async () => {});
   files.push(folder);
-  // The daemon reads the file of --settings, and none in the state folder.
+  // If --settings is given, the daemon reads only that file, so do not create one in the state folder.
   if (options.settings === undefined) makeSettings(folder, cluster, self, made);
   if (webConsole !== undefined) writeConsole(options, webConsole);
   if (backups !== undefined) {
@@ -119,7 +119,9 @@ export async function init(options: InitOptions, context: CommandContext): Promi
 /** Reports a new file. */
 type Made = (path: string) => void;
 
-/** Throws `USAGE` if --parties or --threshold would change the file. */
+/**
+ * Loads the existing cluster file. Throws `USAGE` if --parties or --threshold would require a change to it.
+ */
 function existingCluster({ config, parties, threshold }: InitOptions): ClusterConfig {
   if (parties !== undefined)
     throw new MpcError('USAGE', `${displayPath(config)} names the parties already`, {
@@ -149,7 +151,7 @@ function parseThreshold(text: string, parties: number): number {
   );
 }
 
-/** Undefined for a policy with groups. */
+/** Returns the threshold of a signing policy, or undefined if the policy has groups. */
 const thresholdOf = ({ threshold, children }: Policy): number | undefined =>
   children.every(({ kind }) => kind === 'leaf') ? threshold : undefined;
 
@@ -158,7 +160,7 @@ function toleranceText(threshold: number, parties: number): string {
   return `signing takes ${threshold} of ${parties} parties: ${spare || 'no'} ${spare > 1 ? 'machines' : 'machine'} may be lost`;
 }
 
-/** The content of a new cluster file. Throws `USAGE` for an invalid --parties or --threshold. */
+/** Returns the content of a new cluster file. Throws `USAGE` if --parties or --threshold is invalid. */
 function clusterText(
   { multiplication = 'ot', parties = ON_THIS_MACHINE, threshold }: InitOptions,
   self: PartyName,
@@ -186,9 +188,9 @@ function clusterText(
       cert: `certs/${name}-cert.pem`,
       key: `certs/${name}-key.pem`,
     })),
-    // Written out, because a file without this field means Paillier.
+    // Always write this field, because a file without it selects Paillier.
     multiplication,
-    // By default one machine may be lost, and keys can still sign.
+    // By default, choose a threshold that lets keys still sign after the loss of one machine, but at least 2.
     policy: {
       threshold:
         threshold === undefined ? Math.max(2, names.length - 1) : parseThreshold(threshold, names.length),
@@ -198,14 +200,17 @@ function clusterText(
   return `${JSON.stringify(file, null, 2)}\n`;
 }
 
-/** Makes the TLS key, and a request for its certificate. */
+/** Creates the party's TLS key and a CSR for it. */
 async function makeKey(cluster: ClusterConfig, { name }: ClusterParty, made: Made): Promise<void> {
   const { request, key } = await makeRequest(cluster, name);
   made(key.path);
   made(request);
 }
 
-/** Settings to begin with: the console on a port of its own, as people open those of several parties through tunnels. */
+/**
+ * Writes the initial settings file, unless one exists. Each party's console gets a different port, because a
+ * user may open the consoles of several parties through tunnels at the same time.
+ */
 function makeSettings(folder: string, cluster: ClusterConfig, self: PartyName, made: Made): void {
   const path = join(folder, SETTINGS_FILE);
   if (exists(path)) return;

@@ -1,4 +1,7 @@
-/** `ecdsa-mpc keygen`: a key of all parties, kept in their state folders. */
+/**
+ * `ecdsa-mpc keygen`: generates a key together with the other parties. Each party stores its share in its
+ * state folder.
+ */
 
 import type { KindName } from '../../content/content.js';
 import type { CurveName } from '../../crypto/curve/curve.js';

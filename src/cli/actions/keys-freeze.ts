@@ -30,7 +30,10 @@ export async function freeze(key: string, options: SharedOptions, context: Comma
   );
 }
 
-/** Lifts the freeze of this party's operator. Where there is none, or with flags of a request, asks for the lifting of a person's freeze. */
+/**
+ * Lifts the freeze that this party's operator has set. If only approvers have frozen the key, or if --id,
+ * --detach or --idempotency-key is given, submits a request to lift an approver's freeze instead.
+ */
 export async function unfreeze(
   key: string,
   options: UnfreezeOptions,

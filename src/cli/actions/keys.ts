@@ -1,4 +1,6 @@
-/** `ecdsa-mpc keys`: what the state folder holds. */
+/**
+ * `ecdsa-mpc keys` and `keys export-public`: show the keys in the state folder, and export their public keys.
+ */
 
 import { MAIN_NETWORK } from '../../core/bitcoin-networks.js';
 import type { PartyName } from '../../core/errors.js';
@@ -33,7 +35,7 @@ export async function keys(options: ListOptions, context: CommandContext): Promi
   await withDaemonOrStore({ self, options, context }, (party) => printAll(self, options, party));
 }
 
-/** Prints all keys. The command `keys` gives them page by page. */
+/** Prints all keys. They are fetched page by page with the API call `keys`. */
 async function printAll(
   self: PartyName,
   { json, all, verbose = false }: ListOptions,
@@ -48,7 +50,8 @@ async function printAll(
   const { damagedKeys = [] } = list;
   const listed: ListedKey[] = [];
   const wanted = keys.filter(({ state }) => all || state !== 'archived');
-  // Scripts read the lines with key id and public key, however many keys there are.
+  // Use the compact table only on a terminal. Scripts parse the lines with the key id and the public key, so
+  // they get those lines however many keys there are.
   const isTable = process.stdout.isTTY && !json && !verbose && wanted.length > FEW_KEYS;
   for (const key of wanted) listed.push(isTable ? key : await withWallet(key, party));
   if (json) return printJson({ event: 'keys', party: self, keys: listed, damagedKeys: list.damagedKeys });
@@ -61,12 +64,15 @@ async function printAll(
   for (const fault of damagedKeys) printLine(`${'Damaged:'.padEnd(14)} ${fault}`);
 }
 
-/** What a Bitcoin wallet needs to watch a key. */
+/** The data that a Bitcoin wallet needs to watch a key. */
 type WalletFacts = Pick<CommandResult<'public-key'>, 'fingerprint' | 'descriptors' | 'keyExpression'>;
 type TaprootFacts = Pick<CommandResult<'public-key'>, 'bitcoin' | 'internalKey' | 'outputKey' | 'xpub'>;
 type ListedKey = KeyDescription & WalletFacts & TaprootFacts;
 
-/** The list has the descriptors of those keys that pay on Bitcoin. A key on BIP-340 has one use, so its address is there, too. */
+/**
+ * Adds the wallet descriptors to a key that may sign Bitcoin transactions. For a BIP-340 key it also adds the
+ * Taproot address, because such a key has no other use.
+ */
 async function withWallet(key: KeyDescription, party: PartyKeys): Promise<ListedKey> {
   if (!key.kinds.includes('bitcoin') || key.share === 'pending') return key;
   const found = await party.run('public-key', { key: key.keyId });
@@ -75,13 +81,16 @@ async function withWallet(key: KeyDescription, party: PartyKeys): Promise<Listed
   return { ...key, ...taproot, fingerprint, descriptors, keyExpression };
 }
 
-/** A line without a value is left out. */
+/** A labelled line of output. It is omitted if its value is undefined. */
 type Line = readonly [name: string, value: string | undefined];
 
 const textOf = (lines: readonly Line[]): string[] =>
   lines.flatMap(([name, value]) => (value === undefined ? [] : `${`${name}:`.padEnd(14)} ${value}`));
 
-/** Most keys on secp256k1 have nothing to do with Bitcoin. So only a test network is named. */
+/**
+ * Shows the network only if it is a test network, because most secp256k1 keys have nothing to do with
+ * Bitcoin.
+ */
 const networkLine = ({ network }: Pick<KeyDescription, 'network'>): Line => [
   'Network',
   network === MAIN_NETWORK ? undefined : network,

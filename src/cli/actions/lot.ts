@@ -1,4 +1,7 @@
-/** `refresh --all` and `reshare --all`: progress on standard error, and a count at the end. */
+/**
+ * Runs the batch operations `refresh --all` and `reshare --all`. Prints the progress on standard error, and a
+ * summary at the end.
+ */
 import { resolve } from 'node:path';
 import { countOf } from '../../content/kind.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -21,7 +24,7 @@ export interface LotOptions extends SharedOptions, NewShareOptions {
   readonly again?: boolean;
 }
 
-/** Whether the command is for all keys. Throws `USAGE` for flags that do not go together. */
+/** Whether the command applies to all keys. Throws `USAGE` for an invalid combination of flags. */
 export function isForAll({ all, key, except, again }: LotOptions): boolean {
   if (all && key !== undefined)
     throw new MpcError('USAGE', '--all cannot be combined with --key', { hint: 'give one of the two' });
@@ -64,7 +67,10 @@ const labelOf = ({ name, keyId }: LotKeyEvent): string => name ?? keyId ?? 'a da
 class Progress {
   readonly #self: PartyName;
   readonly #verb: string;
-  /** The last event of each key, by its id, or else by its number. */
+  /**
+   * The latest event of each key, indexed by the key id. A key whose id is unknown is indexed by its
+   * position.
+   */
   readonly #keys = new Map<string | number, LotKeyEvent>();
   #total = 0;
   #over = 0;
@@ -86,7 +92,8 @@ class Progress {
     if (state === 'waiting') this.#total += 1;
     if (!hasWaited) return;
     this.#over += 1;
-    // The summary names all keys that are left for the same reason.
+    // Do not print the same failure reason twice in a row. The summary names all keys that failed for that
+    // reason.
     const isRepeated = state === 'left' && reason === this.#lastReason;
     this.#lastReason = reason;
     if (isRepeated) return;
@@ -131,7 +138,7 @@ class Progress {
   }
 }
 
-/** A reason may have words of peers. */
+/** Escapes and wraps a text for the terminal, because a reason may contain text from peers. */
 const lines = (text: string): string[] => folded(terminalSafe(text), '', '  > ');
 
 function byReason(events: readonly LotKeyEvent[]): (readonly [LotKeyEvent, readonly LotKeyEvent[]])[] {

@@ -1,4 +1,7 @@
-/** `ecdsa-mpc notifications`: sets and tests the webhook. Its URL is never an argument, and is never printed. */
+/**
+ * `ecdsa-mpc notifications`: sets up and tests the notification webhook. Its URL is a secret, so it is never
+ * taken as an argument and never printed.
+ */
 import { randomUUID } from 'node:crypto';
 import { dirname, resolve } from 'node:path';
 import { setAt } from '../../approvals/json-edits.js';
@@ -24,7 +27,7 @@ import { terminalPrompt } from '../prompt.js';
 import { editSettings } from '../settings-file.js';
 import { printJson, printLine } from '../ui.js';
 
-/** Reads the URL from `file`, or with `-` from the terminal or standard input. */
+/** Reads the webhook URL from `file`. If `file` is `-`, reads it from the terminal or from standard input. */
 export async function askForWebhook(file: string, signal: AbortSignal, ca?: string): Promise<Receiver> {
   if (looksLikeUrl(file))
     throw new MpcError('USAGE', 'the webhook URL is a secret, and other users can see arguments', {
@@ -39,7 +42,10 @@ export async function askForWebhook(file: string, signal: AbortSignal, ca?: stri
   );
 }
 
-/** Stores the webhook beside the settings file at `path`, and names it there. Returns the file with the URL. */
+/**
+ * Writes the webhook URL to a file next to the settings file `path`, and adds that file's name to the
+ * settings. Returns the path of the URL file.
+ */
 export function saveWebhook(
   { url, ca }: Receiver,
   path: string,

@@ -1,11 +1,21 @@
-/** The action of a command that only runs an operation and reports its result. */
+/**
+ * The generic action for commands that only run one operation and report its result.
+ *
+ * This folder implements the commands, and `src/cli/commands` declares their flags and help. An action is
+ * imported only when its command runs, which keeps start-up fast. Most files are named after their command.
+ * Larger commands are split into several files with a common prefix, such as `approvals-`, `backup-`, `keys-`
+ * and `requests-`.
+ */
 import type { OperationName, OrderOf } from '../../party/operations/table.js';
 import { runOperation } from '../daemon-or-store.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
 import { tellResult } from '../ui.js';
 
-/** Runs the operation as the party `--self`. Prints the line `done`, or with `--json` the result. */
+/**
+ * Runs the operation as the party that `--self` names. Prints the text `done` on success, or the result if
+ * `--json` is given.
+ */
 export async function perform<N extends OperationName>(
   operation: N,
   order: OrderOf<N>,

@@ -16,7 +16,7 @@ interface ChangeOptions extends SharedOptions {
   readonly newPassphraseFile?: string;
 }
 
-/** The state folder, and the passphrase that the user gives for it. */
+/** Checks the state folder and reads its passphrase. Returns the options for opening the key store. */
 async function readAccess(
   options: SharedOptions,
   { signal }: CommandContext,
@@ -48,13 +48,15 @@ export async function change(options: ChangeOptions, context: CommandContext): P
       hint: 'give --new-passphrase-file',
     });
   using access = await readAccess(options, context);
-  // A mistyped name must not create a file with a random passphrase.
+  // Do not treat --new-passphrase-file as new: if its name were mistyped, a file with a random passphrase
+  // would be created.
   using next = await readPassphrase({ environment: {}, isNew: file === undefined, file, prompt });
   checkNewPassphrase(next);
-  // A power cut must not take the new passphrase with it.
+  // Sync the passphrase file first. Otherwise a power cut could lose the new passphrase after the state
+  // folder has been encrypted with it.
   if (file !== undefined && isPlainFile(file))
     withFile(file, READ_HINT, () => [file, dirname(file)].forEach(syncFolder));
-  // An interrupted run may have committed the change.
+  // Try the new passphrase first, because an interrupted earlier run may have committed the change already.
   using known = await unlockFolder({ ...access, passphrase: next }).catch(() => undefined);
   await changePassphrase(known ? { ...access, passphrase: next } : access, next, context.signal);
   if (options.json)

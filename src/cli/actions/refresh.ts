@@ -1,4 +1,4 @@
-/** `ecdsa-mpc refresh`: new shares of a stored key, under the same public key. */
+/** `ecdsa-mpc refresh`: replaces the shares of a stored key with new ones. The public key stays the same. */
 import { runOperation } from '../daemon-or-store.js';
 import type { CommandContext } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';

@@ -1,4 +1,4 @@
-/** `ecdsa-mpc reload`. */
+/** `ecdsa-mpc reload`: makes the running daemon reload its configuration. */
 import { runCommand } from '../../endpoints/control/client.js';
 import { warn } from '../backup-warnings.js';
 import { whenDaemonIsUp } from '../daemon.js';

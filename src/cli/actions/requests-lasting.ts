@@ -1,4 +1,7 @@
-/** `ecdsa-mpc requests --lasting`, `requests cancel`, and ended requests: what this party has asked for, and what became of it. */
+/**
+ * `ecdsa-mpc requests --lasting` and `requests cancel`: list, show and cancel the durable requests that this
+ * party has submitted, including finished ones.
+ */
 
 import { MpcError } from '../../core/errors.js';
 import { transactionLines } from '../../core/sent-transaction.js';
@@ -49,7 +52,10 @@ export async function cancel(digits: string, options: CancelOptions, context: Co
   else printLine(`cancelled ${id}`);
 }
 
-/** The lasting request of this party with that id, open or ended. */
+/**
+ * Returns this party's durable request with the given id, whether it is open or finished. Returns undefined
+ * if there is none.
+ */
 export async function findLasting(
   id: string,
   options: SharedOptions,
@@ -76,7 +82,10 @@ export async function printLasting(
   if (result !== undefined) printLine(`  for the result: ecdsa-mpc requests ${id} --wait --self ${party}`);
 }
 
-/** The requests with keys by name in their summaries, unless `--verbose` is given. */
+/**
+ * Returns the requests with short summaries, which show key names instead of key ids. With `--verbose`, the
+ * summaries are unchanged.
+ */
 async function shortened(
   requests: readonly LastingDescription[],
   options: SharedOptions,
@@ -84,7 +93,8 @@ async function shortened(
 ): Promise<readonly LastingDescription[]> {
   if (options.verbose) return requests;
   const names = new Map<string | undefined, string | undefined>();
-  // Keys come in the order of their ids, so one page serves many requests.
+  // The daemon lists keys in the order of their ids. Going through the requests in the same order lets one
+  // page of keys cover many requests.
   for (const { key } of requests.toSorted((a, b) => ((a.key ?? '') < (b.key ?? '') ? -1 : 1))) {
     if (key === undefined || names.has(key)) continue;
     const { keys } = await askDaemon('keys', { after: key.slice(0, -1) }, options, context);

@@ -1,4 +1,7 @@
-/** `ecdsa-mpc requests ID --wait`: the result of a lasting request, as the command that made it would have given it. */
+/**
+ * `ecdsa-mpc requests ID --wait`: waits for a durable request, and prints its result in the same way as the
+ * command that submitted it would have.
+ */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { KindName } from '../../content/content.js';
@@ -40,7 +43,8 @@ export async function wait(digits: string, options: WaitOptions, context: Comman
         const client = { socket, signal: context.signal };
         const { id } = await findRequest(digits, options, context);
         const isLasting = (await findLasting(id, options, context)) !== undefined;
-        // The daemon has the error for a whole id that nobody knows.
+        // If a full id is unknown, ask the daemon for it anyway, so that the user gets the daemon's error
+        // message.
         const isKnown = isLasting || id !== digits || (await isOpenOrEnded(id, options, context));
         return {
           client,
@@ -89,7 +93,10 @@ const isOpenOrEnded = async (id: string, options: SharedOptions, context: Comman
 
 const PAUSE_MILLIS = 250;
 
-/** Waits for a request whose result goes to another command or party. Prints its end from the history, and throws its error. */
+/**
+ * Waits for a request whose result goes to another command or party. Prints its final state from the history,
+ * or throws its error if it failed.
+ */
 async function watch(id: string, options: WaitOptions, { self, context }: PartyAccess): Promise<void> {
   const { format, out, timeout = Number.POSITIVE_INFINITY } = options;
   if (format !== undefined || out !== undefined)
@@ -119,7 +126,10 @@ async function watch(id: string, options: WaitOptions, { self, context }: PartyA
   );
 }
 
-/** Throws `USAGE` unless the messages of `request` have a signed form. */
+/**
+ * Returns the writer for `--format signed`. Throws `USAGE` unless the messages of the request have a signed
+ * form.
+ */
 async function writerOf({ key, items = [] }: RequestFacts, findKey: FindKey): Promise<Writer> {
   const refusal = (message: string): MpcError =>
     new MpcError('USAGE', message, { hint: 'choose another --format; the request stays as it is' });

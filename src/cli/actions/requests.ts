@@ -1,4 +1,7 @@
-/** `ecdsa-mpc requests`, `approve`, `reject`: what waits at this party's daemon, and its user's decisions. */
+/**
+ * `ecdsa-mpc requests`, `approve` and `reject`: show the open requests at this party's daemon, and let the
+ * operator decide on them.
+ */
 
 import { loadCluster, partiesOf } from '../../config/cluster.js';
 import { describe } from '../../content/content.js';
@@ -44,7 +47,10 @@ export async function list(options: FromOptions, context: CommandContext): Promi
       );
 }
 
-/** A former party may still have requests, so an unknown name is no error. */
+/**
+ * Returns a remark if `name` is not a party of the cluster. An unknown name is not an error, because a former
+ * party may still have requests.
+ */
 function strangerText(name: string, { config }: SharedOptions): string {
   const parties = partiesOf(loadCluster(config));
   return parties.includes(name)
@@ -53,8 +59,9 @@ function strangerText(name: string, { config }: SharedOptions): string {
 }
 
 /**
- * Prints the list as one line of JSON, with the messages that the daemon had no room for: a program that looks for forbidden
- * words must see them all. The line is written in parts, since it may be too long for one string.
+ * Prints the list as one line of JSON. First fetches the full form of each request that the daemon has
+ * shortened to fit the list, because a script that searches for forbidden words must see all messages. The
+ * line is written in parts, because it may be too long for one string.
  */
 async function printWhole(
   { requests, ...head }: CommandResult<'requests'>,
@@ -65,7 +72,7 @@ async function printWhole(
     try {
       whole.push(request.shortened ? (await ask(request.id)).request : request);
     } catch (error) {
-      // The request has ended in the meantime.
+      // `USAGE` means that the request has finished in the meantime, so it is left out.
       if (!(error instanceof MpcError && error.code === 'USAGE')) throw error;
     }
   }
@@ -89,7 +96,8 @@ export async function show(digits: string, options: SharedOptions, context: Comm
     throw new MpcError('USAGE', 'there is no open request with that id, and no durable one of this party', {
       hint: `list the open requests: ecdsa-mpc requests; or see what became of it: ecdsa-mpc audit show --request ${id.slice(0, 16)}`,
     });
-  // A script that polls a lasting request finds `state` in the same place before and after the end.
+  // Add `state` at the top level, so that a script that polls a durable request finds it in the same place
+  // before and after the request finishes.
   if (options.json)
     return printJson({ ...found, state: lasting?.state, idempotencyKey: lasting?.idempotencyKey });
   requestLines({ ...found.request, contents: [], more: undefined, cut: undefined }, options).forEach(
@@ -111,7 +119,7 @@ export async function approve(id: string, options: SharedOptions, context: Comma
   if (request !== undefined) [...askedLines(request, options), ...contentLines(request)].forEach(printLine);
 }
 
-/** Shows the one request that waits for this party, and approves it if the user says so. */
+/** Shows the only request that waits for this party's decision, and approves it if the user confirms. */
 export async function askToApprove(options: SharedOptions, context: CommandContext): Promise<void> {
   if (options.json)
     throw new MpcError('USAGE', 'approve --json needs the id of a request', {
@@ -175,7 +183,10 @@ const askedLines = (
   ...noteLines(asker).flatMap((line) => folded(line, '', '    > ')),
 ];
 
-/** The texts of peers, which the daemon has made printable. */
+/**
+ * Formats the summaries of a request's messages. They can contain text from peers, which the daemon has
+ * already made printable.
+ */
 const contentLines = ({ contents, more, cut }: RequestDescription): string[] => [
   ...contents.flatMap((content) => folded(content, '  - ', '  > ')),
   ...(cut ? ['  a summary is cut at "...": `ecdsa-mpc requests ID` shows all'] : []),

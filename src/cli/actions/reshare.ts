@@ -1,4 +1,4 @@
-/** `ecdsa-mpc reshare`: other holders of a key, under the same public key. */
+/** `ecdsa-mpc reshare`: changes the holders or the signing policy of a key. The public key stays the same. */
 import { MpcError } from '../../core/errors.js';
 import { quoted } from '../../core/untrusted.js';
 import type { HolderChanges } from '../../party/operations/holder-changes.js';
@@ -35,7 +35,10 @@ const changesOf = ({ policy, lost, replace, add, remove }: ReshareOptions): Hold
   remove,
 });
 
-/** A name alone stands for a new machine of that name. */
+/**
+ * Parses `OLD=NEW` of --replace. A single name means that the party is replaced by a new machine with the
+ * same name.
+ */
 function pairOf(text: string): [string, string] {
   const [old = '', next = old, ...rest] = text.split(/[=:]/);
   if (old !== '' && next !== '' && rest.length === 0) return [old, next];

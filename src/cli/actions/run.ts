@@ -1,4 +1,4 @@
-/** `ecdsa-mpc run`: one party of the cluster goes through the whole ceremony with the others. */
+/** `ecdsa-mpc run`: runs the whole ceremony as one party of the cluster, together with the other parties. */
 
 import { loadCluster } from '../../config/cluster.js';
 import type { PartyName } from '../../core/errors.js';
@@ -47,12 +47,16 @@ async function takePart(
   emit({ event: 'done', party: self, ...result.done });
 }
 
-/** `SAVE_BACKUP=1`, but not `SAVE_BACKUP=0` or `SAVE_BACKUP=`. */
+/**
+ * Whether an environment variable is switched on: true for `SAVE_BACKUP=1`, false for `SAVE_BACKUP=0` and
+ * `SAVE_BACKUP=`.
+ */
 const isSet = (variable: string | undefined): boolean => ![undefined, '', '0'].includes(variable);
 
 /**
- * Writes `backup-NAME.hex`, and `backup-NAME.key.pem` when the key was made in this run. An earlier pair is renamed: it may
- * be all that is left of another key. Temporary files of a process that was killed are removed.
+ * Writes `backup-NAME.hex`, and also `backup-NAME.key.pem` if the recovery key was created in this run.
+ * Existing files of these names are renamed, not overwritten, because they may be the only remaining copy of
+ * another key's share. Also erases temporary files that a killed process has left behind.
  */
 export function saveBackup(
   self: PartyName,

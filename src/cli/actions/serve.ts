@@ -1,4 +1,4 @@
-/** `ecdsa-mpc serve`: one party as a daemon. */
+/** `ecdsa-mpc serve`: runs one party as a daemon. */
 
 import { writeTogether } from '../../network/write-together.js';
 import { storedName } from '../../party/choose-key.js';
@@ -23,7 +23,8 @@ export async function serve(options: ServeOptions, context: CommandContext): Pro
     const read = () => readFiles(options, self);
     // The files are checked before the user is asked for a passphrase.
     const { settings } = read();
-    // A forced exit would lose what `writeTogether` holds back.
+    // Flush standard output on exit. Otherwise a forced exit would lose the lines that `writeTogether` has
+    // buffered.
     process.once('exit', () => process.stdout.uncork());
     const whileRead: EventSink = (event) => {
       writeTogether(process.stdout);
@@ -31,7 +32,7 @@ export async function serve(options: ServeOptions, context: CommandContext): Pro
     };
     await withStore(options, { self, tellsDue: false, ...context }, async (store, cluster) => {
       nameKeys((keyId) => storedName(store, keyId));
-      // The daemon is loaded last: faulty files and a wrong passphrase are reported sooner.
+      // Load the daemon's code last, so that invalid files and a wrong passphrase are reported sooner.
       const { serve: run } = await import('../../endpoints/serve.js');
       steerHeapGrowth();
       await run({

@@ -1,4 +1,4 @@
-/** `ecdsa-mpc sign`: signatures by a quorum with a stored key. */
+/** `ecdsa-mpc sign`: has a quorum sign messages with a stored key. */
 
 import { MpcError } from '../../core/errors.js';
 import { SignatureTeller } from '../../party/one-message.js';
@@ -20,7 +20,8 @@ export async function sign(options: SignCommandOptions, context: CommandContext)
       throw new MpcError('USAGE', '--detach ends before there is a signature for --out', {
         hint: 'name the file when you fetch the result: ecdsa-mpc requests ID --wait --out FILE',
       });
-    // A failure of the search is reported later, after those of the messages.
+    // Ignore an error in finding the daemon here. It is reported later, so that errors in the messages come
+    // first.
     const isForDaemon = async (): Promise<boolean> =>
       (askingFlagOf(options) ?? (await findDaemon(options, self).catch(() => undefined))) !== undefined;
     const { order, complete, write } = await Signing.of(options, context.signal, isForDaemon);
@@ -29,7 +30,7 @@ export async function sign(options: SignCommandOptions, context: CommandContext)
     const how = { self, options, context, emit: teller.before(emit), complete };
     const result = await runOperation('sign', order, how);
     if (result === undefined) return;
-    // With --json, the event `signature` comes before the result of one message.
+    // With --json and a single message, a `signature` event is printed before the result.
     const event = teller.eventOf(result);
     if (options.json && order.items.length === 1 && event !== undefined) emit(event);
     await tellSignatures(result, teller.quorum, write, options);

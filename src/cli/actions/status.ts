@@ -1,4 +1,4 @@
-/** `ecdsa-mpc status`: how this party's daemon is, and what it does. */
+/** `ecdsa-mpc status`: shows the health and the current activity of this party's daemon. */
 
 import { loadIdentity } from '../../certificates/identity.js';
 import { clusterParty, loadCluster } from '../../config/cluster.js';
@@ -105,7 +105,10 @@ function statusLines(event: Status): StatusLine[] {
   ];
 }
 
-/** The approval policy, and a warning where peers have another one. */
+/**
+ * Returns the status lines on the approval policy, with warnings about peers that have a different policy or
+ * console address.
+ */
 function policyLines({ approvalPolicy: { hash, otherAt, consolesElsewhere } }: Status): StatusLine[] {
   if (hash === undefined && otherAt.length === 0) return [];
   const differs =

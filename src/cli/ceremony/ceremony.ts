@@ -1,7 +1,12 @@
 /**
- * The whole ceremony of one party: key generation, set-up, signature, backup with verification and recovery, refresh, a
- * second signature, and a backup of the refreshed share. It runs the same operations as stored keys do, over a key store
- * in memory: the key is thrown away in the end.
+ * The steps of the demo ceremony at one party: key generation, pairwise setup, a signature, a backup that is
+ * verified and recovered, a refresh, a second signature, and a backup of the refreshed share. The ceremony
+ * runs the same operations as for stored keys, but its key store is in memory, so the key is discarded at the
+ * end.
+ *
+ * This folder implements the ceremony for the commands `run` and `demo`. `src/cli/ceremony/run.ts` connects a
+ * party to its peers and starts these steps, and `src/cli/ceremony/demo-display.ts` shows the progress of all
+ * parties.
  */
 import { partiesOf } from '../../config/cluster.js';
 import { toHex } from '../../core/bytes.js';
@@ -35,13 +40,16 @@ export interface CeremonyInput extends Quorum {
 }
 
 export interface CeremonyResult {
-  /** `connect` is missing from its times. */
+  /** The summary of the ceremony. Its timings do not include `connect`, which the caller adds. */
   readonly done: CeremonyDone;
   /** Text of the backup file of the refreshed share. */
   readonly backupHex: string;
 }
 
-/** Runs the ceremony among all parties of the cluster. Every secret of it is wiped when it ends, however it ends. */
+/**
+ * Runs the ceremony with all parties of the cluster. Wipes all of its secrets when it ends, also after a
+ * failure.
+ */
 export async function ceremony(
   session: Omit<SessionContext, 'progress'>,
   input: CeremonyInput,
@@ -90,7 +98,10 @@ class Ceremony {
     return { done: this.#done(refreshed, latest, recovered), backupHex: backupText(latest) };
   }
 
-  /** Finds out, before anything is computed, whether all parties were started with the same intentions. */
+  /**
+   * Checks, before any computation, that all parties were started with the same quorum, receivers and
+   * message.
+   */
   async #agree(): Promise<void> {
     const { cluster, policy } = this.#session;
     const round = confirmRound('agree', 'confirm');
@@ -115,7 +126,8 @@ class Ceremony {
       key: keyId,
       quorum: [...quorum],
       receivers: [...receivers],
-      // Not as kind `bytes`, which refuses some messages: this key is thrown away.
+      // Sign a raw digest, because the message type `bytes` refuses some messages. That is safe here, because
+      // the key is discarded.
       items: [{ kind: 'digest', path: [], message: this.#digest }],
     });
     const der = signatures?.map((signature) => toHex(signature.der))[0];
@@ -138,7 +150,10 @@ class Ceremony {
     emit({ event: 'backup-verified', party, epoch: sharing.epoch, label: backup.label });
   }
 
-  /** Returns whether the share was recovered: the recovery key may be in other hands than this party's. */
+  /**
+   * Recovers the share from the backup, and compares it with the original. Returns false if the step is
+   * skipped because this party does not have the private recovery key.
+   */
   async #recover(backup: MadeBackup, sharing: Sharing): Promise<boolean> {
     using share = this.#share(sharing);
     const { self: party, backups, emit } = this.input;
@@ -163,9 +178,10 @@ class Ceremony {
   }
 
   #context(name: string): RunContext {
-    // All parties take part in all steps: which sharing they use is no news.
+    // Drop `settled` events. All parties take part in every step, so there is no need to report which sharing
+    // they use.
     const emit = (event: PartyEvent): void => {
-      // The last step makes the backup of the refreshed share.
+      // Omit the backup status, because the last step of the ceremony backs up the refreshed share.
       if (event.event === 'refreshed') this.input.emit({ ...event, backedUp: undefined });
       else if (event.event !== 'settled') this.input.emit(event);
     };

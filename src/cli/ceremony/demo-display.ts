@@ -1,4 +1,7 @@
-/** Shows the parties of `demo`: one changing line per party on a terminal, plain lines elsewhere, or JSON. */
+/**
+ * Displays the progress of the parties in `demo`. On a terminal, each party has one line that is updated in
+ * place. Otherwise the output is plain lines, or JSON with `--json`.
+ */
 import { formatDuration } from '../../core/duration.js';
 import type { PartyName } from '../../core/errors.js';
 import { terminalSafe } from '../../core/untrusted.js';
@@ -7,13 +10,13 @@ import type { CeremonyOptions } from '../options.js';
 import { type DoneEvent, Narrator, printLine, progressText, STEP_TITLES } from '../ui.js';
 
 export interface Display {
-  /** An event of a party, and its line of JSON. */
+  /** Shows an event of a party. `json` is the line from which the event was parsed. */
   show(party: PartyName, event: PartyEvent | DoneEvent, json: string): void;
-  /** A failure that the party did not report itself. */
+  /** Shows a failure that the party did not report itself. */
   fail(party: PartyName, message: string): void;
-  /** A line of a party's log. */
+  /** Shows a line of a party's log. */
   log(line: string): void;
-  /** All parties have ended. */
+  /** Finishes the display after all parties have exited. */
   end(): Promise<void>;
 }
 
@@ -38,7 +41,7 @@ const jsonDisplay: Display = {
   end: async () => {},
 };
 
-/** The lines of all parties, as they come. */
+/** Creates a display that prints the lines of all parties as they arrive. */
 function plainDisplay(parties: readonly PartyName[]): Display {
   const narrators = new Map(parties.map((party) => [party, new Narrator(party)]));
   const fail = (party: PartyName, message: string): void => printLine(failureLine(party, message));
@@ -53,10 +56,15 @@ function plainDisplay(parties: readonly PartyName[]): Display {
   };
 }
 
-/** Log lines are kept until the drawing ends: they would break it. */
+/**
+ * The maximum number of buffered log lines. They are printed only at the end, because they would corrupt the
+ * live display.
+ */
 const MAX_LOG_LINES = 1_000;
 
-/** One task per party, whose title says what it does. */
+/**
+ * Creates a live display with one listr2 task for each party. The task's title shows what the party is doing.
+ */
 async function terminalDisplay(parties: readonly PartyName[]): Promise<Display> {
   const { Listr } = await import('listr2');
   const width = Math.max(...parties.map((party) => party.length));
@@ -70,7 +78,7 @@ async function terminalDisplay(parties: readonly PartyName[]): Promise<Display> 
     {
       concurrent: true,
       exitOnError: false,
-      // main.ts ends the program.
+      // `main.ts` handles signals and exits the process.
       registerSignalListeners: false,
       rendererOptions: { showErrorMessage: false, collapseErrors: false },
     },
@@ -103,7 +111,7 @@ async function terminalDisplay(parties: readonly PartyName[]): Promise<Display> 
   };
 }
 
-/** A task of listr2, as far as a row needs it. */
+/** The part of a listr2 task that a row uses. */
 interface Titled {
   title: string;
 }
@@ -128,7 +136,10 @@ class Row {
     this.#ended.catch(() => {});
   }
 
-  /** Shows itself as `task` from now on. The promise settles when the party has ended. */
+  /**
+   * Attaches the row to a listr2 task, whose title then shows the row's text. The promise settles when the
+   * party has finished.
+   */
   drawnAs(task: Titled): Promise<void> {
     this.#task = task;
     this.draw(this.#text);
@@ -140,12 +151,12 @@ class Row {
     if (this.#task) this.#task.title = `${this.label}  ${text}`;
   }
 
-  /** Ends the row as successful, unless it has ended. */
+  /** Marks the row as successful, unless it has already ended. */
   finish(): void {
     this.#resolve();
   }
 
-  /** Ends the row as failed, unless it has ended. */
+  /** Marks the row as failed, unless it has already ended. */
   fail(message: string): void {
     this.#reject(new Error(message));
   }
@@ -186,7 +197,7 @@ export function summary(done: readonly DoneEvent[]): string[] {
 const backupState = ({ verified, recovered }: DoneEvent['backup']): string =>
   [verified ? 'verified' : '', recovered ? 'recovered' : ''].filter(Boolean).join(', ');
 
-/** The time of each step at its slowest party. */
+/** Formats the duration of each step, as measured at the party that was slowest in that step. */
 function longest(done: readonly DoneEvent[]): string {
   const slowest = new Map<string, number>();
   for (const { millis } of done)

@@ -1,4 +1,7 @@
-/** Runs the whole ceremony as one command: `run`, and each party of `demo`. */
+/**
+ * Connects one party to its peers and runs the whole ceremony. Used by the command `run`, and so by each
+ * party of `demo`.
+ */
 
 import { clusterParty, partiesOf } from '../../config/cluster.js';
 import { type Secret, toHex } from '../../core/bytes.js';
@@ -16,11 +19,14 @@ import { recipientFromPem } from '../../protocol/backup/recipient.js';
 export interface RunOptions extends PartyOptions {
   /** The text to sign, as UTF-8. */
   readonly message: string;
-  /** Who signs; default all parties, as far as the policy needs them. */
+  /** The parties that sign. Default: as many of the parties as the signing policy requires. */
   readonly quorum?: readonly PartyName[] | undefined;
-  /** Who gets the signature: a member of the quorum (default its first), or `all` of it. */
+  /**
+   * The party that receives the signature: a member of the quorum, or `all` for every member. Default: the
+   * first member.
+   */
   readonly receiver?: string | undefined;
-  /** PEM of the public key that backups are encrypted to. Default: a recovery key that is made in this run. */
+  /** The public recovery key for the backups, as PEM. Default: a recovery key that is created in this run. */
   readonly backupKeyPem?: string | undefined;
 }
 
@@ -28,16 +34,16 @@ export interface RunResult {
   readonly done: CeremonyDone;
   /** Text of the backup file of the refreshed share. */
   readonly backupHex: string;
-  /** PEM of the recovery key, when it was made here. The caller disposes it. */
+  /** The private recovery key as PEM, if it was created in this run. The caller must dispose it. */
   readonly recoveryKeyPem?: Secret | undefined;
 }
 
-/** One set-up after key generation, one in the refresh. */
+/** The number of pairwise setups in a ceremony: one after key generation, and one in the refresh. */
 const SETUPS = 2;
 
 type Steps = Awaited<ReturnType<typeof loadSteps>>;
 
-/** Loads the ceremony. This takes time, so peers can connect before. */
+/** Imports the ceremony's code. Loading is slow, so it is done lazily, while the peers connect. */
 async function loadSteps() {
   const [{ ceremony }, { BackupMaker }, { curveByName }] = await Promise.all([
     import('./ceremony.js'),
@@ -53,8 +59,8 @@ async function newRecoveryKey({ background }: Party): Promise<RecoveryKey> {
 }
 
 /**
- * Runs the ceremony as one party: waits for all peers, then runs every step. If it fails, the peers are told.
- * Throws {@link MpcError}. Wipes every secret but the result's.
+ * Runs the ceremony as one party: waits for all peers, and then runs every step. On failure, notifies the
+ * peers and throws {@link MpcError}. Wipes every secret except the recovery key in the result.
  */
 export async function runParty(options: RunOptions): Promise<RunResult> {
   const { cluster, self, message, emit } = options;
@@ -86,7 +92,7 @@ export async function runParty(options: RunOptions): Promise<RunResult> {
   return await withParty(options, async (party) => {
     party.prepareSetups(SETUPS);
     const key = recipient ? Promise.resolve<RecoveryKey>({ recipient }) : newRecoveryKey(party);
-    // A failure is reported where the key is first needed.
+    // Avoid an unhandled rejection. The failure is reported where the key is first needed.
     key.catch(() => {});
     try {
       const [connectMillis, steps] = await Promise.all([

@@ -1,4 +1,7 @@
-/** Flags and help of `ecdsa-mpc approvals setup`, and of the commands that make the usual changes of the approval policy. */
+/**
+ * Flags and help of `ecdsa-mpc approvals setup`, and of the commands that make common changes to the approval
+ * policy.
+ */
 
 import { Command, InvalidArgumentError, Option } from 'commander';
 import type { ChainId } from '../../content/catalog.js';
@@ -11,7 +14,7 @@ const actions = () => import('../actions/approvals-edit.js');
 
 const wordsIn = (text: string): string[] => text.split(/[\s,]+/).filter((word) => word !== '');
 
-/** A flag that may be repeated, and may have commas. */
+/** Parses a list flag, which may be repeated and may have comma-separated values. */
 const listOption = (text: string, earlier: string[] = []): string[] => [...earlier, ...wordsIn(text)];
 
 const hexOption = (least: number) => (text: string) => {
@@ -36,7 +39,10 @@ const passkeyOption = (): Option =>
     'passkey fingerprint that the approver gave you, at least 16 digits; required unless the name has one new passkey, which operators have invited and nobody has rejected',
   ).argParser((text, earlier: string[] = []) => [...earlier, ...text.split(',').map(hexOption(16))]);
 
-/** A value that may stand as an argument or as a flag. Throws `USAGE` when it stands as both, or is needed and missing. */
+/**
+ * Returns a value that may be given as an argument or as a flag. Throws `USAGE` if it is missing, or if the
+ * argument and the flag differ.
+ */
 function either(argument: string | undefined, flag: string | undefined, what: string): string {
   const value = argument ?? flag;
   if (value !== undefined && (flag ?? value) === value) return value;
@@ -136,7 +142,7 @@ function payeeCommands(context: CommandContext): Command[] {
     .option('--list <list>', 'name of the allowlist; required if the policy has several')
     .action(async (first: string | undefined, second: string | undefined, own, self: Command) => {
       const { plainAddress } = await import('../../content/addresses.js');
-      // The name may come first.
+      // The user may give the name before the address.
       const isAddress = own.address === undefined && plainAddress(second ?? '') === undefined;
       const [address, name] = isAddress ? [first, second] : [second, first];
       const payee = {

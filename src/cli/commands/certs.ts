@@ -95,7 +95,7 @@ function requestCommand(): Command {
   );
 }
 
-/** A SHA-256 in hex, as this program or openssl writes it. */
+/** Parses a SHA-256 fingerprint in hex, as ecdsa-mpc or OpenSSL prints it. */
 function sha256Option(text: string): string {
   const hex = text.replaceAll(':', '').toLowerCase();
   if (!/^[0-9a-f]{64}$/.test(hex))

@@ -14,7 +14,10 @@ const EXAMPLES = `  $ ecdsa-mpc clients add shop --self alice --keys treasury --
   shop      MPCK…  may sign ethereum with treasury
   $ ecdsa-mpc clients remove shop --self alice`;
 
-/** All rights of clients, without the daemon's code: help needs the names only. */
+/**
+ * The names of all client permissions. They are repeated here so that the help can list them without loading
+ * the daemon's code.
+ */
 export const RIGHTS: readonly string[] = Object.keys({
   sign: true,
   keygen: true,
@@ -34,7 +37,7 @@ function rightsArgument(text: string): Permission[] {
   );
 }
 
-/** The flag may be repeated. The daemon checks the patterns. */
+/** Parses the --path flag, which may be repeated. The daemon validates the patterns. */
 const pathsArgument = (text: string, earlier: readonly string[] = []): string[] => [
   ...earlier,
   ...text.split(',').map((pattern) => pattern.trim().replace(/^m\//, '')),

@@ -20,7 +20,7 @@ function limitOption(text: string): number {
   return Number(text);
 }
 
-/** A second value would silently take the place of the first. */
+/** Rejects a filter that is given twice, because the second value would silently replace the first. */
 function once(text: string, before: string | undefined): string {
   if (before !== undefined) throw new InvalidArgumentError('give each filter once');
   return text;

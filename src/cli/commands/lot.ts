@@ -1,7 +1,7 @@
-/** The flags with which `refresh` and `reshare` take all keys. */
+/** The flags that make `refresh` and `reshare` run as a batch operation on all keys. */
 import type { Command } from 'commander';
 
-/** Reads a list that is separated by commas. The flag may be repeated. */
+/** Parses a comma-separated list. The flag may be repeated. */
 export const listOption = (text: string, earlier: readonly string[] = []): string[] => [
   ...earlier,
   ...text.split(',').map((item) => item.trim()),

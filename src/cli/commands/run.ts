@@ -1,4 +1,10 @@
-/** Flags and help of `ecdsa-mpc run`. */
+/**
+ * Flags and help of `ecdsa-mpc run`, the default command.
+ *
+ * This folder declares the flags and help texts of the commands, with one file for each command or group of
+ * commands. All of these files are loaded at start-up, so they import nothing heavy. Each command imports its
+ * implementation from `src/cli/actions` only when it runs.
+ */
 
 import { Command } from 'commander';
 import { addExamples } from '../help.js';

@@ -65,7 +65,8 @@ export function signCommand(context: CommandContext): Command {
     .addOption(formatOption().default('der'))
     .addOption(outOption())
     .action(async (_options, self: Command) => {
-      // The default is the usual form of the key's scheme.
+      // If the user gave no --format, pass none, so that the default format of the key's signature scheme is
+      // used.
       const format = self.getOptionValueSource('format') === 'default' ? undefined : self.opts().format;
       await (await import('../actions/sign.js')).sign({ ...self.optsWithGlobals(), format }, context);
     });

@@ -1,4 +1,6 @@
-/** What can be typed after each command, as the tree of commands says. */
+/**
+ * Derives from the command tree what a shell can complete after each command: subcommands, flags and values.
+ */
 import type { Argument, Command, Option } from 'commander';
 import { KIND_NAMES } from '../../content/kind-names.js';
 import { pathOf, sharedOptionsOf, treeOf } from '../command-tree.js';
@@ -7,7 +9,7 @@ import { NETWORK_NAMES } from '../options.js';
 import { TOPIC_NAMES } from '../program-help.js';
 import { STATE_NAMES } from '../state-option.js';
 
-/** What a shell offers for a value: these words, and perhaps files or folders. */
+/** The completions for a value: a list of words, and optionally files or folders. */
 export interface Values {
   readonly words: readonly string[];
   readonly paths: 'files' | 'folders' | '';
@@ -16,19 +18,22 @@ export interface Values {
 export interface Flag {
   readonly name: string;
   readonly description: string;
-  /** Missing for a flag without a value. */
+  /** The completions for the flag's value, or undefined if the flag takes no value. */
   readonly values: Values | undefined;
 }
 
 export interface Place {
-  /** `/keys/freeze`; empty before the first command. */
+  /** The command as a path, such as `/keys/freeze`. Empty for the root command. */
   readonly path: string;
   readonly commands: readonly { readonly name: string; readonly description: string }[];
   readonly flags: readonly Flag[];
   readonly values: Values;
 }
 
-/** The words of options that have a parser of their own, by the names of their values. */
+/**
+ * The allowed values of options that have a custom parser, indexed by the value's placeholder name in the
+ * help.
+ */
 const WORDS: Readonly<Record<string, readonly string[]>> = {
   kinds: KIND_NAMES,
   network: NETWORK_NAMES,

@@ -1,6 +1,10 @@
 /**
- * The scripts of `ecdsa-mpc completion`. Each script finds the command among the typed words, passing over the values of options,
- * and then looks in tables. No script runs the program.
+ * Generates the scripts that `ecdsa-mpc completion` prints. Each script finds the command among the typed
+ * words, skipping the values of options, and then looks up its completions in built-in tables. The scripts
+ * never run ecdsa-mpc.
+ *
+ * This folder implements shell completion for bash, zsh and fish. `src/cli/completion/places.ts` collects the
+ * data for the tables from the command tree.
  */
 import type { Command } from 'commander';
 import { type Place, placesOf, type Values } from './places.js';
@@ -8,7 +12,10 @@ import { type Place, placesOf, type Values } from './places.js';
 export const completionScript = (program: Command, shell: 'bash' | 'zsh' | 'fish'): string =>
   ({ bash, zsh, fish })[shell](placesOf(program));
 
-/** The tables of bash and zsh. The function sets `names`, `flags`, `offers` and `paths` for a command, or a command and its option. */
+/**
+ * Generates the lookup functions that the bash and zsh scripts share. For a command, or a command and one of
+ * its options, the lookup sets the shell variables `names`, `flags`, `offers` and `paths`.
+ */
 function tables(places: readonly Place[]): string {
   const set = ({ words, paths }: Values): string => `offers='${words.join(' ')}' paths='${paths}'`;
   const namesOf = (all: readonly { readonly name: string }[]): string =>

@@ -1,13 +1,13 @@
-/** What cosign asks of its plug-in, in version 1 of sigstore's protocol for plug-ins. */
+/** Parses the call that cosign passes to the plug-in, in version 1 of sigstore's plug-in protocol. */
 import { z } from 'zod';
 import { MpcError } from '../../core/errors.js';
 import { jsonOf } from '../../core/json.js';
 import { quoted } from '../../core/untrusted.js';
 
-/** `crypto.SHA256` of Go. 0 stands for no choice. */
+/** The accepted hash identifiers: 5 is Go's `crypto.SHA256`, and 0 means that no hash was specified. */
 const HASHES: readonly number[] = [0, 5];
 
-// A later cosign may send more fields.
+// These schemas ignore unknown fields, because a later version of cosign may send more.
 const ctxDeadline = z.iso.datetime({ offset: true }).nullish();
 const hashFunc = z.int().nullish();
 const bytes = z
@@ -29,21 +29,26 @@ const callSchema = z.object({
 
 export interface Call {
   readonly method: string;
-  /** Name or id. */
+  /** The name or id of the key. */
   readonly key: string;
-  /** Of a derived key, such as `0/5`. */
+  /** The derivation path, such as `0/5`, if a derived key is to be used. */
   readonly path: string | undefined;
-  /** In milliseconds since 1970, or infinite. */
+  /** The time at which cosign stops waiting, in milliseconds since 1970. Infinity if there is no deadline. */
   readonly deadline: number;
-  /** The SHA-256 of the message, if cosign gives it. The message may be missing then. */
+  /**
+   * The SHA-256 hash of the message, if cosign provides it. In that case the message itself may be missing.
+   */
   readonly digest: Uint8Array | undefined;
-  /** The signature to verify, DER. */
+  /** The signature to verify, in DER. */
   readonly signature: Uint8Array | undefined;
 }
 
 const usage = (message: string, hint: string): MpcError => new MpcError('USAGE', message, { hint });
 
-/** Throws `USAGE` for arguments that are no call, or that ask for another hash than SHA-256. */
+/**
+ * Parses the plug-in's arguments. Throws `USAGE` if they are not a valid call, or ask for a hash other than
+ * SHA-256.
+ */
 export function callOf([version, json = '']: readonly string[]): Call {
   const { data } = callSchema.safeParse(jsonOf(json, 'the call of cosign', 'USAGE'));
   if ((version !== 'v1' && version !== '1') || data === undefined)
@@ -53,7 +58,7 @@ export function callOf([version, json = '']: readonly string[]): Call {
     );
   const { initOptions, methodName: method, signMessage, verifySignature } = data;
   const { rpcOptions, messageOptions } = signMessage?.signOptions ?? verifySignature?.verifyOptions ?? {};
-  // cosign leaves out the scheme.
+  // The prefix `mpc://` is optional, because cosign removes it.
   const [, key, path] = /^(?:mpc:\/\/)?\/?([\w.-]+)(?:\/(\d[\d/]*))?$/.exec(initOptions.keyResourceID) ?? [];
   if (key === undefined)
     throw usage(

@@ -1,4 +1,7 @@
-/** The way from the plug-in to its daemon. The environment names it, so that no secret stands in an argument. */
+/**
+ * Connects the cosign plug-in to a daemon. The connection is configured by environment variables, so that no
+ * secret appears in a command-line argument.
+ */
 import { MpcError } from '../../core/errors.js';
 import { savedText } from '../../core/saved-text.js';
 import type { Endpoint } from '../../library/endpoint.js';
@@ -8,7 +11,10 @@ import { readBytes } from '../../storage/files/files.js';
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Throws `USAGE` unless the environment names one way completely, and `FILE` for an authority that cannot be read. */
+/**
+ * Returns the daemon's endpoint. Throws `USAGE` unless the environment fully configures exactly one of the
+ * control socket and HTTPS. Throws `FILE` if the CA certificate cannot be read.
+ */
 export function endpointOf(environment: Environment): Endpoint {
   const { ECDSA_MPC_SOCKET: socket, ECDSA_MPC_URL: url, ECDSA_MPC_CA_FILE: caFile } = environment;
   const { ECDSA_MPC_ACCESS_KEY_ID: accessKeyId, ECDSA_MPC_SECRET_ACCESS_KEY: secretAccessKey } = environment;
@@ -25,9 +31,10 @@ export function endpointOf(environment: Environment): Endpoint {
   return new HttpsEndpoint({ url, accessKeyId, secretAccessKey, ca });
 }
 
-/** The kinds that the key of this id signs. */
+/** Returns the message types that the key with this id may sign. */
 export async function kindsOf(endpoint: Endpoint, id: string): Promise<readonly string[]> {
-  // The list is in the order of the ids, and begins after the text that is given.
+  // Keys are listed in the order of their ids, starting after the given text. So a prefix of the id yields a
+  // page that contains the key.
   const { keys } = await endpoint.keys(id.slice(0, -1));
   const kinds = keys.find(({ keyId }) => keyId === id)?.kinds;
   if (kinds !== undefined) return kinds;

@@ -1,6 +1,10 @@
 /**
- * The program `sigstore-kms-mpc`, a plug-in of sigstore. cosign starts it once for each method: the arguments are the version of the
- * protocol and the call as JSON, standard input is the message, and standard output is the answer as JSON.
+ * Entry point of `sigstore-kms-mpc`. cosign starts this executable once for each method call. The arguments
+ * are the protocol version and the call as JSON. The message arrives on standard input, and the response is
+ * written to standard output as JSON.
+ *
+ * This folder implements a sigstore KMS plug-in, which lets cosign sign with a key of ecdsa-mpc. The other
+ * files parse the call, connect to the daemon, and implement the methods.
  */
 import { asMpcError, MpcError } from '../../core/errors.js';
 import { asciiJson, terminalSafe } from '../../core/untrusted.js';
@@ -13,11 +17,14 @@ const HELP = `sigstore-kms-mpc lets cosign sign with a key of ecdsa-mpc. cosign 
 
 Over HTTPS, set ECDSA_MPC_URL, ECDSA_MPC_ACCESS_KEY_ID and ECDSA_MPC_SECRET_ACCESS_KEY. See docs/integrations/releases.md.`;
 
-/** cosign kills the plug-in at its deadline. So much earlier, the plug-in can still say why. */
+/**
+ * cosign kills the plug-in at its deadline. The plug-in gives up this many milliseconds earlier, so that it
+ * can still report the reason.
+ */
 const LAST_WORD_MILLIS = 1_000;
 const WATCH_MILLIS = 250;
 
-/** A signal that is aborted when nobody waits for the answer any more. */
+/** Returns a signal that aborts when cosign has exited, or when its deadline is about to pass. */
 function whileWanted({ deadline }: Call): AbortSignal {
   const wanted = new AbortController();
   const parent = process.ppid;
@@ -51,7 +58,7 @@ async function main(args: readonly string[]): Promise<void> {
   }
 }
 
-// cosign may have gone, and its pipes with it.
+// Ignore write errors, because cosign may have exited and closed its pipes.
 for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
 
 const args = process.argv.slice(2);

@@ -15,22 +15,25 @@ import { type Environment, endpointOf, kindsOf } from './daemon.js';
 
 const ALGORITHM = 'ecdsa-p256-sha256';
 const MAX_MESSAGE_BYTES = 1024 * 1024;
-/** After so long, people are probably asked. */
+/**
+ * If signing takes longer than this, the request is probably waiting for approval, and the plug-in prints a
+ * notice.
+ */
 const QUIET_MILLIS = 3_000;
 
 export interface Surroundings {
   readonly environment: Environment;
-  /** The message. */
+  /** The bytes of the message, from standard input. */
   readonly input: AsyncIterable<Uint8Array>;
   readonly signal: AbortSignal;
-  /** Tells the user of cosign a line. */
+  /** Prints a line for the user of cosign. */
   readonly tell: (line: string) => void;
 }
 
 const usage = (message: string, hint: string): MpcError => new MpcError('USAGE', message, { hint });
 const base64 = (data: Uint8Array | string): string => Buffer.from(data).toString('base64');
 
-/** The result of a call. Throws the daemon's error, or `USAGE`. */
+/** Executes a call and returns its result. Throws the daemon's error, or `USAGE`. */
 export async function answer(call: Call, surroundings: Surroundings): Promise<object> {
   const { method } = call;
   if (method === 'defaultAlgorithm') return { defaultAlgorithm: ALGORITHM };
@@ -57,7 +60,10 @@ export async function answer(call: Call, surroundings: Surroundings): Promise<ob
   return method === 'signMessage' ? { signature: base64(signature) } : {};
 }
 
-/** A signature that is no DER is not valid either. */
+/**
+ * Runs `verify`, and treats an exception as an invalid signature. It throws if the signature is not valid
+ * DER.
+ */
 function isValid(verify: () => boolean): boolean {
   try {
     return verify();
@@ -68,11 +74,13 @@ function isValid(verify: () => boolean): boolean {
 
 interface Input {
   readonly digest: Uint8Array;
-  /** The message, or why there is none. */
+  /** The message, or the reason why it is not available. */
   readonly message: Uint8Array | 'too large' | 'not given';
 }
 
-/** Hashes a message of any size, and keeps one that a daemon takes. */
+/**
+ * Hashes a message of any size. Keeps the message itself only if it is small enough for a daemon to accept.
+ */
 async function readInput({ digest: given }: Call, chunks: AsyncIterable<Uint8Array>): Promise<Input> {
   const [hash, kept] = [createHash('sha256'), new CollectedBytes()];
   let length = 0;
@@ -88,7 +96,7 @@ async function readInput({ digest: given }: Call, chunks: AsyncIterable<Uint8Arr
   throw usage('the digest that cosign gives is not that of its message', 'sign the file again');
 }
 
-/** Asks once. A refusal is final: no other kind is tried. */
+/** Submits one signing request. A refusal is final: the plug-in does not retry with another message type. */
 async function sign(
   endpoint: Endpoint,
   key: Key,
@@ -105,7 +113,10 @@ async function sign(
   }
 }
 
-/** The one way in which a key with these kinds signs the input. No key has two of the kinds that come in question. */
+/**
+ * Chooses the message type under which a key with the types `kinds` signs the input. The choice is
+ * unambiguous, because no key may have two of the types that could apply.
+ */
 function messageFor(name: string, kinds: readonly string[], { digest, message }: Input): Message {
   if (kinds.join() === 'digest') return { kind: 'digest', message: digest };
   if (message === 'too large')
