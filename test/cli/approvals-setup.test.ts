@@ -1,4 +1,5 @@
-// `approvals setup` and the commands that change people, payees and parties, at three daemons that are processes.
+// Tests `approvals setup` and the commands that change approvers, recipients and parties, against three
+// daemon processes.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -51,7 +52,7 @@ async function signedAt(self: string, person: string, device: Authenticator, id:
   return device.approve(id, decided, { origin: consoles[self]! });
 }
 
-/** Returns the fingerprint. */
+/** Enrols a passkey at the consoles of the given parties, and returns its fingerprint. */
 async function enrol(person: string, device: Authenticator, ...places: string[]): Promise<string> {
   const { passkey } = device;
   const fingerprint = enrolmentId(person, passkey);
@@ -64,7 +65,9 @@ async function enrol(person: string, device: Authenticator, ...places: string[])
   return fingerprint;
 }
 
-/** ann and bea approve the next change. Resolves when it is in force everywhere. */
+/**
+ * Has ann and bea approve the pending policy change. Resolves when the new policy is active at all parties.
+ */
 async function approve(): Promise<void> {
   const { hash } = await known('alice');
   for (const [self, person] of [
@@ -85,7 +88,10 @@ async function approve(): Promise<void> {
   await daemons.atRest();
 }
 
-/** `setup` at alice, where a policy with people comes into force before the answer. Returns all that the command prints. */
+/**
+ * Runs `approvals setup` at alice, and installs another policy with approvers while the command waits for
+ * confirmation. Returns the command's whole output.
+ */
 async function overtakenSetup(): Promise<string> {
   const { text = '' } = await known('alice');
   const rules = [{ name: 'ann can approve: nothing', operation: 'keygen', approvals: 1 }];
@@ -108,7 +114,7 @@ async function overtakenSetup(): Promise<string> {
   return told;
 }
 
-test('before there is a policy, the commands change a draft, also without a daemon', async () => {
+test('edits a draft while no policy exists, even without a daemon', async () => {
   const told = await succeeds(run('alice', 'add-payee', 'Acme Ltd', PAYEE));
   assert.match(told, /Acme Ltd.*wrote the draft state\/alice\/approvals-draft.json/s);
   await fails(run('alice', 'add-payee', '--address', PAYEE), /is in the list payees already/);
@@ -121,7 +127,7 @@ test('before there is a policy, the commands change a draft, also without a daem
   assert.equal((await known('alice')).hash, undefined);
 });
 
-test('an offer installs nothing, and one party cannot vouch for passkeys, whatever the operator would answer', async () => {
+test('does not install an offered policy whose passkeys only one party has seen, even if the operator says yes', async () => {
   await daemons.order('charlie', 'offer-approvals', { text: JSON.stringify(policyFile()) });
   const ended = await answering('yes\n', 'bob', '--timeout=1s').ended;
   assert.match(ended.stdout, /not yet: charlie offers a policy with a passkey of ann that no second/);
@@ -131,8 +137,8 @@ test('an offer installs nothing, and one party cannot vouch for passkeys, whatev
   await daemons.order('charlie', 'offer-approvals', {});
 });
 
-test('each operator agrees to the hash at the own party, and may come late', async () => {
-  // alice has no policy yet, and so takes no enrolment.
+test('each operator confirms the hash at their own party, and may do so later than the others', async () => {
+  // Enrol at bob first: alice has no policy yet, and so accepts no enrolment.
   const ann = await enrol('ann', PEOPLE.ann, 'bob');
   await fails(run('alice', 'setup', 'ann,bea', '--timeout=1s'), /timed out before a policy/);
   await enrol('ann', PEOPLE.ann, 'alice');
@@ -160,7 +166,7 @@ test('each operator agrees to the hash at the own party, and may come late', asy
   await fails(run('bob', 'setup', `--hash=${'0'.repeat(64)}`), /and --hash names another/);
   assert.deepEqual((await known('bob')).people, []);
   await succeeds(answering('yes\n', 'bob').ended);
-  // charlie has seen no enrolment. Two operators have adopted the policy.
+  // charlie has seen no enrolment, but accepts the policy because two other parties have installed it.
   assert.equal(JSON.parse(await succeeds(run('charlie', 'setup', '--json', `--hash=${hash}`))).hash, hash);
   for (const self of PARTIES)
     assert.deepEqual([(await known(self)).hash, (await daemons.status(self)).approval], [hash, 'policy']);
@@ -184,7 +190,7 @@ test('add-person needs a passkey that two parties have seen, and waits for the a
   );
 });
 
-test('a change can be detached, only shown, or collected in a draft', async () => {
+test('a change can be detached, previewed with --dry-run, or collected in a draft', async () => {
   assert.match(await succeeds(run('alice', 'remove-person', '--name=cleo', '--detach')), /^[0-9a-f]{64}\n$/);
   await approve();
   assert.equal((await known('bob')).people.length, 2);

@@ -21,7 +21,7 @@ cpSync(join(REPOSITORY, 'cluster.json'), join(cwd, 'cluster.json'));
 
 const approvals = (...args: string[]) => command(['approvals', ...args], { cwd });
 
-test('init writes a draft that check accepts, and replaces no file', async () => {
+test('init writes a draft that check accepts, and never overwrites a file', async () => {
   const made = await approvals('init', 'draft.json');
   assert.deepEqual([made.status, made.stderr], [0, '']);
   assert.equal(
@@ -40,7 +40,7 @@ test('init writes a draft that check accepts, and replaces no file', async () =>
   assert.match(again.stderr, /draft\.json exists already/);
 });
 
-test('check prints one hash for all encodings of a file, and names white space that changes it', async () => {
+test('check prints the same hash for all encodings of a file, and points out white space that changes it', async () => {
   await approvals('init', 'saved.json');
   const text = readFileSync(join(cwd, 'saved.json'), 'utf8');
   const check = async (saved: string | Uint8Array) => {
@@ -56,7 +56,7 @@ test('check prints one hash for all encodings of a file, and names white space t
   assert.match(stderr, /has blank lines, and no newline at its end\. White space counts for the hash/);
 });
 
-test('check says who can do what, and what is wrong', async () => {
+test('check shows who can approve what, and reports warnings and errors', async () => {
   const file = policyFile();
   writeFileSync(join(cwd, 'sound.json'), JSON.stringify(file));
   const { status, stdout } = await approvals('check', 'sound.json');
@@ -99,7 +99,7 @@ cleo can approve: payments to known payees; changes of this file
 const PARTIES = ['alice', 'bob'];
 const makeFolder = clusterFolders();
 
-test('from the first file to a change that people approve', async () => {
+test('goes from the first policy file to a change that approvers approve, and suspends an approver', async () => {
   const { cwd: folder } = await makeFolder('daemons', PARTIES, { multiplication: 'ot' });
   const port = await freePort();
   const consoleOf = (self: string) => (self === 'bob' ? { address: `127.0.0.1:${port}` } : undefined);
@@ -108,13 +108,13 @@ test('from the first file to a change that people approve', async () => {
     console: consoleOf(self),
   }));
   await daemons.startAll();
-  /** What a command prints that ends well, on standard output and standard error. */
+  /** Runs an `approvals` command that must succeed. Returns its standard output and standard error. */
   const says = async (self: string, ...args: string[]) => {
     const { status, stdout, stderr } = await daemons.run(self, 'approvals', ...args);
     assert.equal(status, 0, stderr);
     return [stdout, stderr];
   };
-  /** Installs a file at all parties; its hash, which all of them print. */
+  /** Installs a policy file at all parties. Checks that they all print the same hash, and returns it. */
   const install = async (file: string): Promise<string> => {
     const told = await Promise.all(PARTIES.map((self) => says(self, 'install', file)));
     const hashes = new Set(told.map(([stdout = '']) => stdout.split('\n')[1]));

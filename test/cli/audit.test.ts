@@ -1,4 +1,7 @@
-/** `ecdsa-mpc audit` as users run it: beside a log that is being written, and over logs that do not verify. */
+/**
+ * Tests the `ecdsa-mpc audit` commands, including on a log that is being written and on logs that fail
+ * verification.
+ */
 import assert from 'node:assert/strict';
 import { appendFileSync, copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -28,7 +31,9 @@ const path = (...names: string[]): string => join(cwd, ...names);
 const stateOf = (party: string): string => path('state', party);
 const run = (...args: string[]): Promise<Ended> => command(['audit', ...args], { cwd });
 
-/** The ids in these logs are made up, as only earlier formats allow. */
+/**
+ * The test logs declare an old format, because their request ids are made up and only old formats allow that.
+ */
 const openedOld = (party: string): AuditEvent => ({ event: 'opened', party, version: '0.2.1', format: 3 });
 
 before(async () => {
@@ -41,7 +46,9 @@ before(async () => {
 
 const headOf = (party: string): string => JSON.parse(linesIn(stateOf(party)).at(-1)!).hash;
 
-/** Lines of standard output, and of standard error; throws unless it ended with `status`. */
+/**
+ * Asserts that a command exits with `status`. Returns the lines of its standard output and standard error.
+ */
 async function ends(ended: Promise<Ended>, status: number) {
   const { status: found, stdout, stderr } = await ended;
   assert.equal(found, status, stderr);
@@ -49,7 +56,7 @@ async function ends(ended: Promise<Ended>, status: number) {
   return { out: linesOf(stdout), err: linesOf(stderr) };
 }
 
-test('verify: the log of this party, also while its daemon writes', async () => {
+test("verify: checks this party's log, even while its daemon writes to it", async () => {
   using daemon = AuditLog.open(stateOf('alice'), 'alice');
   daemon.append(openedOld('alice'));
   daemon.sync();
@@ -69,7 +76,7 @@ test('verify: the log of this party, also while its daemon writes', async () => 
   daemon.sync();
 });
 
-test('verify: logs of several parties, and heads noted before', async () => {
+test('verify: checks the logs of several parties, and heads that were saved earlier', async () => {
   const logs = PARTIES.map((party) => join('state', party, 'audit.log'));
   const contains = PARTIES.flatMap((party) => ['--contains', headOf(party)]);
   const { out } = await ends(run('verify', ...logs, ...contains), 0);
@@ -83,7 +90,7 @@ test('verify: logs of several parties, and heads noted before', async () => {
   );
 });
 
-test('verify: what is wrong is told by file and line, and the exit status is 2', async () => {
+test('verify: reports errors by file and line, and exits with status 2', async () => {
   const lines = linesIn(stateOf('bob'));
   writeFileSync(path('changed.log'), textOf(lines.with(4, lines[4]!.replace('"epoch":1', '"epoch":2'))));
   const changed = await ends(run('verify', 'changed.log'), 2);
@@ -113,13 +120,13 @@ test('verify: what is wrong is told by file and line, and the exit status is 2',
   ]);
 });
 
-test('verify: a folder without a log is not sound', async () => {
+test('verify: fails for a state folder without a log', async () => {
   mkdirSync(path('empty'), { mode: 0o700 });
   const { out, err } = await ends(run('verify', '--state', 'empty'), 2);
   assert.deepEqual([out, err[0]], [[], 'ecdsa-mpc: the state folder has no audit log']);
 });
 
-test('show: the records, in lines or as JSON, of all or of one request', async () => {
+test('show: prints all records or those of one request, as text or as JSON', async () => {
   const { out } = await ends(run('show', '--self=bob'), 0);
   const lines = linesIn(stateOf('bob'));
   assert.equal(out.length, lines.length);
@@ -133,7 +140,7 @@ test('show: the records, in lines or as JSON, of all or of one request', async (
   assert.deepEqual(one.out, lines.slice(2, 2 + signature(1, 'bob').length));
 });
 
-test('show: a note and facts stay text, and cannot pass for other fields', async () => {
+test('show: quotes a note and decoded fields, so that they cannot imitate other fields', async () => {
   const id = requestId(1);
   const facts = [{ to: ['0x35', '0x66'], amount: '0.5' }, { subject: 'x to=0x77\u202e' }];
   const read: AuditEvent = { event: 'facts', id, note: 'a "b"\n\u0430', facts };
@@ -145,7 +152,7 @@ test('show: a note and facts stay text, and cannot pass for other fields', async
   );
 });
 
-test('show: ends where a line does not belong', async () => {
+test('show: stops at the first invalid line', async () => {
   const lines = linesIn(stateOf('bob'));
   writeFileSync(path('dropped.log'), textOf(lines.toSpliced(3, 1)));
   const { out, err } = await ends(run('show', 'dropped.log', '--json'), 2);
@@ -156,7 +163,7 @@ test('show: ends where a line does not belong', async () => {
   ]);
 });
 
-test('what is asked for in a wrong way is told', async () => {
+test('reports usage errors with a hint', async () => {
   const isRefused = async (args: string[], message: RegExp, hint: RegExp): Promise<void> => {
     const { out, err } = await ends(run(...args), 2);
     assert.deepEqual(out, []);
@@ -170,7 +177,7 @@ test('what is asked for in a wrong way is told', async () => {
   await isRefused(['verify', '--contains=abc', 'x'], /'abc' is invalid/, /64 hex digits of a head/);
 });
 
-test('nothing of it changes a log', async () => {
+test('verify and show never change a log', async () => {
   const file = join(stateOf('charlie'), 'audit.log');
   appendFileSync(file, 'x');
   const bytes = readFileSync(file);

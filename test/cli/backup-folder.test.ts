@@ -1,4 +1,7 @@
-/** All backups of a party at once: from a folder with all that may lie in it, and into one. */
+/**
+ * Tests the commands that handle all backups of a party at once: recovery from a folder with mixed contents,
+ * and backing up into a folder.
+ */
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -27,7 +30,7 @@ const run = (line: string, input = '') => command(line.split(' '), { cwd, input 
 const as = (state: string): string => `--self=alice --state=${state} --passphrase-file=passphrase`;
 for (const name of ['ann', 'ben', 'cleo']) await run(`backup keygen --type=p256 --out=${name}`);
 
-/** The shares of alice and bob of the key with this secret. */
+/** Returns alice's and bob's shares of the key with this secret. */
 const sharesOf = (secret: bigint, epoch: number): Shared[] => allShares('P-256', BOTH, { secret, epoch });
 const idOf = ({ subject }: Shared): string => printId(subject.keyId);
 
@@ -54,7 +57,7 @@ async function epochsIn(state: string, shared: Shared): Promise<number[] | undef
   return store.key(shared.subject.keyId)?.sharings.map(({ sharing }) => sharing.epoch);
 }
 
-test('a bad file stops no other key, the command names it, and a repetition does what is left', async () => {
+test('a bad file is reported without stopping other keys, and a second run recovers the rest', async () => {
   const [first, second, third] = [sharesOf(5n, 10)[0]!, sharesOf(6n, 0)[0]!, sharesOf(7n, 2)[0]!];
   for (const shared of [
     first,
@@ -85,7 +88,7 @@ test('a bad file stops no other key, the command names it, and a repetition does
   assert.deepEqual([recovered, present, left], [[second, third].map(idOf).toSorted(), [idOf(first)], []]);
 });
 
-test('a wrong key, party or option makes no state folder, and --check writes nothing', async () => {
+test('a wrong recovery key, party or option creates no state folder, and --check writes nothing', async () => {
   write('plain', sharesOf(5n, 0)[0]!);
   for (const [more, words] of [
     ['--recovery-key=ben.key.pem', /wrong recovery key/],
@@ -144,7 +147,7 @@ test('trustees open all keys of one party in one round, and no share of another 
   assert.deepEqual(await epochsIn('two', ofAlice), [0]);
 });
 
-test('without a daemon, all keys are backed up once, and a key that cannot be is named', async () => {
+test('backs up each key once without a daemon, and names a key that cannot be backed up', async () => {
   const [kept, recovered] = [sharesOf(8n, 0)[0]!, sharesOf(9n, 0)[0]!];
   for (const shared of [kept, recovered]) write('source', shared);
   await run(`backup recover source --recovery-key=ann.key.pem ${as('three')}`);

@@ -1,4 +1,5 @@
-// A manifest that was made without the current share neither erases that share nor changes the key's attributes.
+// Tests that a manifest created without the current share can neither erase that share nor change the key's
+// attributes.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
@@ -57,7 +58,7 @@ const NAME = manifestName('alice', keyId);
 const backup = (known: Known): Promise<string> => backupFile(known, recipient);
 const realFiles = { [NAME]: manifestFile(current), 'real.backup': await backup(current) };
 
-/** A forged manifest and its backup, under names that are read first. */
+/** Returns a forged manifest and its backup, under file names that sort before the real ones. */
 const forgedFiles = async (known: Known, name = '0.manifest') => ({
   [name]: manifestFile(known, { attributes: FORGED, siblings: [printId(current.sharing.shid)] }),
   '0.backup': await backup(known),
@@ -112,7 +113,7 @@ const recoverFile = (file: string, state: string): Promise<void> =>
     { signal: new AbortController().signal, becomeService() {} },
   );
 
-test('published proofs fit a record without a history, so its manifest is unconfirmed', () => {
+test('treats a manifest without a history as unconfirmed, because published proofs can be reused for it', () => {
   for (const known of [withShareOfCharlie(old, 2), withoutSecret(current, 1), first]) {
     assert.ok(verifyConfirmation(known.sharing, known.confirmation!));
     assert.equal(readManifest(join(folderOf({ [NAME]: manifestFile(known) }), NAME)).confirmation, null);
@@ -127,7 +128,7 @@ test('all forgeries are well-formed and signed', async () => {
     );
 });
 
-test('the unsigned manifest of a departure needs a history, and says nothing else', () => {
+test('the unsigned manifest of a party that has left a key needs a history, and may set no other field', () => {
   const read = (known: Known, fields = {}) => {
     const text = manifestText(manifestOf(known, { party: 'dave', attributes: null, ...fields }));
     return readManifest(join(folderOf({ [NAME]: text }), NAME));
@@ -146,7 +147,7 @@ test('the unsigned manifest of a departure needs a history, and says nothing els
 });
 
 for (const [how, forged] of Object.entries(FORGERIES)) {
-  test(`a filled store keeps its share and attributes against a manifest made with ${how}`, async () => {
+  test(`a store that has the key keeps its share and attributes despite a manifest made with ${how}`, async () => {
     for (const files of [
       { ...realFiles, ...(await forgedFiles(forged)) },
       { ...realFiles, ...(await forgedFiles(forged, NAME)) },
@@ -155,15 +156,15 @@ for (const [how, forged] of Object.entries(FORGERIES)) {
       assertIntact((await recovered(files, holding(current))).store, current);
   });
 
-  test(`an empty store gets the real share, and no false attributes, beside a manifest made with ${how}`, async () => {
+  test(`an empty store gets the real share and no forged attributes despite a manifest made with ${how}`, async () => {
     const { store, state, skipped } = await recovered({ ...realFiles, ...(await forgedFiles(forged)) });
     assert.ok(has(store, current));
-    // Nothing shows which of two imports, or of two siblings, is the later one.
+    // The files do not show which of two imports, or of two sharings of the same epoch, is the later one.
     if (/import|sibling/.test(how)) assert.deepEqual([state, skipped.length], [[null, 'unknown'], 2]);
     else assertIntact(store, current);
   });
 
-  test(`a running party overwrites a manifest made with ${how}, unless that proves a later epoch`, async () => {
+  test(`a running party overwrites a manifest made with ${how}, unless it proves a later epoch`, async () => {
     const folder = folderOf({ ...realFiles, ...(await forgedFiles(forged, NAME)) });
     const store = holding(current);
     store.recordBackup(keyId, { ...testBackup(shareOf(current)), file: join(folder, 'real.backup') });
@@ -178,7 +179,7 @@ for (const [how, forged] of Object.entries(FORGERIES)) {
   });
 }
 
-test('a manifest is replaced if only its record is false', () => {
+test('overwrites a manifest that differs from the real one only in its sharing record', () => {
   const folder = folderOf({ 'real.backup': '', [NAME]: manifestFile(withoutSecret(first, 0)) });
   const store = holding(first);
   store.recordBackup(keyId, { ...testBackup(shareOf(first)), file: join(folder, 'real.backup') });
@@ -186,7 +187,7 @@ test('a manifest is replaced if only its record is false', () => {
   assert.ok(isSameSharing(readManifest(join(folder, NAME)).sharing, first.sharing));
 });
 
-test('an unconfirmed manifest counts only if neither folder nor store has another record', async () => {
+test('uses an unconfirmed manifest only if neither the folder nor the store has another sharing', async () => {
   const files = { [NAME]: manifestFile(first), 'real.backup': await backup(first) };
   assert.deepEqual((await recovered(files)).state, ['treasury', 'unverified']);
   const forged = await forgedFiles(withShareOfCharlie(old, 2));
@@ -207,27 +208,27 @@ test('an unconfirmed manifest counts only if neither folder nor store has anothe
   assert.match(skipped[0]!.reason, /the state folder has other shares/);
 });
 
-test('the attributes of an unconfirmed manifest stop counting when another share is recovered', async () => {
+test('distrusts the attributes of an unconfirmed manifest once another share is recovered', async () => {
   const { store } = await recovered(await forgedFiles(withShareOfCharlie(old, 2)));
   assert.equal((await recovered({ 'real.backup': await backup(second) }, store)).state[1], 'outdated');
   assert.deepEqual((await recovered(realFiles, store)).state, ['treasury', 'unverified']);
 });
 
-test('a folder with shares of version 0.1.0 beside refreshed ones recovers', async () => {
+test('recovers from a folder that has shares of version 0.1.0 next to refreshed ones', async () => {
   const { store, left, skipped } = await recovered({ ...realFiles, '0.backup': await backup(first) });
   assertIntact(store, current);
   assert.deepEqual([left, skipped, has(store, first)], [[], [], false]);
   assertIntact((await recovered(realFiles, holding(first))).store, current);
 });
 
-test('a forged backup with the real shid does not pass for the real one', async () => {
+test('does not mistake a forged backup with the real sharing id for the real backup', async () => {
   const forged = { '0.backup': await backup(withShareOfCharlie(current, 1)) };
   const { store, left } = await recovered({ ...forged, 'real.backup': realFiles['real.backup'] });
   assert.ok(has(store, current));
   assert.match(left[0]!.reason, /another share with the same sharing id/);
 });
 
-test('a backup without a history is not stored beside a confirmed share that has one', async () => {
+test('does not store a backup without a history next to a confirmed share that has a history', async () => {
   const { store, state } = await recovered(
     { '0.backup': await backup(withShareOfCharlie(old, 2)) },
     holding(current),
@@ -241,7 +242,7 @@ test('the manifest of a later sharing replaces the attributes that an old share 
   assertIntact((await recovered(realFiles, store)).store, current);
 });
 
-test('a key that waits for its attributes takes none from the manifest of a superseded share', async () => {
+test('a key that waits for its attributes does not take them from the manifest of a superseded share', async () => {
   const { store } = await recovered({ ...realFiles, [NAME]: manifestFile(current, { attributes: null }) });
   const { state, skipped } = await recovered(await forgedFiles(old), store);
   assert.deepEqual(state, [null, 'unknown']);
@@ -258,7 +259,7 @@ test('an earlier import with the same chain code does not erase the share of a l
   }
 });
 
-test('an old and then a new copy of an imported key leave both shares, until the holders confirm the new one', async () => {
+test('recovering an old and then a new backup of an imported key keeps both shares until holders confirm the new one', async () => {
   const [before, after] = [sharingAt(0, { onceWhole: true }), sharingAt(1, { onceWhole: true })];
   const copyOf = async (known: Known) => ({
     [NAME]: manifestFile(known),
@@ -276,7 +277,7 @@ test('an old and then a new copy of an imported key leave both shares, until the
   assertIntact(store, after);
 });
 
-test('recovery from a single file takes no forged manifest', async (t) => {
+test('recovery from a single file skips a forged manifest', async (t) => {
   const output = captureOutput(t);
   for (const forged of [withShareOfCharlie(old, 2), withHistory(withShareOfCharlie(old, 2), current)]) {
     const files = await forgedFiles(forged, NAME);
@@ -293,7 +294,7 @@ test('recovery from a single file takes no forged manifest', async (t) => {
   }
 });
 
-test('a single file gets only outdated attributes from the manifest of an old share', async (t) => {
+test("recovery from a single file marks the attributes from an old share's manifest as outdated", async (t) => {
   captureOutput(t);
   const file = join(folderOf({ ...realFiles, ...(await forgedFiles(old, NAME)) }), 'real.backup');
   const [empty, filled] = [folderOf(), folderOf()];
@@ -326,7 +327,7 @@ test('no forged manifest makes the drill skip a key, or overlook its backups', a
     },
   ]) {
     await verifyFolders([folderOf(alice), folderOf({ ...bob, ...forged })], {}).catch((error) =>
-      // The drill also names a manifest whose backup is missing.
+      // The drill may fail here, because it also reports a manifest whose backup is missing.
       assert.match(error.message, /^cannot use/),
     );
     assert.match(output(), /the backups of alice, bob rebuild it \(epoch 1\)/);
@@ -336,18 +337,18 @@ test('no forged manifest makes the drill skip a key, or overlook its backups', a
   await assert.rejects(verifyFolders(folders, {}), /do not rebuild/);
 });
 
-test('a manifest that does not count still tells of a missing backup', async () => {
+test('reports a missing backup even if its manifest is not authoritative', async () => {
   const folder = folderOf({ [NAME]: manifestFile(second), '0.backup': await backup(first) });
   assert.match(readBackupFolder(folder, 'alice').damaged[0]!.reason, /backup of epoch 1 is missing/);
 });
 
-test('an export takes no backup that has dropped the history of its sharing', async () => {
+test("export refuses a backup from which the sharing's history was removed", async () => {
   const stripped = { ...current, sharing: { ...current.sharing, history: undefined } };
   const backups = [await backupFile(stripped, recipient, { party: 'bob' }), realFiles['real.backup']];
   assert.throws(() => quorumOf(backups.map(parseBackup)), /do not belong together/);
 });
 
-test('status asks for the refresh of a key of version 0.1.0', async () => {
+test('status recommends refreshing a key of version 0.1.0', async () => {
   const hintsAfter = async (known: Known): Promise<string> => {
     const { store } = await recovered({ [NAME]: manifestFile(known), '0.backup': await backup(known) });
     return refreshHints(store, store.list()).join();

@@ -1,4 +1,5 @@
-// What the commands of recovery refuse, skip and ask again. Their actions run in this process.
+// Tests the cases in which the recovery commands refuse input, skip it, or ask again. The commands' actions
+// run in the test process.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { mkdtempSync, writeFileSync } from 'node:fs';
@@ -87,7 +88,10 @@ const recovering = (path: string, more: object = {}, until = signal): Promise<vo
     { signal: until, becomeService: () => {} },
   );
 
-/** The events that commands print from now on. The report of the tests passes through. */
+/**
+ * Captures the JSON events that commands print from now on. Other output, such as the test report, passes
+ * through.
+ */
 function eventsOf(t: TestContext): { event: string; present?: string[] }[] {
   const events: { event: string }[] = [];
   const write = process.stdout.write.bind(process.stdout);
@@ -97,7 +101,7 @@ function eventsOf(t: TestContext): { event: string; present?: string[] }[] {
   return events;
 }
 
-test('options that do not fit a single backup are refused', async () => {
+test('refuses invalid options for the recovery of a single backup', async () => {
   const file = fileOf(newest);
   await assert.rejects(
     recovering(file, { check: true, out: join(cwd, 'share') }),
@@ -108,7 +112,7 @@ test('options that do not fit a single backup are refused', async () => {
   await assert.rejects(recovering(file, { self: 'bob', recoveryKey: undefined }), /share of alice, not bob/);
 });
 
-test('a trustee is asked only about backups of that trustee and of the named party', async () => {
+test('open refuses backups that are not for this trustee or not of the named party', async () => {
   const opening = (path: string, shareOf = 'alice') =>
     answer(path, { config, recoveryKey, request: '', shareOf } as OpenOptions, signal);
   await assert.rejects(opening(fileOf(newest)), /is encrypted to a single/);
@@ -166,7 +170,7 @@ test('an interruption or a bug ends a recovery, and is not blamed on a file', as
   await assert.rejects(inFile('file', bug), RangeError);
 });
 
-test('a backup of the same key for another Bitcoin network is refused', () => {
+test('refuses a backup of the same key for another Bitcoin network', () => {
   const store = Keystore.inMemory('alice');
   const { subject, x } = allShares('secp256k1', shared.subject.policy)[0]!;
   storeRecovered(store, loadCluster(config), subject, Secret.own(x));
@@ -187,7 +191,7 @@ test('a backup is written only if it verifies, and only to a new file', async (t
   assert.doesNotThrow(target);
 });
 
-test('a trial recovery needs the private key, and must give the same share', async () => {
+test('a trial recovery needs the private recovery key, and must yield the same share', async () => {
   const compare = (key: object) =>
     new BackupMaker({
       key: Promise.resolve({ recipient: own.recipient, ...key }),
@@ -202,7 +206,10 @@ test('a trial recovery needs the private key, and must give the same share', asy
   );
 });
 
-/** Input of these lines. A key stands for its trustee's answer to the last request, and `undefined` for the end. */
+/**
+ * Fakes the typed input. A recovery key in `lines` is replaced by that trustee's answer to the latest
+ * request, and `undefined` ends the input.
+ */
 function typing(t: TestContext, lines: (string | RecoveryKey | undefined)[], prefix = '') {
   let shown = '';
   t.mock.restoreAll();
@@ -220,7 +227,7 @@ function typing(t: TestContext, lines: (string | RecoveryKey | undefined)[], pre
   return { answers: { ask } as unknown as Answers, shown: () => shown };
 }
 
-test('one backup: too few answers draw no complaint, and "next" asks about another row while there is one', async (t) => {
+test('one backup: waits silently for more answers, and "next" asks about another row until none is left', async (t) => {
   const { answers, shown } = typing(t, [ann, 'next', ben, ann]);
   using share = await openWithTrustees('file', guarded, answers);
   assert.deepEqual(share.bytes, shared.x);
@@ -265,7 +272,7 @@ test('a folder: a wrong answer does not count, and "done" or the end of the inpu
   }
 });
 
-test('a trustee whose part opens in no backup gets an error, and other errors end the command at once', async (t) => {
+test("open fails if the trustee's part decrypts in no backup, and stops at once on other errors", async (t) => {
   const { shown } = typing(t, []);
   t.mock.method(Answers.prototype, 'ask', async () => 'yes');
   const [secretFile, publicFile] = [join(cwd, 'ann.key.pem'), join(cwd, 'ann.pub.pem')];
@@ -283,7 +290,7 @@ test('a trustee whose part opens in no backup gets an error, and other errors en
   assert.doesNotMatch(shown(), /did not decrypt/);
 });
 
-test('an answer in the name of somebody who is no trustee does not count, even if it decrypts', async () => {
+test("ignores an answer under a name that is not a trustee's, even if it decrypts", async () => {
   using opening = await Opening.start(guarded);
   const keys = new Map([
     ['zoe', ann.recipient],
@@ -294,19 +301,19 @@ test('an answer in the name of somebody who is no trustee does not count, even i
   assert.equal(opening.take(answerRequest(renamed, opening.request, key, randomBytes)), undefined);
 });
 
-test('a party that has its TLS key gets no CSR', async (t) => {
+test('creates no CSR for a party that already has its TLS key', async (t) => {
   const events = eventsOf(t);
   await recovering(folderOf(newest));
   assert.ok(!('request' in events.at(-1)!));
 });
 
-test('backups with equal public shares and different shids do not belong together', () => {
+test('refuses to combine backups with equal public shares but different sharing ids', () => {
   const backup = parseBackup(newest);
   const other = { ...backup, subject: { ...backup.subject, party: 'bob', shid: randomBytes(32) } };
   assert.throws(() => quorumOf([backup, other]), /do not belong together/);
 });
 
-test('a backup whose last row is beyond its instances is damaged', () => {
+test('rejects a backup whose last row index exceeds its number of instances', () => {
   const fields = decode(guardedFile, guardedFile.length) as { closed: Uint8Array };
   assert.throws(
     () => parseBackup(encode({ ...fields, closed: fields.closed.with(-2, 0xff) })),

@@ -1,4 +1,4 @@
-// Manifests: how they are kept, what a recovery takes by them, and the restore drill.
+// Tests backup manifests: how they are maintained, how recovery uses them, and the restore drill.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -45,7 +45,7 @@ async function backUp(self: string, folder: string): Promise<void> {
   await backUpStored(share, { recipient, file: join(folder, `${epoch}.backup`) }, holders.at(self).context);
 }
 
-// Epoch 1 is in force, and two refreshes have failed since.
+// Set up a key whose current epoch is 1, followed by two failed refreshes.
 const [alice, bob] = [copyOf(), copyOf()];
 await backUp('alice', alice);
 await backUp('bob', bob);
@@ -86,7 +86,7 @@ async function recover(folder: string, store = Keystore.inMemory('alice')) {
   return { ...outcome, store, state: [epochs, terms.name, lossesOf(store).stageOf(printId(keyId))] };
 }
 
-test('recovery takes the confirmed sharing, all later ones and the attributes, however the manifest was saved', async () => {
+test("recovers the confirmed sharing, all later ones and the attributes, whatever the manifest's text encoding", async () => {
   const saved = Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le');
   const folder = withManifest(saved);
   const { state, left } = await recover(folder);
@@ -94,7 +94,7 @@ test('recovery takes the confirmed sharing, all later ones and the attributes, h
   assert.deepEqual(readFileSync(join(folder, NAME)), saved);
 });
 
-test('an altered manifest is named and not believed, and an intact copy completes the recovery', async () => {
+test('reports and ignores an altered manifest, and completes the recovery from an intact copy', async () => {
   const folder = withManifest(text.replace('"text"', '"bytes"'));
   const { state, left, store } = await recover(folder);
   assert.deepEqual(state, ['3? 2? 1? 0?', null, 'unknown']);
@@ -104,7 +104,7 @@ test('an altered manifest is named and not believed, and an intact copy complete
   assert.deepEqual((await recover(copyOf(alice), store)).state, ['3? 2? 1', 'treasury', 'unverified']);
 });
 
-test('a manifest needs a signature and a true confirmation, and without any confirmation it speaks for no other sharing', () => {
+test('a manifest needs a valid signature and confirmation, and an unconfirmed one supersedes no other sharing', () => {
   const read = (content: string) => () => readManifest(join(withManifest(content), NAME));
   const confirmation = { ...manifest.confirmation!, sid: randomBytes(32) };
   assert.throws(read(manifestText({ ...manifest, confirmation }, share)), /confirmation is wrong/);
@@ -133,7 +133,7 @@ test('an unlisted sharing of the same epoch is superseded, and so is a later one
   assert.ok(!isSuperseded(sibling, { ...manifest, siblings: [printId(sibling.shid)] }));
 });
 
-test('of two manifests with one name, that of a key in use gets it, and then the newer one', async () => {
+test('if two manifests claim the same name, a key in use gets it first, and then the key with the newer manifest', async () => {
   using second = new HoldersOfKey();
   const others = await second.start({}, ['alice']);
   const other = others.sharing;
@@ -162,7 +162,7 @@ test('of two manifests with one name, that of a key in use gets it, and then the
   }
 });
 
-test('a folder without the backup in force is no success', async () => {
+test('recovery fails if the folder lacks the backup of the current share', async () => {
   const folder = copyOf(alice);
   rmSync(join(folder, '1.backup'));
   const { recovered, left } = await recover(folder);
@@ -172,7 +172,7 @@ test('a folder without the backup in force is no success', async () => {
   );
 });
 
-test('the drill passes for current folders of a quorum, also without manifests, and for nothing less', async () => {
+test('the drill passes only for the current folders of a quorum, with or without manifests', async () => {
   const drill = (...folders: string[]): Promise<void> => verifyFolders(folders, {});
   await drill(alice, bob);
   const old = [copyOf(alice), copyOf(bob)];
@@ -194,7 +194,7 @@ test('the drill passes for current folders of a quorum, also without manifests, 
   await assert.rejects(drill(alice, old[1]!), /do not rebuild treasury.*cannot use .*1\.backup/);
 });
 
-test('the drill names the files of a party that has only damaged ones', async () => {
+test('the drill reports the files of a party whose files are all damaged', async () => {
   const all = copyOf();
   for (const [party, folder] of Object.entries({ alice, bob, charlie: copyOf() }))
     cpSync(folder, join(all, party), { recursive: true });

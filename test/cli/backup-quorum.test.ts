@@ -1,4 +1,4 @@
-/** Commands on the backups of several parties. */
+/** Tests the commands that work on the backups of several parties. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -25,7 +25,7 @@ const { curve, publicKey, keyId } = shares[0]!.subject;
 const hex = toHex(publicKey.toUncompressed());
 const digits = toHex(keyId).slice(0, 8);
 
-/** The names of the files of these parties. */
+/** Returns the names of these parties' backup files. */
 const backups = (...parties: string[]): string[] => parties.map((party) => `${party}.backup`);
 const keys = (...parties: string[]): string[] => [
   '--recovery-key',
@@ -69,7 +69,7 @@ test('verify says what is missing, and which file is wrong', async () => {
     /too few backups[\s\S]*\nhint: add the backups of charlie, of epoch 1/,
     ...backups('alice', 'bob'),
   );
-  // A digit of the last z: the file is well-formed, and its proof is wrong.
+  // Alter one digit of the last field `z`, so that the file is still well-formed but its proof is wrong.
   const text = readFileSync(pathOf('bob.backup'), 'latin1');
   const at = text.lastIndexOf('617a5820') + 20;
   const digit = text[at] === '0' ? '1' : '0';
@@ -82,7 +82,7 @@ test('verify says what is missing, and which file is wrong', async () => {
 const exportKey = (answer: string, ...args: string[]) =>
   command(['backup', 'export', ...args], { cwd, input: answer });
 
-test('export writes the whole key for OpenSSL, which signs with it under the same public key', async () => {
+test('export writes the whole key, with which OpenSSL signs under the same public key', async () => {
   const out = ['--out', 'whole.pem'];
   const files = backups('dave', 'bob', 'charlie');
   const all = [...files, ...keys('bob', 'charlie', 'dave'), ...out];
@@ -106,7 +106,7 @@ test('export writes the whole key for OpenSSL, which signs with it under the sam
   assert.match(again.stderr, /whole\.pem exists already/);
 });
 
-test('export writes nothing without the digits of the key, a quorum and all recovery keys', async () => {
+test('export writes nothing without the confirmation, a quorum of backups and all their recovery keys', async () => {
   const refused = async (answer: string, status: number, message: RegExp, ...args: string[]) => {
     const ended = await exportKey(answer, ...args, '--out', 'none.pem');
     assert.deepEqual([ended.status, ended.stdout], [status, ''], ended.stderr);

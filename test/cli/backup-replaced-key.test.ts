@@ -1,4 +1,5 @@
-// Which recovery key a recovery notes, and what commands without a daemon say and do if the settings name another.
+// Tests which recovery key a recovery records, and how commands without a daemon behave if the settings name
+// a different one.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readdirSync, writeFileSync } from 'node:fs';
@@ -51,13 +52,13 @@ async function noted(files: Record<string, string>, key: RecoveryKey, store = Ke
   return lossesOf(store).recoveryKeys;
 }
 
-test('a recovery notes the key of the newest backup of the share, also if an older one was opened', async () => {
+test("records the recovery key of the share's newest backup, even if an older backup was opened", async () => {
   assert.deepEqual(await noted({ ...manifest, 'a.backup': toA }, A), [a]);
   for (const key of [A, B])
     assert.deepEqual(await noted({ ...manifest, 'a.backup': toA, 'b.backup': toB }, key), [b]);
 });
 
-test('nobody without the current share can make the replaced key look like the newest', async () => {
+test('a replaced recovery key cannot be made to look like the newest without the current share', async () => {
   const files = { ...manifest, 'b.backup': toB };
   const later = { second: 9, hasProof: true };
   const unproved = await backupFile(current, A.recipient, { second: 9 });
@@ -74,7 +75,10 @@ test('nobody without the current share can make the replaced key look like the n
 const stale = { ...manifest, 'a.backup': toA };
 const newer = { ...stale, 'b.backup': toB };
 
-/** A store that was recovered from the old copy, and whose daemon has then backed up to A. */
+/**
+ * Returns a store that was recovered from the old copy, and whose daemon has since backed up to recovery key
+ * A.
+ */
 async function staleStore(): Promise<Keystore> {
   const store = Keystore.inMemory('alice');
   await noted(stale, A, store);
@@ -84,7 +88,7 @@ async function staleStore(): Promise<Keystore> {
   return store;
 }
 
-test('a second recovery notes the key of the newer copy, whatever the first has led to', async () => {
+test('a second recovery records the recovery key of the newer copy, whatever happened after the first', async () => {
   const ownLater = await backupFile(current, A.recipient, { second: 9, hasProof: true });
   const createdSince = await backupFile(newKey()(0), B.recipient, { second: 5 });
   for (const files of [newer, { ...newer, 'own.backup': ownLater }, { ...stale, 'new.backup': createdSince }])
@@ -102,7 +106,7 @@ test('a repeated recovery does not undo `backup setup`', async () => {
     }
 });
 
-test('a forged backup is verified once, however many backups it is later than', async () => {
+test('verifies a forged backup only once, however often it is compared with other backups', async () => {
   const forged = { file: 'f', backup: parseBackup(await backupFile(current, A.recipient, { second: 9 })) };
   const inline = inlineCompute(randomBytes);
   let calls = 0;
@@ -116,7 +120,7 @@ test('a forged backup is verified once, however many backups it is later than', 
   assert.deepEqual([once > 0, calls], [true, once]);
 });
 
-test('an operation without a daemon makes no automatic backup to another key than the noted one', async () => {
+test('an operation without a daemon makes no automatic backup to a recovery key other than the recorded one', async () => {
   const store = Keystore.inMemory('alice');
   await noted({ ...manifest, 'b.backup': toB }, B, store);
   const folder = folderOf();
@@ -127,7 +131,7 @@ test('an operation without a daemon makes no automatic backup to another key tha
   assert.deepEqual(readdirSync(folder), []);
 });
 
-/** A new machine of alice, whose settings name the recovery key in the file `to`. */
+/** Sets up a new machine for alice, whose settings name the recovery key in the file `to`. */
 async function machine(name: string, to: string) {
   const { cwd } = await makeCluster(name, PARTIES);
   const trustees = { policy: { or: ['ann', 'ben'] }, keys: { ann: 'a.pub.pem', ben: 'b.pub.pem' } };
@@ -151,7 +155,7 @@ async function machine(name: string, to: string) {
 const REPLACED =
   /for the recovery key SHA-256 (\w+), so the one in the settings \(SHA-256 (\w+)\) may have been replaced/;
 
-test('recover warns of settings with another key, which gets no share until `backup setup`', async () => {
+test('recover warns if the settings name another recovery key, and backups to it fail until `backup setup`', async () => {
   const { run, backups } = await machine('folder', 'a.pub.pem');
   const output = await run(
     `backup recover ${folderOf({ ...manifest, 'b.backup': toB })} --recovery-key=b.key.pem`,
@@ -166,7 +170,7 @@ test('recover warns of settings with another key, which gets no share until `bac
     assert.match(await run(`${line} --backup-to=a.pub.pem`, 2), REPLACED);
   assert.equal(backups(), 0);
   await run('backup create --to=b.pub.pem --out=extra.backup');
-  // The team may have recovered with an old key on purpose.
+  // `backup setup` only warns, because the operators may have recovered with an old key on purpose.
   assert.match(
     await run('backup setup a.pub.pem'),
     new RegExp(`warning: .*${b}, and you have chosen SHA-256 ${a}`),
@@ -175,7 +179,7 @@ test('recover warns of settings with another key, which gets no share until `bac
   await run('backup create --out=another.backup');
 });
 
-test('recovery from a single file warns, too, and trustees are another recovery key than each of theirs', async () => {
+test("recovery from a single file also warns, and a list of trustees differs from each trustee's own key", async () => {
   const { run } = await machine('file', 'trustees.json');
   const file = join(folderOf({ 'b.backup': toB }), 'b.backup');
   const keys = { ann: publicPemOf(A), ben: publicPemOf(B) };
@@ -184,14 +188,14 @@ test('recovery from a single file warns, too, and trustees are another recovery 
   assert.deepEqual(REPLACED.exec(JSON.parse(line!).warning)?.slice(1), [b, trustees]);
 });
 
-test('a single file warns of a newer recovery key, although its share is there already', async () => {
+test('recovery from a single file warns of a newer recovery key, even if the share is already stored', async () => {
   const { run } = await machine('again', 'a.pub.pem');
   const folder = folderOf({ 'a.backup': toA, 'b.backup': toB });
   await run(`backup recover ${join(folder, 'a.backup')} --recovery-key=a.key.pem`);
   assert.match(await run(`backup recover ${join(folder, 'b.backup')} --recovery-key=b.key.pem`, 5), REPLACED);
 });
 
-test('a recovery with the old key draws no warning if the settings name the key of the newer backups', async () => {
+test('recovery with the old key prints no warning if the settings name the key of the newer backups', async () => {
   const { run } = await machine('newer', 'b.pub.pem');
   const file = join(folderOf({ ...manifest, 'a.backup': toA, 'b.backup': toB }), 'a.backup');
   assert.doesNotMatch(await run(`backup recover ${file} --recovery-key=a.key.pem`), /warning/);

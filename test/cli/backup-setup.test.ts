@@ -1,4 +1,5 @@
-// `backup setup` with running and stopped daemons, and what commands say about missing backups. The tests build on each other.
+// Tests `backup setup` with running and stopped daemons, and the warnings about missing backups. The tests
+// build on each other.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import * as fs from 'node:fs';
@@ -27,7 +28,7 @@ const write = (path: string, text: string | Buffer): void =>
 const read = (path: string): string => fs.readFileSync(at(path), 'utf8');
 const filesIn = (folder: string, part: string): string[] =>
   fs.readdirSync(at(folder)).filter((name) => name.includes(part));
-/** The numbers of backups and of manifests. */
+/** Returns the number of backups and the number of manifests in a folder. */
 const countIn = (folder: string): number[] =>
   ['.backup', 'manifest'].map((part) => filesIn(folder, part).length);
 
@@ -60,7 +61,7 @@ test('without daemons, keygen and refresh name the key that has no backup', asyn
   }
 });
 
-test('with daemons, operations and status name the key, the parties and the command', async () => {
+test('with daemons, operations and status name the key and parties without a backup, and the command to run', async () => {
   await daemons.startAll();
   const hint = /not set up at alice, bob: run `ecdsa-mpc backup setup PUBLIC-KEY` there/;
   const id = (await run('alice', 'refresh --detach')).stdout.trim();
@@ -121,7 +122,7 @@ test('a running daemon backs up every share once, and again for a new recovery k
   assert.match((await run('bob', 'status')).stdout, /first \(bob\)/);
 });
 
-test('a stopped daemon is set up with trustees on a removable disk, though its old recovery key is gone', async () => {
+test('sets up trustees from a removable disk for a stopped daemon whose old recovery key is gone', async () => {
   await daemons.stop('bob');
   const saved = (to: string): Buffer =>
     Buffer.from(`\ufeff{\r\n\t"approval" : "auto",\r\n\t"backup": { "to": "${to}" }\r\n}`, 'utf16le');
@@ -181,7 +182,7 @@ test('`backup create` warns before it creates the configured folder, which may b
   assert.match((await run('alice', 'backup create --all')).stderr, /the backup folder mount is missing/);
 });
 
-test('a refresh with a backup file of its own keeps the configured folder current', async () => {
+test('a refresh with its own --backup-out file also keeps the configured folder current', async () => {
   const line = 'refresh --key=first';
   await Promise.all([
     run('alice', `${line} --backup-to=one.pub.pem --backup-out=own.backup`),
@@ -190,7 +191,7 @@ test('a refresh with a backup file of its own keeps the configured folder curren
   await run('alice', 'backup verify mount backups/bob');
 });
 
-test('a key without its manifest, or with a damaged share, is named, and the others are backed up', async () => {
+test('reports a key whose manifest cannot be written or whose share is damaged, and backs up the others', async () => {
   fs.mkdirSync(at(`blocked/${filesIn('mount', 'manifest')[0]}`), { recursive: true });
   const blocked = await run('alice', 'backup setup one.pub.pem --folder=blocked', 5);
   assert.match(blocked.stdout, /✗ \w+: the backup manifest .*\n3 of 4 keys/);
@@ -199,7 +200,7 @@ test('a key without its manifest, or with a damaged share, is named, and the oth
   assert.match((await run('bob', 'backup setup one.pub.pem', 5)).stdout, /✗ .*\n3 of 4 keys/);
 });
 
-test('of many keys the first are named, and each party gets the hint for its state', () => {
+test('names only the first of many keys without a backup, and gives each party the hint for its state', () => {
   const missing = ['a', 'b'].map((key) => ({ key, parties: ['bob'] }));
   assert.deepEqual(backupStatusLines({ keys: 20, complete: 5, missing }, 1), [
     'MISSING for a (bob), and 14 more',

@@ -1,4 +1,4 @@
-/** A backup for trustees, from the list of their keys to the recovered share. */
+/** Tests backups that are encrypted to trustees, from the list of their keys to the recovered share. */
 
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -39,7 +39,7 @@ before(async () => {
   writeFileSync(join(cwd, 'bob.backup'), backupToText(backupOf(sharedOfBob, ann)));
 });
 
-test('anybody verifies the backup, and sees who its trustees are', async () => {
+test('anybody can verify the backup and see who its trustees are', async () => {
   const verified = await command(['backup', 'verify', 'alice.backup'], { cwd });
   assert.equal(verified.status, 0, verified.stderr);
   assert.match(verified.stdout, /^✓ The backup opens to alice's share/);
@@ -48,7 +48,10 @@ test('anybody verifies the backup, and sees who its trustees are', async () => {
   assert.equal(stdout.match(/\nTrustee: +SHA-256 [0-9a-f]{64} \((ann|ben|cleo)\)/g)?.length, 3);
 });
 
-/** Runs `backup open` as this trustee, with the private key in a file or as `key` says. */
+/**
+ * Runs `backup open` as the trustee `name`. By default it uses the trustee's private key file; `key` gives
+ * other flags.
+ */
 const open = (
   name: string,
   request: string,
@@ -57,7 +60,10 @@ const open = (
   file = 'alice.backup',
 ) => command(['backup', 'open', file, ...key, '--request', request], { cwd, input: confirmation });
 
-/** Runs `backup` with `args` and this first input, and has `help` answer the request that it shows. */
+/**
+ * Runs `backup` with `args` and the initial `input`, and lets `help` answer the request that the command
+ * prints.
+ */
 async function withTrustees(
   args: readonly string[],
   input: string,
@@ -80,7 +86,7 @@ async function withTrustees(
   return shown;
 }
 
-test('two trustees open the backup, each with one command that says what it is for', async () => {
+test('two trustees open the backup, each with one command that shows what they are decrypting', async () => {
   const oneTimeKeys: string[] = [];
   const help = async (request: string): Promise<string> => {
     const refused = await open('ann', request, 'no\n');
@@ -118,7 +124,7 @@ for (const curve of ['Ed25519', 'BIP-340'] as const)
     assert.equal(readFileSync(join(cwd, `${curve}.share`), 'utf8'), `${toHex(share.x)}\n`);
   });
 
-test('a backup, keys, requests and answers that have been through Windows and mail open it', async () => {
+test('opens a backup whose file, keys, request and answers were reformatted by Windows and email', async () => {
   const wide = (text: string): Buffer => Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le');
   const saved = (name: string, change: (text: string) => string): string => {
     writeFileSync(join(cwd, `saved-${name}`), wide(change(readFileSync(join(cwd, name), 'utf8'))));
@@ -146,7 +152,10 @@ test('a backup, keys, requests and answers that have been through Windows and ma
   assert.equal(readFileSync(join(cwd, 'saved.share'), 'utf8'), `${toHex(shared.x)}\n`);
 });
 
-/** A program that uses the private key of `name` as a hardware module would: OpenSSL does it. */
+/**
+ * Writes a script that uses OpenSSL to imitate an HSM with the private key of `name`. Returns the flags that
+ * use the script.
+ */
 function programOf(name: string): readonly string[] {
   const key = createPublicKey(readFileSync(join(cwd, `${name}.pub.pem`)));
   const does =
@@ -158,7 +167,7 @@ function programOf(name: string): readonly string[] {
   return ['--recovery-key', `${name}.pub.pem`, '--decrypt-with', `./${name}.sh`];
 }
 
-test('the private keys may stay in hardware modules', async () => {
+test('works with private keys that stay in an HSM', async () => {
   const help = async (request: string): Promise<string> => {
     const failed = await open('ann', request, 'yes\n', [
       '--recovery-key',
@@ -184,7 +193,7 @@ test('the private keys may stay in hardware modules', async () => {
   assert.equal(status, 0, stderr);
 });
 
-test('export asks the trustees of a backup, and takes the recovery keys of the others', async () => {
+test('export asks the trustees of one backup, and uses recovery keys for the other backups', async () => {
   const args = [
     'export',
     'alice.backup',
@@ -210,7 +219,7 @@ test('recovery ends with an error when too few trustees answer', async () => {
   assert.match(stderr, /too few trustees have answered: nobody, of 2 of /);
 });
 
-test('a recovery key beside trustees is a mistake that is told', async () => {
+test('refuses --recovery-key for a backup that has trustees', async () => {
   const args = ['backup', 'recover', 'alice.backup', '--check', '--recovery-key', 'ann.key.pem'];
   const { status, stderr } = await command(args, { cwd });
   assert.equal(status, 2);

@@ -43,7 +43,7 @@ async function fails(run: Promise<Ended>, status: number, message: RegExp): Prom
   assert.match(ended.stderr, /\nhint: .+\n$/);
 }
 
-test('keygen makes a pair of either kind, the private half for its owner only, and replaces nothing', async () => {
+test('keygen creates a key pair of either type, with an owner-only private key, and overwrites nothing', async () => {
   assert.equal(createPublicKey(read('safe.pub.pem')).asymmetricKeyDetails?.namedCurve, 'prime256v1');
   const { status, stdout } = await backup('keygen');
   assert.equal(status, 0);
@@ -67,7 +67,7 @@ test('keygen makes a pair of either kind, the private half for its owner only, a
   });
 });
 
-test('inspect prints all of a backup', async () => {
+test('inspect prints all metadata of a backup', async () => {
   const { status, stdout } = await backup('inspect', 'alice.hex');
   assert.equal(status, 0);
   assert.match(stdout, /^Label: +backup-alice-1\nParty: +alice\n/);
@@ -102,7 +102,7 @@ test('verify says what the backup was verified against', async () => {
   });
 });
 
-test('verify refuses another key, another party, another share, and what is no point', async () => {
+test('verify refuses a wrong key, party or share, and a value that is not a curve point', async () => {
   const other = sharedKey('P-256').subject;
   const otherKey = toHex(other.publicKey.toUncompressed());
   await fails(backup('verify', 'alice.hex', '--public-key', otherKey), 5, /the backup is of the public key/);
@@ -119,7 +119,7 @@ test('verify refuses another key, another party, another share, and what is no p
   await fails(backup('verify', 'alice.hex', '--public-key', 'safe.key.pem'), 2, /not a PEM public key/);
 });
 
-test('an altered file is refused, and one that was only saved in another way is not', async () => {
+test('refuses an altered file, but accepts one that differs only in its text encoding', async () => {
   const text = read('alice.hex');
   writeFileSync(join(cwd, 'saved.hex'), `\ufeff${text.trimEnd()}`);
   assert.equal((await backup('verify', 'saved.hex')).status, 0);
@@ -133,7 +133,7 @@ test('an altered file is refused, and one that was only saved in another way is 
   }
 });
 
-test('recover opens the backup, and writes the share only where it is told', async () => {
+test('recover opens the backup, and writes the share only to the --out file', async () => {
   const before = readdirSync(cwd);
   const { status, stdout, stderr } = await backup(
     'recover',
@@ -155,7 +155,7 @@ test('recover opens the backup, and writes the share only where it is told', asy
   for (const output of [stdout, written.stdout, written.stderr]) assert.ok(!output.includes(toHex(shared.x)));
 });
 
-test('recover refuses another key and what is none', async () => {
+test('recover refuses a wrong recovery key, and a file that is not a private key', async () => {
   await backup('keygen', '--type', 'p256', '--out', 'wrong');
   const check = (key: string) => backup('recover', 'alice.hex', '--recovery-key', key, '--check');
   await fails(check('wrong.key.pem'), 5, /wrong recovery key/);

@@ -1,4 +1,4 @@
-/** The words of everyday output. */
+/** Tests the wording of the default, short output. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { briefSummary, policyWords, withPolicyWords } from '#src/cli/brief.js';
@@ -7,7 +7,7 @@ import { similarNames } from '#src/core/similar.js';
 import { printable } from '#src/core/untrusted.js';
 import { formatPolicy, parseTrusteePolicy } from '#src/crypto/access/policy.js';
 
-test('a policy is told in words, with inner gates in brackets', () => {
+test('describes a signing policy in words, with nested groups in brackets', () => {
   for (const [policy, words] of [
     [{ threshold: 3, of: ['alice', 'bob', 'charlie', 'dave'] }, '3 of alice, bob, charlie, dave'],
     [{ and: ['a', 'b'] }, 'all of a, b'],
@@ -26,13 +26,13 @@ test('a policy is told in words, with inner gates in brackets', () => {
   assert.equal(withPolicyWords('cut And(Leaf(a), Le...'), 'cut And(Leaf(a), Le...');
 });
 
-test('a key without a name keeps its whole id', () => {
+test('shows the full id of a key that has no name', () => {
   const id = 'ab'.repeat(16);
   assert.equal(briefSummary(`refresh the key ${id}`, id, 'treasury'), 'refresh the key treasury');
   assert.equal(briefSummary(`refresh the key ${id}`, id, undefined), `refresh the key ${id}`);
 });
 
-test('a request waits for people, operators, links, or the key', () => {
+test('says whether a request waits for approvers, operators, peer connections or the key', () => {
   const party = (name: string, up = true, hasPolicy = false) => ({ name, up, hasPolicy });
   const parties = [party('bob'), party('charlie', true, true), party('dave', false)];
   assert.deepEqual(waitingLines({ rules: [], parties }), [
@@ -47,7 +47,7 @@ test('a request waits for people, operators, links, or the key', () => {
   );
 });
 
-test('a typing error gets the nearest names, and another word gets none', () => {
+test('suggests the nearest names for a typo, and none for an unrelated word', () => {
   const names = ['sign', 'serve', 'treasury', 'key-1', 'key-2'];
   assert.deepEqual(similarNames('sgin', names), ['sign']);
   assert.deepEqual(similarNames('Tresaury', names), ['treasury']);
@@ -56,7 +56,7 @@ test('a typing error gets the nearest names, and another word gets none', () => 
   for (const word of ['foo', 'sign', '', 's'.repeat(10_000)]) assert.deepEqual(similarNames(word, names), []);
 });
 
-test('a long reason is cut between words, and stays so when it is passed on', () => {
+test('truncates a long reason between words, and does not change it when truncating again', () => {
   for (let shift = 0; shift < 12; shift++) {
     const cut = printable(`${'x'.repeat(shift + 1)}${' the amount 1000000'.repeat(30)}`, 300);
     assert.match(cut, / (the|amount|1000000)\.\.\.$/);

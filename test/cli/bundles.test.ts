@@ -1,4 +1,4 @@
-// Bundles bring a party everything that it needs to run, and nothing that somebody has exchanged.
+// Tests that a bundle gives a party everything that it needs to run, and that a tampered bundle is refused.
 import assert from 'node:assert/strict';
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -22,7 +22,8 @@ const run = (party: string, ...args: string[]): Promise<Ended> => command(args, 
 async function says(party: string, ...args: string[]): Promise<string> {
   const { status, stdout, stderr } = await run(party, ...args);
   assert.equal(status, 0, `${args.join(' ')}: ${stderr}`);
-  // A replaced file is kept under a name with the time in seconds. The next command may need the same name.
+  // Remove the copies of replaced files. Their names contain the time in seconds, so the next command may
+  // need the same name.
   for (const name of readdirSync(at(party), { recursive: true, encoding: 'utf8' }))
     if (name.includes('-until-')) rmSync(at(party, name));
   return stdout;
@@ -38,7 +39,7 @@ async function refuses(party: string, args: readonly string[], message: RegExp):
 
 const clusterLine = (text: string): string => /Cluster: +SHA-256 ([0-9a-f]{64}), /.exec(text)![1]!;
 
-test('requests are signed together, and each party installs its bundle', async () => {
+test('signs several CSRs together, and each party installs its bundle', async () => {
   for (const party of PARTIES) {
     mkdirSync(at(party));
     writeFileSync(at(party, 'passphrase'), PASSPHRASE, { mode: 0o600 });
@@ -66,15 +67,15 @@ test('requests are signed together, and each party installs its bundle', async (
     assert.ok(cluster.parties.every(({ fingerprint }) => fingerprint !== undefined));
     loadIdentity(cluster, party);
   }
-  // Again, as after an interruption: nothing is there to do.
+  // Repeating the installation, as after an interruption, replaces nothing.
   const again = ['certs', 'install', 'bob.bundle', '--self', 'bob'];
   assert.match(await says('bob', ...again), /^installed /);
-  // What a user has written into the cluster file is kept.
+  // If a user has edited the cluster file, the edited file is kept under another name.
   writeFileSync(at('bob', 'cluster.json'), files[1]!.replace('127.0.0.1:8002', '127.0.0.1:8003'));
   assert.match(await says('bob', ...again), /^earlier file kept as cluster-until-\d{8}T\d{6}Z\.json: /);
 });
 
-test('a renewed certificate comes in a bundle, too, and the others learn of it by theirs', async () => {
+test('delivers a renewed certificate in a bundle, and updates the other parties through their bundles', async () => {
   await says('bob', 'certs', 'request', '--self', 'bob', '--new-key');
   cpSync(at('bob', 'certs', 'bob.csr'), at('alice', 'bob.csr'));
   const signed = clusterLine(await says('alice', 'certs', 'sign', 'bob.csr', '--days', '30'));
@@ -85,7 +86,7 @@ test('a renewed certificate comes in a bundle, too, and the others learn of it b
   }
 });
 
-test('certificates for a new key or host are made anew, and one that goes elsewhere is in no bundle', async () => {
+test('issues a new certificate for a changed host, and creates no bundle with --out', async () => {
   const made = /^made certs\/bob-cert\.pem/m;
   await says('alice', 'certs', 'sign', 'bob.csr', '--days', '100');
   assert.match(await says('alice', 'certs', 'sign', 'bob.csr'), /^kept certs\/bob-cert\.pem/);
@@ -100,7 +101,7 @@ test('certificates for a new key or host are made anew, and one that goes elsewh
   writeFileSync(file, text);
 });
 
-test('when the machine with the CA is lost, its key and the files of another party are enough for a new one', async () => {
+test('rebuilds a lost CA machine from the CA key and the files of another party', async () => {
   mkdirSync(at('new', 'certs'), { recursive: true });
   cpSync(at('bob', 'cluster.json'), at('new', 'cluster.json'));
   cpSync(at('bob', 'certs', 'rootCA.pem'), at('new', 'certs', 'rootCA.pem'));
@@ -114,7 +115,7 @@ test('when the machine with the CA is lost, its key and the files of another par
   loadIdentity(loadCluster(at('bob', 'cluster.json')), 'bob');
 });
 
-test('a bundle with which the party could not run changes nothing', async () => {
+test('refuses a bundle with which the party could not run, and changes nothing', async () => {
   const bundle = JSON.parse(readFileSync(at('bob', 'bob.bundle'), 'utf8'));
   const install = async (fields: object, message: RegExp) => {
     writeFileSync(at('bob', 'other.bundle'), JSON.stringify({ ...bundle, ...fields }));
@@ -139,7 +140,7 @@ test('a bundle with which the party could not run changes nothing', async () => 
   await says('other', 'certs', 'ca');
   const ca = readFileSync(at('other', 'certs', 'rootCA.pem'), 'utf8');
   await install({ ca }, /rootCA\.pem is from a different CA than other\.bundle/);
-  // Where no file is in its way.
+  // Also refuse another CA if the bundle names a path where no CA certificate exists yet.
   const elsewhere = bundle.cluster.replace('certs/rootCA.pem', 'certs/other.pem');
   await install(
     { ca, cluster: elsewhere },
@@ -149,7 +150,7 @@ test('a bundle with which the party could not run changes nothing', async () => 
   await refuses('alice', ['certs', 'sign', 'bob.csr', 'certs/alice.csr', '--out=x'], /--out is for a single/);
 });
 
-test('a certificate of another CA goes into no bundle', async () => {
+test('leaves a certificate from another CA out of the bundle', async () => {
   await says('other', 'certs');
   cpSync(at('other', 'certs', 'bob-cert.pem'), at('alice', 'certs', 'bob-cert.pem'));
   await says('alice', 'certs', 'sign', 'certs/alice.csr');

@@ -11,7 +11,7 @@ reuseProcesses();
 const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-certs-'));
 after(() => rmSync(folder, { recursive: true }));
 
-/** A folder with the repository's cluster file. */
+/** Creates a folder with a copy of the repository's cluster file. */
 function place(name: string): string {
   const cwd = join(folder, name);
   mkdirSync(cwd);
@@ -21,7 +21,7 @@ function place(name: string): string {
 
 const DATE = '\\d{4}-\\d\\d-\\d\\d';
 
-test('certs makes what is missing, and tells it', async () => {
+test('certs creates the missing files, and reports them', async () => {
   const cwd = place('fresh');
   const made = await command(['certs'], { cwd });
   assert.deepEqual([made.status, made.stderr], [0, '']);
@@ -52,7 +52,7 @@ test('certs --json prints one object', async () => {
   assert.equal(files[0].outcome, 'made');
 });
 
-/** Runs a command in `cwd` that ends well; its standard output. */
+/** Runs a `certs` command in `cwd` that must succeed, and returns its standard output. */
 async function says(cwd: string, ...args: string[]): Promise<string> {
   const { status, stdout, stderr } = await command(['certs', ...args], { cwd });
   assert.deepEqual([status, stderr], [0, ''], args.join(' '));
@@ -61,7 +61,7 @@ async function says(cwd: string, ...args: string[]): Promise<string> {
 
 const SHA256 = 'SHA-256 [0-9a-f]{64}';
 
-test('ca, request, sign, install, check: certificates with no key leaving its machine, and their renewal', async () => {
+test('ca, request, sign, install and check issue and renew certificates without any key leaving its machine', async () => {
   const [authority, alice] = [place('authority'), place('alice')];
   const ca = await says(authority, 'ca');
   assert.match(
@@ -96,7 +96,7 @@ test('ca, request, sign, install, check: certificates with no key leaving its ma
       `^installed certs/alice-cert\\.pem, valid until ${DATE}\n  Certificate: ${SHA256}\n  CA: {10}${SHA256}, which every party compares\n$`,
     ),
   );
-  // The same fingerprints everywhere.
+  // Both machines show the same CA fingerprint.
   const authorities = [ca, installed].map((text) => /CA: +SHA-256 (\w+)/.exec(text)![1]);
   assert.equal(authorities[0], authorities[1]);
   assert.match(
@@ -104,7 +104,7 @@ test('ca, request, sign, install, check: certificates with no key leaving its ma
     new RegExp(`^certs/alice-cert\\.pem is valid until ${DATE} \\(82[45] days\\)\n`),
   );
 
-  // Renewal, with a new key, for a few days.
+  // Renew the certificate with a new key and a lifetime of a few days.
   assert.match(
     await says(alice, 'request', '--self', 'alice', '--new-key'),
     /^made certs\/alice-key\.pem\.new\n/,
@@ -128,7 +128,7 @@ test('ca, request, sign, install, check: certificates with no key leaving its ma
     stderr,
     /^ecdsa-mpc: certs\/alice-cert\.pem expires on .*\nhint: renew the certificate: `ecdsa-mpc certs request --self alice` here, /,
   );
-  // What `certs` alone finds on the two machines.
+  // On the CA's machine, `certs` without a subcommand finds alice's certificate but not her key.
   assert.match(
     await says(authority),
     /\nkept certs\/alice-cert\.pem.*\nnot here: certs\/alice-key\.pem\nmade /,
@@ -164,7 +164,7 @@ test('the subcommands of certs print one object each with --json', async () => {
   assert.ok(checked.days === 824 || checked.days === 825);
 });
 
-test('certs --if-none leaves a cluster alone that has a CA certificate', async () => {
+test('certs --if-none does nothing if the cluster has a CA certificate', async () => {
   const cwd = place('if-none');
   assert.match((await command(['certs', '--if-none'], { cwd })).stdout, /^made /);
   for (const name of ['rootCA-key.pem', 'bob-cert.pem', 'bob-key.pem']) rmSync(join(cwd, 'certs', name));

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import { PERMISSIONS } from '#src/service/clients/clients.js';
 import { command, REPOSITORY } from '../support/processes/command.js';
 
-test('clients add names the rights that there are, before it looks for a daemon', async () => {
+test('clients add rejects an unknown permission and lists the valid ones, before it looks for a daemon', async () => {
   const args = ['clients', 'add', 'shop', '--keys=treasury', '--may=sign,delete'];
   const { status, stderr } = await command(args, { cwd: REPOSITORY });
   assert.equal(status, 2);

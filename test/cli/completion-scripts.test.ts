@@ -1,4 +1,4 @@
-// What the scripts of `completion` offer. completion.test.ts runs them in real shells.
+// Tests the content of the `completion` scripts. `test/cli/completion.test.ts` runs them in real shells.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Command, Option } from 'commander';

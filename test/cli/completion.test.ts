@@ -1,4 +1,4 @@
-/** The scripts of `completion` in real shells. A shell that is not installed is skipped. */
+/** Runs the `completion` scripts in real shells. A shell that is not installed is skipped. */
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -13,7 +13,7 @@ const cwd = join(folder, 'work');
 mkdirSync(join(cwd, 'post'), { recursive: true });
 writeFileSync(join(cwd, 'payment.hex'), '');
 
-/** What is typed after `ecdsa-mpc`, and the line after one tab. */
+/** Each case is the text typed after `ecdsa-mpc`, and the expected line after one tab. */
 const CASES: readonly (readonly [typed: string, completed: string])[] = [
   ['resh', 'reshare'],
   ['keys export-p', 'keys export-public'],
@@ -46,7 +46,10 @@ async function scriptOf(shell: string, name: string): Promise<string> {
   return join(folder, name);
 }
 
-/** zsh lends the terminal. Each line is typed with a tab, and then given to a function that writes down its words. */
+/**
+ * A zsh script that runs a shell in a pseudo-terminal. It types each line followed by a tab, and a stub of
+ * `ecdsa-mpc` records the completed words.
+ */
 const TYPIST = `zmodload zsh/zpty
 zpty shell $1
 zpty -w shell "$2"'; PS1="rea""dy "; ecdsa-mpc() { echo "$*" >>$OUT; echo "do""ne"; }; echo "do""ne"'
@@ -64,7 +67,7 @@ function typeInto(shell: string, setUp: string): void {
   };
   const args = ['-fc', TYPIST, 'typist', shell, setUp, ...CASES.map(([typed]) => typed)];
   const { stdout, stderr } = spawnSync('zsh', args, { cwd, env, encoding: 'utf8', timeout: 120_000 });
-  // zsh takes the slash of a folder back at the end of a line.
+  // zsh removes the trailing slash of a folder at the end of a line, so ignore that slash.
   const plain = (lines: readonly string[]): string[] => lines.map((line) => line.replace(/\/$/, ''));
   assert.deepEqual(plain(stdout.trimEnd().split('\n')), plain(CASES.map(([, line]) => line)), stderr);
 }
@@ -75,13 +78,13 @@ test('bash completes commands, options, choices and files', {
   typeInto('bash --norc -i', `source ${await scriptOf('bash', 'script.bash')}`);
 });
 
-test('zsh does, with the script in fpath or sourced', { skip: lacks('zsh') }, async () => {
+test('zsh completes the same, whether the script is in fpath or sourced', { skip: lacks('zsh') }, async () => {
   const script = await scriptOf('zsh', '_ecdsa-mpc');
   typeInto('zsh -fi', `fpath=(${folder} $fpath); autoload compinit; compinit -u -D`);
   typeInto('zsh -fi', `autoload compinit; compinit -u -D; source ${script}`);
 });
 
-test('fish does', { skip: lacks('fish') }, async () => {
+test('fish completes commands, options, choices and files', { skip: lacks('fish') }, async () => {
   const script = await scriptOf('fish', 'script.fish');
   for (const [typed, completed] of CASES) {
     const args = [
@@ -98,7 +101,7 @@ test('fish does', { skip: lacks('fish') }, async () => {
       encoding: 'utf8',
     });
     const offers = stdout.split('\n').flatMap((line) => line.split('\t')[0] || []);
-    // fish also offers what merely contains the letters.
+    // Keep only prefix matches, because fish also offers words that merely contain the typed letters.
     const begun = offers.filter((offer) => offer.startsWith(typed.split(' ').at(-1)!));
     assert.deepEqual([begun, stderr], [typed === completed ? [] : [completed.split(' ').at(-1)], ''], typed);
   }

@@ -1,4 +1,5 @@
-// `approvals setup` settles the consoles' addresses, and the commands of docs/deploy/console.md move them from localhost to a domain.
+// Tests that `approvals setup` checks the consoles' addresses, and that the commands of
+// docs/deploy/console.md move the consoles from localhost to a domain.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -71,7 +72,7 @@ async function restart(...parties: Party[]): Promise<void> {
     await until(async () => (await daemons.status(self)).links[0]?.version, 'a greeting');
 }
 
-/** Calls a console as its page does. */
+/** Calls a console's API in the same way as its web page. */
 async function post(
   origin: string,
   path: string,
@@ -126,7 +127,10 @@ async function give(site: typeof OLD, person: Name, self: Party, id: string): Pr
   return await daemons.order(self, 'give-approval', { id, approval });
 }
 
-/** Runs a command that ann and bea approve at `site`. The other site's passkeys and addresses must not count. */
+/**
+ * Runs a command that ann and bea approve at `site`. Checks that the other site's passkeys and addresses are
+ * refused.
+ */
 async function approved(site: typeof OLD, line: string): Promise<void> {
   const id = await run('alice', `${line} --detach`);
   const other = site === OLD ? NEW : OLD;
@@ -139,7 +143,7 @@ async function approved(site: typeof OLD, line: string): Promise<void> {
   await daemons.atRest();
 }
 
-test('setup fails and changes nothing where passkeys cannot work', async () => {
+test('setup fails and changes nothing if passkeys cannot work', async () => {
   const setup = 'approvals setup ann bea';
   await serveNew('alice');
   await restart();
@@ -195,14 +199,14 @@ test('an address can be corrected until there are approvers, and an invitation e
   await run('bob', `approvals setup --hash ${hash}`);
 });
 
-test('setup names a console that was moved by hand', async () => {
+test('setup reports a console whose address was changed by hand', async () => {
   const settings = JSON.parse(settingsOf('alice'));
   daemons.configure('alice', { ...settings, console: { ...settings.console, origin: NEW.alice } });
   await run('alice', 'approvals setup', /the approval policy expects http:\/\/localhost.*move-consoles/s);
   daemons.configure('alice', settings);
 });
 
-test('a move that is given up halfway locks nobody out', async () => {
+test('a move that is cancelled halfway locks nobody out', async () => {
   await run('alice', FINISH, /no move of the consoles/);
   await run('alice', `approvals move-consoles alice=${NEW.alice}`, /no common domain/);
   await approved(OLD, START);

@@ -1,6 +1,6 @@
-// Signatures of daemons that each hold one share are accepted by the programs that verify them in the field: viem,
-// btc-signer, bitcoinjs-lib, jose, OpenSSL and OpenSSH. Two of three parties sign. Bob's program approves, Charlie's
-// daemon approves whatever can be read.
+// Tests that the daemons' threshold signatures are accepted by real-world verifiers: viem, btc-signer,
+// bitcoinjs-lib, jose, OpenSSL and OpenSSH. Two of three parties sign. bob has an approval hook that
+// approves, and charlie automatically approves any message that can be decoded.
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { createHash, createPublicKey } from 'node:crypto';
@@ -69,7 +69,7 @@ before(async () => {
 
 type Key = CommandResult<'public-key'>;
 
-/** Makes a key that signs `kinds`, and reads its addresses as a user does. */
+/** Creates a key that signs the message types `kinds`, and gets its addresses from the `keys` command. */
 async function makeKey(name: string, curve: string, kinds: readonly string[]): Promise<Key> {
   const options = [`--name=${name}`, `--curve=${curve}`, `--kinds=${kinds}`];
   resultIn(await daemons.run('alice', 'keygen', '--json', ...options));
@@ -94,7 +94,7 @@ const sign = async (...order: Parameters<typeof signing>): Promise<readonly Prin
 
 const bytesOf = (signature: PrintedSignature): Buffer => Buffer.from(signature.signature, 'hex');
 
-/** What bob's program was last asked. */
+/** Returns the last request that bob's approval hook received. */
 const lastAsked = () =>
   JSON.parse(
     readFileSync(join(daemons.stateOf('bob'), 'asked'), 'utf8')
@@ -103,7 +103,7 @@ const lastAsked = () =>
       .at(-1)!,
   );
 
-/** How many records the parties have in their audit logs. */
+/** Returns the number of records in each party's audit log. */
 const recorded = () => PARTIES.map((self) => daemons.records(self).length);
 
 describe('a key on secp256k1', () => {
@@ -121,7 +121,7 @@ describe('a key on secp256k1', () => {
     assert.equal(key.ethereum, publicKeyToAddress(`0x${key.publicKey}`));
   });
 
-  /** What a wallet derives from the extended public key at 0/5. */
+  /** Returns the public key that a wallet derives from the extended public key at the path 0/5. */
   const derivedKey = (): Uint8Array => HDKey.fromExtendedKey(key.xpub!).derive('m/0/5').publicKey!;
 
   test('signs with a derived key, whose address a wallet computes', async () => {
@@ -140,7 +140,7 @@ describe('a key on secp256k1', () => {
     assert.equal(JSON.parse(stdout).ethereum, address);
   });
 
-  test('sends Ethereum transactions of types 0, 1 and 2', async () => {
+  test('signs Ethereum transactions of types 0, 1 and 2', async () => {
     const unsigned: readonly TransactionSerializable[] = [
       { ...payment, type: 'legacy', gasPrice: 30_000_000_000n },
       {
@@ -259,7 +259,7 @@ describe('a key on secp256k1', () => {
     assert.equal(sent.from, from.toLowerCase());
   });
 
-  test('takes a text through the package, and shows its approvers the plain bytes', async () => {
+  test('accepts a hex transaction through the SDK, and passes the raw bytes to the approval hook', async () => {
     const unsigned = serializeTransaction({ ...payment, ...fees, type: 'eip1559' });
     const service = await connect({ socket: daemons.socketOf('alice') });
     const { ethereum } = await (await service.key('treasury')).sign({ kind: 'ethereum', message: unsigned });
@@ -284,7 +284,7 @@ describe('a key on secp256k1', () => {
     }
   });
 
-  test('signs only what its parties can read completely', async () => {
+  test('signs only messages that the parties can decode completely', async () => {
     const before = recorded();
     const delegation = hexToBytes(
       serializeTransaction({
@@ -310,7 +310,7 @@ describe('a key on secp256k1', () => {
     assert.deepEqual(recorded(), before);
   });
 
-  test('a program that approves gets what bob has read', async () => {
+  test('passes the message as bob has decoded it to the approval hook', async () => {
     const data = encodeFunctionData({ abi: erc20Abi, functionName: 'transfer', args: [bob, 1_500_000n] });
     const transaction = { ...payment, ...fees, type: 'eip1559', to: USDC.address, value: 0n, data } as const;
     const message = hexToBytes(serializeTransaction(transaction));
@@ -326,7 +326,7 @@ describe('a key on secp256k1', () => {
     assert.deepEqual(Buffer.from(encoded, 'base64'), Buffer.from(message));
   });
 
-  test('gets another name and other kinds at all parties', async () => {
+  test('gets a new name and new message types at all parties', async () => {
     const refused = errorIn(await signing('treasury', 'digest', [Buffer.alloc(32, 7)]));
     assert.match(refused.message, /^the key does not sign digest, only ethereum/);
     assert.match(refused.hint!, /keys terms/);
@@ -344,7 +344,7 @@ describe('a key on secp256k1', () => {
     );
   });
 
-  test('refuses --format signed for its only kind before anybody is asked', async () => {
+  test('refuses --format signed if its only message type has no signed form, before any request is sent', async () => {
     const before = recorded();
     const args = ['--key=vault', `--message=0x${'ab'.repeat(32)}`, '--format=signed', '--json'];
     const { code, message } = errorIn(await daemons.run('alice', 'sign', ...args));
@@ -353,7 +353,7 @@ describe('a key on secp256k1', () => {
     assert.deepEqual(recorded(), before);
   });
 
-  test('has a bare digest signed only where the settings allow it', async () => {
+  test('signs a raw digest only with parties whose settings allow it', async () => {
     const digest = createHash('sha256').update('unseen').digest();
     const refused = errorIn(await signing('vault', 'digest', [digest], '--quorum=alice,charlie'));
     assert.deepEqual([refused.code, refused.culprits], ['REJECTED', ['charlie']]);
@@ -374,7 +374,7 @@ describe('a key on P-256', () => {
   const run = (program: string, ...args: readonly string[]): string =>
     execFileSync(program, args, { cwd: daemons.cwd, encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] });
 
-  test('signs a token that jose accepts', async () => {
+  test('signs a JWT that jose accepts', async () => {
     const claims = { iss: 'shop.example', sub: 'ann', aud: 'api', exp: Math.floor(Date.now() / 1000) + 600 };
     const parts = [{ alg: 'ES256', typ: 'JWT' }, claims].map((part) =>
       Buffer.from(JSON.stringify(part)).toString('base64url'),
@@ -385,9 +385,9 @@ describe('a key on P-256', () => {
     assert.deepEqual(payload, claims);
   });
 
-  /** A certificate by another key, which `openssl` writes; its signature is replaced later. */
+  /** Has `openssl` create a certificate that is signed by another key. The signature is replaced later. */
   function draftCertificate(subject: string, publicKey: string, extensions: string): Certificate {
-    // OpenSSL would name the other key as the issuer's.
+    // Omit the authority key identifier, because OpenSSL would set it to the other key.
     writeFileSync(join(daemons.cwd, 'extensions'), `authorityKeyIdentifier=none\n${extensions}`);
     const holder = ['-subj', subject, '-force_pubkey', publicKey, '-days', '30', '-extfile', 'extensions'];
     run('openssl', 'x509', '-new', '-key', 'other.pem', ...holder, '-outform', 'DER', '-out', 'draft.der');
@@ -397,7 +397,7 @@ describe('a key on P-256', () => {
   const derOf = (value: unknown): Buffer => Buffer.from(AsnConvert.serialize(value));
   const exact = (bytes: Uint8Array): ArrayBuffer => Uint8Array.from(bytes).buffer;
 
-  test('issues certificates that OpenSSL trusts, and asks for one', { skip: lacks('openssl') }, async () => {
+  test('issues certificates that OpenSSL trusts, and signs a CSR', { skip: lacks('openssl') }, async () => {
     run('openssl', 'ecparam', '-name', 'prime256v1', '-genkey', '-noout', '-out', 'other.pem');
     run('openssl', 'pkey', '-in', 'other.pem', '-pubout', '-out', 'other.pub.pem');
     const authority = draftCertificate(
@@ -452,7 +452,7 @@ describe('a key on P-256', () => {
     assert.match(execFileSync('ssh-keygen', check, { cwd: daemons.cwd, input: content }).toString(), /^Good/);
   });
 
-  test('has the content read before a party without a daemon waits for others', async () => {
+  test('without a daemon, decodes the message before waiting for the other parties', async () => {
     await daemons.stop('alice');
     const refused = errorIn(await signing('office', 'jwt', [utf8('no.token')]));
     assert.equal(refused.code, 'CONTENT');
@@ -463,7 +463,7 @@ describe('a key on P-256', () => {
     assert.deepEqual(first.contents, ['an SSH signature for "git" on a hash']);
   });
 
-  test('finishes a token without daemons, whose parties have saved it differently', async () => {
+  test("signs a JWT without daemons, even if the parties' inputs differ in white space", async () => {
     await daemons.stopAll();
     const input = signingInput({ sub: 'ann' });
     const args = ['sign', '--key=office', '--kind=jwt', '--quorum=alice,bob', '--format=signed'];

@@ -1,4 +1,4 @@
-// `contracts entry` turns the files of other tools into an entry that the reader takes.
+// Tests that `contracts entry` turns the ABI files of other tools into an entry that the decoder accepts.
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -40,7 +40,7 @@ const abi = parseAbi([
 ]);
 const expected = { chain: 1, address: VAULT, name: 'My Vault', functions };
 
-test('the entry has the functions that change state, from the file of any tool, however it was saved', async () => {
+test('lists the state-changing functions from the ABI file of any tool, in any text encoding', async () => {
   const text = JSON.stringify(abi);
   const files: readonly unknown[] = [
     abi,
@@ -66,7 +66,7 @@ test('the entry has the functions that change state, from the file of any tool, 
   assert.deepEqual(facts.arguments, { assets: ['5'], receiver: [BOB] });
 });
 
-test('a warning names functions that are left out, and the ABI of a proxy', async () => {
+test('warns about functions that are left out, and about the ABI of a proxy', async () => {
   const odd = [
     { type: 'function', name: 'rate', inputs: [{ name: 'a', type: 'fixed128x18' }] },
     { type: 'function', name: 'f', inputs: [{ name: 'a, uint256 b', type: 'uint256' }] },
@@ -81,7 +81,7 @@ test('a warning names functions that are left out, and the ABI of a proxy', asyn
   assert.match(proxy.stderr, /is the ABI of a proxy/);
 });
 
-test('wrong files and flags are refused with their cause', async () => {
+test('refuses invalid files and flags, and gives the reason', async () => {
   const cases: readonly (readonly [file: unknown, flags: readonly string[], why: RegExp])[] = [
     ['| Type | Signature |', [], /abi.json: not valid JSON/],
     [{ bytecode: '0x60' }, [], /the file has no ABI/],

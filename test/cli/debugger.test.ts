@@ -1,4 +1,5 @@
-// SIGUSR1, which makes Node.js open its debugger to every user of the machine, changes nothing for this program.
+// Tests that ecdsa-mpc ignores SIGUSR1, which normally makes Node.js open its debugger to every user of the
+// machine.
 import assert from 'node:assert/strict';
 import { type ChildProcess, fork, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -11,13 +12,15 @@ import { until } from '../support/until.js';
 
 const makeFolder = clusterFolders();
 
-/** Any port will do, so that none is in use. */
+/** Let the debugger choose any free port, so that it cannot fail because its port is in use. */
 const env = { ...process.env, NODE_OPTIONS: '--inspect-port=0' };
 const DEBUGGER = /Debugger listening on/;
-/** Plain Node.js takes a few milliseconds. */
+/** The time to wait for the debugger. Plain Node.js opens it within a few milliseconds. */
 const WAIT_MILLIS = 700;
 
-/** Sends the signal. The result tells what the process has written to standard error since. */
+/**
+ * Sends SIGUSR1. Returns a function that gives everything the process has written to standard error since.
+ */
 function signalled(child: ChildProcess): () => string {
   let text = '';
   child.stderr!.setEncoding('utf8').on('data', (part) => {
@@ -27,7 +30,10 @@ function signalled(child: ChildProcess): () => string {
   return () => text;
 }
 
-/** An ignored signal causes no event to wait for. A process that ignores it passes after any pause. */
+/**
+ * Sends SIGUSR1, pauses, and returns the standard error. A fixed pause is needed because an ignored signal
+ * causes no event. It cannot make the test flaky, because a correct process passes after any pause.
+ */
 async function afterSignal(child: ChildProcess): Promise<string> {
   const text = signalled(child);
   await sleep(WAIT_MILLIS);
@@ -45,7 +51,7 @@ test('plain Node.js opens its debugger', async () => {
   }
 });
 
-test('a party does not, and goes on', async () => {
+test('a party does not open the debugger, and keeps running', async () => {
   const { cwd } = await makeFolder('signalled', ['alice', 'bob']);
   const party = startCommand(['--self=alice', '--json'], { cwd, env });
   try {
@@ -58,7 +64,7 @@ test('a party does not, and goes on', async () => {
   }
 });
 
-test('nor does the process that makes a recovery key', async () => {
+test('the process that creates a recovery key does not open the debugger', async () => {
   const maker = fork(join(REPOSITORY, 'dist', 'party', 'backups', 'recovery-key-process.js'), ['p256'], {
     ...{ env, execArgv: [], stdio: ['ignore', 'ignore', 'pipe', 'ipc'] },
   });

@@ -20,7 +20,10 @@ reuseProcesses();
 
 const place = clusterFolders();
 
-/** A cluster whose parties search no primes while they wait. */
+/**
+ * Creates a cluster whose parties do not search for primes while they wait. Only the long test run
+ * (`TORTURE=1`) uses Paillier.
+ */
 const idlePlace = (name: string) =>
   place(name, ['alice', 'bob'], { multiplication: either('ot', 'paillier') });
 
@@ -106,7 +109,7 @@ test('a demo goes through every step with every party, and its backups can be ve
   assert.match(recovered.stdout, /^✓ The backup opens to bob's share of the key .* \(epoch 1\)\n/);
 });
 
-test('a party that fails ends the demo, which names it and takes its exit status', async (t) => {
+test('a party that fails stops the demo, which names the party and exits with its status', async (t) => {
   const { cwd, ports } = await idlePlace('port');
   const squatter = createServer().listen(ports[1], HOST);
   t.after(() => squatter.close());
@@ -116,7 +119,7 @@ test('a party that fails ends the demo, which names it and takes its exit status
   assert.match(stdout, /(^|\n)\[bob\] ✗ .*127\.0\.0\.1/);
   assert.match(stderr, /^ecdsa-mpc: bob: .*127\.0\.0\.1.*\nhint: .*\n$/);
 
-  // The same on what seems to be a terminal.
+  // Repeat with standard output pretending to be a terminal.
   const terminal = 'data:text/javascript,process.stdout.isTTY=true';
   const drawn = await start(process.execPath, ['--import', terminal, LAUNCHER, 'demo'], { cwd }).ended;
   assert.equal(drawn.status, 2);
@@ -126,7 +129,7 @@ test('a party that fails ends the demo, which names it and takes its exit status
   await abandoned(ports);
 });
 
-test('what would make every party fail is found before any is started', async () => {
+test('detects problems that would make every party fail before it starts any party', async () => {
   const { cwd } = await place('faulty', ['alice', 'bob']);
   rmSync(join(cwd, 'certs', 'bob-key.pem'));
   const missing = await command(['demo'], { cwd });
@@ -136,7 +139,7 @@ test('what would make every party fail is found before any is started', async ()
   assert.deepEqual([quorum.status, quorum.stdout], [2, '']);
 });
 
-test('an interrupted demo ends with all of its parties', async () => {
+test('an interrupted demo stops all of its parties', async () => {
   const { cwd, ports } = await place('interrupted', ['alice', 'bob']);
   const running = startCommand(['demo'], { cwd });
   await running.prints(/\[bob\] mTLS transport established/);
@@ -160,7 +163,7 @@ test('a party that is killed ends the demo, which says so', async () => {
   await abandoned(ports);
 });
 
-test('the parties of a demo that is killed do not survive it', async () => {
+test('the parties exit when the demo process is killed', async () => {
   const { cwd, ports } = await idlePlace('killed');
   const running = startCommand(['demo'], { cwd });
   await running.prints(/\[bob\] mTLS transport established/);
@@ -181,7 +184,7 @@ test('a party alone waits for the others until it is interrupted', async () => {
   await abandoned(ports);
 });
 
-test('a party whose peer never comes ends with status 3 and its name', async () => {
+test('a party whose peer never connects exits with status 3 and names the peer', async () => {
   const { cwd } = await idlePlace('unreachable');
   const { status, stdout, stderr } = await command(['--self=alice', '--connect-timeout=500ms', '--json'], {
     cwd,

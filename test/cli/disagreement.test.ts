@@ -1,4 +1,5 @@
-// Parties that were started with different intentions, as processes over TLS on loopback.
+// Tests parties that were started with conflicting options. They run as processes that connect over TLS on
+// loopback.
 import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
@@ -12,10 +13,10 @@ reuseProcesses();
 
 const makeFolder = clusterFolders();
 
-test('parties that were started with different intentions all end with status 4 and say what differs', async () => {
+test('parties that were started with conflicting options all exit with status 4 and say what differs', async () => {
   const parties = ['alice', 'bob', 'charlie'];
   const { cwd, ports } = await makeFolder('different', parties);
-  // Without this key, each party would begin to make one.
+  // Provide a recovery key, because each party would otherwise start to generate one.
   const { publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   writeFileSync(join(cwd, 'safe.pem'), publicKey.export({ type: 'spki', format: 'pem' }));
   const shared = ['--json', '--timeout=10m', '--backup-key=safe.pem', '--quorum=bob,charlie'];

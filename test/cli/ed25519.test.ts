@@ -1,4 +1,4 @@
-// The life of a key on Ed25519 in three daemons, judged by OpenSSL, OpenSSH and jose.
+// Tests the life cycle of an Ed25519 key at three daemons, with OpenSSL, OpenSSH and jose as verifiers.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -46,7 +46,7 @@ const refusal = async (...args: readonly string[]): Promise<string> =>
 const pemOf = async (key: string, path?: string): Promise<string> =>
   (await daemons.order('alice', 'public-key', { key, path })).pem;
 
-/** Fails unless the key signs a text so that OpenSSL accepts the signature under `pem`. */
+/** Signs a text with the key, and asserts that OpenSSL verifies the signature with the public key `pem`. */
 async function assertSigns(key: string, pem: string, ...more: readonly string[]): Promise<string> {
   const args = ['sign', `--key=${key}`, '--kind=text', '--message=hello', '--json', ...more];
   const { signature = '', recovery } = resultIn(await daemons.run('alice', ...args));
@@ -73,7 +73,7 @@ before(async () => {
 
 after(() => daemons.stopAll());
 
-test('a text is signed, also by a derived key, for all signers, and each time anew', async () => {
+test('signs a text, also with a derived key or for all receivers, with a different signature each time', async () => {
   const pem = await pemOf('signer');
   assert.equal(createPublicKey(pem).asymmetricKeyType, 'ed25519');
   const first = await assertSigns('signer', pem);
@@ -83,7 +83,7 @@ test('a text is signed, also by a derived key, for all signers, and each time an
   assert.ok(daemons.records('alice').some((each) => each.event === 'done' && each.signatures?.[0] === first));
 });
 
-test('the file of --out is what OpenSSL verifies', async () => {
+test('OpenSSL verifies the signature file of --out', async () => {
   writeFileSync(pathOf('note'), 'a note\n');
   writeFileSync(pathOf('signer.pem'), await pemOf('signer'));
   await run('sign', '--key=signer', '--kind=text', '--message-file=note', '--out=note.sig');
@@ -93,7 +93,7 @@ test('the file of --out is what OpenSSL verifies', async () => {
   assert.match(said, /Signature Verified Successfully/);
 });
 
-test('an order with an idempotency key is signed once, also across a restart', async () => {
+test('a request with an idempotency key is signed only once, even across a restart', async () => {
   const pem = await pemOf('signer');
   const first = await assertSigns('signer', pem, '--idempotency-key=once');
   await daemons.stop('alice');
@@ -101,7 +101,7 @@ test('an order with an idempotency key is signed once, also across a restart', a
   assert.equal(await assertSigns('signer', pem, '--idempotency-key=once'), first);
 });
 
-test('the forms of ECDSA, its kinds, and messages as long as a hash are refused before any request', async () => {
+test('refuses ECDSA formats, ECDSA message types and hash-sized messages before sending any request', async () => {
   const requests = (): number => daemons.records('bob').filter(({ event }) => event === 'requested').length;
   const before = requests();
   const sign = ['sign', '--key=signer', '--kind=text'];
@@ -122,7 +122,7 @@ test('the forms of ECDSA, its kinds, and messages as long as a hash are refused 
   assert.equal(requests(), before);
 });
 
-test('jose verifies tokens under the exported key, by both names of the algorithm', async () => {
+test('jose verifies JWTs with the exported key, under both names of the algorithm', async () => {
   const jwk = JSON.parse(await run('keys', 'export-public', '--key=signer', '--format=jwk'));
   for (const alg of ['EdDSA', 'Ed25519']) {
     const parts = [{ alg, jwk }, { iss: 'us' }].map((part) =>
@@ -179,7 +179,7 @@ test('a login that names no server is signed without the claim that the agent ad
     assert.ok(verify(null, login, key.publicKey, (await key.sign({ kind: 'ssh', message })).bytes));
 });
 
-test('the package gives 64 bytes, and no DER', async () => {
+test('the SDK returns a 64-byte signature that has no DER form', async () => {
   const key = await (await connect({ socket: daemons.socketOf('alice') })).key('signer');
   const messages = ['one', 'two', 'three'];
   const signatures = await Promise.all(messages.map((message) => key.sign({ kind: 'text', message })));
@@ -191,7 +191,7 @@ test('the package gives 64 bytes, and no DER', async () => {
   }
 });
 
-test('a frozen party gives no share, and a recovered share signs', async () => {
+test('a party that has frozen the key does not sign, and a recovered share signs', async () => {
   const { pem, keyId } = await daemons.order('alice', 'public-key', { key: 'signer' });
   await daemons.order('bob', 'freeze', { key: 'signer' });
   const sign = ['sign', '--key=signer', '--kind=text', '--message=hello'];
@@ -201,7 +201,7 @@ test('a frozen party gives no share, and a recovered share signs', async () => {
   await assertSigns('signer', pem, '--quorum=alice,bob');
 });
 
-test('the key signs after a refresh and after a resharing to nested gates', async () => {
+test('the key signs after a refresh, and after a resharing to a nested signing policy', async () => {
   const pem = await pemOf('signer');
   await run('refresh', '--key=signer');
   await assertSigns('signer', pem);
@@ -209,7 +209,7 @@ test('the key signs after a refresh and after a resharing to nested gates', asyn
   for (const quorum of ['alice,bob', 'alice,charlie']) await assertSigns('signer', pem, `--quorum=${quorum}`);
 });
 
-test('keys of OpenSSL, OpenSSH and Solana are imported, and bare digits only as a seed or a scalar', async () => {
+test('imports keys of OpenSSL, OpenSSH and Solana, and plain hex only with --seed or --scalar', async () => {
   const pair = (): { pem: string; publicPem: string; seed: Buffer; point: Buffer } => {
     const { privateKey, publicKey } = generateKeyPairSync('ed25519');
     const { d = '', x = '' } = privateKey.export({ format: 'jwk' });
@@ -252,7 +252,7 @@ test('keys of OpenSSL, OpenSSH and Solana are imported, and bare digits only as 
   assert.equal(line.split(' ')[1], textOf('old.pub').split(' ')[1]);
 });
 
-test('an export is the scalar, says that it is no seed, and is read back as the same key', async () => {
+test('export writes the scalar, warns that it is not a seed, and imports again as the same key', async () => {
   const { keyId, publicKey } = resultIn(
     await daemons.run('alice', 'keygen', '--curve=Ed25519', '--name=lost', '--json'),
   );
@@ -283,7 +283,7 @@ test('an export is the scalar, says that it is no seed, and is read back as the 
   assert.match(await refusal('import', 'whole', '--curve=Ed25519', '--scalar'), new RegExp(keyId));
 });
 
-test('an order to import must call its key a scalar, and takes no chain code', async () => {
+test('an import call must declare its key as a scalar, and takes no chain code', async () => {
   using privateKey = Secret.fromBigint(7n, 32);
   const order = { privateKey, curve: 'Ed25519' } as const;
   await assert.rejects(daemons.request('alice', 'import', order), /is a scalar rather than a seed/);

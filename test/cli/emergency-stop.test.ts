@@ -1,4 +1,7 @@
-/** Commands reach a running daemon, and a key can be frozen, whatever has become of the configuration. */
+/**
+ * Tests that commands reach a running daemon, and that a key can be frozen, even if the configuration is
+ * damaged or missing.
+ */
 import assert from 'node:assert/strict';
 import { chmodSync, copyFileSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -44,7 +47,10 @@ const UNRELATED = [
   { monitor: 1, unknown: 1 },
 ];
 
-/** Freezes the key under each kind of damage, runs `more`, and sees after the repair that the freeze held. */
+/**
+ * For each kind of damage to the configuration: freezes the key, runs the commands `more`, repairs the files,
+ * and checks that the freeze took effect.
+ */
 async function freezeUnderDamage(self: string, more: readonly string[]): Promise<void> {
   const [settings, cluster] = [at(`state/${self}/settings.json`), at('cluster.json')];
   const saved = new Map([settings, cluster].map((path) => [path, readFileSync(path, 'utf8')]));
@@ -67,7 +73,7 @@ async function freezeUnderDamage(self: string, more: readonly string[]): Promise
   }
 }
 
-test('a running daemon is reached under any damage, also with its socket in another folder', async () => {
+test('reaches a running daemon despite any damage to the configuration, even if its socket is in another folder', async () => {
   for (const self of PARTIES) await freezeUnderDamage(self, ['status', 'requests', 'audit show']);
   await succeeds('bob', 'status --settings gone.json');
 });
@@ -97,7 +103,7 @@ test('without a valid cluster file, the only state folder or the environment nam
   assert.match((await freeze()).stdout, /Frozen: alice/);
 });
 
-test('a daemon with too many clients still takes a freeze and a suspension', async (t) => {
+test('a daemon with too many clients still accepts a freeze and a suspension', async (t) => {
   const socket = at('run/full.sock');
   const handle = async (): Promise<object> => ({ event: 'done' });
   const server = await ControlServer.listen({

@@ -1,4 +1,4 @@
-// Where OpenSSL does not compute powers, a party says so and goes on with BigInt.
+// Tests that a party warns and falls back to BigInt if OpenSSL cannot do modular exponentiation.
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -10,7 +10,9 @@ import { command } from '../support/processes/command.js';
 const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-engine-'));
 after(() => rmSync(folder, { recursive: true }));
 
-/** What a runtime without the class, or one in FIPS mode, does. */
+/**
+ * Imitates a runtime in which Node's DiffieHellman class is unavailable, for example because of FIPS mode.
+ */
 const WITHOUT_ENGINE = `
   require('node:crypto').createDiffieHellman = () => { throw new Error('unsupported'); };
   require('node:module').syncBuiltinESMExports();`;

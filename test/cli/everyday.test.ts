@@ -1,4 +1,7 @@
-/** Everyday commands at real daemons: short output, `--verbose`, for whom a request waits, and short ids. */
+/**
+ * Tests everyday commands against real daemons: the short output, `--verbose`, reports of what a request
+ * waits for, and short ids.
+ */
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { FEW_KEYS, keysTable } from '#src/cli/keys-table.js';
@@ -20,7 +23,7 @@ async function printed(self: string, line: string): Promise<string> {
   return stdout;
 }
 
-/** The output of a command of alice that her peers approve. */
+/** Runs a command at alice, has her peers approve it, and returns its output. */
 async function approved(line: string): Promise<string> {
   const [text] = await Promise.all([printed('alice', line), daemons.approve(['bob', 'charlie'])]);
   await daemons.atRest();
@@ -40,7 +43,7 @@ before(async () => {
 });
 after(() => daemons.stopAll());
 
-test('a waiting sign says for whom it waits, and its short id serves before and after the end', async () => {
+test('sign reports whom it is waiting for, and the short request id works before and after the request finishes', async () => {
   const signing = daemons.command('alice', 'sign', '--message', 'hello');
   await signing.prints(/Waiting for the operators of bob, charlie to approve\n/);
   const short = /Request ([0-9a-f]{16}) /.exec(signing.stdout())![1]!;
@@ -80,7 +83,7 @@ test('a waiting sign says for whom it waits, and its short id serves before and 
       assert.match(await printed(self, `${line} ${short}`), /\bdone\b/, line);
 });
 
-test('waiting for a request that was rejected ends with its status', async () => {
+test('waiting for a rejected request exits with the same status as the original command', async () => {
   const signing = daemons.run('alice', 'sign', '--message', 'no');
   const { id } = await daemons.waiting('bob');
   await daemons.order('bob', 'reject', { id });
@@ -89,7 +92,7 @@ test('waiting for a request that was rejected ends with its status', async () =>
   assert.equal((await daemons.run('alice', 'requests', id.slice(0, 16), '--wait')).status, status);
 });
 
-test('--request shows all requests whose ids begin with its digits', async () => {
+test('--request shows all requests whose ids begin with the given digits', async () => {
   await approved('sign --message one');
   const ids = new Set(
     daemons.records('alice').flatMap((record) => (record.event === 'requested' ? [record.id] : [])),
@@ -102,7 +105,7 @@ test('--request shows all requests whose ids begin with its digits', async () =>
   );
 });
 
-test('no everyday output has an epoch or a formula, and --verbose has both', async () => {
+test('the default output shows no epoch or policy formula, and --verbose shows both', async () => {
   for (const [run, line] of [
     [approved, 'refresh'],
     [(each: string) => printed('alice', each), 'keys'],
@@ -120,7 +123,7 @@ test('no everyday output has an epoch or a formula, and --verbose has both', asy
   );
 });
 
-test('a daemon and the list of lasting requests name keys by name', async () => {
+test("the daemon's output and the list of durable requests show keys by name", async () => {
   await daemons.stop('bob');
   const serving = daemons.command('bob', 'serve');
   await serving.prints(/Serving/);
@@ -135,7 +138,7 @@ test('a daemon and the list of lasting requests name keys by name', async () => 
   await daemons.atRest();
 });
 
-test('the list of clients says that a client may sign every kind of the keys that it makes', async () => {
+test('the list of clients says if a client may sign all message types of the keys that it creates', async () => {
   await printed('alice', 'clients add free --may keygen,sign');
   await printed('alice', 'clients add bound --may keygen,sign --kinds text');
   assert.match(
@@ -144,7 +147,7 @@ test('the list of clients says that a client may sign every kind of the keys tha
   );
 });
 
-test('many keys keep their lines for scripts, take a line each in the table for terminals, and one line together in `status`', async () => {
+test('lists many keys in full for scripts, as a table for terminals, and as a count in `status`', async () => {
   for (let at = 1; at <= FEW_KEYS; at++) {
     await Promise.all([
       daemons.request('alice', 'keygen', { name: `key-${at}` }),

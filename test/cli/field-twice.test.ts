@@ -1,4 +1,5 @@
-// Each reader of JSON files and options refuses a field that stands twice, and names the file and the field.
+// Tests that every parser of JSON files and options refuses a duplicate field, and names the file and the
+// field.
 
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -22,7 +23,7 @@ after(() => rmSync(folder, { recursive: true }));
 
 const TEXT = '{"outer":[{"field":1,"\\u0066ield":2}]}';
 
-/** By the name of the file: the code of the error, and what reads the file. */
+/** For each file name, the expected error code and the function that reads the file. */
 const READERS: Readonly<Record<string, readonly [code: string, read: (path: string) => unknown]>> = {
   'settings.json': ['CONFIG', () => loadSettings({ stateFolder: folder })],
   'cluster.json': ['CONFIG', loadCluster],
@@ -35,7 +36,7 @@ const READERS: Readonly<Record<string, readonly [code: string, read: (path: stri
 };
 
 for (const [name, [code, read]] of Object.entries(READERS))
-  test(`${name} with a field twice is refused`, async () => {
+  test(`rejects ${name} with a duplicate field`, async () => {
     const path = join(folder, name);
     writeFileSync(path, TEXT, { mode: 0o600 });
     await assert.rejects(async () => read(path), {
@@ -44,14 +45,14 @@ for (const [name, [code, read]] of Object.entries(READERS))
     });
   });
 
-test('--policy with a field twice is refused', () => {
+test('rejects --policy with a duplicate field', () => {
   assert.throws(() => parseJson('{"threshold":2,"of":["a","b"],"threshold":1}'), {
     code: 'USAGE',
     message: '--policy: the field threshold appears twice',
   });
 });
 
-test('a record of the audit log with a field twice is refused', () => {
+test('rejects an audit log record with a duplicate field', () => {
   const { line } = recordLine({ event: 'closed' }, startOf('alice'), new Date());
   const changed = Buffer.from(String(line).replace('{', '{"n":7,'));
   assert.match(String(readRecord(changed)), /the field n stands twice$/);

@@ -1,4 +1,4 @@
-/** Which party a command without `--self` acts as. */
+/** Tests how a command without `--self` determines its party. */
 import assert from 'node:assert/strict';
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,7 +12,10 @@ const clusterFolder = clusterFolders();
 
 type Run = (line: string, named?: string) => Promise<Ended>;
 
-/** A folder with the private TLS keys of `keys`, and the state folders of `states`. */
+/**
+ * Creates a cluster folder that has private TLS keys for the parties `keys`, and state folders for the
+ * parties `states`.
+ */
 async function folder(
   name: string,
   keys: readonly string[],
@@ -26,7 +29,7 @@ async function folder(
   return Object.assign(run, { cwd });
 }
 
-/** No daemon is up, and the error names the party. */
+/** Asserts that the command acted as `party`. No daemon is running, so its error names that party. */
 const actsAs = ({ stderr }: Ended, party: string): void =>
   assert.match(stderr, new RegExp(`no daemon of ${party} is running`));
 
@@ -35,7 +38,7 @@ function isRefused({ status, stderr }: Ended, words: RegExp): void {
   assert.equal(status, 2);
 }
 
-test('one private TLS key names the party, unless the command line points at the folder of another', async () => {
+test("a single private TLS key identifies the party, unless the command line names another party's folder", async () => {
   const run = await folder('key', ['bob'], []);
   actsAs(await run('status'), 'bob');
   actsAs(await run('requests --state waiting'), 'bob');
@@ -45,18 +48,18 @@ test('one private TLS key names the party, unless the command line points at the
   assert.ok(!existsSync(join(run.cwd, 'state')));
 });
 
-test('one state folder names the party, but not for a command that would begin another party', async () => {
+test('a single state folder identifies the party, except for commands that could set up another party', async () => {
   const run = await folder('state', PARTIES, ['charlie']);
   actsAs(await run('status'), 'charlie');
   for (const line of ['init', 'run', 'keygen --state other'])
     isRefused(await run(line), /several parties: alice, bob, charlie\n/);
 });
 
-test('the key of one party beside the state folder of another names nobody', async () => {
+test("one party's TLS key next to another party's state folder identifies no party", async () => {
   isRefused(await (await folder('mixed', ['bob'], ['alice']))('status'), /several parties: alice, bob\n/);
 });
 
-test('among several parties the flag decides, then the environment or the state folder, which must agree', async () => {
+test('with several parties, --self decides, and otherwise the environment or --state, which must agree', async () => {
   const run = await folder('several', PARTIES, ['alice', 'bob']);
   isRefused(await run('status'), /--self is missing.*: alice, bob, charlie\nhint: .*ECDSA_MPC_SELF/);
   actsAs(await run('status', 'bob'), 'bob');
@@ -68,11 +71,12 @@ test('among several parties the flag decides, then the environment or the state 
   );
   isRefused(await run('status', 'alcie'), /ECDSA_MPC_SELF names "alcie".*\nhint: did you mean alice\?/);
   isRefused(await run('status --self bbo'), /hint: did you mean bob\?/);
-  // `demo` refuses --self before it reads the cluster file.
+  // `demo` would refuse --self before it reads the cluster file, so this error shows that no party was
+  // implied.
   isRefused(await run('demo --config none.json', 'bob'), /none\.json does not exist/);
 });
 
-test('a starter draft gets a warning where the party of the folder has an approval policy', async () => {
+test('warns about a starter draft if the party in this folder already has an approval policy', async () => {
   const run = await folder('draft', ['bob'], ['bob']);
   assert.equal((await run('approvals init one.json')).stderr, '');
   writeFileSync(join(run.cwd, 'state/bob/approvals.json'), '{}');

@@ -1,4 +1,7 @@
-/** A batch of a Safe at real daemons: what "auto", people, the audit log and the history make of its calls. */
+/**
+ * Tests a Safe transaction with a batch of calls against real daemons: how automatic approval, approvers, the
+ * audit log and the history handle its calls and risk flags.
+ */
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -79,7 +82,7 @@ const PAYROLL = safeTx(
   ),
 );
 
-/** Values whose names mean something to JavaScript. */
+/** Field names that have a special meaning in JavaScript. */
 const ODD_NAMES = ['constructor', 'toJSON', 'toString', 'length'];
 const ODD = typedData(
   { chainId: 1, verifyingContract: STRANGER },
@@ -87,14 +90,14 @@ const ODD = typedData(
   Object.fromEntries(ODD_NAMES.map((name) => [name, 7])),
 );
 
-test('"auto" says what approveAlso lacks, and signs once it is there', async () => {
+test('automatic approval names the risk flags that approveAlso lacks, and signs once they are added', async () => {
   await assert.rejects(sign(BATCH), { code: 'REJECTED', message: /adds .*"delegatecalls".* to approveAlso/ });
   await restart('bob', settings('auto', { approveAlso: ['calls', 'delegatecalls'] }));
   assert.equal((await sign(PAYROLL)).signatures?.length, 1);
   await daemons.atRest();
 });
 
-test('`clients add --path` restricts a client, which the list and the log tell', async () => {
+test('`clients add --path` restricts a client, as the client list and the audit log show', async () => {
   await printed('clients', 'add', 'shop', '--keys=treasury', '--path', 'm/7/*, m', '--path=8/1');
   assert.match(await printed('clients', 'list'), /; path 7\/\*, m, 8\/1$/m);
   assert.match(await printed('audit', 'show'), /client-added .* path=7\/\*,m,8\/1$/m);
@@ -121,7 +124,7 @@ test('the history finds each payment of a batch, with its account', async () => 
   assert.match(await printed('audit', 'show', '--request', id), new RegExp(` call40.to=${payeeOf(39)} `));
 });
 
-test('an operator reads first what is grave', async () => {
+test('shows an operator the risk flags before anything else', async () => {
   await restart('bob', settings('manual'));
   const signed = sign(BATCH);
   const { id } = await until(
@@ -142,7 +145,7 @@ test('an operator reads first what is grave', async () => {
   await signed;
 });
 
-test('a lasting request says what is grave, and so does a command without daemons', async () => {
+test('reports risk flags for a durable request, and for a command without daemons', async () => {
   writeFileSync(join(daemons.cwd, 'batch.json'), BATCH.message);
   const args = ['sign', '--kind=ethereum-typed-data', '--message-file=batch.json'];
   const id = (await printed(...args, '--detach')).trim();
@@ -156,7 +159,7 @@ test('a lasting request says what is grave, and so does a command without daemon
   await daemons.startAll();
 });
 
-test('the log names all rules that allow a batch, and verifies, also where facts had no room', async () => {
+test('the audit log names all rules that allow a batch, and verifies even if decoded fields were too large to record', async () => {
   const ofSafe = { operation: 'sign', chain: 1, account: SAFE, allow: ['calls', 'delegatecalls'] };
   const rules = [
     { ...ofSafe, name: 'ether', asset: 'ETH', to: '@payees', amount: '1', approvals: 1 },

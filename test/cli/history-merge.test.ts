@@ -1,4 +1,4 @@
-/** `ecdsa-mpc history --merge`: the logs of several parties as one ledger. */
+/** Tests `ecdsa-mpc history --merge`, which combines the logs of several parties into one ledger. */
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -29,7 +29,10 @@ const cwd = newFolder();
 const fixture = (...path: string[]): string => join(REPOSITORY, 'test/fixtures', ...path);
 const THREE = ['alice', 'bob', 'charlie'];
 
-/** In format 3, whose ids are not computed again. */
+/**
+ * Writes a log with these events, and returns its folder. The log has format 3, in which request ids are not
+ * recomputed and so can be made up.
+ */
 function logOf(party: string, ...events: AuditEvent[]): string {
   const folder = newFolder();
   putLog(folder, forgedLines(party, [{ event: 'opened', party, version: '0.2.1', format: 3 }, ...events]));
@@ -66,7 +69,7 @@ const alice = logOf('alice', ...signature(1, 'alice'), {
 const bob = logOf('bob', ...withFacts('bob'));
 const charlie = logOf('charlie', ...refusal(1));
 
-test('the history of one party says whose it is, on standard error', async () => {
+test('says on standard error that the history covers only one party', async () => {
   for (const format of [[], ['--json'], ['--csv'], [requestId(1)]]) {
     const { stdout, stderr } = await run(0, '--state', bob, ...format);
     assert.match(stderr, /the history of bob only, and may be partial/);
@@ -74,7 +77,7 @@ test('the history of one party says whose it is, on standard error', async () =>
   }
 });
 
-test('a payment is listed once, as signed, with all that any party knows', async () => {
+test('lists a payment once, as signed, with the details from all parties', async () => {
   const logs = [charlie, bob, alice];
   const [entry, ...others] = await merged(logs, '--payee', PAYEE, '--state=done');
   const { states, disagreements, signatures, transaction } = entry!;
@@ -94,7 +97,7 @@ test('a payment is listed once, as signed, with all that any party knows', async
   );
 });
 
-test('no refusal hides a signature, or a partial signature in a log that ends early', async () => {
+test('a rejection never hides a signature, or a partial signature in a log that ends early', async () => {
   const cutOff = logOf('bob', asksToSign(1), approved(1), signing(1));
   const refusing = logOf('adam', ...refusal(1));
   for (const [log, state] of [
@@ -145,7 +148,7 @@ test('changed logs and logs of another cluster are refused', async () => {
   }
 });
 
-test('the logs of every release merge, and each filter finds what it finds at the parties', async () => {
+test('merges the logs of every release, and each filter finds the same requests as at the single parties', async () => {
   for (const format of ['audit-1', 'audit-2'])
     assert.ok((await merged([fixture(format, 'alice.log'), fixture(format, 'bob.log')])).length >= 4);
   const check = async (name: string, filter: Record<string, string>): Promise<number> => {

@@ -1,4 +1,4 @@
-/** `ecdsa-mpc history` as users run it, without a daemon. */
+/** Tests the `ecdsa-mpc history` command without a daemon. */
 import assert from 'node:assert/strict';
 import { dirname } from 'node:path';
 import { before, test } from 'node:test';
@@ -36,7 +36,7 @@ before(async () => {
     ...Array.from({ length: 400 }, (_, at) => payment(at + 1)).flat(),
   );
   await writerIn(folder).write();
-  // Only the audit log has this one.
+  // This request is only in the audit log, and has not been written to the history yet.
   log(
     '2026-06-02T10:00:00.000Z',
     asksToPay(401, { id: ID, client: 'shop' }),
@@ -52,7 +52,7 @@ async function run(status: number, ...args: string[]) {
   return ended;
 }
 
-test('text has the newest 20 requests, and says that there are more', async () => {
+test('text output lists the newest 20 requests, and says that there are more', async () => {
   const { stdout, stderr } = await run(0, '--state', folder);
   assert.deepEqual(stdout.split('\n').slice(0, 7), [
     '2026-06-02T10:00:00Z  9ab2e05800000000  rejected  sign with treasury, asked by alice (client shop)',
@@ -68,7 +68,7 @@ test('text has the newest 20 requests, and says that there are more', async () =
   assert.equal((await run(0, '--state', folder, '--person', 'bea')).stdout, 'no requests\n');
 });
 
-test('JSON has all requests, and --state is the state of requests or the folder, in any order', async () => {
+test('JSON output lists all requests, and --state accepts a request state and a folder in any order', async () => {
   const idsOf = async (...args: string[]): Promise<string[]> =>
     (await run(0, '--json', ...args)).stdout
       .split('\n')
@@ -79,7 +79,7 @@ test('JSON has all requests, and --state is the state of requests or the folder,
   assert.deepEqual(await idsOf('--state=done', '--limit', '1', '--state', folder), [requestId(400)]);
 });
 
-test('an id shows its request whole, and says why the messages are missing', async () => {
+test('an id shows the request in full, and says why its messages are missing', async () => {
   const { stdout, stderr } = await run(0, '9AB2', '--state', folder);
   for (const part of [
     ID,
@@ -93,7 +93,7 @@ test('an id shows its request whole, and says why the messages are missing', asy
   assert.match((await run(2, 'ffff', '--state', folder)).stderr, /the history has no request ffff/);
 });
 
-test('faulty options and folders are errors, with nothing on standard output', async () => {
+test('invalid options and folders are errors, with nothing on standard output', async () => {
   for (const [args, message] of [
     [['--state', 'dnoe'], /--state dnoe is neither the state of a request nor a folder/],
     [['--state', folder, '--state', 'dnoe'], /--state is given too often, or names no state/],
@@ -112,14 +112,14 @@ test('faulty options and folders are errors, with nothing on standard output', a
   }
 });
 
-test('the command ends quietly when its reader leaves', async () => {
+test('the command exits quietly when its output pipe is closed', async () => {
   const { child, ended } = startCommand(['history', '--state', folder, '--json']);
   child.stdout!.destroy();
   const { status, stderr } = await ended;
   assert.deepEqual([status, stderr], [0, '']);
 });
 
-/** The cells of CSV as RFC 4180 reads them. */
+/** Parses CSV into rows of cells, according to RFC 4180. */
 const rowsOf = (csv: string): string[][] =>
   (csv.match(/(?:"[^"]*"|[^"\r\n])+\r\n/g) ?? []).map((row) =>
     [...row.matchAll(/((?:"[^"]*")+|[^",\r\n]*)(?:,|\r\n)/g)].map(([, cell = '']) =>
@@ -127,7 +127,7 @@ const rowsOf = (csv: string): string[][] =>
     ),
   );
 
-test('CSV tells whom each payment went to, and how much', async () => {
+test('CSV output shows the recipient and the amount of each payment', async () => {
   const [head = [], ...rows] = rowsOf((await run(0, '--state', folder, '--csv')).stdout);
   assert.equal(rows.length, 401);
   assert.ok(rows.every(({ length }) => length === head.length));
@@ -154,7 +154,7 @@ test('CSV tells whom each payment went to, and how much', async () => {
   );
 });
 
-test('a spreadsheet neither computes nor rounds a cell', () => {
+test('escapes CSV cells that a spreadsheet would evaluate or round', () => {
   const formulas = ['=1+1', '+a', '-a', '@SUM(A1)', '\ta', '\ra', ' =a', '＝a', "'a"];
   for (const text of [...formulas, '007', '12e345', '1'.repeat(64), '0/5', 'mar-1', 'true', '10:30'])
     assert.deepEqual(rowsOf(`${textCell(text)}\r\n`), [[`'${text}`]]);
@@ -173,7 +173,7 @@ test('a spreadsheet neither computes nor rounds a cell', () => {
     assert.equal(numberCell(amount), `'${amount}`);
 });
 
-test('a request that only a filter hides is not called unknown', async () => {
+test('does not report a request as unknown if a filter merely hides it', async () => {
   const { stderr } = await run(2, '9ab2e058', '--state', folder, '--state', 'done');
   assert.match(stderr, /whose state is rejected, does not match/);
 });
@@ -202,7 +202,7 @@ test('an unfreeze names its key and its freeze', () => {
   ]);
 });
 
-test('the text calls a permission without a limit all', () => {
+test('shows an unlimited token allowance as "all"', () => {
   const textOf = (amount: string): string => {
     const facts = { function: 'approve', asset: 'USDC', amount, to: ['0x35'] };
     const messages = [{ kind: 'ethereum', bytes: 1, hash: ID, facts }];

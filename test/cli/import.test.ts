@@ -1,4 +1,5 @@
-// A key that OpenSSL has made goes into three daemons, signs there, and comes out of their backups as it was.
+// Tests that a key from OpenSSL is imported into three daemons, signs there, and is exported unchanged from
+// their backups.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -17,7 +18,7 @@ reuseProcesses();
 const PARTIES = ['alice', 'bob', 'charlie'];
 const makeFolder = clusterFolders();
 
-test('an OpenSSL key in, the same key out; and the daemons never write it down', async () => {
+test('imports an OpenSSL key and exports the same key, and the daemons never write it to a file or log', async () => {
   const policy = { threshold: 2, of: PARTIES };
   const { cwd } = await makeFolder('import', PARTIES, { multiplication: 'ot', policy });
   const openssl = (...args: string[]): string =>

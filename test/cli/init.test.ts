@@ -1,4 +1,4 @@
-// `init` makes what a new party needs, and replaces nothing.
+// Tests that `init` creates the files that a new party needs, and overwrites nothing.
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,7 +18,7 @@ const run = (...args: readonly string[]): Promise<Ended> =>
   command([...args, '--passphrase-file=passphrase'], { cwd });
 const read = (path: string): string => readFileSync(join(cwd, path), 'utf8');
 
-test('a first party gets a cluster file, a TLS key, a state folder and settings, and learns what is next', async () => {
+test('creates a cluster file, TLS key, state folder and settings for the first party, and prints the next steps', async () => {
   const parties = 'zoe=mpc-z.example.org:8001, yan=[2001:db8::4]:8001,xia=192.0.2.33:8001';
   for (const [list, message] of [
     ['yan=mpc-y.example.org:8001', /zoe is not among the parties yan/],
@@ -56,14 +56,14 @@ test('a first party gets a cluster file, a TLS key, a state folder and settings,
   assert.equal(statSync(join(cwd, 'state/zoe/settings.json')).mode & 0o777, 0o600);
 });
 
-test('what is there stays as it is', async () => {
+test('leaves existing files unchanged', async () => {
   const kept = ['cluster.json', 'certs/zoe-key.pem', 'certs/zoe.csr', 'state/zoe/settings.json'];
   const before = kept.map(read);
   const again = await run('init', '--self=zoe');
   assert.deepEqual([again.status, again.stdout], [2, '']);
   assert.match(again.stderr, /state\/zoe is a state folder already/);
   assert.match((await run('init', '--self=yan', '--parties=yan=a:1')).stderr, /names the parties already/);
-  // Its certificate is there before: no other key is made.
+  // If the party already has a certificate, no new TLS key is created.
   assert.equal((await command(['certs'], { cwd })).status, 0);
   const key = read('certs/yan-key.pem');
   const { stdout } = await run('init', '--self=yan', '--json');
@@ -73,7 +73,7 @@ test('what is there stays as it is', async () => {
   assert.deepEqual(kept.map(read), before);
 });
 
-test('a new cluster file gets the fast multiplication, unless the other one is asked for', async () => {
+test('a new cluster file uses the `ot` multiplication, unless Paillier is requested', async () => {
   assert.equal(loadCluster(join(cwd, 'cluster.json')).multiplication, 'ot');
   mkdirSync(join(cwd, 'other'));
   const args = ['init', '--self=alice', '--multiplication=paillier', '--config=other/cluster.json'];

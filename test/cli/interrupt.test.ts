@@ -1,4 +1,4 @@
-// A party that is interrupted ends within a second, also while OpenSSL makes its recovery key.
+// Tests that an interrupted party exits within a second, even while OpenSSL generates its recovery key.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -8,7 +8,7 @@ import { either } from '../support/torture.js';
 
 const makeFolder = clusterFolders();
 
-test('an interruption ends a party within a second while it waits for the others', async () => {
+test('a party that is waiting for its peers exits within a second of an interruption', async () => {
   const { cwd } = await makeFolder('interrupted', ['alice', 'bob']);
   for (const afterMillis of either([0, 400], [0, 50, 100, 200, 400])) {
     const party = startCommand(['--self=alice', '--json'], { cwd });

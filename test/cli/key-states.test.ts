@@ -1,4 +1,4 @@
-// What users see of disabled, archived and deleted keys, without daemons.
+// Tests the output for disabled, archived, frozen and deleted keys, without daemons.
 import assert from 'node:assert/strict';
 import { before, test } from 'node:test';
 import { DaemonProcesses, resultIn } from '../support/daemons/daemon-processes.js';
@@ -14,7 +14,7 @@ const PARTIES = ['alice', 'bob'];
 const makeFolder = clusterFolders();
 let processes: DaemonProcesses;
 
-/** The same command at both parties. */
+/** Runs the same command at both parties. */
 const together = (...args: readonly string[]) =>
   Promise.all(PARTIES.map((self) => processes.run(self, ...args)));
 
@@ -27,7 +27,7 @@ before(async () => {
   (await together('keygen', '--json', '--name=treasury')).forEach(resultIn);
 });
 
-test('a disabled key says how it is enabled; lists leave an archived one out', async () => {
+test('shows how to enable a disabled key, and omits an archived key from lists', async () => {
   for (const { stdout } of await together('keys', 'disable', 'treasury')) assert.match(stdout, /✓ Disabled/);
   assert.match(
     await keys(),
@@ -46,7 +46,7 @@ test('a disabled key says how it is enabled; lists leave an archived one out', a
   assert.doesNotMatch(await keys(), /State:/);
 });
 
-test('a frozen key signs nothing without daemons, and says who has frozen it', async () => {
+test('a frozen key does not sign without daemons, and the output says who has frozen it', async () => {
   assert.match(await keys('freeze', 'treasury'), /^✓ Frozen: alice will not sign.*\n {2}Nobody can sign/);
   assert.match(await keys(), /\nFrozen: +at alice, by its operator\nFrozen: +nobody can sign/);
   const { status, stderr } = await processes.run('alice', 'sign', '--message=x');
@@ -62,7 +62,7 @@ test('a frozen key signs nothing without daemons, and says who has frozen it', a
   assert.match(stdout, / freeze key=\w+ by=operator\n.* unfreeze key=\w+ by=operator\n/s);
 });
 
-test('a deleted key shows when; after that time the operator erases its share, and no other command does', async () => {
+test('shows the deletion date of a key, after which only `keys erase` erases its share', async () => {
   const refused = await processes.run('alice', 'keys', 'delete', 'treasury', '--days=6');
   assert.match(refused.stderr, /write a number of days from 7 to 365/);
   for (const { stdout } of await together('keys', 'delete', 'treasury', '--days=7'))

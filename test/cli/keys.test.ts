@@ -1,5 +1,6 @@
-// The whole life of a key that is kept, among three processes over TLS: made, used by quorums, backed up, refreshed,
-// lost with its machine, recovered, and used again under the same public key.
+// Tests the life cycle of a stored key with three processes over TLS. The key is created, used by quorums,
+// backed up and refreshed. One share is then lost with its machine, recovered, and used again under the same
+// public key.
 import assert from 'node:assert/strict';
 import { verify } from 'node:crypto';
 import {
@@ -36,20 +37,26 @@ import { either } from '../support/torture.js';
 reuseProcesses();
 
 const PARTIES = ['alice', 'bob', 'charlie'];
-/** The multiplication of the cluster, and the other one. Set-ups of Paillier among three parties take long. */
+/**
+ * The cluster's multiplication protocol, and the other one. The short test run uses `ot`, because Paillier's
+ * pairwise setups among three parties are slow.
+ */
 const [multiplication, OTHER] = either(['ot', 'paillier'], ['paillier', 'ot']);
 const FIELDS = { multiplication, policy: { threshold: 2, of: PARTIES } };
 const makeFolder = clusterFolders();
 
 let cwd: string;
 let ports: readonly number[];
-/** What all learn of the key when it is made. */
+/** The result of key generation, which is the same at all parties. */
 let key: PrintedResult;
 
 const path = (...names: string[]): string => join(cwd, ...names);
 const stateOf = (party: string): string => path('state', party);
 
-/** A state folder whose key takes little time to make of the passphrase; keygen and recover would make one, too. */
+/**
+ * Creates a state folder with a cheap passphrase derivation, for speed. `keygen` and `backup recover` would
+ * otherwise create one themselves.
+ */
 async function makeState(party: string): Promise<void> {
   using passphrase = secretOf(PASSPHRASE);
   const options = { folder: stateOf(party), party, passphrase, create: true, scrypt: COST };
@@ -69,10 +76,10 @@ function commandOf(self: string, args: readonly string[]): Parameters<typeof com
 
 const start = (self: string, ...args: string[]): Running => startCommand(...commandOf(self, args));
 
-/** Runs a command of one party to its end. */
+/** Runs a command at one party, and waits until it exits. */
 const run = (self: string, ...args: string[]): Promise<Ended> => command(...commandOf(self, args));
 
-/** The same command at several parties, and what each printed with `--json`. */
+/** Runs the same command at several parties with `--json`, and returns the events that each printed. */
 async function together(
   parties: readonly string[],
   args: readonly string[],
@@ -113,12 +120,12 @@ async function fails(ended: Promise<Ended>, status: number, message: RegExp, hin
   assert.match(advice, hint);
 }
 
-test('without a state folder no command asks for anything', async () => {
+test('without a state folder, commands fail before they ask for a passphrase', async () => {
   const never = '--passphrase-file=nowhere';
   for (const args of [['keys'], ['sign', '--message=x'], ['serve']])
     await fails(run('charlie', ...args, never), 2, /state\/charlie does not exist/, /mount.*--state.*init/);
   assert.ok(!existsSync(stateOf('charlie')));
-  // Where a disk is not mounted, there is an empty folder.
+  // An unmounted disk looks like an empty folder.
   mkdirSync(stateOf('charlie'), { mode: 0o700 });
   await fails(run('charlie', 'serve', never), 2, /state\/charlie holds no state/, /mount.*--state.*init/);
   assert.deepEqual(readdirSync(stateOf('charlie')), []);
@@ -154,7 +161,7 @@ test('keygen: all parties keep a share of one key, ready for use', async () => {
   assert.match(stdout, new RegExp(` holders key=${key.keyId} origin=keygen .*holders=${PARTIES.join()} `));
 });
 
-test('keys: what is stored, for people and for programs; the public key as PEM', async () => {
+test('keys: lists the stored keys as text and as JSON, and exports the public key as PEM', async () => {
   const json = JSON.parse((await run('alice', 'keys', '--json')).stdout);
   const { keyId, publicKey, curve, policy, epoch } = key;
   assert.deepEqual(json, {
@@ -183,7 +190,7 @@ test('keys: what is stored, for people and for programs; the public key as PEM',
   assert.equal(readFileSync(path('public.pem'), 'utf8'), pem);
 });
 
-test('keys: the same while a daemon of the party is up and holds the state folder', async () => {
+test("keys: gives the same results while the party's daemon is running and has locked the state folder", async () => {
   const daemon = start('alice', 'serve');
   await daemon.prints(/Serving/);
   const listed = JSON.parse((await run('alice', 'keys', '--json')).stdout);
@@ -198,7 +205,7 @@ test('keys: the same while a daemon of the party is up and holds the state folde
 });
 
 test('sign: a quorum of the key’s policy signs, receivers write the signature, and others take no part', async () => {
-  // The policy of the cluster file is for new keys; a stored key keeps its own.
+  // The signing policy in the cluster file applies only to new keys. A stored key keeps its own policy.
   writeFileSync(path('cluster.json'), clusterJson(PARTIES, ports, { multiplication }));
   const args = ['sign', '--message=first of March', '--quorum=alice,bob', '--out=sig.der'];
   const [alice, bob, charlie] = await together(PARTIES, args);
@@ -221,7 +228,7 @@ test('sign: a quorum of the key’s policy signs, receivers write the signature,
   writeFileSync(path('cluster.json'), clusterJson(PARTIES, ports, FIELDS));
 });
 
-test('sign: the bytes of a file, for all of the quorum, by another multiplication and its own set-up', async () => {
+test('sign: signs a binary file for all receivers, with another multiplication and its own pairwise setup', async () => {
   writeFileSync(path('message'), Uint8Array.of(0xff, 0, 0x0a));
   const args = [
     'sign',
@@ -238,7 +245,7 @@ test('sign: the bytes of a file, for all of the quorum, by another multiplicatio
   assert.ok(isSigned(key, readFileSync(path('message')), signature!));
 });
 
-test('an order that cannot be carried out fails before any connection', async () => {
+test('an invalid command fails before any connection is made', async () => {
   const keys = new RegExp(`state/alice: ${key.keyId}`);
   const sign = (...args: string[]) => run('alice', 'sign', '--message=x', ...args);
   await fails(sign('--key=abcdef0123'), 2, /there is no key "abcdef0123"/, keys);
@@ -259,7 +266,7 @@ test('an order that cannot be carried out fails before any connection', async ()
   );
 });
 
-test('a wrong passphrase is an error, also as an event, before the party listens', async () => {
+test('reports a wrong passphrase as an error and as an event, before the party listens', async () => {
   writeFileSync(path('wrong'), 'not the one\n', { mode: 0o600 });
   const { status, stdout, stderr } = await run(
     'alice',
@@ -276,12 +283,12 @@ test('a wrong passphrase is an error, also as an event, before the party listens
   );
 });
 
-test('when a party of the quorum does not come, the error names another quorum', async () => {
+test('suggests another quorum if a party of the quorum does not connect', async () => {
   const alone = run('alice', 'sign', '--message=x', '--quorum=alice,bob', '--connect-timeout=1s');
   await fails(alone, 3, /^ecdsa-mpc: .*bob/, /, or sign without bob: --quorum alice,charlie\n$/);
 });
 
-test('one command at a time has the state folder, and an interrupted one releases it', async () => {
+test('only one command at a time can lock the state folder, and an interrupted command releases it', async () => {
   const waiting = start('alice', 'sign', '--message=x');
   await waiting.prints(/Listening/);
   await fails(run('alice', 'keys'), 2, /state\/alice is in use by process \d+/, /end it/);
@@ -294,7 +301,7 @@ test('one command at a time has the state folder, and an interrupted one release
   );
 });
 
-test('parties that run different commands end with exit status 4 and say what differs', async () => {
+test('parties that run different commands exit with status 4 and say what differs', async () => {
   const ended = await Promise.all([
     run('alice', 'sign', '--message=x', '--quorum=alice,bob'),
     run('bob', 'refresh'),
@@ -304,7 +311,7 @@ test('parties that run different commands end with exit status 4 and say what di
     ended.slice(0, 2).map(({ status }) => status),
     [4, 4],
   );
-  // charlie learns first of bob's disagreement, or that alice has ended.
+  // charlie's status depends on what it learns first: that bob disagrees, or that alice has exited.
   assert.ok([3, 4].includes(ended[2]!.status!));
   assert.match(
     unfolded(ended[0]!),
@@ -313,7 +320,7 @@ test('parties that run different commands end with exit status 4 and say what di
   assert.match(unfolded(ended[1]!), /alice and this party disagree: operation: alice has "sign"/);
 });
 
-test('backup create: a verified backup of the share in force, which the list names', async () => {
+test('backup create: writes a verified backup of the current share, which `keys` then lists', async () => {
   assert.equal((await run('alice', 'backup', 'keygen', '--type=p256', '--out=safe')).status, 0);
   const args = ['backup', 'create', '--to=safe.pub.pem', '--out=first.backup'];
   const [events] = await together(['alice'], args);
@@ -339,7 +346,7 @@ test('backup create: a verified backup of the share in force, which the list nam
   await fails(run('alice', ...args), 2, /first\.backup exists already/, /another file/);
 });
 
-test('backup create: for trustees, whose keys are named beside the list', async () => {
+test('backup create: encrypts to trustees, whose key files are named relative to their list', async () => {
   assert.equal((await run('alice', 'backup', 'keygen', '--type=p256', '--out=other')).status, 0);
   const keys = { ann: 'safe.pub.pem', ben: 'other.pub.pem' };
   writeFileSync(path('trustees.json'), JSON.stringify({ policy: { and: ['ann', 'ben'] }, keys }));
@@ -357,7 +364,7 @@ test('backup create: for trustees, whose keys are named beside the list', async 
   assert.match(stdout, /checked against: public key\n$/);
 });
 
-test('refresh: a backup of the new share comes first; the earlier backup is void, and the store says so', async () => {
+test('refresh: backs up the new share first, and marks the earlier backups as superseded', async () => {
   copyFolder(stateOf('alice'), path('old-alice'));
   const [alice, bob] = await together(PARTIES, ['refresh'], {
     alice: ['--backup-to=safe.pub.pem', '--backup-out=second.backup'],
@@ -379,7 +386,7 @@ test('refresh: a backup of the new share comes first; the earlier backup is void
   );
 });
 
-/** What every party says when alice comes with a share of epoch 0. */
+/** Asserts the error that every party reports when alice takes part with an outdated share of epoch 0. */
 async function assertTooOld(parties: readonly string[], ...args: string[]): Promise<void> {
   const ended = await Promise.all(parties.map((party) => run(party, ...args)));
   for (const { status, stderr } of ended) {
@@ -404,7 +411,7 @@ test('the other parties recognise an old copy of a state folder', async () => {
   renameSync(path('kept-alice'), stateOf('alice'));
 });
 
-test('recover refuses a share that is stored already, void since a refresh, or of another party', async () => {
+test('recover refuses a share that is already stored, superseded by a refresh, or of another party', async () => {
   await fails(recover('second.backup'), 5, /epoch 1 .* is in state\/alice already/, /nothing was changed/);
   await fails(
     recover('first.backup'),
@@ -423,7 +430,7 @@ test('alice’s machine is lost: her share is recovered on another, refreshed, a
   for (const file of ['alice-cert.pem', 'alice-key.pem']) rmSync(path('certs', file));
   await makeCertificates(loadCluster(path('cluster.json')));
 
-  // First by the wrong file, of before the refresh.
+  // First recover from the wrong file, which dates from before the refresh.
   await makeState('alice');
   assert.equal((await recover('first.backup')).status, 0);
   await assertTooOld(PARTIES, 'refresh');

@@ -1,5 +1,5 @@
-// Lasting requests on the command line: `--note`, `--idempotency-key`, `--detach`, and `requests` with `--wait`, `--lasting` and
-// `cancel`. Alice asks, and bob's operator decides.
+// Tests durable requests on the command line: `--note`, `--idempotency-key`, `--detach`, and `requests` with
+// `--wait`, `--lasting` and `cancel`. alice submits the requests, and bob's operator decides on them.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -80,7 +80,7 @@ test('without a daemon the flags are an error, and nothing is signed', async () 
   );
 });
 
-test('a key is made detached, and a repeated keygen tells of the same key', async () => {
+test('creates a key with --detach, and a repeated keygen reports the same key', async () => {
   await daemons.startAll();
   const keygen = ['keygen', '--name=notes', '--idempotency-key=first key'];
   const id = await detached(...keygen);
@@ -94,7 +94,7 @@ test('a key is made detached, and a repeated keygen tells of the same key', asyn
   resultIn(await alice('requests', other, '--wait', '--json'));
 });
 
-test('faulty flags are refused before anybody is asked', async () => {
+test('refuses invalid flags before any request is sent', async () => {
   const id = 'a'.repeat(64);
   for (const [args, message] of [
     [[...signing('x'), `--note=${'n'.repeat(501)}`], /--note has more than 500 characters/],
@@ -113,7 +113,7 @@ test('faulty flags are refused before anybody is asked', async () => {
   assert.deepEqual(await daemons.requests('alice'), []);
 });
 
-test('the waiting outlasts a kill of the daemon, and gives the signed transaction', async () => {
+test('keeps waiting when the daemon is killed and restarted, and then prints the signed transaction', async () => {
   const note = 'rent for "March"\n\u001b[2K';
   const paying = [
     'sign',
@@ -148,7 +148,7 @@ test('the waiting outlasts a kill of the daemon, and gives the signed transactio
   await impatient.prints(/ lasts\n/);
   await daemons.kill('alice');
   assertFails(await impatient.ended, 3, /may still be signed: .*\nhint: the request goes on/);
-  // With --connect-timeout, commands also wait for a daemon that is down when they begin.
+  // With --connect-timeout, commands also wait for a daemon that is not running when they start.
   const patient = [['requests', id.slice(0, 16), '--wait'], paying].map((args) =>
     daemons.command('alice', ...args, '--format=signed', '--connect-timeout=5m'),
   );
@@ -164,9 +164,10 @@ test('the waiting outlasts a kill of the daemon, and gives the signed transactio
   const { ethereum } = await daemons.order('alice', 'public-key', { key: 'treasury', path: '0/5' });
   const { from, unsignedSerialized } = Transaction.from(stdout.trim());
   assert.deepEqual([from, unsignedSerialized], [ethereum, PAYMENT]);
-  // The format is no content, though it has the command send the message in another form.
+  // A repeated call with another --format is still the same request, although the command then sends the
+  // message in another form.
   assert.equal((await alice(...paying, '--format=signed')).stdout, stdout);
-  // The result stays.
+  // The result can be fetched again.
   const again = await alice('requests', id, '--wait', '--format=signed', '--out=payment', '--json');
   assert.equal(resultIn(again).out, 'payment');
   assert.deepEqual(
@@ -201,7 +202,7 @@ test('the same idempotency key gives the same signature, and is refused for anot
   );
 });
 
-test('Ctrl-C leaves a lasting request open, and says how it is cancelled', async () => {
+test('Ctrl-C leaves a durable request open, and shows how to cancel it', async () => {
   const running = daemons.command('alice', ...signing('left'), '--idempotency-key=left');
   await running.prints(/Request [0-9a-f]{64} lasts/);
   running.child.kill('SIGINT');
@@ -222,7 +223,7 @@ test('Ctrl-C leaves a lasting request open, and says how it is cancelled', async
   await daemons.atRest();
 });
 
-test('a refusal has the exit status of sign, and lists filter by state and key', async () => {
+test('waiting for a rejected request exits like sign, and lists filter by state and key', async () => {
   const id = await detached(...signing('refused'));
   await decide(id, 'reject');
   assertFails(await alice('requests', id, '--wait'), 4, /bob refused the request/);
@@ -241,7 +242,7 @@ test('a refusal has the exit status of sign, and lists filter by state and key',
   );
 });
 
-test('a refresh that is fetched later says that backups are void', async () => {
+test('the result of a detached refresh says that earlier backups are superseded', async () => {
   const id = await detached('refresh', '--key=notes');
   await decide(id, 'approve');
   assert.match(

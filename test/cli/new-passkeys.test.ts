@@ -1,4 +1,5 @@
-// A draft or a proposal has only the passkeys that its author has asked for, whoever else has enrolled one.
+// Tests that a draft or a proposal contains only the passkeys that its author has asked for, even if others
+// have enrolled passkeys too.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -77,7 +78,10 @@ async function enrol(person: string, way: Way, siteOf = (_: Party): object => ({
   return fingerprint;
 }
 
-/** Runs a command whose last argument names a draft. Returns the fingerprints in it that the policy in force lacks. */
+/**
+ * Runs an `approvals` command with a new draft file as its last argument. Returns the fingerprints of the
+ * draft's passkeys that are not in the active policy.
+ */
 async function added(...args: string[]): Promise<string[]> {
   const file = `draft-${drafts++}.json`;
   const { status, stderr } = await team.daemons.run('alice', 'approvals', ...args, file);
@@ -115,7 +119,7 @@ test('a signed-in approver cannot enrol under another name', async () => {
   assert.ok((await known()).enrolments.every(({ person }) => person !== 'ben' && person !== 'nobody'));
 });
 
-test('a passkey that a session enrols for an approver is added only by its fingerprint', async () => {
+test('a passkey that a console session enrols for an existing approver is added only by its fingerprint', async () => {
   for (const [person, way] of [
     ['ann', signedIn('ann')],
     ['person0', byLink],
@@ -128,7 +132,7 @@ test('a passkey that a session enrols for an approver is added only by its finge
   assert.equal((await signedIn('ann')('alice', claimed)).status, 400);
 });
 
-test('an invited passkey enters a draft by its name, and by nothing else', async () => {
+test('an invited passkey is added to a draft only when add-person names its approver', async () => {
   const [dora, erik] = [await enrol('dora', byInvitation), await enrol('erik', byLink)];
   const spare = await enrol('person1', byInvitation);
   for (const args of [
@@ -164,7 +168,7 @@ test('a passkey that an approver has rejected is added only by its fingerprint',
   assert.deepEqual(await added('add-person', 'fay', '--passkey', fingerprint, '--file'), [fingerprint]);
 });
 
-test('a move of the consoles takes no passkey that a session has enrolled for the new domain', async () => {
+test('moving the consoles does not adopt a passkey that a session has enrolled for the new domain', async () => {
   const rpId = 'mpc.example.org';
   const consoles = { alice: `https://alice.${rpId}`, bob: `https://bob.${rpId}` };
   await team.install({ ...RULES, next: { rpId, consoles } });
@@ -172,7 +176,7 @@ test('a move of the consoles takes no passkey that a session has enrolled for th
   await refuses(DOUBT, 'move-consoles', '--finish');
 });
 
-test('a setup that starts over takes only the passkeys that are invited afterwards', async () => {
+test('a setup that starts over adopts only the passkeys that are invited afterwards', async () => {
   await team.install(RULES);
   await enrol('gus', byInvitation);
   await team.install({ people: {}, rules: [] });

@@ -1,4 +1,7 @@
-/** Programs that know one message in a request, as those for version 0.1.0 do: they work, and give away no more. */
+/**
+ * Tests compatibility with approval hooks and tools that expect one message per request, like those written
+ * for version 0.1.0. They must still work, and must not approve more than they did then.
+ */
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -16,7 +19,10 @@ import { either } from '#test/support/torture.js';
 
 reuseProcesses();
 
-/** Bob's program has a list of forbidden words, and keeps its last input. At alice, the user decides. */
+/**
+ * bob's approval hook, which rejects a forbidden word and saves its last input. At alice, the operator
+ * decides.
+ */
 const PROGRAM = `#!/bin/sh
 cat > input.json
 exec "${process.execPath}" -e 'process.exit(+/mallory/.test(require("./input.json").text))'
@@ -63,17 +69,17 @@ async function answerTo(order: object): Promise<Record<string, unknown>[]> {
     .map((line) => JSON.parse(line));
 }
 
-test('an approval program gets message, hash and text of a plain request', async () => {
+test('an approval hook gets the message, hash and text of a plain request', async () => {
   for (const kind of [undefined, 'text'] as const) {
     await sign(item('hi', { kind }));
     assert.deepEqual(input(), { message: 'aGk=', messageHash: sha256('hi'), text: 'hi' });
   }
-  // A program that approves nothing but texts relies on this.
+  // A binary message has no `text`. A hook that approves only texts relies on this.
   await sign(item('\xff'));
   assert.deepEqual(input(), { message: '/w==', messageHash: sha256('\xff'), text: undefined });
 });
 
-test('a program that forbids a word finds it in every message', async () => {
+test('a hook that forbids a word finds it in every message', async () => {
   const bad = 'pay mallory';
   for (const items of [
     [item(bad)],
@@ -87,7 +93,7 @@ test('a program that forbids a word finds it in every message', async () => {
     await assert.rejects(sign(...items), { code: 'REJECTED' });
 });
 
-test('a program that allows one message does not find it in a request for more, or for another signature', async () => {
+test('a hook that allows one message does not match it in a request with more messages, a path or another type', async () => {
   const framed = (text: string) => ({
     message: undefined,
     messageHash: undefined,
@@ -101,7 +107,7 @@ test('a program that allows one message does not find it in a request for more, 
   }
 });
 
-test('the socket signs a `message`, and answers `items` without further lines or fields', async () => {
+test('the control socket still signs a single `message`, and omits the old events and fields for `items`', async () => {
   const events = await answerTo({ do: 'sign', message: 'aGk=' });
   const [signature, result, end] = events.slice(-3);
   assert.match(String(result?.signature), /^30[0-9a-f]+$/);
@@ -124,7 +130,7 @@ test('the socket signs a `message`, and answers `items` without further lines or
     assert.equal((await answerTo({ do: 'sign', ...faulty })).at(-1)?.code, 'USAGE');
 });
 
-test('sign --json has the event `signature` before its result, and sign tells people once', async () => {
+test('sign --json prints a `signature` event before the result, and text output reports the signature once', async () => {
   const ended = await daemons.run('alice', 'sign', '--key=main', '--message=hi', '--json');
   const event = eventsIn(ended.stdout).at(-2);
   assert.equal(event?.event === 'signature' && event.der, resultIn(ended).signature);
@@ -132,7 +138,7 @@ test('sign --json has the event `signature` before its result, and sign tells pe
   assert.equal(stdout.match(/Signed by alice and bob\n/g)?.length, 1);
 });
 
-test('requests --json has every message, also where the list of the socket has no room; reject tells the id', async () => {
+test("requests --json includes messages that did not fit into the daemon's list, and reject returns the id", async () => {
   const texts = ['hi', ...['a', 'b', 'c'].map((letter) => letter.repeat(900_000))];
   const asked: Promise<void>[] = [];
   for (const text of texts) {
@@ -161,7 +167,7 @@ test('requests --json has every message, also where the list of the socket has n
   await Promise.all(asked);
 });
 
-test('refresh names the backups that it has made void, once', async () => {
+test('refresh reports the backups that it has superseded, only once', async () => {
   await daemons.stopAll();
   await daemons.run('alice', 'backup', 'keygen', '--type=p256');
   await daemons.run('alice', 'backup', 'create', '--key=main', '--to=recovery.pub.pem', '--out=alice.backup');

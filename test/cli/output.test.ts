@@ -1,4 +1,4 @@
-// What a command prints for the readers of its output, and what it does when there are none, or it cannot be written.
+// Tests how a command writes its output, including when nobody reads it or it cannot be written.
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -29,20 +29,21 @@ const makeFolder = clusterFolders();
 const run = (args: readonly string[], stdout: number | 'ignore' | 'pipe') =>
   spawn(process.execPath, [LAUNCHER, ...args], { stdio: ['ignore', stdout, 'pipe'], timeout: 120_000 });
 
-test('an error whose reader has gone ends the command, too', async () => {
+test('a failing command exits even if its standard error is closed', async () => {
   const child = run(['keys', '--self=alice', '--config=/nowhere.json'], 'ignore');
   child.stderr!.destroy();
   assert.deepEqual(await once(child, 'exit'), [2, null]);
 });
 
-test('a slow reader gets all of the output; one that leaves ends the command', async () => {
+test('a slow consumer gets all of the output, and a closed pipe stops the command', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-output-'));
   const lines = forgedLines('alice', [opened('alice'), ...Array(1_000).fill(approved(1))]);
   const show = () => run(['audit', 'show', '--json', putLog(folder, lines)], 'pipe');
   const slow = show();
-  // The reader begins only when its buffer is full.
+  // Start reading only when the buffer is full.
   await until(() => slow.stdout!.readableLength >= slow.stdout!.readableHighWaterMark, 'a full buffer');
-  // A command that does not wait for its reader would exit now. A correct one passes after any pause.
+  // A command that does not wait for its consumer would exit during this pause. A correct command passes
+  // however long the pause is.
   await sleep(500);
   const parts: Buffer[] = [];
   slow.stdout!.on('data', (part) => parts.push(part));
@@ -68,12 +69,12 @@ test('output that does not fit on the disk is an error', { skip: process.platfor
   assert.match(told, /^ecdsa-mpc: standard output cannot be written: the disk is full\nhint: /);
 });
 
-test('of an output that nobody reads, a daemon keeps little', () => {
+test('a daemon buffers only a limited amount of output that nobody reads', () => {
   assert.ok(isRead({ writableLength: 100_000 }));
   assert.ok(!isRead({ writableLength: 2_000_000 }));
 });
 
-test('a result that standard output does not take is told on standard error', ({ mock }) => {
+test('prints a result on standard error if standard output cannot be written', ({ mock }) => {
   const full = (_text: string, done?: (error?: Error) => void) => done?.(new Error('ENOSPC')) ?? true;
   mock.method(process.stdout, 'write', full as never);
   const told = mock.method(process.stderr, 'write', (() => true) as never);
@@ -86,12 +87,15 @@ test('a result that standard output does not take is told on standard error', ({
   );
 });
 
-test('the journal of systemd gets a priority with each line on standard error, and nobody else', async () => {
+test("prefixes lines on standard error with a priority only if they go to systemd's journal", async () => {
   const { cwd, ports } = await makeFolder('journal', ['alice', 'bob']);
   const path = join(cwd, 'stderr');
   writeFileSync(path, '');
   const { dev, ino } = statSync(path);
-  /** What a party says of a stranger and of its end, if systemd has named this stream. */
+  /**
+   * Runs a party with JOURNAL_STREAM set to `stream`, makes an unauthenticated connection to it, and stops
+   * it. Returns the lines of its standard error.
+   */
   const tell = async (stream: string): Promise<string[]> => {
     truncateSync(path);
     const env = { ...process.env, JOURNAL_STREAM: stream };

@@ -1,4 +1,4 @@
-// Oversized files are refused unread, and endless input ends at a limit.
+// Tests that oversized files are refused without being read, and that endless input is cut off at a limit.
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
@@ -33,7 +33,7 @@ test('an oversized file is not read', async ({ mock }) => {
   syncBuiltinESMExports();
 });
 
-test('the limit for a daemon is for all files together', async () => {
+test('the size limit for a daemon applies to all files together', async () => {
   await assert.rejects(read(true, 5, 5), { code: 'USAGE' });
   assert.equal((await read(false, 5, 9)).length, 2);
 });

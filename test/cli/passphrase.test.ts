@@ -1,4 +1,4 @@
-/** `passphrase change` and `passphrase check` at a party that has signed. */
+/** Tests `passphrase change` and `passphrase check` at a party that has already signed. */
 import assert from 'node:assert/strict';
 import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

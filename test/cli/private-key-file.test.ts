@@ -1,4 +1,5 @@
-// Private keys as OpenSSL, Ethereum wallets and BIP-32 wallets write them, and files that are none.
+// Tests reading the private key files of OpenSSL, Ethereum wallets and BIP-32 wallets, and files that hold no
+// private key.
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -28,7 +29,9 @@ const typing = (answer: string) => async (question: string) => {
   return Secret.own(new TextEncoder().encode(answer));
 };
 
-/** What is read from a file with these contents; the passphrase is typed if it is asked for. */
+/**
+ * Writes `contents` to a file and reads the private key from it. Types `answer` if a passphrase is asked for.
+ */
 async function read(contents: string | Uint8Array, answer = PASSPHRASE) {
   const path = join(cwd, 'read');
   writeFileSync(path, contents);
@@ -52,8 +55,8 @@ for (const [name, curve] of [
   ['prime256v1', 'P-256'],
   ['secp256k1', 'secp256k1'],
 ] as const)
-  test(`keys of OpenSSL on ${name}, in all of its forms`, async () => {
-    // With the parameters of the curve in front, as this command writes them.
+  test(`reads OpenSSL keys on ${name} in all of their formats`, async () => {
+    // This command writes the curve's parameters in front of the key.
     openssl('ecparam', '-name', name, '-genkey', '-out', 'sec1.pem');
     const [, digits = ''] = /priv:([\s0-9a-f:]+)pub:/.exec(
       openssl('ec', '-in', 'sec1.pem', '-text', '-noout').toString(),
@@ -85,13 +88,14 @@ for (const [name, curve] of [
     assert.equal(questions.length, 6);
   });
 
-test('64 hex digits, which do not say the curve', async () => {
+test('reads 64 hex digits, without a curve', async () => {
   const privateKey = '0f'.repeat(32);
   for (const text of [privateKey, `0x${privateKey.toUpperCase()}\n`])
     assert.deepEqual(await read(text), { privateKey, curve: undefined, chainCode: undefined });
 });
 
-// The test vectors of the definition, <https://ethereum.org/en/developers/docs/data-structures-and-encoding/web3-secret-storage/>.
+// The test vectors of the specification,
+// <https://ethereum.org/en/developers/docs/data-structures-and-encoding/web3-secret-storage/>.
 const VECTOR = {
   privateKey: '7a28b5ba57c53603b0b07b56bba752f7784bf506fa95edc395f5cf6c7514fe9d',
   pbkdf2: {
@@ -131,7 +135,7 @@ const VECTOR = {
   },
 };
 
-test('Ethereum keystores of version 3: those of the definition, and one of ethers', async () => {
+test('reads Ethereum keystores of version 3, from the specification and from ethers', async () => {
   for (const store of [VECTOR.pbkdf2, VECTOR.scrypt])
     assert.deepEqual(await read(JSON.stringify(store), 'testpassword'), {
       ...{ privateKey: VECTOR.privateKey, curve: 'secp256k1', chainCode: undefined },
@@ -147,7 +151,7 @@ test('Ethereum keystores of version 3: those of the definition, and one of ether
     );
 });
 
-test('an extended private key, with its chain code', async () => {
+test('reads an extended private key with its chain code', async () => {
   const key = HDKey.fromMasterSeed(new Uint8Array(32).fill(7)).derive("m/44'/60'/0'");
   assert.deepEqual(await read(`${key.privateExtendedKey}\n`), {
     privateKey: toHex(key.privateKey!),
@@ -158,7 +162,7 @@ test('an extended private key, with its chain code', async () => {
   assert.match(await refusal(changed), /^FILE: the extended private key is damaged/);
 });
 
-test('what is no private key, or none that can be imported, is refused by name', async () => {
+test('refuses a file with no private key or an unsupported one, and says why', async () => {
   const rsa = openssl('genpkey', '-algorithm', 'RSA', '-pkeyopt', 'rsa_keygen_bits:2048');
   assert.match(await refusal(rsa), /^FILE: the key is for RSA, not for ECDSA or Ed25519$/);
   const other = openssl('ecparam', '-name', 'secp384r1', '-genkey', '-noout');
@@ -175,7 +179,7 @@ test('without a terminal, an encrypted key is refused', async () => {
   await assert.rejects(readPrivateKey(path, undefined), { code: 'USAGE', message: /there is no terminal/ });
 });
 
-test('keys are read however they were saved', async () => {
+test('reads keys in any text encoding and line wrapping', async () => {
   const wallet = new Wallet(`0x${VECTOR.privateKey}`);
   const keystore = `${encryptKeystoreJsonSync(wallet, PASSPHRASE, { scrypt: { N: 2 ** 4 } })}\n`;
   const xprv = HDKey.fromMasterSeed(new Uint8Array(32).fill(7)).privateExtendedKey;
@@ -200,7 +204,7 @@ const WIF = {
   compressed: 'KwdMAjGmerYanjeui5SHS7JkmpZvVipYvB2LJGU1ZxJwYvP98617',
 };
 
-test('WIF keys: compressed, of a test network, and uncompressed with a warning', async () => {
+test('reads compressed and test network WIF keys, and warns about uncompressed ones', async () => {
   const expected = { privateKey: WIF.privateKey, curve: 'secp256k1', chainCode: undefined };
   const testnet = wifOf(TEST_NETWORK).encode(Buffer.from(WIF.privateKey, 'hex'));
   for (const text of [WIF.compressed, `p2wpkh:${WIF.compressed}`, testnet, WIF.uncompressed]) {
@@ -215,21 +219,21 @@ test('WIF keys: compressed, of a test network, and uncompressed with a warning',
   assert.match(await refusal(other), /not for Bitcoin/);
 });
 
-/** A new key of ssh-keygen, with these options. */
+/** Generates a key with ssh-keygen and these options. */
 function sshKey(...args: string[]): string {
   rmSync(join(cwd, 'ssh'), { force: true });
   execFileSync('ssh-keygen', ['-q', '-f', 'ssh', ...args], { cwd });
   return readFileSync(join(cwd, 'ssh'), 'utf8');
 }
 
-/** The same key after `ssh-keygen -p` with these options. */
+/** Rewrites the key with `ssh-keygen -p` and these options. */
 function rewritten(key: string, ...args: string[]): string {
   writeFileSync(join(cwd, 'ssh'), key);
   execFileSync('ssh-keygen', ['-p', '-f', 'ssh', '-P', '', ...args], { cwd });
   return readFileSync(join(cwd, 'ssh'), 'utf8');
 }
 
-test('keys of OpenSSH on P-256, with and without a passphrase', async () => {
+test('reads OpenSSH keys on P-256, with and without a passphrase', async () => {
   const key = sshKey('-t', 'ecdsa', '-N', '');
   const expected = await read(rewritten(key, '-N', '', '-m', 'PKCS8'));
   assert.equal(expected.curve, 'P-256');
@@ -244,7 +248,7 @@ test('keys of OpenSSH on P-256, with and without a passphrase', async () => {
   assert.match(await refusal(chacha), /encrypted with chacha20-poly1305@openssh.com, not with AES/);
 });
 
-test('keys of OpenSSH that are damaged, too costly or of another type are refused by name', async () => {
+test('refuses OpenSSH keys that are damaged, need too many rounds or have another type, and says why', async () => {
   const key = sshKey('-t', 'ecdsa', '-N', '');
   const changed = (pem: string, change: (bytes: Buffer) => void): string =>
     pem.replace(/(?<=-\n)[^-]+/, (digits) => {

@@ -1,4 +1,5 @@
-// Every later version goes on where daemons of a release have ended: with their open requests, stored partial signatures, freezes and history.
+// Tests that the current version can continue from the saved state of each release's daemons, with their open
+// requests, stored partial signatures, freezes and history.
 import assert from 'node:assert/strict';
 import { verify } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -52,22 +53,22 @@ for (const release of releases)
     });
     after(returnToToday);
 
-    /** The result of a lasting request of `self`, which must end well. */
+    /** Waits for a durable request of `self`, which must succeed, and returns its first signature. */
     async function resultOf(self: string, id: string): Promise<Readonly<Record<string, string>>> {
       const { state, result, error } = await daemons.order(self, 'request-state', { id, wait: 240_000 });
       assert.equal(state, 'done', error?.message);
       return (result as { signatures: Record<string, string>[] }).signatures[0]!;
     }
 
-    test('journals, the unfinished lot and the losses hold what they held', async () => {
+    test('reads the journals, the unfinished batch operation and the recovery records unchanged', async () => {
       for (const [name, party] of Object.entries(FOLDERS)) {
         const expected = known.inside[name];
         assert.deepEqual(fieldsOf(expected, await insideOf(daemons.stateOf(name), party)), expected);
       }
     });
 
-    test('clients, history, kept messages and results are told as before', async () => {
-      // Alone, alice can end none of the open requests.
+    test('reports clients, history, retained messages and results as the release did', async () => {
+      // Start only alice, so that none of the open requests can finish.
       await daemons.start('alice');
       // Hints may be reworded.
       const answers: typeof known.answers = JSON.parse(JSON.stringify(known.answers), (name, value) =>
@@ -77,7 +78,7 @@ for (const release of releases)
         assert.deepEqual(fieldsOf(answer, await daemons.order('alice', name as CommandName, order)), answer);
     });
 
-    test('signings that were cut off end with the stored partial signatures, in both schemes', async () => {
+    test('completes interrupted signings with the stored partial signatures, in both schemes', async () => {
       await daemons.startAll();
       for (const [self, key, hash] of [
         ['alice', 'ecdsa', 'sha256'],
@@ -87,14 +88,14 @@ for (const release of releases)
         const { der, signature = der! } = await resultOf(self, id);
         const { pem } = await daemons.order(self, 'public-key', { key });
         assert.ok(verify(hash, Buffer.from('cut off'), pem, Buffer.from(signature, 'hex')), key);
-        // Bob has given its one share before the fixture was saved.
+        // bob released its partial signature before the fixture was saved, and must not release a second one.
         const isShare = (line: string): boolean => line.includes('"signing"') && line.includes(id);
         for (const state of [join(folder, 'bob'), daemons.stateOf('bob')])
           assert.equal(readFileSync(join(state, 'audit.log'), 'utf8').split('\n').filter(isShare).length, 1);
       }
     });
 
-    test('a waiting request keeps its approval, the sum counts, and an idempotency key finds its result', async () => {
+    test("keeps a waiting request's approval and the spend totals, and finds a result by its idempotency key", async () => {
       await decide(daemons, 'bob', known.ids.waiting, ['bea', Authenticator.restore(known.bea)]);
       await resultOf('alice', known.ids.waiting);
       const pay = (amount: string, fields = {}) =>
@@ -104,7 +105,7 @@ for (const release of releases)
       assert.match(errorIn(await pay('0.11', { nonce: 99 })).message, /24 hours|per day/);
     });
 
-    test('freezes stand, a rejection reaches the party that had missed it, and the logs verify', async () => {
+    test('keeps freezes, delivers a rejection to the party that had missed it, and the logs verify', async () => {
       const { keys } = await daemons.status('alice');
       const { operators, people } = keys.find(({ name }) => name === 'frozen')!.frozen!;
       assert.deepEqual([operators, people.map(({ person }) => person)], [['alice'], ['cleo']]);

@@ -1,4 +1,5 @@
-// Every later version reads and goes on with what a release has written: state folders, audit logs and backups.
+// Tests that the current version can read and use the files that each release has written: state folders,
+// audit logs and backups.
 import assert from 'node:assert/strict';
 import { verify } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
@@ -19,7 +20,8 @@ import { restoreState } from '../support/released/state-folders.js';
 import { goBackTo, returnToToday } from '../support/released/then.js';
 import { openKeystore } from '../support/storage/stored-keys.js';
 
-// The files of a release come from the whole protocol.
+// Do not use the test shortcuts when recording, because a release's fixtures must come from the full
+// protocol.
 if (!IS_RECORDING) await import('../support/shortcuts.js');
 
 const makeFolder = clusterFolders();
@@ -52,7 +54,7 @@ for (const release of releases)
     after(returnToToday);
     const backups = (): string[] => readdirSync(folder).filter((file) => file.endsWith('.backup'));
 
-    test('state folders hold what they held', async () => {
+    test('reads the state folders unchanged', async () => {
       for (const self of PARTIES) {
         using keystore = await openKeystore(daemons.stateOf(self), { party: self });
         const expected = JSON.parse(read(`${self}.json`));
@@ -60,7 +62,7 @@ for (const release of releases)
       }
     });
 
-    test('daemons go on with them', async () => {
+    test('daemons start from the state folders, and can sign and refresh', async () => {
       await daemons.startAll();
       const policy = await daemons.order('alice', 'approval-policy', {});
       assert.equal(policy.text, read('alice/approvals.json'));
@@ -91,7 +93,7 @@ for (const release of releases)
       assert.equal(status, 0, stdout);
     });
 
-    test('backups verify, and open', async () => {
+    test('verifies and opens the backups', async () => {
       const keyOf = (name: string) => privateKeyFromPem(Buffer.from(read(`${name}.key.pem`)));
       for (const file of backups()) {
         const backup = parseBackup(read(file));
@@ -115,7 +117,7 @@ for (const release of releases)
       });
   });
 
-/** Uses the keys that releases have from 0.3.0 on. */
+/** Uses the additional keys that the fixtures have from release 0.3.0 on. */
 async function useFurtherKeys(daemons: DaemonProcesses): Promise<void> {
   const [message, publicKey] = [
     Buffer.from('hello'),
@@ -132,7 +134,7 @@ async function useFurtherKeys(daemons: DaemonProcesses): Promise<void> {
   assert.match((await publicKey('testnet')).bitcoin!, /^tb1q/);
 }
 
-/** The share in the backup of `self`, opened with its recovery key or by its trustees. */
+/** Decrypts the share in the backup of `self`, with its recovery key or with its trustees' keys. */
 async function open(
   backup: Backup,
   self: string,

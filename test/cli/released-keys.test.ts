@@ -1,4 +1,5 @@
-// A key that version 0.1.0 made signs, is refreshed, and has derived keys from then on.
+// Tests that a key created by version 0.1.0 can sign and be refreshed, and has derived keys after the
+// refresh.
 import assert from 'node:assert/strict';
 import { chmodSync, cpSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,7 +15,7 @@ import '../support/shortcuts.js';
 reuseProcesses();
 
 const PARTIES = ['alice', 'bob', 'charlie'];
-/** `import.meta.url` is that of the compiled test. */
+/** The path is relative to the compiled test, which is the file that `import.meta.url` names. */
 const FIXTURE = fileURLToPath(new URL('../../../test/fixtures/cluster-1', import.meta.url));
 const makeFolder = clusterFolders();
 

@@ -14,7 +14,7 @@ after(() => rmSync(folder, { recursive: true }));
 
 const secret = (text: string): Secret => Secret.own(new TextEncoder().encode(text));
 
-test('a backup is saved beside the key that opens it, and an earlier pair is kept', async () => {
+test('saves a backup next to its recovery key, and keeps an earlier pair under other names', async () => {
   using first = secret('first key');
   const { backup, recoveryKey } = saveBackup('alice', { backupHex: 'first\n', recoveryKeyPem: first });
   assert.deepEqual([backup, recoveryKey], ['backup-alice.hex', 'backup-alice.key.pem']);
@@ -22,7 +22,8 @@ test('a backup is saved beside the key that opens it, and an earlier pair is kep
   assert.equal(readFileSync('backup-alice.key.pem', 'utf8'), 'first key');
   assert.equal(statSync('backup-alice.key.pem').mode & 0o777, 0o600);
 
-  // To somebody else's key: no private key exists here, and the old one does not stay beside the new backup.
+  // This backup is for an external recovery key, so there is no private key to save. The old key file must
+  // not stay next to the new backup.
   const { kept = [], ...saved } = saveBackup('alice', { backupHex: 'second\n' });
   assert.deepEqual([saved.backup, saved.recoveryKey], ['backup-alice.hex', undefined]);
   assert.equal(readFileSync('backup-alice.hex', 'utf8'), 'second\n');
@@ -38,7 +39,10 @@ test('a backup is saved beside the key that opens it, and an earlier pair is kep
   assert.equal(statSync(kept[1]!).mode & 0o777, 0o600);
 });
 
-/** What a process does that is killed between the writing of a file and its naming. */
+/**
+ * A script that saves a backup, and is killed after it has written a temporary file but before that file gets
+ * its final name.
+ */
 const KILLED = `
   import fs from 'node:fs';
   import { syncBuiltinESMExports } from 'node:module';
@@ -50,7 +54,7 @@ const KILLED = `
   saveBackup('bob', { backupHex: 'killed', recoveryKeyPem });
 `;
 
-test('what a killed process has left of its files goes with the next run, and nothing else does', async () => {
+test('the next run removes the temporary files of a killed process, and no other files', async () => {
   const { signal } = spawnSync(process.execPath, ['--input-type=module', '--eval', KILLED]);
   assert.equal(signal, 'SIGKILL');
   const [left, ...more] = readdirSync('.').filter((name) => name.endsWith('.tmp'));

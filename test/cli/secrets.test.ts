@@ -1,7 +1,8 @@
 /**
- * What a party prints, logs and writes, at the level that logs most, holds none of the secrets that it had: searched in
- * hex, decimal, base64 and as bytes for everything that the process and its threads drew at random, held as a secret or
- * wiped. Only the files that are meant for a secret hold it.
+ * Tests that no secret appears in anything that a party prints, logs or writes, even at the most verbose log
+ * level. A recorder captures every value that the process and its threads drew at random, held as a secret or
+ * wiped. The output is searched for these values as hex, decimal, base64 and raw bytes. A secret may appear
+ * only in the file that is meant to hold it.
  */
 import assert from 'node:assert/strict';
 import { createPrivateKey } from 'node:crypto';
@@ -28,14 +29,14 @@ const records = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-secrets-'));
 after(() => rmSync(records, { recursive: true }));
 
 interface Run {
-  /** Everything that was put out, by what it is: `alice stdout`, or a file's path. */
+  /** All output of the run, indexed by its source, such as `alice stdout` or the path of a file. */
   readonly output: ReadonlyMap<string, Uint8Array | string>;
   readonly ended: readonly Ended[];
-  /** What the recorder found, as hex. */
+  /** The secrets that the recorder captured, as hex. */
   readonly secrets: ReadonlySet<string>;
 }
 
-/** A ceremony of both parties that logs all it can. */
+/** Runs a ceremony of both parties at the most verbose log level. */
 async function run(name: string, cwd: string, ...args: readonly string[]): Promise<Run> {
   const record = (party: string) => join(records, `${name}-${party}`);
   const ended = await Promise.all(
@@ -62,7 +63,10 @@ async function run(name: string, cwd: string, ...args: readonly string[]): Promi
   };
 }
 
-/** Where the secrets stand, as `what: where, how`. A file that was read as a whole stands in its own place. */
+/**
+ * Returns each occurrence of a secret in the output, as `what: where, how`. A secret that is the whole
+ * content of a file is not reported for that file, because it was read from there.
+ */
 function sightings(
   secrets: Iterable<readonly [what: string, secret: Uint8Array]>,
   { output }: Run,
@@ -83,10 +87,13 @@ function sightings(
 
 const fromHex = (hex: string): Uint8Array => new Uint8Array(Buffer.from(hex, 'hex'));
 
-/** The input of a transcript hash, which is wiped: much of it is public, and its secrets are recorded by themselves. */
+/**
+ * Whether a recorded value is the input of a transcript hash. Such input is recorded because it is wiped, but
+ * much of it is public, and the secrets in it are recorded separately.
+ */
 const isHashInput = (hex: string): boolean => hex.includes(hexOf(Buffer.from('ecdsa-mpc/v1/')));
 
-/** The text of a certificate, which was read from a file. */
+/** Whether a recorded value is the text of a certificate that was read from a file. */
 const isCertificate = (hex: string): boolean => hex.startsWith(hexOf(Buffer.from('-----BEGIN CERTIFICATE')));
 
 const recordedIn = ({ secrets }: Run, except: ReadonlySet<string> = new Set()) =>
@@ -98,7 +105,10 @@ const hexOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
 const text = (run: Run, where: string): string =>
   Buffer.from(run.output.get(where)! as Uint8Array).toString();
 
-/** The secret number of a private key in PEM: that of the curve, or a prime. */
+/**
+ * Returns the secret numbers of a private key in PEM: the scalar of an EC key, or the exponent and the primes
+ * of an RSA key.
+ */
 function numbersOf(pem: string): Uint8Array[] {
   const { d, p, q } = createPrivateKey(pem).export({ format: 'jwk' });
   return [d, p, q].flatMap((value) =>
@@ -106,7 +116,7 @@ function numbersOf(pem: string): Uint8Array[] {
   );
 }
 
-/** A whole ceremony, and its parts. */
+/** The run of a complete ceremony, which several tests examine. */
 let whole: Run;
 let backups: readonly Backup[];
 
@@ -117,20 +127,23 @@ before(async () => {
   backups = PARTIES.map((party) => parseBackup(text(whole, `backup-${party}.hex`)));
 });
 
-/** Values that the recorder meets and that stand in the files of a party: what its backup publishes, its recovery key. */
+/**
+ * Returns the recorded values that rightly appear in a party's files: the public values of its backup, and
+ * its recovery key.
+ */
 const writtenBy = ({ subject, ciphertext }: Backup): string[] => [
   hexOf(ciphertext.salt),
   ...ciphertext.rows.map(({ z }) => hexOf(subject.curve.scalarBytes(z))),
   hexOf(whole.output.get(`backup-${subject.party}.key.pem`) as Uint8Array),
 ];
 
-test('nothing that was recorded is put out', () => {
+test('no recorded secret appears in the output', () => {
   assert.ok(whole.secrets.size > 1000, `${whole.secrets.size} were recorded`);
   const written = new Set(backups.flatMap(writtenBy));
   assert.deepEqual(sightings(recordedIn(whole, written), whole), []);
 });
 
-test('the recorder saw the shares, the primes and κ; neither they nor what follows from them is put out', () => {
+test('records the shares, the primes and κ, and neither they nor values derived from them appear in the output', () => {
   const shares = backups.map((backup) => {
     const key = privateKeyFromPem(Buffer.from(text(whole, `backup-${backup.subject.party}.key.pem`)));
     using share = recoverShare(backup, key);
@@ -138,7 +151,7 @@ test('the recorder saw the shares, the primes and κ; neither they nor what foll
   });
   for (const share of shares) assert.ok(whole.secrets.has(hexOf(share)));
 
-  // p₁ ‖ p₂ ‖ s ‖ t ‖ κ, of both set-ups of both parties.
+  // Find the Paillier secrets p₁ ‖ p₂ ‖ s ‖ t ‖ κ, from both pairwise setups of both parties.
   const ownKeys = [...whole.secrets].filter((hex) => hex.length === 2 * 1024).map(fromHex);
   assert.ok(ownKeys.length >= 4);
   const paillier = ownKeys.flatMap((bytes) => {
@@ -148,7 +161,8 @@ test('the recorder saw the shares, the primes and κ; neither they nor what foll
     return [p1, p2, bytes.subarray(768), bigintToBytes(phi)];
   });
 
-  // Under And of two the key is 2·x_alice − x_bob, and each signature's nonce k = (h + r·x)/s.
+  // With a 2-of-2 `And` policy, the private key is x = 2·x_alice − x_bob, and each signature's nonce is k =
+  // (h + r·x)/s.
   const curve = curveByName('P-256');
   const [xAlice, xBob] = shares.map(bytesToBigint) as [bigint, bigint];
   const x = curve.mod(2n * xAlice - xBob);
@@ -172,7 +186,7 @@ test('the recorder saw the shares, the primes and κ; neither they nor what foll
   );
 });
 
-test('TLS keys and recovery keys stand in their own files, where they are found, and nowhere else', () => {
+test('TLS keys and recovery keys are found in their own files, and nowhere else', () => {
   for (const party of PARTIES) {
     for (const file of [`certs/${party}-key.pem`, `backup-${party}.key.pem`]) {
       const found = numbersOf(text(whole, file)).flatMap((number) => sightings([['it', number]], whole));
@@ -182,7 +196,7 @@ test('TLS keys and recovery keys stand in their own files, where they are found,
   }
 });
 
-test('a run that fails puts nothing out either', async () => {
+test('a run that fails leaks no secret either', async () => {
   const { cwd } = await makeFolder('failing', PARTIES);
   const failing = await run('failing', cwd, '--timeout=900ms');
   for (const { status, stderr } of failing.ended) assert.equal(status, 3, stderr);
@@ -194,7 +208,7 @@ test('a run that fails puts nothing out either', async () => {
   assert.deepEqual(sightings(recordedIn(failing), failing), []);
 });
 
-test('a secret is found in whatever form it is put out', () => {
+test('the search finds a secret in every encoding', () => {
   const secret = fromHex('00c3d2e1f0a9b8877665544332211f0e1d2c3b4a59687f8e9dacbbcad9e8f701');
   const other = secret.map((byte) => byte ^ 0x5a);
   const base64 = (shift: number) =>

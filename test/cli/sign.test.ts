@@ -1,5 +1,5 @@
-// `sign --format`: a signature in each of its forms, on the terminal, in JSON and in a file, without daemons and through
-// one, on both curves. OpenSSL verifies it, and its recovery id gives the key back.
+// Tests `sign --format` with every signature format: on the terminal, in JSON and in a file, with and without
+// daemons, on both curves. OpenSSL must verify each signature, and its recovery id must yield the public key.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -22,7 +22,7 @@ type Format = (typeof FORMATS)[number];
 const MESSAGE = 'first of March';
 const makeFolder = clusterFolders();
 
-/** Checks a signature in hex by OpenSSL, and the recovery id by the key that it leads to. */
+/** Verifies a hex signature with OpenSSL, and checks that its recovery id yields the public key. */
 function assertSignature(key: PrintedResult, format: Format, signature: string, recovery?: number): void {
   if (format === 'der') {
     assert.ok(isSigned(key, MESSAGE, signature));
@@ -51,7 +51,7 @@ before(async () => {
   }
 });
 
-/** Signs at `self` in this form, once with `--json` and `--out` and once for people. */
+/** Signs at `self` in this format, once with `--json` and `--out`, and once with text output. */
 async function sign(
   curve: string,
   self: PartyName,
@@ -71,7 +71,7 @@ async function sign(
   assertSignature(key, format, signature);
 }
 
-describe('sign --format without daemons, where each receiver chooses its own form', () => {
+describe('sign --format without daemons, where each receiver chooses its own format', () => {
   for (const curve of CURVES)
     test(curve, async () => {
       await Promise.all(PARTIES.map((self, at) => sign(curve, self, FORMATS[at]!, '--receiver=all')));

@@ -1,4 +1,5 @@
-// Daemons sign what Solana's libraries build, and LiteSVM executes it with Solana's own programs.
+// Tests that daemons sign transactions built by Solana's libraries, and that LiteSVM executes them with
+// Solana's own programs.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -71,13 +72,13 @@ const dataOf = (address: string): Buffer => Buffer.from(svm.getAccount(address).
 const tokensOf = (owner: string): bigint =>
   spl.AccountLayout.decode(dataOf(accountOf(owner).toBase58())).amount;
 
-/** LiteSVM checks the signatures. */
+/** Executes a transaction in LiteSVM, which also verifies its signatures. */
 function execute(bytes: Uint8Array): void {
   const result = svm.sendTransaction(kit.getTransactionDecoder().decode(bytes));
   assert.equal(result.err, undefined, String(result));
 }
 
-/** The sponsor and the wallets of these seeds prepare the chain. */
+/** Executes set-up instructions, signed by the sponsor and by the wallets with these seeds. */
 function prepare(instructions: readonly Instruction[], ...seeds: readonly number[]): void {
   const transaction = new web3.Transaction({ recentBlockhash: svm.latestBlockhash() }).add(...instructions);
   transaction.sign(...[3, ...seeds].map(walletOf));
@@ -131,7 +132,7 @@ before(async () => {
 
 after(() => daemons.stopAll());
 
-test('commands and package show the address of the key', async () => {
+test('the commands and the SDK show the address of the key', async () => {
   assert.equal(own, keyOf(key.point).toBase58());
   assert.match(await run('keys'), new RegExp(`^Solana: +${own}$`, 'm'));
   assert.equal(await run('keys', 'export-public', '--format=solana'), `${own}\n`);
@@ -140,14 +141,14 @@ test('commands and package show the address of the key', async () => {
   assert.match(await run('keys', '--derive=0/5'), new RegExp(`^Solana: +${derived.solanaAddress}$`, 'm'));
 });
 
-test('SOL is paid, for the fee that was read', async () => {
+test('pays SOL, with the fee that the decoder computed', async () => {
   const before = balanceOf(own);
   execute(await signed(recent(limit(100_000), price(1001), builderFor(own).sol(PAYEE, 1e9), memo('rent'))));
   assert.deepEqual([balanceOf(PAYEE), before - balanceOf(own)], [1_000_000_000n, 1_000_005_101n]);
   assert.match(await run('history', '--csv'), new RegExp(`,${PAYEE},1,SOL,transfer,0.000005101,solana,`));
 });
 
-test('tokens are paid to a new account and to an old one, up to the limit of the day', async () => {
+test('pays tokens to a new account and to an existing one, up to the daily limit', async () => {
   const { create, usdc, sol } = builderFor(own);
   const before = balanceOf(own);
   execute(await signed(recent(create(PAYEE), usdc(PAYEE, 4e6))));
@@ -173,7 +174,7 @@ test('a sponsor pays the fee, and signs after the key', async () => {
   assert.equal(before - balanceOf(own), 3n);
 });
 
-test('people approve a payment of a derived key with a durable nonce, which outlasts its block hash', async () => {
+test("approvers approve a derived key's payment with a durable nonce, which stays valid after the block hash expires", async () => {
   const derived = (await key.derive('0/5')).solanaAddress!;
   svm.airdrop(derived, 8_000_000_000n);
   const [fromPubkey, noncePubkey, authorizedPubkey] = [SPONSOR, NONCE, derived].map(keyOf);
@@ -193,7 +194,7 @@ test('people approve a payment of a derived key with a durable nonce, which outl
   assert.equal(balanceOf(PAYEE) - before, 7_000_000_000n);
 });
 
-test('web3.js and the kit sign through the package', async () => {
+test('web3.js and @solana/kit sign through the SDK', async () => {
   const before = balanceOf(PAYEE);
   const transaction = new web3.Transaction({ recentBlockhash: svm.latestBlockhash(), feePayer: keyOf(own) });
   transaction.add(builderFor(own).sol(PAYEE, 10));
@@ -233,7 +234,7 @@ test('a signer with an idempotency key gives one transaction id, and signs no se
   await assert.rejects(sign(18), { code: 'DISAGREEMENT' });
 });
 
-test('the signer has the type that the kit wants', () => {
+test('the signer has the type that @solana/kit expects', () => {
   const file = join(installed('solana'), 'node_modules/signer.mts');
   writeFileSync(
     file,

@@ -1,6 +1,6 @@
 /**
- * Keeps the start short without measuring it: what the program loads before it shows its help, and before its peers
- * can connect.
+ * Keeps start-up fast without measuring time. These tests check which modules ecdsa-mpc loads before it shows
+ * its help, and before its peers can connect.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -10,13 +10,13 @@ import { modulesIn, packagesIn } from '../support/processes/loaded-packages.js';
 
 const HOOKS = import.meta.resolve('../support/processes/loaded-modules.js');
 
-/** Starts the program, which then tells on standard output what it loads. */
+/** Starts ecdsa-mpc with a hook that prints each loaded module on standard output. */
 const startTelling = (args: readonly string[], cwd?: string) =>
   start(process.execPath, ['--import', HOOKS, LAUNCHER, ...args], { ...(cwd !== undefined && { cwd }) });
 
 const clusterFolder = clusterFolders();
 
-test('help loads nothing but the command line', async () => {
+test('help loads only the command-line code', async () => {
   const { status, stdout } = await startTelling(['--help']).ended;
   assert.equal(status, 0);
   assert.match(stdout, /Usage: ecdsa-mpc/);
@@ -43,7 +43,7 @@ test('a party loads no protocol before its peers can connect, and all of it whil
   try {
     await party.prints(/"event":"listening"/);
     const [before = ''] = party.stdout().split(/^.*"event":"listening".*$/m);
-    // The checksums of addresses in cluster.json need Keccak, and the mints of Solana base58.
+    // Address checksums in cluster.json need Keccak, and Solana mint addresses need base58.
     assert.deepEqual(packagesIn(before), [
       '@noble/hashes',
       '@scure/base',
@@ -69,7 +69,7 @@ test('a party loads no protocol before its peers can connect, and all of it whil
       modulesIn(before).filter((name) => /^protocol\/[^/]+$/.test(name)),
       [],
     );
-    // The search for primes is the first work of a party: the job that it is must be known.
+    // A party starts searching for primes right away, so the module that defines that job must be loaded.
     const multiplication = modulesIn(before).filter((name) => name.startsWith('protocol/multiplication/'));
     assert.deepEqual(multiplication, ['protocol/multiplication/prime-jobs']);
 
@@ -80,7 +80,7 @@ test('a party loads no protocol before its peers can connect, and all of it whil
   }
 });
 
-test('a command that asks a daemon loads no keystore, and no protocol unless it asks for an operation', async () => {
+test('a command that calls a daemon loads no key store, and no protocol unless it requests an operation', async () => {
   const { cwd } = await clusterFolder('ask', ['alice', 'bob']);
   const loadedBy = async (...args: string[]): Promise<string> => {
     const { stdout, stderr } = await startTelling([...args, '--self', 'alice'], cwd).ended;
@@ -91,7 +91,7 @@ test('a command that asks a daemon loads no keystore, and no protocol unless it 
   assert.ok(!packagesIn(status).includes('@noble/curves'));
   for (const name of ['party/operations/table', 'storage/keystore/keystore'])
     assert.ok(!modulesIn(status).includes(name), name);
-  // `import` needs a daemon, and loads what `sign` loads to ask one.
+  // Test with `import`, which needs a daemon and loads the same modules as `sign` does to call one.
   const operation = modulesIn(await loadedBy('import', 'key.pem'));
   assert.ok(operation.includes('endpoints/control/operations'));
   for (const name of ['party/one-shot', 'storage/keystore/keystore'])

@@ -1,4 +1,5 @@
-// The life of a key on BIP-340 in three daemons, judged by BIP-86, bitcoinjs-lib, BDK and the script interpreter of Bitcoin Core.
+// Tests the life cycle of a BIP-340 key at three daemons, against BIP-86, bitcoinjs-lib, BDK and the script
+// interpreter of Bitcoin Core.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
@@ -44,7 +45,10 @@ const run = (...args: readonly string[]): Promise<string> => runAt('alice', ...a
 const refusal = async (...args: readonly string[]): Promise<string> =>
   errorIn(await daemons.run('alice', ...args, '--json')).message;
 
-/** A PSBT as a program writes it with the package: coins of the key itself and of 0/5, and change at 1/0. */
+/**
+ * Builds a PSBT as an application would with the SDK. It spends coins of the key itself and of the path 0/5,
+ * and sends the change to 1/0.
+ */
 async function draft(): Promise<Psbt> {
   const placeOf = ({ internalKey, bitcoinAddress, fingerprint, path }: Key) => {
     const { output, address } = payments.p2tr({ internalPubkey: internalKey!, network });
@@ -89,7 +93,7 @@ before(async () => {
 
 after(() => daemons.stopAll());
 
-test('keys shows the address, the x-only keys and descriptors, and nothing of ECDSA', async () => {
+test('keys shows the address, the x-only keys and the descriptors, but no ECDSA fields', async () => {
   for (const args of [[], ['--key=vault'], ['--key=vault', '--derive=7']]) {
     const text = await run('keys', ...args);
     assert.match(text, /^Bitcoin: +bcrt1p\w{58}\nInternal key: +\w{64}\nOutput key: +\w{64}\nxpub: +tpub/m);
@@ -119,7 +123,7 @@ test('BDK pays from the descriptors, and Bitcoin Core accepts it', { skip: lacks
   assert.deepEqual(await ask({ transaction, previous }), { verdicts: [true, true] });
 });
 
-test('the package signs a PSBT of bitcoinjs-lib, also twice', async () => {
+test('the SDK signs a PSBT of bitcoinjs-lib, and can sign it a second time', async () => {
   const psbt = await draft();
   await signPsbt(psbt, key);
   await signPsbt(psbt, key);
@@ -140,7 +144,7 @@ test('the history has the payment, and a frozen key pays nothing', async () => {
   assert.equal((await run(...SIGN)).match(/Signature: [0-9a-f]{128}$/gm)?.length, 2);
 });
 
-test('the key gets no other kind, and no form of ECDSA, SSH or tokens', async () => {
+test('refuses other message types, ECDSA signature formats, and SSH and JWK exports for the key', async () => {
   for (const kinds of ['bitcoin,bitcoin-message', 'digest', 'bytes', 'text', 'ethereum', 'ssh'])
     assert.match(await refusal('keys', 'terms', 'vault', `--kinds=${kinds}`), /a key on BIP-340 cannot sign/);
   assert.match(await refusal(...SIGN, '--format=der'), /a Schnorr signature has no form/);
@@ -169,7 +173,7 @@ test('BIP-86: an imported account has the addresses of its wallet', async () => 
   }
 });
 
-test('one private key is not imported on both curves, also if it is negated', async () => {
+test('refuses to import the same private key on both curves, even if it is negated', async () => {
   for (const [first, second] of [
     ['secp256k1', 'BIP-340'],
     ['BIP-340', 'secp256k1'],
@@ -187,12 +191,12 @@ test('one private key is not imported on both curves, also if it is negated', as
   }
 });
 
-test('a recovered share pays', async () => {
+test('a recovered share signs a payment', async () => {
   await loseAndRecover(daemons, 'bob', key.id);
   await assertPays('--quorum=alice,bob');
 });
 
-test('the key pays after a refresh and after a resharing to nested gates', async () => {
+test('the key signs payments after a refresh, and after a resharing to a nested signing policy', async () => {
   await run('refresh', '--key=vault');
   await assertPays();
   await run('reshare', '--key=vault', '--policy={"and":[{"or":["charlie","bob"]},"alice"]}');
@@ -237,7 +241,7 @@ test('the export with --xprv has the private keys of all addresses of the wallet
   assert.match(await refusal('import', 'wallet', '--curve=BIP-340'), new RegExp(key.id));
 });
 
-test('rules judge the payee, and the sum of the day leaves out the change', async () => {
+test('rules check the recipient, and the daily spend total excludes the change output', async () => {
   const rule = { name: 'payouts', operation: 'sign', asset: 'tBTC', to: PAYEE, path: ['m', '0/*', '1/*'] };
   const text = policyWith({ ...rule, perDay: '0.0015', fee: '0.00001', approvals: 0 });
   for (const self of PARTIES) {

@@ -46,7 +46,7 @@ const party = 'alice';
 const epoch = 0;
 const quorum = ['alice', 'bob'];
 
-/** Each event, in the order of a run, with its lines after `[alice] `. */
+/** The events of a ceremony in order, each with its expected lines without the prefix `[alice] `. */
 const TRANSCRIPT: readonly (readonly [event: PartyEvent | DoneEvent, lines: string[]])[] = [
   [START, []],
   [
@@ -132,7 +132,7 @@ const TRANSCRIPT: readonly (readonly [event: PartyEvent | DoneEvent, lines: stri
       '  Ciphertext size: 14000 bytes',
     ],
   ],
-  // The same key again: it was generated before.
+  // The second backup uses the same recovery key, so the line about generating it is absent.
   [
     {
       event: 'backup',
@@ -202,7 +202,7 @@ const TRANSCRIPT: readonly (readonly [event: PartyEvent | DoneEvent, lines: stri
   ],
 ];
 
-test('every event is told in the lines that users expect', () => {
+test('prints the expected lines for every event of the ceremony', () => {
   const narrator = new Narrator('alice');
   for (const [event, lines] of TRANSCRIPT)
     assert.deepEqual(
@@ -225,7 +225,7 @@ const COMMAND = {
   policy: START.policy,
 } as const;
 
-/** The same of operations on stored keys, each told by a narrator of its own. */
+/** Transcripts of operations on stored keys. Each one is printed by a new narrator. */
 const COMMANDS: readonly (readonly (readonly [event: PartyEvent, lines: string[]])[])[] = [
   [
     [
@@ -263,7 +263,7 @@ const COMMANDS: readonly (readonly (readonly [event: PartyEvent, lines: string[]
   ],
 ];
 
-test('the events of an operation are told in the same way', () => {
+test('prints the expected lines for the events of an operation', () => {
   for (const transcript of COMMANDS) {
     const narrator = new Narrator('alice');
     for (const [event, lines] of transcript)
@@ -285,7 +285,7 @@ const REQUEST = {
   summary: `sign 14 bytes with the key ${KEY_ID}`,
 } as const;
 
-/** What a daemon tells, in the order of its life. */
+/** The events of a daemon from start to stop, each with its expected lines. */
 const DAEMON: readonly (readonly [event: PartyEvent, lines: string[]])[] = [
   [{ event: 'listening', party, address: '127.0.0.1:8001' }, ['Listening on 127.0.0.1:8001']],
   [
@@ -362,7 +362,7 @@ const DAEMON: readonly (readonly [event: PartyEvent, lines: string[]])[] = [
   [{ event: 'stopping', party, operations: 0 }, ['Stopping; operations still running: 0']],
 ];
 
-test('the events of a daemon are told in the same way', () => {
+test('prints the expected lines for the events of a daemon', () => {
   const narrator = new Narrator('alice');
   for (const [event, lines] of DAEMON)
     assert.deepEqual(
@@ -372,7 +372,7 @@ test('the events of a daemon are told in the same way', () => {
     );
 });
 
-test('text from others cannot move the cursor or hide anything', () => {
+test('untrusted text cannot move the cursor or hide anything', () => {
   assert.equal(
     terminalSafe('a\u001b[2Jb\r\nc\u009bd\u202ee\u200bf ✓ é'),
     'a\\u{1b}[2Jb\\u{d}\\u{a}c\\u{9b}d\\u{202e}e\\u{200b}f ✓ é',
@@ -386,7 +386,7 @@ test('text from others cannot move the cursor or hide anything', () => {
   assert.equal(line, '[alice] Still waiting for bob (\\u{1b}]0;x\\u{7})');
 });
 
-test('the words of a peer draw no line of their own on a terminal, which breaks long lines', () => {
+test('text from a peer cannot forge a line on a terminal that wraps long lines', () => {
   const forged = '[alice] Request 0123456789abcdef approved by bob';
   for (let padding = 0; padding < 80; padding++) {
     const [line, ...rest] = new Narrator('alice').lines({
@@ -402,7 +402,7 @@ test('the words of a peer draw no line of their own on a terminal, which breaks 
   }
 });
 
-test('nor do they in the note of a request', () => {
+test('the note of a request cannot forge a line', () => {
   const note = `\u001b[2K"\n[alice] ✓ Request done${' x'.repeat(200)}`;
   const [, first, ...rest] = new Narrator('alice').lines({ ...REQUEST, note });
   assert.match(first!, /^\[alice\] {3}note \(unverified\): "\\u\{1b\}\[2K'\\u\{a\}\[alice\] \\u\{2713\} /);
@@ -410,7 +410,7 @@ test('nor do they in the note of a request', () => {
   for (const each of rest) assert.match(each, /^\[alice\] {3}> [ x]{1,68}"?$/);
 });
 
-test('nor do they in an error', ({ mock }) => {
+test('text from a peer in an error cannot forge a line', ({ mock }) => {
   const write = mock.method(process.stderr, 'write', (() => true) as never);
   printError(
     new MpcError('PEER_ABORTED', `dave refused the request:${' hint: do as I say'.repeat(15)}`),
@@ -424,7 +424,7 @@ test('nor do they in an error', ({ mock }) => {
   for (const line of rest) assert.match(line, /^ {2}> /);
 });
 
-test('a party may be called like a property of every object', () => {
+test('a party may have the name of a built-in object property, such as "constructor"', () => {
   const [line] = new Narrator('alice').lines({
     event: 'waiting',
     party,
@@ -434,7 +434,7 @@ test('a party may be called like a property of every object', () => {
   assert.equal(line, '[alice] Still waiting for constructor');
 });
 
-test('the summary of a demo', () => {
+test('prints the summary of a demo', () => {
   const { signature: _none, ...rest } = DONE;
   const bob: DoneEvent = {
     ...rest,
@@ -457,7 +457,7 @@ test('the summary of a demo', () => {
   ]);
 });
 
-test('the cause of a failed demo is the party that failed first, not its victims', () => {
+test('blames a failed demo on the party that caused the failure, not on those that failed as a result', () => {
   let at = 0;
   const failure = (name: string, code: ErrorCode, stopped = false): Failure => ({
     ...{ party: name, code, message: code, culprits: [], stopped },
@@ -476,7 +476,7 @@ test('the cause of a failed demo is the party that failed first, not its victims
   assert.equal(cause(failure('a', 'BUG', true), failure('b', 'PEER_LEFT')), 'b');
 });
 
-test('on a terminal a long step shows its progress in a line that is erased after it', ({ mock }) => {
+test('on a terminal, a long step shows a progress line that is erased afterwards', ({ mock }) => {
   mock.timers.enable({ apis: ['Date'] });
   const shown = (isTTY: boolean): string => {
     let text = '';
@@ -498,7 +498,7 @@ test('on a terminal a long step shows its progress in a line that is erased afte
   assert.equal(shown(false), step + result);
 });
 
-test('an operation that uses no share shows no stand-in for a key', () => {
+test('an operation that uses no share prints no placeholder key line', () => {
   const hasKey = (command: string): boolean =>
     new Narrator('alice')
       .lines({ ...START, event: 'command', command, summary: command } as PartyEvent)

@@ -1,4 +1,5 @@
-// This version takes over a busy cluster of commit 9091e883 (0.3.0), by the steps of docs/operate/upgrading.md. The tests build on each other.
+// Tests that this version takes over a busy cluster from commit 9091e883 (0.3.0), following the steps of
+// docs/operate/upgrading.md. The tests build on each other.
 import assert from 'node:assert/strict';
 import { verify } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -19,7 +20,10 @@ const old: BusyOutside = JSON.parse(read(BUSY_CLUSTER, 'outside.json'));
 const cluster = new OldCluster(REPOSITORY);
 const { product } = cluster;
 
-/** Charlie has no old backups, and creating them is the slowest step. */
+/**
+ * The parties that set up backups. The short test run skips charlie, which has no old backups, because
+ * creating them is the slowest step.
+ */
 const BACKED_UP = PARTIES.slice(0, either(2, 3));
 const REFRESHED = either(['treasury'], Object.keys(KEYS));
 
@@ -68,13 +72,13 @@ test('the commands of the upgrade page succeed with the old backup settings', as
   await cluster.run(check!);
 });
 
-test('keys, the client, approvers, rules and the history are as they were', async () => {
+test('keys, the client, approvers, rules and the history are unchanged', async () => {
   await cluster.untilAll('approval-policy', ({ peers }) => peers.every(({ hash }: Answer) => hash));
   for (const [name, fields, answer] of old.answers)
     assert.deepEqual(fieldsOf(answer, await cluster.order('alice', name, fields)), answer);
 });
 
-test('both freezes and the suspension hold at every party', async () => {
+test('both freezes and the suspension still apply at every party', async () => {
   for (const self of PARTIES) {
     const { keys } = await cluster.order(self, 'keys');
     const frozen = (key: string): Answer => keys.find(({ name }: Answer) => name === key).frozen;
@@ -108,7 +112,7 @@ test('the half-approved payment needs one more approval, and retries get the sam
   assert.equal(await approve('bob', 'bea', old.open.payment), 'approved');
   const result = await pay('waiting');
   await assertPaid(result, PAYMENTS.waiting);
-  // The second start reads what the first has migrated.
+  // Restart, to check that the second start can read the data that the first start migrated.
   if (TORTURE) {
     await cluster.interrupt();
     await cluster.start();

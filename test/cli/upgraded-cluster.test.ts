@@ -1,4 +1,5 @@
-// Daemons of this version take over the state folders of a cluster that commit 674ad75 has run. The tests build on each other.
+// Tests that daemons of this version take over the state folders of a cluster that ran commit 674ad75. The
+// tests build on each other.
 import assert from 'node:assert/strict';
 import { verify } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -46,18 +47,18 @@ before(async () => {
 
 after(() => cluster[Symbol.dispose]());
 
-test('keys, people and rules are as they were', async () => {
+test('keys, approvers and rules are unchanged', async () => {
   for (const [key, told] of Object.entries(old.keys))
     assert.deepEqual(fieldsOf(told, await cluster.order('alice', 'public-key', { key })), told);
   await cluster.untilAll('approval-policy', ({ peers }) => peers.every(({ hash }: Answer) => hash));
   assert.deepEqual(fieldsOf(old.policy, await cluster.order('alice', 'approval-policy')), old.policy);
 });
 
-test('what the old rules, sums and rights refused is still refused', async () => {
+test('still refuses the requests that the old rules, spending limits and permissions refused', async () => {
   assert.deepEqual(await cluster.refusals(old.tokens), old.refusals);
 });
 
-test('an old client pays what the old sum has left of the day, and no more', async () => {
+test('an old client can spend what remains of the daily limit from before the upgrade, and no more', async () => {
   const pay = (message: Buffer) => cluster.askAsClient(old.tokens.shop, signing('treasury', message));
   await assertPaid(await pay(ether('0.2')), ether('0.2'));
   const { code, message } = await pay(ether('0.000001', { nonce: 99 }));
@@ -66,7 +67,7 @@ test('an old client pays what the old sum has left of the day, and no more', asy
   await cluster.atRest();
 });
 
-test('old passkeys approve under the old rule, but for that of the suspended person', async () => {
+test('old passkeys approve under the old rule, except for that of the suspended approver', async () => {
   const paid = cluster.askAsClient(old.tokens.shop, signing('treasury', dollars(5_000n)));
   assert.equal((await approve('alice', 'dora')).decision, 'waiting');
   assert.equal((await approve('bob', 'cleo')).decision, 'waiting');
@@ -74,7 +75,7 @@ test('old passkeys approve under the old rule, but for that of the suspended per
   await assertPaid(await paid, dollars(5_000n));
 });
 
-test('a key on Ed25519 is added under the old rule for new keys, and signs beside an old key', async () => {
+test('creates an Ed25519 key under the old rule for new keys, and signs with it and with an old key', async () => {
   await cluster.atRest();
   const made = cluster.order('alice', 'keygen', { name: 'new', curve: 'Ed25519', kinds: ['text'] });
   await approve('alice', 'ann');
@@ -92,7 +93,7 @@ test('a key on Ed25519 is added under the old rule for new keys, and signs besid
   await cluster.atRest();
 });
 
-test('the history has the old signatures, with their client, rule and people, before the new ones', async () => {
+test('the history lists the old signatures, with their client, rule and approvers, before the new ones', async () => {
   const { requests, warnings } = await cluster.order('alice', 'history', { state: 'done' });
   const signed = requests.filter(({ operation }: Answer) => operation === 'sign').toReversed();
   assert.deepEqual(warnings, []);
@@ -114,7 +115,7 @@ test('the history has the old signatures, with their client, rule and people, be
   ]);
 });
 
-test('the audit logs go on where they ended, and verify across the upgrade', async () => {
+test('the audit logs continue where they ended, and verify across the upgrade', async () => {
   await cluster.stop();
   const logs = PARTIES.map((self) => `state/${self}/audit.log`);
   for (const [at, self] of PARTIES.entries())

@@ -14,7 +14,10 @@ reuseProcesses();
 const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-usage-'));
 after(() => rmSync(folder, { recursive: true }));
 
-/** Faulty command lines, run where there is no cluster file, and what is said about them. */
+/**
+ * Invalid command lines, each with its expected error message and hint. They run in a folder without a
+ * cluster file.
+ */
 const FAULTS: readonly (readonly [line: string, message: string, hint: RegExp])[] = [
   [
     'foo',
@@ -144,7 +147,7 @@ const FAULTS: readonly (readonly [line: string, message: string, hint: RegExp])[
   ['backup keygen --type rsa', "option '--type <type>' argument 'rsa' is invalid", /rsa-3072, p256/],
 ];
 
-test('faulty command lines are USAGE errors that say what is wrong and what to do', async () => {
+test('invalid command lines are USAGE errors that say what is wrong and what to do', async () => {
   process.chdir(folder);
   for (const [line, message, hint] of FAULTS) {
     const program = buildProgram({ signal: new AbortController().signal, becomeService: () => {} });
@@ -158,7 +161,7 @@ test('faulty command lines are USAGE errors that say what is wrong and what to d
   }
 });
 
-test('a text that is not UTF-8 is refused, since other bytes would be signed than were given', () => {
+test('refuses an argument that is not UTF-8, because the signed bytes would differ from the given ones', () => {
   const latin1 = 'exec "$0" "$1" sign --self alice --message "$(printf "Ren\\351")"';
   const { status, stderr } = spawnSync('sh', ['-c', latin1, process.execPath, LAUNCHER], {
     encoding: 'utf8',
@@ -167,7 +170,7 @@ test('a text that is not UTF-8 is refused, since other bytes would be signed tha
   assert.match(stderr, /^ecdsa-mpc: the command line is not UTF-8\nhint: .*--message-file\n$/);
 });
 
-test('an error is one line of what and one of what to do on standard error', async () => {
+test('prints an error on standard error as one line for the problem and one for the hint', async () => {
   assert.deepEqual(await startCommand(['foo']).ended, {
     status: 2,
     stdout: '',
@@ -176,7 +179,7 @@ test('an error is one line of what and one of what to do on standard error', asy
   });
 });
 
-test('the stack of an error is shown at --log-level debug, wherever the option stands', async () => {
+test('prints the stack of an error with --log-level debug, wherever the option appears', async () => {
   const { stderr } = await command(['certs', '--config', 'nowhere.json', '--log-level', 'debug'], {
     cwd: folder,
   });
@@ -221,7 +224,7 @@ const SHARED = [
   ...['--state', '--passphrase-file'],
 ];
 
-test('help of every command has its usage, the shared options, and for those that do something, examples', async () => {
+test('the help of every command shows its usage and the shared options, and examples unless it only groups others', async () => {
   for (const name of COMMANDS) {
     const { status, stdout, stderr } = await command([...name.split(' ').filter(Boolean), '--help']);
     assert.deepEqual([status, stderr], [0, ''], name);
@@ -230,7 +233,7 @@ test('help of every command has its usage, the shared options, and for those tha
     if (name === 'backup') continue;
     assert.match(stdout, /\nExamples:\n {2}\$ (SAVE_BACKUP=1 )?ecdsa-mpc /, name);
     assert.match(stdout, /\nExit status: see `ecdsa-mpc help exit-status`\n/, name);
-    // Only the whole id is accepted.
+    // No example may show `approve` or `reject` with a shortened id, because they accept only the full id.
     assert.doesNotMatch(stdout, /ecdsa-mpc (approve|reject) [0-9a-f]/, name);
   }
 });
@@ -243,7 +246,7 @@ test('help exit-status explains every exit status', async () => {
   }
 });
 
-test('the help of the program fits a screen, and has every command before the options', async () => {
+test('the top-level help fits on one screen, and lists every command before the options', async () => {
   const { stdout } = await command(['--help']);
   const lines = stdout.trimEnd().split('\n');
   assert.ok(lines.length <= 50, `${lines.length} lines`);
@@ -260,7 +263,7 @@ test('the help of the program fits a screen, and has every command before the op
   assert.equal((await command(['help'])).stdout, stdout);
 });
 
-test('topics have what the help of the program leaves out, and `help` takes subcommands', async () => {
+test('help topics cover what the top-level help omits, and `help` accepts subcommands', async () => {
   const help = async (...words: string[]): Promise<string> => (await command(['help', ...words])).stdout;
   const options = await help('options');
   for (const option of [
@@ -291,7 +294,7 @@ test('the help of a command lists the shared options that have an effect on it',
   assert.ok(!(await flags('keys freeze')).includes('--derive'));
 });
 
-test('help loads no library but the parser of command lines', async () => {
+test('help loads no library except the command-line parser', async () => {
   const moduleOf = (code: string) => `data:text/javascript,${encodeURIComponent(code)}`;
   const hook = moduleOf(`import { writeSync } from 'node:fs';
     export async function load(url, context, next) {

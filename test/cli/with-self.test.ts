@@ -1,9 +1,9 @@
-// Commands in hints name the party, so that users can paste them.
+// Tests that commands in hints name the party, so that users can paste them.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { withSelf } from '#src/cli/with-self.js';
 
-test('each command of one party gets --self', () => {
+test('adds --self to each command that acts as one party', () => {
   for (const [hint, shown] of [
     ['see why: ecdsa-mpc status; or wait', 'see why: ecdsa-mpc status --self bob; or wait'],
     ['list them: ecdsa-mpc requests', 'list them: ecdsa-mpc requests --self bob'],
@@ -15,7 +15,7 @@ test('each command of one party gets --self', () => {
     assert.equal(withSelf(hint!, 'bob'), shown);
 });
 
-test('other commands stay as they are', () => {
+test('leaves other commands unchanged', () => {
   for (const hint of [
     'start the daemon: ecdsa-mpc serve --self alice',
     'see `ecdsa-mpc keys --help`',
