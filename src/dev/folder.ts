@@ -15,7 +15,10 @@ export const socketIn = (folder: string, party: string): string =>
 export const settingsIn = (folder: string, party: string): string =>
   join(stateIn(folder, party), 'settings.json');
 
-/** Whether daemons can run below `base`: the paths of their sockets fit, and no other user can replace their files. */
+/**
+ * Whether daemons can run in a folder below `base`. The paths of their sockets must be short enough, and no
+ * other user may be able to replace their files.
+ */
 function isSuitable(base: string): boolean {
   try {
     if (exists(base)) checkUnalterable(base);
@@ -25,7 +28,10 @@ function isSuitable(base: string): boolean {
   }
 }
 
-/** Creates the folder in TMPDIR, or in /tmp if daemons cannot run there. Throws `FILE`. */
+/**
+ * Creates the cluster's folder in TMPDIR, or in /tmp if daemons cannot run in TMPDIR. Throws `FILE` if the
+ * folder cannot be created.
+ */
 export function createFolder(): string {
   const base = [resolve(tmpdir())].find(isSuitable) ?? '/tmp';
   return withFile(base, 'set TMPDIR to a writable folder with a short path', () =>

@@ -1,6 +1,11 @@
 /**
- * Starts a local cluster under a supervisor process. Each side cleans up if the other is killed: the supervisor when its channel
- * closes, and this process when the supervisor exits. No signal handler is installed, because this may be an application's process.
+ * Starts a local cluster under a supervisor process. If either process is killed, the other cleans up: the
+ * supervisor does so when its IPC channel closes, and this process when the supervisor exits. This file
+ * installs no signal handlers, because it may run inside an application's process.
+ *
+ * This folder implements the throw-away cluster of `ecdsa-mpc dev` and `ecdsa-mpc/testing`. `testing.ts` is
+ * the public API. `supervisor.ts` runs the daemons, `provision.ts` creates their files and keys, and
+ * `tour.ts` is the guided tour of `dev --people`.
  */
 import { spawn } from 'node:child_process';
 import { rmSync } from 'node:fs';
@@ -11,24 +16,31 @@ import type { ClusterDetails, Plan, Report } from './messages.js';
 
 const SUPERVISOR = fileURLToPath(new URL('./supervisor.js', import.meta.url));
 
-/** Variables that belong to the user's real cluster, or to a debugger, loader or test runner. */
+/**
+ * The environment variables that the local cluster does not inherit, because they are meant for the user's
+ * real cluster, or for a debugger, loader or test runner.
+ */
 const NOT_INHERITED = /^(ECDSA_MPC_|NODE_(?!EXTRA_CA_CERTS$))/;
 
 export interface Launched {
   readonly details: ClusterDetails;
-  /** Resolves with the cause when the cluster is gone. */
+  /** Resolves with the cause when the cluster has exited. */
   readonly ended: Promise<MpcError>;
-  /** Resolves when all processes and files are gone. */
+  /** Stops the cluster. Resolves when all its processes have exited and its files are deleted. */
   readonly stop: () => Promise<void>;
   /** Lets this process exit while the cluster runs. */
   readonly unref: () => void;
 }
 
-/** Resolves when the cluster can sign. Otherwise cleans up, and throws the cause or the reason of `signal`. */
+/**
+ * Starts the cluster, and resolves when it can sign. If the start fails or `signal` is aborted, cleans up and
+ * throws the error or the abort reason.
+ */
 export async function launch(plan: Plan, signal: AbortSignal | undefined): Promise<Launched> {
   signal?.throwIfAborted();
   const child = spawn(process.execPath, [SUPERVISOR], {
-    // A process group of its own survives a signal to ours, and can be killed as a whole.
+    // Give the supervisor its own process group. It then survives a signal to this process's group, and can
+    // be killed together with its daemons.
     detached: true,
     stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
     env: Object.fromEntries(Object.entries(process.env).filter(([name]) => !NOT_INHERITED.test(name))),
@@ -40,7 +52,7 @@ export async function launch(plan: Plan, signal: AbortSignal | undefined): Promi
     try {
       process.kill(-child.pid!, 'SIGKILL');
     } catch {
-      // No process of the group is left.
+      // All processes of the group have already exited.
     }
     rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
   };

@@ -1,4 +1,4 @@
-/** What the owner of a local cluster and its supervisor process tell each other. */
+/** The messages between the process that starts a local cluster and the cluster's supervisor process. */
 import type { ErrorDescription } from '../core/errors.js';
 import type { CurveName } from '../crypto/curve/names.js';
 
@@ -6,18 +6,23 @@ export const KEY_NAMES = ['p256', 'secp256k1', 'eddsa', 'solana', 'taproot'] as 
 export type KeyName = (typeof KEY_NAMES)[number];
 
 export interface ClusterLists {
-  /** The keys to create. Default: all. Each ECDSA key adds some seconds to the start. */
+  /** The keys to create. Defaults to all keys. Each ECDSA key adds a few seconds to the startup time. */
   readonly keys?: readonly KeyName[] | undefined;
-  /** As in cluster.json: the tokens, contracts and chains whose transactions the parties can decode. */
+  /**
+   * The tokens, contracts and chains whose transactions the parties can decode, in the same format as in
+   * cluster.json.
+   */
   readonly tokens?: readonly object[] | undefined;
   readonly contracts?: readonly object[] | undefined;
   readonly chains?: readonly object[] | undefined;
-  /** As `api.nodes` in settings.json: the Ethereum nodes behind the JSON-RPC endpoint. */
+  /**
+   * The Ethereum nodes that the JSON-RPC endpoint uses, in the same format as `api.nodes` in settings.json.
+   */
   readonly nodes?: readonly { readonly chain: number; readonly url: string }[] | undefined;
 }
 
 export interface Plan extends ClusterLists {
-  /** Whether each party serves a console, and there is a key `treasury`. */
+  /** Whether to start a console at each party and create the key `treasury`, for `dev --people`. */
   readonly people?: boolean | undefined;
 }
 
@@ -27,21 +32,21 @@ export interface ClusterKey {
   readonly curve: CurveName;
   /** The message types that the key signs. */
   readonly kinds: readonly string[];
-  /** The public key in hex, and as PEM. */
+  /** The public key in hex. The field `pem` has the same key in PEM format. */
   readonly publicKey: string;
   readonly pem: string;
-  /** The addresses of the key, where it has them. */
+  /** The key's addresses. Each is undefined if the key has no address on that chain. */
   readonly ethereum?: string | undefined;
   readonly bitcoin?: string | undefined;
   readonly solana?: string | undefined;
 }
 
 export interface ClusterDetails {
-  /** The REST API of alice: `http://127.0.0.1:PORT`. */
+  /** The URL of alice's REST API: `http://127.0.0.1:PORT`. */
   readonly url: string;
   /** The bearer token of a client that may use all {@link keys}, and create more. */
   readonly secret: string;
-  /** The control socket of alice. */
+  /** The path of alice's control socket. */
   readonly socket: string;
   /** The temporary folder with cluster.json, the state folders, and a log for each party. */
   readonly folder: string;

@@ -1,4 +1,4 @@
-/** What a local cluster consists of: the files of its parties, its keys and its client. */
+/** Creates the contents of a local cluster: the files of its parties, its keys and its API client. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { makeCertificates } from '../certificates/trial-ca.js';
@@ -15,7 +15,10 @@ import { PARTIES, settingsIn, socketIn, stateIn } from './folder.js';
 import type { ClusterDetails, ClusterKey, Plan } from './messages.js';
 
 const HOST = '127.0.0.1';
-/** The lowest cost that a keystore accepts. The passphrase is random, and is stored beside the keys. */
+/**
+ * The lowest scrypt cost that a keystore accepts. A higher cost would protect nothing, because the passphrase
+ * is random and is stored next to the keys.
+ */
 const SCRYPT = { N: 2 ** 14, r: 8, p: 1 };
 
 type NewKey = OrderOf<'keygen'> & Pick<ClusterKey, 'name' | 'curve' | 'kinds'>;
@@ -39,7 +42,10 @@ const TREASURY: NewKey = { name: 'treasury', curve: 'secp256k1', kinds: ['ethere
 
 const writeJson = (path: string, value: object): void => writeFileSync(path, JSON.stringify(value, null, 2));
 
-/** Writes the files of all parties, and returns the URL of the API. A second call only chooses other ports. Throws `CONFIG`. */
+/**
+ * Writes the files of all parties, and returns the URL of the API. Calling it again for the same folder
+ * changes only the ports. Throws `CONFIG` if the plan is invalid.
+ */
 export async function writeFiles(
   folder: string,
   { people, nodes, tokens, contracts, chains }: Plan,
@@ -84,7 +90,7 @@ export async function writeFiles(
   return `http://${api}`;
 }
 
-/** Creates the keys and the client at the running daemons. */
+/** Creates the keys and the API client. The daemons must be running. */
 export async function createKeys(folder: string, url: string, plan: Plan): Promise<ClusterDetails> {
   const socket = socketIn(folder, 'alice');
   const keys: ClusterKey[] = [];

@@ -1,4 +1,7 @@
-/** The process that owns the folder and the daemons of a local cluster, and removes both when its parent is gone. See launch.ts. */
+/**
+ * The supervisor process of a local cluster. It owns the cluster's folder and daemons, and removes both when
+ * its parent process exits. See launch.ts.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, openSync, readFileSync, rmSync } from 'node:fs';
@@ -12,7 +15,10 @@ import type { Plan, Report } from './messages.js';
 import { createKeys, writeFiles } from './provision.js';
 
 const MAIN = fileURLToPath(new URL('../cli/main.js', import.meta.url));
-/** Another process may take a free port before its daemon listens there. */
+/**
+ * The number of attempts to start the cluster. A start can fail because another process takes a free port
+ * before the daemon binds it.
+ */
 const ATTEMPTS = 3;
 const START_MILLIS = 120_000;
 
@@ -21,12 +27,15 @@ let isEnding = false;
 
 const tell = (report: Report): Promise<unknown> => new Promise((resolve) => process.send!(report, resolve));
 
-/** Runs the daemon of a party. Throws the end of its log when it exits. */
+/**
+ * Runs the daemon of a party. When the daemon exits, throws an error that contains the last lines of its log.
+ */
 async function runDaemon(folder: string, party: string): Promise<never> {
   const path = join(folder, `${party}.log`);
   const log = openSync(path, 'w');
   const args = [MAIN, 'serve', `--self=${party}`, '--passphrase-file=passphrase'];
-  // A daemon stops when its channel closes.
+  // The IPC channel makes the daemon stop if this process dies, because a daemon exits when its channel
+  // closes.
   const child = spawn(process.execPath, args, { cwd: folder, stdio: ['ignore', log, log, 'ipc'] });
   closeSync(log);
   daemons.add(child);
@@ -35,7 +44,7 @@ async function runDaemon(folder: string, party: string): Promise<never> {
   throw new MpcError('UNREACHABLE', `the daemon of ${party} has exited (${cause || 'it was stopped'})`);
 }
 
-/** The state is thrown away, so no daemon needs an orderly stop. */
+/** Kills the daemons with SIGKILL. They need no clean shutdown, because their state is thrown away. */
 const killDaemons = (): Promise<unknown> =>
   Promise.all([...daemons].map((child) => child.kill('SIGKILL') && once(child, 'exit')));
 
@@ -75,7 +84,8 @@ async function supervise(plan: Plan): Promise<void> {
       rmSync(join(folder, 'state'), { recursive: true });
       continue;
     }
-    // Users may stop bob or charlie, to see that the other two still sign.
+    // From here on, only the exit of alice ends the cluster. Users may stop bob or charlie to see that the
+    // other two can still sign.
     return await exits[0];
   }
 }

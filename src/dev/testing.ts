@@ -17,12 +17,18 @@ export interface ClusterOptions extends ClusterLists {
 }
 
 export interface Cluster extends ClusterDetails {
-  /** Ends the daemons, and deletes their keys and files. The same happens when this process exits. */
+  /**
+   * Stops the daemons, and deletes their keys and files. This also happens automatically when this process
+   * exits.
+   */
   stop(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
 }
 
-/** Starts three daemons that approve everything, with a key on each curve. Throws `CONFIG` for an invalid list. */
+/**
+ * Starts three daemons that approve every request, with a key on each curve. Throws `CONFIG` if `tokens`,
+ * `contracts`, `chains` or `nodes` is invalid.
+ */
 export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
   checkOptions(options, ['keys', 'tokens', 'contracts', 'chains', 'nodes', 'signal']);
   const { keys = KEY_NAMES, tokens, contracts, chains, nodes } = options ?? {};

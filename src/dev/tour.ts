@@ -1,4 +1,7 @@
-/** `dev --people`: puts a local cluster under an approval policy, and leads one approver from a new passkey to a signed payment. */
+/**
+ * The guided tour of `dev --people`. It installs an approval policy in a local cluster, and leads the user
+ * through creating a passkey and approving a payment.
+ */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { setTimeout } from 'node:timers/promises';
 import { firstApprovers } from '../approvals/adoption.js';
@@ -52,7 +55,10 @@ async function install(folder: string, text: string): Promise<void> {
     await runCommand({ socket: socketIn(folder, party) }, 'install-approvals', { text });
 }
 
-/** Requests a payment of 73 to 18,000 thousandths of an ether, which take 8 bytes. Returns a line with the outcome. */
+/**
+ * Requests a payment, and returns one line that describes the outcome. `milliEther` must be between 73 and
+ * 18,000, because the hard-coded transaction needs an amount of exactly 8 bytes.
+ */
 async function pay(
   socket: string,
   note: string,
@@ -62,7 +68,8 @@ async function pay(
 ): Promise<string> {
   const wei = (milliEther * 10n ** 15n).toString(16).padStart(16, '0');
   const message = Buffer.from(`02f0010${nonce}843b9aca008506fc23ac0082520894${to}88${wei}80c0`, 'hex');
-  // A console shows only what its party has signed, and the tour ends at charlie.
+  // Include charlie in the quorum, because the tour ends at charlie's console, and a console shows only what
+  // its own party has signed.
   const order = {
     key: 'treasury',
     quorum: ['bob', 'charlie'],
@@ -77,7 +84,10 @@ async function pay(
   }
 }
 
-/** Installs the policy, and gives the consoles a history: four payments that the rules allow, and one that they deny. */
+/**
+ * Installs the approval policy, and creates some history for the consoles: four payments that the rules
+ * allow, and one that they deny.
+ */
 export async function prepareTour(folder: string): Promise<Links> {
   const links: Links = {};
   for (const party of PARTIES) {
@@ -98,11 +108,14 @@ export async function prepareTour(folder: string): Promise<Links> {
   return links;
 }
 
-/** Waits for a passkey that was used at two consoles, and returns the policy with its owner as an approver. */
+/**
+ * Waits until a passkey has been used at two consoles, and returns an approval policy that names its owner as
+ * an approver.
+ */
 async function policyWithApprover(socket: string): Promise<string> {
   for (;;) {
     const { text, people, enrolments } = await runCommand({ socket }, 'approval-policy', {});
-    // The user may have added an approver with a command.
+    // The user may already have added an approver on the command line.
     if (people.length > 0) return text!;
     const first = firstApprovers(people, enrolments);
     if (first.length > 0) return nextDraft(parseAcceptedPolicy(text!, 'approvals.json'), first);

@@ -1,17 +1,23 @@
-/** Checks what programs hand to the package. A program in JavaScript has no compiler that does so. */
+/**
+ * Validates the arguments that applications pass to the SDK. The checks run at runtime, because JavaScript
+ * callers have no type checker.
+ */
 import { isAnyArrayBuffer, isUint8Array } from 'node:util/types';
 import { MpcError } from '../core/errors.js';
 import { optionMeantBy } from '../core/misspelling.js';
 import { quoted } from '../core/untrusted.js';
 
-/** Throws `USAGE` unless `condition` holds. */
+/** Throws `USAGE` unless `condition` is true. */
 export function checkArgument(condition: boolean, message: string, hint: string): asserts condition {
   if (!condition) throw new MpcError('USAGE', message, { hint });
 }
 
 export const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null;
 
-/** Throws `USAGE` for an option that is not `known`: the caller would rely on something that has no effect. */
+/**
+ * Throws `USAGE` for an option that is not in `known`. If the option were ignored, the caller might rely on
+ * something that has no effect.
+ */
 export function checkOptions(options: unknown, known: readonly string[]): void {
   const hint = `give an object with ${known.join(' or ')}`;
   checkArgument(isObject(options), 'the options are not an object', hint);
@@ -31,8 +37,11 @@ const givenNames = (fields: unknown): string[] =>
     : [];
 
 /**
- * Throws `USAGE` for an unknown option of a lasting request. Other calls may have more fields, as in released programs, but none
- * that looks like an option: the caller would believe that a second try is safe.
+ * Validates the options of a signing call. For a durable request, throws `USAGE` for any unknown option.
+ *
+ * Other calls may have unknown fields, because existing applications pass them. But a field that looks like a
+ * misspelled option is always refused. With a misspelled `idempotencyKey`, the caller would wrongly believe
+ * that a retry is safe.
  */
 export function checkSignOptions(options: unknown, messages: readonly unknown[]): void {
   checkArgument(
@@ -54,7 +63,7 @@ export function checkSignOptions(options: unknown, messages: readonly unknown[])
   );
 }
 
-/** The `signal` of the options, if they have one. Throws `USAGE` if it is something else. */
+/** Returns the `signal` option, if it is set. Throws `USAGE` if it is not an `AbortSignal`. */
 export function signalOf(
   options: { readonly signal?: AbortSignal | undefined } | undefined,
 ): AbortSignal | undefined {
@@ -64,7 +73,7 @@ export function signalOf(
   return signal;
 }
 
-/** Throws `USAGE` unless `value` is a string or missing. */
+/** Throws `USAGE` unless `value` is a string or undefined. */
 export const checkText = (value: unknown, name: string): void =>
   checkArgument(
     value === undefined || typeof value === 'string',
@@ -72,7 +81,7 @@ export const checkText = (value: unknown, name: string): void =>
     'see docs/develop/sdk.md',
   );
 
-/** Throws `USAGE` for anything but the id of a request. */
+/** Throws `USAGE` unless `id` is a request id (64 hex digits). */
 export const checkId = (id: unknown): void =>
   checkArgument(
     typeof id === 'string' && /^[0-9a-f]{64}$/.test(id),
@@ -82,7 +91,10 @@ export const checkId = (id: unknown): void =>
 
 const isByte = (value: unknown): boolean => typeof value === 'number' && value === (value & 0xff);
 
-/** The bytes of a message to sign; a text is taken as UTF-8. Throws `USAGE` for anything else. */
+/**
+ * Converts a message to bytes. A string is encoded as UTF-8. Throws `USAGE` if the message is neither a
+ * string nor bytes.
+ */
 export function bytesOf(message: unknown): Uint8Array {
   if (typeof message === 'string') return new TextEncoder().encode(message);
   if (isUint8Array(message)) return message;

@@ -1,4 +1,6 @@
-/** Signs a PSBT of bitcoinjs-lib. Approvers read the whole payment. */
+/**
+ * Signs a PSBT from bitcoinjs-lib. The whole PSBT is sent to the daemon, so approvers can review the payment.
+ */
 import type { Psbt } from 'bitcoinjs-lib';
 import { signedInputs } from '../content/bitcoin/signed.js';
 import { concatBytes, equalBytes } from '../core/bytes.js';
@@ -6,8 +8,9 @@ import { checkOptions } from './arguments.js';
 import type { Key, OrderOptions } from './connect.js';
 
 /**
- * Adds the signatures of `key`, and of keys derived from it, to all inputs. An input of a derived key names it by `bip32Derivation`,
- * or in Taproot by `tapBip32Derivation`. docs/integrations/bitcoin.md says which inputs can be signed.
+ * Signs all inputs of `psbt` with `key` or with keys derived from it, and adds the signatures to `psbt`. An
+ * input must identify a derived key in `bip32Derivation`, or in `tapBip32Derivation` for Taproot. See
+ * docs/integrations/bitcoin.md for the supported input types.
  */
 export async function signPsbt(psbt: Psbt, key: Key, options: OrderOptions = {}): Promise<void> {
   checkOptions(options, ['note', 'idempotencyKey']);
@@ -25,7 +28,7 @@ export async function signPsbt(psbt: Psbt, key: Key, options: OrderOptions = {})
       continue;
     }
     const { publicKey: pubkey, signature, redeemScript } = signed;
-    // bitcoinjs-lib refuses a field that it has already.
+    // Set only the missing fields, because bitcoinjs-lib throws if a field is already set.
     if (redeemScript !== undefined && input.redeemScript === undefined)
       psbt.updateInput(index, { redeemScript });
     if (!input.partialSig?.some((other) => equalBytes(other.pubkey, pubkey)))

@@ -1,11 +1,16 @@
 /**
- * For programs that sign with keys of a daemon:
+ * The entry point of the SDK, with which applications request signatures from a daemon:
  *
  *     const service = await connect({ url: 'https://localhost:8443', secret });
  *     const key = await service.key('treasury');
  *     const { der } = await key.sign({ kind: 'text', message: 'hello' });
  *
- * The secret is that of a client (docs/develop/clients.md). An operator's script can give `{ socket }` instead.
+ * `secret` belongs to an API client (docs/develop/clients.md). An operator's script can connect to the
+ * control socket instead, by passing `{ socket }`.
+ *
+ * This folder is the SDK. `https.ts` and `socket.ts` are its two transports, and `endpoint.ts` defines their
+ * common interface. `viem.ts`, `ethers.ts`, `bitcoinjs.ts`, `solana.ts` and `x509.ts` are adapters for other
+ * libraries.
  */
 
 import { fromHex } from '../core/bytes.js';
@@ -52,44 +57,61 @@ export type {
   RequestState,
 } from './endpoint.js';
 
-/** The control socket of a daemon on this machine. Its user can do everything. */
+/**
+ * The path of the control socket of a daemon on this machine. A connection through this socket has the
+ * operator's full permissions.
+ */
 export interface SocketAddress {
   readonly socket: string;
 }
 
-/** A message to sign. `kind` is one of docs/reference/message-types.md, by default the only one of the key. A text is taken as UTF-8. */
+/**
+ * A message to sign. `kind` is the message type (see docs/reference/message-types.md), and may be omitted if
+ * the key signs only one type. A string `message` is encoded as UTF-8.
+ */
 export interface Message {
   readonly kind?: string | undefined;
   readonly message: string | Uint8Array;
 }
 
 export interface WaitOptions {
-  /** Aborting the signal ends the waiting. Over the control socket it also withdraws a request that does not last. */
+  /**
+   * Abort this signal to stop waiting. Over the control socket, aborting also cancels the request, unless the
+   * request is durable.
+   */
   readonly signal?: AbortSignal | undefined;
 }
 
 export interface SignOptions extends WaitOptions {
-  /** A word for the approvers, at most 500 characters. */
+  /** A note for the approvers, of at most 500 characters. */
   readonly note?: string | undefined;
   /**
-   * A name for this order, such as an invoice number: 1 to 255 printable ASCII characters. The same call with the same name is the
-   * same request, also after a restart. With other messages or another note the call fails with `DISAGREEMENT`.
+   * Your own name for this call, such as an invoice number, which makes retries safe. It must have 1 to 255
+   * printable ASCII characters.
+   *
+   * Repeating the call with the same idempotency key returns the same request, even after the daemon has
+   * restarted. Reusing the key with different messages or a different note fails with `DISAGREEMENT`.
    */
   readonly idempotencyKey?: string | undefined;
   readonly detach?: false | undefined;
 }
 
-/** What the signers for other libraries pass on with each message. */
+/** The options that the adapters for other libraries send with each message. */
 export type OrderOptions = Pick<SignOptions, 'note' | 'idempotencyKey'>;
 
+/**
+ * The options for a signing call that returns the request id immediately, instead of waiting for the
+ * signature.
+ */
 export interface DetachOptions extends Omit<SignOptions, 'detach'> {
   readonly detach: true;
 }
 
 /**
- * The detached overloads take their types from a type parameter, which TypeScript erases when it compares overloads. So a mock
- * of `sign` that only returns signatures still has its type. Both overloads declare the parameter, or the arguments of such a
- * mock would have no types. Callers never give it.
+ * An internal helper type, which callers never need to specify. The overloads with `detach` take their types
+ * from a type parameter, and TypeScript erases that parameter when it compares overloads. As a result, a mock
+ * of `sign` that returns only signatures still type-checks. Both overloads must declare the parameter, or the
+ * arguments of such a mock would be untyped.
  */
 // biome-ignore lint/suspicious/noExplicitAny: a mock may read `detach`, or pass its options on as `SignOptions`
 interface Call<Options = Omit<SignOptions, 'detach'> & { readonly detach?: any }, Result = unknown> {
@@ -98,7 +120,10 @@ interface Call<Options = Omit<SignOptions, 'detach'> & { readonly detach?: any }
 }
 type Detached = Call<DetachOptions, DetachedRequest>;
 
-/** A daemon that can be asked. Throws `USAGE` for a faulty address. Only the calls of the service reach the daemon. */
+/**
+ * Creates a client for the daemon at `address`. Throws `USAGE` if the address is invalid. The daemon is not
+ * contacted until you call a method of the returned {@link Service}.
+ */
 export async function connect(address: SocketAddress | HttpsAddress | ApiAddress): Promise<Service> {
   const hint = 'give { url, secret }, { url, accessKeyId, secretAccessKey } or { socket }';
   checkArgument(isObject(address), 'the address of the daemon is not an object', hint);
@@ -108,28 +133,35 @@ export async function connect(address: SocketAddress | HttpsAddress | ApiAddress
   return new Service(socketEndpoint(socket));
 }
 
+/** A client for one daemon. Use it to get keys and to manage durable requests. */
 export class Service {
   readonly #endpoint: Endpoint;
 
-  /** See {@link connect}. */
+  /** Do not call this constructor directly. Use {@link connect}. */
   constructor(endpoint: Endpoint) {
     this.#endpoint = endpoint;
   }
 
-  /** The key of that name or id. Without one: the only key. Throws an {@link MpcError} with code `USAGE` for none. */
+  /**
+   * Returns the key with this name or id. If `name` is omitted, returns the only key. Throws an
+   * {@link MpcError} with the code `USAGE` if there is no such key.
+   */
   async key(name?: string): Promise<Key> {
     const isName = name === undefined || typeof name === 'string';
     checkArgument(isName, 'the name of the key is not a string', 'give its name or its id');
     return new Key(this.#endpoint, await this.#endpoint.publicKey(name, undefined));
   }
 
-  /** The lasting request with that id, and its state. Throws `USAGE` for an id that the daemon does not know, or has forgotten. */
+  /**
+   * Returns the durable request with this id, including its current state. Throws `USAGE` if the daemon does
+   * not know the id, or if the request's result has expired.
+   */
   async request(id: string): Promise<LastingRequest> {
     checkId(id);
     return lastingOf(await this.#endpoint.request(id));
   }
 
-  /** The lasting requests, the oldest first. Over HTTPS, those of this client. */
+  /** Lists the durable requests, oldest first. Over HTTPS, lists only the requests of this client. */
   async requests(filter: RequestFilter = {}): Promise<LastingRequest[]> {
     checkOptions(filter, ['state', 'key', 'after']);
     for (const [name, value] of Object.entries(filter)) checkText(value, name);
@@ -145,8 +177,10 @@ export class Service {
   }
 
   /**
-   * The signatures of a lasting request, or the error that it has ended with. The daemon must answer at first. Later it may be away
-   * for five minutes at a time.
+   * Waits for a durable request to end, and returns its signatures. If the request fails, throws its error.
+   *
+   * The daemon must be reachable when you call this method. After that, the wait survives outages of up to
+   * five minutes each.
    */
   async wait(id: string, options: WaitOptions = {}): Promise<Signature[]> {
     checkId(id);
@@ -161,7 +195,7 @@ export class Service {
     return signaturesOf(await this.#endpoint.wait(id, signal));
   }
 
-  /** Withdraws an open request. Throws `USAGE` when it is too late, or the id is unknown. */
+  /** Cancels an open request. Throws `USAGE` if it is too late to cancel, or if the id is unknown. */
   async cancel(id: string, options: { readonly reason?: string | undefined } = {}): Promise<void> {
     checkId(id);
     checkOptions(options, ['reason']);
@@ -170,23 +204,27 @@ export class Service {
   }
 }
 
+/**
+ * A key that the cluster holds, or a key derived from one. Provides the public key and addresses, and
+ * requests signatures.
+ */
 export class Key {
   readonly #endpoint: Endpoint;
   readonly #facts: KeyFacts;
 
-  /** See {@link Service.key}. */
+  /** Do not call this constructor directly. Use {@link Service.key}. */
   constructor(endpoint: Endpoint, facts: KeyFacts) {
     this.#endpoint = endpoint;
     this.#facts = facts;
     ENDPOINTS.set(this, endpoint);
   }
 
-  /** 32 hex digits; a derived key has that of the key that it comes from. */
+  /** The key id, as 32 hex digits. A derived key has the id of the stored key that it is derived from. */
   get id(): string {
     return this.#facts.keyId;
   }
 
-  /** The path of a derived key, such as `0/5`. */
+  /** The derivation path, such as `0/5`. Undefined if this is not a derived key. */
   get path(): string | undefined {
     return this.#facts.path;
   }
@@ -195,22 +233,24 @@ export class Key {
     return this.#facts.curve as CurveName;
   }
 
-  /** PEM (SubjectPublicKeyInfo). */
+  /** The public key in PEM format (SubjectPublicKeyInfo). */
   get publicKey(): string {
     return this.#facts.pem;
   }
 
-  /** The point, SEC 1 uncompressed, 65 bytes; on Ed25519 the 32 bytes of RFC 8032. */
+  /**
+   * The public key as bytes: 65 bytes in uncompressed SEC 1 format, or for Ed25519 the 32 bytes of RFC 8032.
+   */
   get point(): Uint8Array {
     return fromHex(this.#facts.publicKey)!;
   }
 
-  /** The address of a key that signs the kind `solana`. */
+  /** The Solana address. Undefined unless the key signs the message type `solana`. */
   get solanaAddress(): string | undefined {
     return this.#facts.solana;
   }
 
-  /** The Ethereum address of a key on secp256k1. */
+  /** The Ethereum address. Undefined unless the key is on secp256k1. */
   get ethereumAddress(): `0x${string}` | undefined {
     return this.#facts.ethereum as `0x${string}` | undefined;
   }
@@ -220,7 +260,10 @@ export class Key {
     return this.#facts.network;
   }
 
-  /** The P2WPKH address of a key on secp256k1, or the Taproot address of one on BIP-340, on its network. */
+  /**
+   * The Bitcoin address on the key's network: P2WPKH for a key on secp256k1, and Taproot for a key on
+   * BIP-340.
+   */
   get bitcoinAddress(): string | undefined {
     return this.#facts.bitcoin;
   }
@@ -230,7 +273,10 @@ export class Key {
     return this.#facts.xpub;
   }
 
-  /** The `masterFingerprint` for PSBTs, 8 hex digits. A derived key has that of the key that it comes from. */
+  /**
+   * The `masterFingerprint` for PSBTs, as 8 hex digits. A derived key has the fingerprint of the stored key
+   * that it is derived from.
+   */
   get fingerprint(): string | undefined {
     return this.#facts.fingerprint;
   }
@@ -239,30 +285,45 @@ export class Key {
     return this.#facts.descriptors;
   }
 
-  /** `[fingerprint/path]xpub`: the key as a cosigner of a multisig wallet. */
+  /** The key expression `[fingerprint/path]xpub`, which adds the key to a multisig wallet as a cosigner. */
   get keyExpression(): string | undefined {
     return this.#facts.keyExpression;
   }
 
-  /** Of a key on BIP-340: the 32 bytes for `tapInternalKey` and `tapBip32Derivation`. */
+  /**
+   * For a key on BIP-340: the Taproot internal key (32 bytes), for use in `tapInternalKey` and
+   * `tapBip32Derivation`.
+   */
   get internalKey(): Uint8Array | undefined {
     return this.#facts.internalKey === undefined ? undefined : fromHex(this.#facts.internalKey);
   }
 
-  /** Of a key on BIP-340: the 32 bytes in its address, under which its signatures verify. */
+  /**
+   * For a key on BIP-340: the Taproot output key (32 bytes). The address encodes this key, and signatures
+   * verify against it.
+   */
   get outputKey(): Uint8Array | undefined {
     return this.#facts.outputKey === undefined ? undefined : fromHex(this.#facts.outputKey);
   }
 
-  /** The key derived at `path`, such as `0/5`. A path always starts at the stored key, also if this key is a derived one. */
+  /**
+   * Returns the key derived at `path`, such as `0/5`. The path always starts at the stored key, even if you
+   * call this method on a derived key.
+   */
   async derive(path: string): Promise<Key> {
     checkArgument(typeof path === 'string', 'the path is not a string', "give a path such as '0/5'");
     return new Key(this.#endpoint, await this.#endpoint.publicKey(this.id, path));
   }
 
-  /** Makes a lasting request, and returns its id at once. {@link Service.wait} gives the signature. */
+  /**
+   * Creates a durable request for a signature, and returns its id immediately. Call {@link Service.wait} to
+   * get the signature.
+   */
   sign<C extends Call = Detached>(message: Message, options: C['options']): Promise<C['result']>;
-  /** Waits until enough parties have approved. Throws an {@link MpcError}, with code `REJECTED` if one says no. */
+  /**
+   * Signs a message. Waits until enough parties have approved the request and have signed. Throws an
+   * {@link MpcError} on failure, with the code `REJECTED` if a party or an approver rejects the request.
+   */
   sign<_C extends Call = Detached>(message: Message, options?: SignOptions): Promise<Signature>;
   async sign(
     message: Message,
@@ -272,12 +333,18 @@ export class Key {
     return Array.isArray(answer) ? answer[0]! : answer;
   }
 
-  /** Makes one lasting request for up to 64 messages, and returns its id at once. */
+  /**
+   * Creates one durable request for up to 64 messages, and returns its id immediately. Call
+   * {@link Service.wait} to get the signatures.
+   */
   signAll<C extends Call = Detached>(
     messages: readonly Message[],
     options: C['options'],
   ): Promise<C['result']>;
-  /** One request for up to 64 messages. Some kinds, such as `bitcoin`, need several signatures for one message. */
+  /**
+   * Signs up to 64 messages in one request. For some message types, such as `bitcoin`, one message yields
+   * several signatures.
+   */
   signAll<_C extends Call = Detached>(
     messages: readonly Message[],
     options?: SignOptions,
@@ -304,7 +371,8 @@ export class Key {
     const order = { key: this.id, items, note: note || undefined, idempotencyKey };
     if (!detach && idempotencyKey === undefined)
       return signaturesOf(await this.#endpoint.sign(order, signal));
-    // With the id in hand, the waiting outlasts a restart of the daemon from the first moment.
+    // Get the request id first, even if the caller wants to wait. With the id, the wait can survive a restart
+    // of the daemon at any point.
     const { id, state } = await this.#endpoint.detach(order, signal);
     return detach ? { id, state } : signaturesOf(await this.#endpoint.wait(id, signal));
   }
@@ -318,16 +386,16 @@ function signaturesOf({ signatures }: Signed): Signature[] {
   return signatures.map(signatureOf);
 }
 
-/** The fields of a lasting request, without those of the answer that has brought it. */
+/** Copies only the fields of a durable request, and drops the other fields of the daemon's response. */
 function lastingOf(request: LastingRequest): LastingRequest {
   const { id, state, operation, summary, key, client, note, idempotencyKey, since, ended, until } = request;
   const lasting = { id, state, operation, summary, key, client, note, idempotencyKey, since, ended, until };
   return request.transaction === undefined ? lasting : { ...lasting, transaction: request.transaction };
 }
 
-/** The entry of an order for a message. `path` is that of the key that signs. */
+/** Converts a message to an item of the API call. `path` is the derivation path of the signing key. */
 function itemOf(given: Message, path: string | undefined): SignOrder['items'][number] {
-  // A copy, because the caller may reuse its buffer before the request is sent.
+  // Copy the bytes, because the caller may reuse its buffer before the request is sent.
   const message = new Uint8Array(bytesOf(given?.message));
   const kind = given.kind;
   checkArgument(
@@ -335,7 +403,8 @@ function itemOf(given: Message, path: string | undefined): SignOrder['items'][nu
     'the kind is not a string',
     'see docs/reference/message-types.md',
   );
-  // Orders over HTTPS name a path in this place. Passing over it would have another key sign.
+  // In the REST API each item has its own `path`, so a caller might set one here too. Refuse a different
+  // path, because ignoring it would sign with the wrong key.
   const named = 'path' in given ? (given.path ?? path) : path;
   checkArgument(named === path, 'a message cannot name a path', 'sign with the key of `key.derive(path)`');
   return { kind, message, path };

@@ -1,42 +1,48 @@
-/** What the package needs of a way to a daemon. The types stand alone, so that a user's compiler reads no inner ones. */
+/**
+ * The interface that the SDK's transports implement, and the types that they exchange. These types are
+ * self-contained, so that an application's compiler does not have to load the daemon's internal types.
+ */
 
 import type { REQUEST_STATES } from '../core/request-states.js';
 import type { SentTransaction } from '../core/sent-transaction.js';
 
 export interface Endpoint {
   publicKey(key: string | undefined, path: string | undefined): Promise<KeyFacts>;
-  /** One page of the keys whose ids come after `after`. */
+  /** Returns one page of the keys whose ids sort after `after`. */
   keys(after: string): Promise<{ readonly keys: readonly { keyId: string; kinds: readonly string[] }[] }>;
   sign(order: SignOrder, signal: AbortSignal | undefined): Promise<Signed>;
-  /** Makes a lasting request, and does not wait for its end. */
+  /** Creates a durable request, and returns without waiting for its result. */
   detach(order: SignOrder, signal: AbortSignal | undefined): Promise<DetachedRequest>;
-  /** Waits for the result of a lasting request, also while the daemon restarts. */
+  /** Waits for the result of a durable request, even across a restart of the daemon. */
   wait(id: string, signal: AbortSignal | undefined): Promise<Signed>;
   request(id: string, signal?: AbortSignal): Promise<LastingRequest>;
-  /** One page of the list. */
+  /** Returns one page of the durable requests. */
   requests(
     filter: RequestFilter,
   ): Promise<{ readonly requests: LastingRequest[]; readonly more?: true | undefined }>;
   cancel(id: string, reason: string | undefined): Promise<unknown>;
 }
 
-/** The hint of the error when a daemon stays away while its lasting request is open. */
+/** The error hint for when the daemon remains unreachable while a durable request is open. */
 export const WAIT_AGAIN = 'the request goes on: when the daemon is back, call `service.wait` with its id';
 
 /** A request is open while it is `waiting` or `running`. All other states are final: see docs/develop/requests.md. */
 export type RequestState = (typeof REQUEST_STATES)[number];
 
-/** A request that goes on without its caller. */
+/** A request that continues to run after the call that created it has returned. */
 export interface DetachedRequest {
-  /** 64 hex digits. */
+  /** The request id, as 64 hex digits. */
   readonly id: string;
   readonly state: RequestState;
 }
 
-/** A request that outlasts restarts, open or ended. Times are ISO 8601. */
+/**
+ * A durable request, which survives restarts of the daemon. It may be open or have ended. Times are in ISO
+ * 8601 format.
+ */
 export interface LastingRequest extends DetachedRequest {
   readonly operation: string;
-  /** One line that says what is asked for. */
+  /** A one-line description of the request. */
   readonly summary: string;
   /** The id of the key. */
   readonly key?: string | undefined;
@@ -45,9 +51,9 @@ export interface LastingRequest extends DetachedRequest {
   readonly idempotencyKey?: string | undefined;
   readonly since: string;
   readonly ended?: string | undefined;
-  /** When the daemon forgets the ended request. */
+  /** The time at which the daemon discards the request and its result. Set once the request has ended. */
   readonly until?: string | undefined;
-  /** Of a request of `eth_sendTransaction`, once it is signed. */
+  /** For an `eth_sendTransaction` request: the transaction, once it is signed. */
   readonly transaction?: SentTransaction | undefined;
 }
 
@@ -55,30 +61,36 @@ export interface RequestFilter {
   readonly state?: RequestState | undefined;
   /** The name or id of a key. */
   readonly key?: string | undefined;
-  /** Only requests that were made after the one with this id. */
+  /** List only the requests that were created after the request with this id. */
   readonly after?: string | undefined;
 }
 
-/** The address where a daemon serves applications, and the secrets of a client. */
+/** The HTTPS address of a daemon, with the credentials of an API client. */
 export interface HttpsAddress {
   /** The daemon's URL, such as `https://localhost:8443`, or `https://gateway.example/mpc` behind a proxy. */
   readonly url: string;
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
-  /** PEM of the authority that issued the daemon's certificate. Default: those that Node.js trusts. */
+  /**
+   * The certificate of the CA that issued the daemon's certificate, in PEM format. Defaults to the CAs that
+   * Node.js trusts.
+   */
   readonly ca?: string | undefined;
 }
 
-/** The same with one secret. The URL may also be that of a local cluster, `http://127.0.0.1:PORT`. */
+/**
+ * The address of a daemon, with the credentials of an API client as a single secret. The URL may also be the
+ * plain HTTP address of a local cluster, `http://127.0.0.1:PORT`.
+ */
 export interface ApiAddress extends Pick<HttpsAddress, 'url' | 'ca'> {
-  /** The bearer token of a client: its access key id, a dot, and its secret access key. */
+  /** The client's bearer token: its access key id and its secret access key, joined by a dot. */
   readonly secret: string;
 }
 
 export interface KeyFacts {
   readonly keyId: string;
   readonly curve: string;
-  /** SEC 1 uncompressed, hex. */
+  /** The public key in hex: uncompressed SEC 1 format, or RFC 8032 format for Ed25519. */
   readonly publicKey: string;
   readonly pem: string;
   readonly path?: string | undefined;
@@ -94,15 +106,18 @@ export interface KeyFacts {
   readonly outputKey?: string | undefined;
 }
 
-/** Output descriptors with their checksums, from which a Bitcoin wallet watches a key. A key of version 0.1.0 has only `address`. */
+/**
+ * Output descriptors, with checksums, with which a Bitcoin wallet can watch a key. A key that was created by
+ * version 0.1.0 has only `address`.
+ */
 export interface Descriptors {
-  /** The keys 0/0, 0/1, … below the key. */
+  /** The descriptor for the receiving addresses, which are the derived keys 0/0, 0/1, and so on. */
   readonly receive?: string | undefined;
-  /** The keys 1/0, 1/1, … */
+  /** The descriptor for the change addresses, which are the derived keys 1/0, 1/1, and so on. */
   readonly change?: string | undefined;
-  /** Both in one descriptor (BIP-389). */
+  /** One descriptor for both the receiving and the change addresses (BIP-389). */
   readonly wallet?: string | undefined;
-  /** The one address of the key itself. */
+  /** The descriptor for the single address of the key itself. */
   readonly address: string;
 }
 
@@ -118,7 +133,7 @@ export interface SignOrder {
 }
 
 export interface Signed {
-  /** `r` and `s` are hex. Missing when another party was the receiver. */
+  /** The signatures, with `r` and `s` in hex. Undefined if they were delivered to another party. */
   readonly signatures?:
     | readonly { readonly r: string; readonly s: string; readonly recovery?: number | undefined }[]
     | undefined;

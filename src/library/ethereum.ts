@@ -1,19 +1,26 @@
-/** What the adapters for ethers and viem share. */
+/** Code that the adapters for ethers and viem share. */
 
 import { MpcError } from '../core/errors.js';
 import type { Key, OrderOptions, Signature } from './connect.js';
 import { lacks } from './key-kinds.js';
 
-/** A signer with an `idempotencyKey` is for one payment: it refuses any other message with `DISAGREEMENT`. */
+/**
+ * The options of an Ethereum signer. A signer with an `idempotencyKey` is for a single payment: signing any
+ * other message with it fails with `DISAGREEMENT`.
+ */
 export interface EthereumOptions extends OrderOptions {
   /**
-   * Sends only hashes, to a key that signs `digest`. Such a key can create and call any contract, and approvers cannot read
-   * what they approve. Default: the whole message is sent.
+   * Whether to send only the hash of each message (blind signing). The key must allow the message type
+   * `digest`. Such a key can deploy and call any contract, and approvers cannot see what they approve. By
+   * default, the whole message is sent.
    */
   readonly blind?: boolean | undefined;
 }
 
-/** Something to sign: the message that approvers read, and its hash as the library computes it. */
+/**
+ * A message to sign, together with its hash as the Ethereum library computes it. Approvers see the message,
+ * and the hash is used only for blind signing.
+ */
 export interface Signable {
   readonly kind: 'ethereum' | 'ethereum-message' | 'ethereum-typed-data';
   readonly message: string | Uint8Array;
@@ -27,7 +34,7 @@ export const signWith = (
 ): Promise<Signature> =>
   key.sign(blind === true ? { kind: 'digest', message: hash } : { kind, message }, { note, idempotencyKey });
 
-/** The account that signs with `key`. Throws `USAGE` for a key on another curve. */
+/** Returns the Ethereum address of `key`. Throws `USAGE` if the key is not on secp256k1. */
 export function ethereumAddressOf({ ethereumAddress, curve }: Key): `0x${string}` {
   if (ethereumAddress !== undefined) return ethereumAddress;
   throw new MpcError('USAGE', `a key on ${curve} has no account on Ethereum`, {
@@ -38,8 +45,9 @@ export function ethereumAddressOf({ ethereumAddress, curve }: Key): `0x${string}
 const AUTHORIZATION = 'ethereum-authorization';
 
 /**
- * Signs a delegation (EIP-7702). `message` is 0x05 and the RLP of chain id, address and nonce. Throws `CONTENT` for a signer that is
- * blind, and for a key without this kind.
+ * Signs a delegation (EIP-7702). `message` is the byte 0x05 followed by the RLP encoding of chain id, address
+ * and nonce. Throws `CONTENT` if the signer is blind, or if the key does not allow the message type
+ * `ethereum-authorization`.
  */
 export async function signDelegation(
   key: Key,

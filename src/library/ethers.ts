@@ -1,4 +1,7 @@
-/** A signer for ethers 6. Approvers read the whole transaction, message, typed data or delegation. */
+/**
+ * A signer for ethers 6. It sends the whole transaction, message, typed data or delegation to the daemon, so
+ * approvers can review it.
+ */
 import {
   AbstractSigner,
   type Authorization,
@@ -47,7 +50,7 @@ export class KeySigner extends AbstractSigner {
     this.#options = options;
   }
 
-  /** The account, as a `Wallet` has it. Throws `USAGE` for a key that is not on secp256k1. */
+  /** The key's Ethereum address, like `Wallet.address`. Throws `USAGE` if the key is not on secp256k1. */
   get address(): string {
     return ethereumAddressOf(this.#key);
   }
@@ -61,7 +64,8 @@ export class KeySigner extends AbstractSigner {
   }
 
   override async signTransaction(request: TransactionRequest): Promise<string> {
-    // `sendTransaction` hands over a `Transaction`, which has getters and no fields of its own.
+    // `sendTransaction` passes a `Transaction` instance, which has only getters and no own properties.
+    // `resolveProperties` would return an empty object for it.
     const isPlain = Object.keys(request).length > 0;
     const { from, to, ...fields } = copyRequest(isPlain ? await resolveProperties(request) : request);
     const sender = from ? await resolveAddress(from, this) : this.address;
@@ -101,7 +105,10 @@ export class KeySigner extends AbstractSigner {
     });
   }
 
-  /** Delegates the account (EIP-7702). As with a `Wallet`, the provider gives chain id and nonce where they are missing. */
+  /**
+   * Signs a delegation of the account (EIP-7702). As with a `Wallet`, a missing chain id or nonce is fetched
+   * from the provider.
+   */
   override async authorize(request: AuthorizationRequest): Promise<Authorization> {
     const address = await resolveAddress(request.address, this);
     const filled = await this.populateAuthorization({ ...request, address });

@@ -1,4 +1,7 @@
-/** Asks a daemon over HTTPS, as one of its clients. A proxy may stand between, and may answer in the daemon's place. */
+/**
+ * The SDK's HTTPS transport, which calls a daemon as one of its API clients. There may be a proxy in between,
+ * so a response does not necessarily come from the daemon.
+ */
 
 import { type IncomingHttpHeaders, type IncomingMessage, request as plainRequest } from 'node:http';
 import { type RequestOptions, request } from 'node:https';
@@ -25,16 +28,25 @@ import {
   WAIT_AGAIN,
 } from './endpoint.js';
 
-/** Longest answer that is read. That with 64 signatures has 30 KiB, and a page of requests up to 400 KiB. */
+/**
+ * The maximum size of a response. A response with 64 signatures is 30 KiB, and a page of requests is up to
+ * 400 KiB.
+ */
 const MAX_ANSWER_BYTES = 1024 * 1024;
-/** How long the daemon may hold back an answer to wait for approvals. The short time is for proxies that give up early. */
+/**
+ * How long the daemon may delay a response while it waits for approvals (long polling). The short time is
+ * used after a lost response, because some proxies time out early.
+ */
 const WAIT_SECONDS = { usual: 30, short: 5 };
-/** A connection that is silent for so long is dead. */
+/** A connection that receives no data for this long is treated as dead. */
 const SILENCE_MILLIS = 90_000;
-/** How long a proxy may fail while a request that does not last is open. */
+/**
+ * How long lost responses, for example from a failing proxy, are tolerated while waiting for a request that
+ * is not durable.
+ */
 const PROXY_AWAY_MILLIS = 3_500;
 
-// A later daemon may answer with more fields.
+// The schemas below accept unknown fields, because a newer daemon may send more fields.
 const scalar = z.string().regex(/^[0-9a-f]{64}$/);
 const text = z.string().optional();
 const keyFacts = z.looseObject({
@@ -82,14 +94,14 @@ const failure = z.looseObject({
   message: z.string(),
   hint: z.string().optional(),
   culprits: z.array(z.string()).default([]),
-  /** Set when the error is the end of a lasting request. */
+  /** The request's final state. Set only if the error is the result of a durable request. */
   state: z.string().optional(),
   request: z.string().optional(),
 });
 
 interface Question {
   readonly method: 'GET' | 'POST';
-  /** Below the path of the daemon's URL. */
+  /** The path, relative to the daemon's URL. */
   readonly path: string;
   readonly body?: object;
   readonly signal?: AbortSignal | undefined;
@@ -98,13 +110,16 @@ interface Question {
 interface Reply {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
-  /** Empty for a body that is too long. */
+  /** The response body, or an empty string if the body is too long. */
   readonly text: string;
 }
 
-/** The errors that do not come from a daemon: its answer was lost, or something else has answered. */
+/** Marks errors that do not come from a daemon: either its response was lost, or another server responded. */
 const lostAnswers = new WeakSet<MpcError>();
-/** The errors of a daemon that cannot answer at present. They are not the end of a lasting request. */
+/**
+ * Marks errors from a daemon that is temporarily unable to answer. Such an error does not mean that a durable
+ * request has ended.
+ */
 const busyAnswers = new WeakSet<MpcError>();
 
 function lostAnswer(message: string, hint: string, cause?: unknown): MpcError {
@@ -113,14 +128,20 @@ function lostAnswer(message: string, hint: string, cause?: unknown): MpcError {
   return error;
 }
 
-/** All methods throw the daemon's error, `UNREACHABLE` when no answer of a daemon comes, or the reason of the signal. */
+/**
+ * Calls a daemon over HTTPS. Every method throws the daemon's error if the call fails, `UNREACHABLE` if no
+ * response from a daemon arrives, and the abort reason if the signal is aborted.
+ */
 export class HttpsEndpoint implements Endpoint {
-  /** Origin and path, without a slash at the end. Errors show it, so it has no password. */
+  /**
+   * The origin and path of the daemon's URL, without a trailing slash. It contains no credentials, because it
+   * appears in error messages.
+   */
   readonly #base: string;
   readonly #authorization: string;
   readonly #ca: string | undefined;
 
-  /** Throws `USAGE` for an address that cannot work. */
+  /** Throws `USAGE` if the address is invalid. */
   constructor(address: HttpsAddress | ApiAddress) {
     const { url, ca } = address;
     const parsed = URL.canParse(url) ? new URL(url) : undefined;
@@ -131,7 +152,7 @@ export class HttpsEndpoint implements Endpoint {
       'give a url such as https://localhost:8443, a control socket, or the { url, secret } of `ecdsa-mpc dev`',
     );
     const path = parsed.pathname.replace(/\/+$/, '');
-    // `/v1` alone is the beginning of the daemon's own routes, and no place behind a proxy.
+    // Drop a path of just `/v1`. That is the prefix of the daemon's own routes, and not the path of a proxy.
     this.#base = parsed.origin + (path === '/v1' ? '' : path);
     this.#authorization = `Bearer ${tokenOf(address)}`;
     this.#ca = ca;
@@ -183,7 +204,10 @@ export class HttpsEndpoint implements Endpoint {
     return this.#ask(cancelled, { method: 'POST', path: '/v1/cancel', body: { id, reason } });
   }
 
-  /** Asks until the request has ended. A daemon of version 0.2 names no state, and none of its requests `lasts`. */
+  /**
+   * Polls until the request has ended. `lasts` says whether the request is durable. A daemon of version 0.2
+   * has no durable requests, and can be recognised by the missing `state` in its response.
+   */
   #waitFor(id: string, signal: AbortSignal | undefined, lasts: boolean): Promise<Signed> {
     let seconds = WAIT_SECONDS.usual;
     const ask = async (): Promise<Signed | undefined> => {
@@ -236,7 +260,7 @@ export class HttpsEndpoint implements Endpoint {
 const hasSecret = (address: HttpsAddress | ApiAddress): address is ApiAddress =>
   'secret' in address && (address as Partial<HttpsAddress>).secretAccessKey === undefined;
 
-/** The bearer token. Throws `USAGE` for one that cannot be valid. */
+/** Returns the bearer token. Throws `USAGE` if the credentials are malformed. */
 function tokenOf(address: HttpsAddress | ApiAddress): string {
   if (hasSecret(address)) {
     checkArgument(
@@ -261,7 +285,7 @@ const bodyOf = ({ items, ...order }: SignOrder): object => ({
   items: items.map((item) => ({ ...item, message: Buffer.from(item.message).toString('base64') })),
 });
 
-/** One request and its reply. Throws the system's error. */
+/** Sends one HTTP request, and returns the response. Rejects with the underlying network error. */
 function exchange(url: string, options: RequestOptions, body: string | undefined): Promise<Reply> {
   return new Promise((resolve, reject) => {
     let isAnswered = false;
@@ -271,7 +295,8 @@ function exchange(url: string, options: RequestOptions, body: string | undefined
     });
     sent.on('timeout', () => sent.destroy(new Error(`silent for ${SILENCE_MILLIS / 1000} seconds`)));
     sent.on('error', (error: NodeJS.ErrnoException) => {
-      // A server may close a kept connection just as it is used again. All orders of the package are safe to repeat.
+      // A server may close a keep-alive connection just as it is being reused. Retry in that case, which is
+      // safe because every call of the SDK can be repeated.
       if (!isAnswered && sent.reusedSocket && error.code === 'ECONNRESET')
         resolve(exchange(url, options, body));
       else reject(error);
@@ -290,7 +315,10 @@ async function replyOf(response: IncomingMessage): Promise<Reply> {
   return { status, headers, text: new TextDecoder().decode(body.take()) };
 }
 
-/** The error for a reply that no daemon gives. A redirection is not followed: the secret would go along. */
+/**
+ * Returns the error for a response that cannot come from a daemon. Redirects are not followed, because that
+ * would send the secret to another address.
+ */
 function strangeReply(base: string, { status, headers }: Reply): MpcError {
   const { location, 'content-type': type = 'no content type' } = headers;
   if (status >= 300 && status < 400 && location !== undefined)

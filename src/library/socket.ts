@@ -1,4 +1,4 @@
-/** Asks a daemon at its control socket, as its operator. */
+/** The SDK's transport for the control socket, which calls a daemon with the operator's permissions. */
 import { runCommand } from '../endpoints/control/client.js';
 import { resultOfEnded, waitForEnd } from '../endpoints/control/lasting.js';
 import { detachOperation, requestOperation } from '../endpoints/control/operations.js';

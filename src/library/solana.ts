@@ -1,23 +1,29 @@
-/** A signer for @solana/kit. Approvers read the whole transaction. */
+/** A signer for `@solana/kit`. It sends the whole transaction to the daemon, so approvers can review it. */
 import { checkArgument, checkOptions } from './arguments.js';
 import type { Key, OrderOptions } from './connect.js';
 
-/** The kit marks its types so. They are spelt out here, so that this package needs no library of Solana. */
+/**
+ * Copies of the branded types of `@solana/kit`. They are declared here so that the SDK does not depend on a
+ * Solana library.
+ */
 type Branded<T, Name> = T & { readonly '__brand:@solana/kit': Name };
 type Address = Branded<string & { readonly '__stringEncoding:@solana/kit': 'base58' }, 'Address'>;
 type SignatureBytes = Branded<Uint8Array, 'SignatureBytes'>;
 
-/** A `TransactionPartialSigner`. */
+/** A signer that is compatible with `TransactionPartialSigner` of `@solana/kit`. */
 export interface SolanaSigner {
   readonly address: Address;
-  /** Asks for up to 64 transactions in one request. */
+  /** Signs up to 64 transactions in one request. */
   signTransactions(
     transactions: readonly { readonly messageBytes: ArrayLike<number> }[],
     config?: { readonly abortSignal?: AbortSignal },
   ): Promise<Record<Address, SignatureBytes>[]>;
 }
 
-/** `key` signs the kind `solana`, and may be a derived key. A signer with an `idempotencyKey` is for one payment. */
+/**
+ * Returns a Solana signer for `key`, which may be a derived key. Throws `USAGE` unless the key signs the
+ * message type `solana`. A signer with an `idempotencyKey` is for a single payment.
+ */
 export function signerOf(key: Key, options: OrderOptions = {}): SolanaSigner {
   checkOptions(options, ['note', 'idempotencyKey']);
   const address = key.solanaAddress as Address | undefined;

@@ -1,4 +1,7 @@
-/** An account for viem. Approvers read the whole transaction, message, typed data or delegation. */
+/**
+ * An account for viem. It sends the whole transaction, message, typed data or delegation to the daemon, so
+ * approvers can review it.
+ */
 import {
   bytesToHex,
   concatBytes,
@@ -30,11 +33,11 @@ import {
 } from './ethereum.js';
 
 export interface AccountOptions extends EthereumOptions {
-  /** viem's `nonceManager`, for transactions that are sent at the same time. */
+  /** viem's `nonceManager`. Set it if you send several transactions concurrently. */
   readonly nonceManager?: LocalAccount['nonceManager'];
 }
 
-/** Throws `USAGE` for a key that is not on secp256k1. */
+/** Returns a viem account that signs with `key`. Throws `USAGE` if the key is not on secp256k1. */
 export function accountOf(key: Key, options: AccountOptions = {}): LocalAccount {
   checkOptions(options, ['blind', 'nonceManager', 'note', 'idempotencyKey']);
   const signInHex = async (signable: Signable): Promise<Hex> =>
@@ -68,10 +71,13 @@ export function accountOf(key: Key, options: AccountOptions = {}): LocalAccount 
   return { ...account, publicKey: bytesToHex(key.point) };
 }
 
-/** An integer as RLP has it: 0 has no digits. */
+/** Converts an integer to hex for RLP, which encodes 0 as an empty byte string. */
 const integer = (value: number): Hex => (value ? numberToHex(value) : '0x');
 
-/** viem writes a legacy transaction from v, and all else from yParity. */
+/**
+ * Converts a signature to viem's format. Both `v` and `yParity` are set, because viem uses `v` for legacy
+ * transactions and `yParity` for all others.
+ */
 const partsOf = ({ r, s, recovery }: Signature) => ({
   r: word(r),
   s: word(s),
@@ -86,7 +92,10 @@ function bytesOf(message: SignableMessage): Uint8Array {
   return typeof message.raw === 'string' ? hexToBytes(message.raw) : message.raw;
 }
 
-/** The part of a transaction that a signature covers: no earlier signature, and no blobs (EIP-4844, "Networking"). */
+/**
+ * Returns the part of a transaction that the signature covers. This excludes any earlier signature, and the
+ * blobs (EIP-4844, "Networking").
+ */
 function unsigned(transaction: TransactionSerializable): TransactionSerializable {
   const { r: _r, s: _s, v: _v, yParity: _yParity, ...fields } = transaction;
   const hasBlobs = fields.blobs !== undefined || fields.sidecars !== undefined;
@@ -97,8 +106,9 @@ type Definition = TypedDataDefinition<TypedData, string>;
 type Types = Readonly<Record<string, readonly TypedDataParameter[]>>;
 
 /**
- * Typed data as wallets get it. viem passes over types and values that the message does not use, and the reader refuses them.
- * So the JSON has just what viem hashes.
+ * Converts typed data to the JSON format that wallets receive. viem ignores types and values that the message
+ * does not use, but the daemon's decoder refuses them. So the JSON contains exactly the parts that viem
+ * hashes.
  */
 function jsonOf({ types, primaryType, domain = {}, message }: Definition): string {
   const all = { EIP712Domain: getTypesForEIP712Domain({ domain }), ...types } as Types;
@@ -119,7 +129,7 @@ function jsonOf({ types, primaryType, domain = {}, message }: Definition): strin
     if (members !== undefined) return Object.fromEntries(members);
     if (value instanceof Uint8Array) return bytesToHex(value);
     if (type === 'address') return (value as string).toLowerCase();
-    // A number stays a number: approval programs may compare it.
+    // Keep a safe integer as a JSON number, because approval hooks may compare it with a number.
     return /^u?int/.test(type) && !Number.isSafeInteger(value) ? String(BigInt(value as bigint)) : value;
   };
   use('EIP712Domain');

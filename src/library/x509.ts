@@ -1,6 +1,6 @@
 /**
- * A key pair and a Web Crypto for `@peculiar/x509`, which makes certificates, requests and revocation lists. Approvers read
- * each of them whole.
+ * A key pair and a Web Crypto provider for `@peculiar/x509`, which creates certificates, CSRs and revocation
+ * lists. The whole object to sign is sent to the daemon, so approvers can review it.
  */
 import { createPublicKey, webcrypto } from 'node:crypto';
 import { type Subject, subjectOf } from '../content/x509/forms.js';
@@ -9,18 +9,27 @@ import { checkArgument } from './arguments.js';
 import type { Key } from './connect.js';
 
 export interface CertificateKeys {
-  /** For the field `keys`, or as `signingKey` (`privateKey`). Only `crypto` can use the private one. */
+  /**
+   * The key pair. Pass it as the field `keys`, or pass its `privateKey` as `signingKey`. The private key
+   * works only with `crypto`.
+   */
   readonly keys: webcrypto.CryptoKeyPair;
-  /** The last argument of the generators: signs with `key`, and does all else as Node.js does. Its type is also that of the DOM. */
+  /**
+   * The Web Crypto provider, to pass as the last argument of the generators. It signs through the daemon, and
+   * leaves all other operations to Node.js. Its type is also compatible with the DOM's `Crypto`.
+   */
   readonly crypto: webcrypto.Crypto & typeof globalThis.crypto;
 }
 
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256' } as const;
 
-/** The keys of daemons, by the objects that stand for their private keys. */
+/** Maps each placeholder private key object to the daemon's key that it represents. */
 const signers = new WeakMap<object, Key>();
 
-/** Throws `USAGE` for a key that is not on P-256. */
+/**
+ * Returns the key pair and the provider with which `@peculiar/x509` signs with `key`. Throws `USAGE` if the
+ * key is not on P-256.
+ */
 export async function certificateKeysOf(key: Key): Promise<CertificateKeys> {
   checkArgument(key.curve === 'P-256', `this adapter takes no key on ${key.curve}`, 'use a key on P-256');
   const { subtle } = webcrypto;
@@ -37,7 +46,8 @@ export async function certificateKeysOf(key: Key): Promise<CertificateKeys> {
 const sign: webcrypto.SubtleCrypto['sign'] = async (algorithm, signingKey, data) => {
   const key = signers.get(signingKey);
   if (key === undefined) return await webcrypto.subtle.sign(algorithm, signingKey, data);
-  // A request does not name its hash in the signed part, so no reader would notice another one.
+  // Check the hash here. The signed part of a CSR does not name the hash algorithm, so the daemon's decoder
+  // could not detect a different one.
   const { hash = 'SHA-256' } = algorithm as Partial<webcrypto.EcdsaParams>;
   const name = typeof hash === 'string' ? hash : hash.name;
   if (name.toUpperCase() !== 'SHA-256')
@@ -65,7 +75,7 @@ function kindOf(der: Uint8Array): string {
   });
 }
 
-/** `target` with some of its members replaced. */
+/** Returns a proxy of `target` in which the members of `replaced` take precedence. */
 const delegate = <T extends object>(target: T, replaced: Partial<T>): T =>
   new Proxy(target, {
     get: (_, name) => {

@@ -1,3 +1,7 @@
+/**
+ * The types that all approval modes share: a request as it is presented for a decision, and the decision
+ * itself.
+ */
 import type { OperationName } from '../../config/operations.js';
 import { type GraveReading, graveOf } from '../../content/grave.js';
 import type { PartyName } from '../../core/errors.js';
@@ -5,48 +9,61 @@ import { legible } from '../../core/untrusted.js';
 import type { ReadMessage } from '../../party/operations/operation.js';
 import { type Refusal, reasonOf } from './why-not.js';
 
+/** A request in the form in which the operator, the approval hook or the approval policy decides on it. */
 export interface ApprovalRequest {
-  /** 64 hex digits: the hash of the initiator and of the whole request. */
+  /** The request id, as 64 hex digits. It is the hash of the initiator and the whole request. */
   readonly id: string;
   readonly from: PartyName;
-  /** The client in whose name `from` asks, as it tells. */
+  /** The API client on whose behalf the initiator (`from`) claims to make the request. */
   readonly client?: string | undefined;
-  /** The asker's own word. Nobody has checked what it says. */
+  /** A note from the requester. Its content is not verified. */
   readonly note?: string | undefined;
   readonly operation: OperationName;
-  /** One line that says what is asked for. */
+  /** A one-line description of the request. */
   readonly summary: string;
-  /** The id of a stored key, hex. */
+  /** The id of the stored key that the request concerns, in hex. */
   readonly key?: string | undefined;
-  /** The name that the request gives the key, if it can give one; `null`: none. A resharing gives it at new holders only. */
+  /**
+   * The name that the request assigns to the key, or `null` for no name. Undefined if the operation does not
+   * set a name. A resharing sets the name only at new holders.
+   */
   readonly name?: string | null | undefined;
-  /** The id of the lot whose approval serves the request. */
+  /**
+   * The id of the batch operation that this request belongs to. The approval of that batch operation covers
+   * this request.
+   */
   readonly lot?: string | undefined;
-  /** Of a lot: its keys. */
+  /** For a batch operation: the keys that it covers. */
   readonly keys?: readonly { readonly key: string; readonly name?: string | undefined }[] | undefined;
-  /** The parties at whose consoles the request stands. */
+  /** The parties whose consoles show the request. */
   readonly parties?: readonly PartyName[] | undefined;
   readonly quorum?: readonly PartyName[] | undefined;
   readonly receivers?: readonly PartyName[] | undefined;
-  /** The messages to sign, as this party has read them. */
+  /** The messages to sign, as this party decoded them. */
   readonly messages: readonly ReadMessage[];
 }
 
-/** The decision of a party, and who has made it. */
+/** A party's decision on a request, and who made it. */
 export interface Decision {
   readonly decision: 'approved' | 'rejected';
   readonly by: 'user' | 'rule' | 'command' | 'policy';
-  /** The client of this party that has decided in the place of the user. */
+  /** The API client of this party that decided on behalf of the operator. */
   readonly client?: string | undefined;
   /** The rule of the approval policy that allows the request. */
   readonly rule?: string | undefined;
-  /** All rules that allow it together, where its calls meet different ones. `rule` is the first. */
+  /**
+   * All rules that together allow the request, if its inner calls match different rules. `rule` is the first
+   * of them.
+   */
   readonly rules?: string[] | undefined;
-  /** The names that the key takes or gives up, where that policy allows it. */
+  /** The key names that the request assigns or frees. Set only if the approval policy allowed the request. */
   readonly names?: string[] | undefined;
-  /** Escaped text of bounded length. */
+  /** The reason for the decision, escaped and limited in length. */
   readonly reason?: string | undefined;
-  /** Where `by` and `reason` do not say all; see {@link refusalOf}. Records and events do not have this field. */
+  /**
+   * The structured reason for a rejection, if `by` and `reason` do not describe it fully. See
+   * {@link refusalOf}. Audit records and events omit this field.
+   */
   readonly refusal?: Refusal | undefined;
 }
 
@@ -59,23 +76,29 @@ export const rejecting = (by: Decision['by'], refusal: Refusal): Decision => ({
 
 const REFUSERS = { user: 'operator', command: 'hook', rule: 'check', policy: 'check' } as const;
 
-/** Why a decision rejects. */
+/**
+ * Returns the structured reason for a rejection. If the decision has none, it is derived from `by` and
+ * `reason`.
+ */
 export const refusalOf = ({ refusal, by, reason = '' }: Decision): Refusal =>
   refusal ?? { type: REFUSERS[by], reason: legible(reason) };
 
-/** A decision as the audit log and events have it. */
+/** Returns a decision in the form that the audit log and events use, which omits `refusal`. */
 export const recorded = ({ refusal: _, ...fields }: Decision): Omit<Decision, 'refusal'> => fields;
 
-/** Decides on a request. Rejects with the reason of `signal` when the decision is not needed any more. */
+/**
+ * A function that decides on a request. Once the decision is not needed, the caller aborts `signal`, and the
+ * promise rejects with the abort reason.
+ */
 export type Approval = (request: ApprovalRequest, signal: AbortSignal) => Promise<Decision>;
 
-/** All that is grave about the messages of a request, or `undefined`. */
+/** Returns the risk flags of all the messages, or undefined if there are none. */
 export function graveIn(messages: readonly ReadMessage[]): GraveReading[] | undefined {
   const all = graveOf(...messages.map(({ grave }) => grave));
   return all.length === 0 ? undefined : [...all];
 }
 
-/** What this party has read in a message, as plain data. */
+/** Converts a decoded message to plain data. */
 export const describeReading = (read: ReadMessage) => ({
   summary: read.summary,
   grave: graveIn([read]),
@@ -85,11 +108,11 @@ export const describeReading = (read: ReadMessage) => ({
   signer: read.signer,
 });
 
-/** A message to sign as JSON, for programs. */
+/** Converts a message to sign, with its decoded fields, to the JSON that hooks and applications receive. */
 export const describeMessage = (read: ReadMessage) => ({
   kind: read.kind,
   path: read.path.length === 0 ? undefined : read.path.join('/'),
-  /** Base64. */
+  /** The message bytes, in base64. */
   message: Buffer.from(read.message).toString('base64'),
   ...describeReading(read),
 });

@@ -1,8 +1,20 @@
 /**
- * Applies the approval rule of the settings: it decides whether this party takes part in the request of a peer.
+ * Applies the approval mode from the settings, which decides whether this party takes part in a request.
  *
- * A command decides by its exit status: 0 approves. Everything else rejects, also if the command cannot be started, is
- * killed, or takes too long. The first line that it prints is the reason.
+ * An approval hook decides through its exit status: 0 approves, and any other status rejects. The request is
+ * also rejected if the hook cannot be started, is killed, or times out. The first line that the hook prints
+ * is the reason.
+ *
+ * This folder contains the daemon's side of approvals:
+ *
+ * - `approval-request.ts` defines requests and decisions, and `manual-approvals.ts` holds the requests that
+ *   are waiting.
+ * - `program.ts` runs the approval hook, and the script for notifications (`notify.ts`).
+ * - `policy-approvals.ts` decides by the approval policy. `verdict.ts` computes the verdict, and `why-not.ts`
+ *   explains a refusal.
+ * - `policy-file.ts`, `policy-changes.ts` and `stored-changes.ts` store the approval policy and check changes
+ *   to it.
+ * - `exchange.ts` and `offers.ts` keep the approval policy in sync with the peers.
  */
 
 import { type Grave, isLot, ruleOperationOf } from '../../config/operations.js';
@@ -18,23 +30,32 @@ import type { ManualApprovals } from './manual-approvals.js';
 import type { PolicyApprovals } from './policy-approvals.js';
 import { type Environment, inputOf, runProgram, type Surroundings } from './program.js';
 
-/** How many commands run at once for one peer. The rest of its requests wait, and hold up nobody else's. */
+/**
+ * The maximum number of hook processes that run at once for one peer. Further requests of that peer wait,
+ * without delaying the requests of other peers.
+ */
 const MAX_COMMANDS = 4;
 const MAX_REASON = 200;
 
 export interface ApprovalOptions {
-  /** Where requests wait for the user. */
+  /** Holds the requests that wait for the operator's decision. */
   readonly manualApprovals: ManualApprovals;
   readonly policyApprovals?: Pick<PolicyApprovals, 'wait'> | undefined;
-  /** The setting `approveAlso`: what `auto` and programs may approve in the place of a person. */
+  /**
+   * The setting `approveAlso`: the sensitive operations and risk flags that `auto` mode or the approval hook
+   * may approve without a human.
+   */
   readonly also?: readonly Grave[] | undefined;
   readonly environment?: Environment;
   readonly maxCommands?: number;
 }
 
 /**
- * Decides by `rule`. Some things are approved by people, or where the settings name them. Whoever gets digests signed gets any
- * message signed, and whoever gets a key to other holders may take it away.
+ * Returns the decision function for the approval mode `rule`.
+ *
+ * In `auto` mode and with an approval hook, sensitive requests are rejected unless `approveAlso` lists them.
+ * For example, a requester who can get raw digests signed can get any message signed, and a requester who can
+ * reshare a key to other holders can steal it.
  */
 export function approvalOf(rule: ApprovalRule, options: ApprovalOptions): Approval {
   const decide = deciderOf(rule, options);
@@ -44,13 +65,18 @@ export function approvalOf(rule: ApprovalRule, options: ApprovalOptions): Approv
   return async (request, signal) => {
     const reason = whyPerson(request, allowed);
     if (reason !== undefined) return { decision: 'rejected', by: 'rule', reason };
-    // A program that knows no lots is asked for each key. It might approve what it does not understand.
+    // A hook that was not written for batch operations might approve one without understanding it. So unless
+    // `approveAlso` lists `lots`, accept the batch operation itself here. The hook is then asked about each
+    // key separately.
     if (isLot(request.operation) && !allowed.has('lots')) return { decision: 'approved', by: 'rule' };
     return await decide(knowsGrave ? request : withBasicFacts(request), signal);
   };
 }
 
-/** Why only a person may approve the request, where `approveAlso` names what is `allowed`. */
+/**
+ * Returns the reason why the request needs the approval of a human, or undefined if it does not. `allowed`
+ * contains the entries of `approveAlso`.
+ */
 function whyPerson(
   { operation, messages }: ApprovalRequest,
   allowed: ReadonlySet<string>,
@@ -65,7 +91,10 @@ function whyPerson(
   return whyTooGrave(messages, allowed);
 }
 
-/** Why no program may approve these messages, with all that `approveAlso` lacks. */
+/**
+ * Returns the reason why these messages must not be approved automatically, or undefined if they may be. The
+ * reason lists every risk flag that is missing from `approveAlso`.
+ */
 export function whyTooGrave(
   messages: ApprovalRequest['messages'],
   allowed: ReadonlySet<string>,
@@ -76,7 +105,10 @@ export function whyTooGrave(
   return `a high-risk message needs the approval of a person here, unless this party adds ${names} to approveAlso in its settings`;
 }
 
-/** The request for a program that was written for payments and permits. More facts could make it approve more. */
+/**
+ * Reduces each message of the request to its basic decoded fields. This protects a hook that was written only
+ * for payments and permits: with all fields, it could mistake another message for a payment and approve it.
+ */
 export const withBasicFacts = (request: ApprovalRequest): ApprovalRequest => ({
   ...request,
   messages: request.messages.map((message) => ({ ...message, facts: message.basicFacts ?? message.facts })),

@@ -1,4 +1,4 @@
-/** The id that people have signed for a change of the approval policy. */
+/** Determines the request id that the approvers signed for a change of the approval policy. */
 import { checkPersonalApproval } from '../../approvals/assertion.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
 import { toHex } from '../../core/bytes.js';
@@ -9,8 +9,11 @@ import { describeRequest } from '../requests/validate-request.js';
 import type { PolicyChange } from './stored-changes.js';
 
 /**
- * `content` is the decoded request of `change`. A party may have missed a change that version 0.2 has made and stored. The id of
- * such a change is the hash of its initiator and its encoded request.
+ * Returns the request id of `change`. `content` is its decoded request.
+ *
+ * A party may have missed a change that version 0.2 made and stored. That version computed the id
+ * differently, as the hash of the initiator and the encoded request. So the old id is used if the first
+ * approval is a valid signature over it.
  */
 export function idOfChange(policy: ApprovalPolicy, change: PolicyChange, content: Request): string {
   const stored = toHex(hash('request', [change.from, change.request]));

@@ -1,6 +1,7 @@
 /**
- * What the daemons tell each other about the approval policy and about people: which file is in force, changes that a peer has
- * missed, and new passkeys.
+ * Keeps the approval policy and passkey enrolments in sync between daemons. Each daemon announces which
+ * policy it has in force, sends a peer the policy changes that the peer missed, and forwards newly enrolled
+ * passkeys.
  */
 
 import { fingerprintsIn } from '../../approvals/adoption.js';
@@ -18,18 +19,21 @@ import type { ControlBody } from '../control-messages.js';
 import { PolicyOffers } from './offers.js';
 import type { PolicyChange } from './stored-changes.js';
 
-/** A change reaches all parties within such a time. Only then a difference is worth telling. */
+/**
+ * The time within which a policy change normally reaches all parties. A difference between two policies is
+ * reported only if it persists for this long.
+ */
 const DIFFERENCE_MILLIS = 10_000;
 
-/** Pause after each message of a peer that may be written to the disk. */
+/** The pause after each message from a peer that may cause a disk write. */
 const PAUSE_MILLIS = 50;
 
-/** What a peer has told of itself. */
+/** The information that a peer has sent about itself. */
 export interface Greeting {
   readonly version: string;
-  /** Hash of its approval policy, hex. */
+  /** The hash of the peer's approval policy, in hex. */
   readonly policy?: string | undefined;
-  /** Origin of its console. */
+  /** The origin (URL) of the peer's console. */
   readonly console?: string | undefined;
 }
 
@@ -38,30 +42,33 @@ export interface ExchangeOptions {
     DaemonContext,
     'self' | 'cluster' | 'policyApprovals' | 'isUp' | 'post' | 'emit' | 'clock' | 'signal'
   >;
-  /** What this daemon tells of itself. */
+  /** The version of ecdsa-mpc that this daemon announces to its peers. */
   readonly version: string;
-  /** The origin of this party's console under a policy. */
+  /** Returns the origin of this party's console under the given approval policy. */
   readonly console?: ((policy: ApprovalPolicy | undefined) => string | undefined) | undefined;
   readonly logger: TransportLogger;
-  /** Called when `isBehind(party)` has become false while this party's policy has stayed the same. */
+  /** Called when `isBehind(party)` changes to false although this party's approval policy has not changed. */
   readonly caughtUp: (party: PartyName) => void;
 }
 
 export class ApprovalExchange {
-  /** Grows whenever the rules or settings of this party or a peer may have changed. */
+  /** A counter that increases whenever the rules or settings of this party or of a peer may have changed. */
   rulesNumber = 0;
   readonly offers: PolicyOffers;
   readonly #options: ExchangeOptions;
   readonly #greetings = new Map<PartyName, Greeting>();
-  /** One message of each peer at a time. */
+  /** One semaphore per peer, so that the messages of each peer are processed one at a time. */
   readonly #turns = new Map<PartyName, Semaphore>();
-  /** The peers that have named another policy within the last {@link DIFFERENCE_MILLIS}. */
+  /** The peers that announced a different approval policy within the last {@link DIFFERENCE_MILLIS}. */
   readonly #differing = new Set<PartyName>();
-  /** By peer: the hash of this party's policy, if no successor of it can come from that peer under its present greeting. */
+  /**
+   * The peers that are known to have no successor of this party's approval policy, each with the hash of that
+   * policy. An entry is removed when the peer announces a different policy.
+   */
   readonly #exhausted = new Map<PartyName, string | undefined>();
-  /** The peers whose link is up. Their greetings follow. */
+  /** The connected peers. A peer's greeting arrives shortly after it is added here. */
   readonly #linked = new Set<PartyName>();
-  /** Whether the peers that are running may not have connected yet. */
+  /** True shortly after startup, while running peers may not have connected yet. */
   #isStarting = true;
 
   constructor(options: ExchangeOptions) {
@@ -78,12 +85,14 @@ export class ApprovalExchange {
     };
   }
 
-  /** What `peer` has told of itself, if its link is up. */
+  /**
+   * Returns the latest greeting of `peer`, or undefined if the peer is not connected or has not sent one yet.
+   */
   greetingOf(peer: PartyName): Greeting | undefined {
     return this.#greetings.get(peer);
   }
 
-  /** Origin of the console of `party`, as that party tells. */
+  /** Returns the origin of the console of `party`. For a peer, this is the origin that the peer announced. */
   consoleOf(party: PartyName): string | undefined {
     const { context, console: own } = this.#options;
     return party === context.self
@@ -91,15 +100,21 @@ export class ApprovalExchange {
       : this.greetingOf(party)?.console;
   }
 
-  /** Peers that have told of another approval policy than this party has, or of none. */
+  /**
+   * Returns the peers whose announced approval policy differs from this party's. Having no policy also counts
+   * as a difference.
+   */
   otherAt(): readonly PartyName[] {
     const { policy } = this.#options.context.policyApprovals.file;
     return [...this.#greetings].filter(([, told]) => told.policy !== policy?.hash).map(([peer]) => peer);
   }
 
   /**
-   * Whether this party may have missed a policy change that allows a request of `initiator`. It then denies
-   * nothing. A peer's word alone holds up only that peer's requests, or others for some seconds.
+   * Whether this party may have missed a policy change that allows a request of `initiator`. While that is
+   * possible, the request waits instead of being denied.
+   *
+   * A peer can claim to have any policy. So the claim of a single peer delays only the requests of that peer,
+   * and delays other requests for a few seconds at most.
    */
   isBehind(initiator: PartyName): boolean {
     const { self, cluster } = this.#options.context;
@@ -109,13 +124,15 @@ export class ApprovalExchange {
     const parties = partiesOf(cluster);
     const peers = parties.filter((peer) => peer !== self);
     const unconfirmed = peers.filter((peer) => !this.#greetings.has(peer) || this.#mayHaveSuccessor(peer));
-    // A change needs more than half of all parties, so fewer peers cannot have made one without this party.
+    // A policy change needs more than half of all parties. If the unconfirmed peers are not that many, they
+    // cannot have made a change without this party.
     if (2 * unconfirmed.length <= parties.length) return false;
-    // A minority that can sign may run for days, and must still answer its callers.
+    // A majority is unconfirmed. But a minority that can still sign may run on its own for days, and its
+    // callers need answers. So after startup, wait only if no peer at all has confirmed this party's policy.
     return this.#isStarting || unconfirmed.length === peers.length;
   }
 
-  /** Whether `peer` has another policy, and may still send a successor of this party's. */
+  /** Whether `peer` has a different approval policy and may still send a successor of this party's policy. */
   #mayHaveSuccessor(peer: PartyName): boolean {
     const own = this.#options.context.policyApprovals.file.policy;
     const theirs = this.#greetings.get(peer)?.policy;
@@ -123,13 +140,15 @@ export class ApprovalExchange {
     return theirs !== own.hash && theirs !== own.previous && this.#exhausted.get(peer) !== own.hash;
   }
 
-  /** `peer` has no change to give that follows the policy with this hash. */
+  /** Notes that `peer` cannot supply a change that follows the approval policy with this hash. */
   noChangeAfter(peer: PartyName, hash: string | undefined): void {
     if (hash === this.#ownHash && this.#mayHaveSuccessor(peer))
       this.#catchingUp(() => this.#exhausted.set(peer, hash));
   }
 
-  /** Runs `change`, and reports the initiators for whose requests this party is no longer behind. */
+  /**
+   * Runs `change`, and then calls `caughtUp` for each initiator for which `isBehind` has changed to false.
+   */
   #catchingUp(change: () => void): void {
     const { context, caughtUp } = this.#options;
     const behind = partiesOf(context.cluster).filter((party) => this.isBehind(party));
@@ -141,7 +160,10 @@ export class ApprovalExchange {
     return this.#options.context.policyApprovals.file.policy?.hash;
   }
 
-  /** Parties whose consoles have another address than the approval policy says: no approval that is given there counts. */
+  /**
+   * Returns the parties whose console has a different origin from the one in the approval policy. Approvals
+   * that are given at such a console do not count.
+   */
   consolesElsewhere(): readonly PartyName[] {
     const { self, policyApprovals } = this.#options.context;
     const { policy } = policyApprovals.file;
@@ -165,7 +187,10 @@ export class ApprovalExchange {
     this.offers.lost(peer);
   }
 
-  /** A person has used a new passkey at this party's console: tells all peers. Returns its fingerprint. */
+  /**
+   * Records the first use of a new passkey at this party's console, and notifies all connected peers. Returns
+   * the passkey's fingerprint.
+   */
   enrol(use: FirstUse): string {
     const { self, policyApprovals, post } = this.#options.context;
     const fingerprint = policyApprovals.enrol(self, use);
@@ -173,7 +198,10 @@ export class ApprovalExchange {
     return fingerprint;
   }
 
-  /** The proposal of the policy `text` was rejected, so its new passkeys lose their invitations. Tells all peers. */
+  /**
+   * Handles the rejection of the proposed policy `text`: withdraws the invitations of its new passkeys, and
+   * notifies all connected peers.
+   */
   proposalRejected(text: string): void {
     const { policyApprovals, post } = this.#options.context;
     const fingerprints = fingerprintsIn(parseAcceptedPolicy(text, 'the rejected approval policy'));
@@ -181,7 +209,7 @@ export class ApprovalExchange {
       for (const use of policyApprovals.people.withdrawInvitations(new Set(fingerprints.keys())))
         for (const peer of this.#peersUp()) post(peer, 'enrolment', use);
     } catch (error) {
-      // A full disk must not keep the rejection from ending its request.
+      // Only log the error. The rejection must end its request even if the disk is full.
       if (!(error instanceof MpcError)) throw error;
       this.#options.logger.warn({ reason: error.message }, 'the rejection of new passkeys was not stored');
     }
@@ -202,7 +230,9 @@ export class ApprovalExchange {
       clock.after(DIFFERENCE_MILLIS, () => this.#tellDifference(peer));
     });
     await this.#inTurn(peer, () => {
-      // A peer can check an enrolment only under the policy that it names, or during a move.
+      // A peer can verify an enrolment only under the policy that the enrolment names, or while the consoles
+      // are moving. The peer's policy has just changed, so send the enrolments that it can verify from here
+      // on.
       if (isNews && before !== undefined) this.#tellEnrolments(peer, policy);
       this.offers.send(peer);
       if (policy !== policyApprovals.file.policy?.hash) this.#bringTogether(peer, policy, isNews);
@@ -226,7 +256,7 @@ export class ApprovalExchange {
     });
   }
 
-  /** Tells `peer` of this daemon. */
+  /** Sends `peer` this daemon's version, approval policy hash and console origin. */
   #greet(peer: PartyName): void {
     const { context, version } = this.#options;
     const { file } = context.policyApprovals;
@@ -250,20 +280,25 @@ export class ApprovalExchange {
   }
 
   /**
-   * `peer` has another file. Gives it the change that it has missed, if this party knows it. Otherwise tells it once more which
-   * file is in force here: it may know what this party has missed.
+   * Handles a peer that has a different approval policy. If the peer missed a change that is stored here,
+   * sends that change. Otherwise sends this party's greeting again, because the peer may have a change that
+   * this party missed.
    */
   #bringTogether(peer: PartyName, policy: string | undefined, isNews: boolean): void {
     const { post } = this.#options.context;
     const missed = policy && this.#changeFor(peer, policy);
     if (missed) post(peer, 'policy-change', missed);
     else if (policy !== undefined) post(peer, 'no-policy-change', { after: fromHex(policy)! });
-    // A peer that is catching up names a new policy after each change, and need not be asked back each time.
+    // If the peer was sent a change, then the peer is the one that is behind. It announces a new policy after
+    // each change while it catches up, and there is no need to answer each announcement with a greeting.
     if (missed && policy === this.#greetings.get(peer)?.policy) this.noChangeAfter(peer, this.#ownHash);
     else if (isNews) this.#greet(peer);
   }
 
-  /** The change that `peer` has missed. One that cannot be read is no reason to end: other parties have it, too. */
+  /**
+   * Returns the stored change that follows `policy`, which `peer` has missed. An unreadable change file only
+   * causes a warning and does not stop the daemon, because the peer can get the change from another party.
+   */
   #changeFor(peer: PartyName, policy: string): PolicyChange | undefined {
     try {
       return this.#options.context.policyApprovals.file.changeAfter(policy);
@@ -275,7 +310,7 @@ export class ApprovalExchange {
     }
   }
 
-  /** Tells the user if `peer` still has another file. */
+  /** Emits an event for the operator if `peer` still has a different approval policy. */
   #tellDifference(peer: PartyName): void {
     const { self, emit } = this.#options.context;
     this.#catchingUp(() => this.#differing.delete(peer));
@@ -283,19 +318,22 @@ export class ApprovalExchange {
     emit({ event: 'approval-policy-differs', party: self, peer, hash: this.#greetings.get(peer)?.policy });
   }
 
-  /** Takes what a peer has sent, when its earlier messages have been taken: a flood of them must not keep the disk busy. */
+  /**
+   * Runs `take`, the handler of a peer's message, after the earlier messages of that peer and a short pause.
+   * This prevents a peer from keeping the disk busy with a flood of messages.
+   */
   async #inTurn(peer: PartyName, take: () => void): Promise<void> {
     const { clock, signal } = this.#options.context;
     const turns = this.#turns.get(peer) ?? new Semaphore(1);
     this.#turns.set(peer, turns);
     const turn = await turns.enter(signal).catch(() => undefined);
-    // The daemon has ended.
+    // The daemon has stopped.
     if (turn === undefined) return;
     clock.after(PAUSE_MILLIS, () => turn[Symbol.dispose]());
     this.#takeIf(peer, take);
   }
 
-  /** Takes what a peer has sent. What does not hold is told in the log, and dropped. */
+  /** Runs `take`, the handler of a peer's message. If the message is invalid, logs a warning and drops it. */
   #takeIf(peer: PartyName, take: () => void): void {
     try {
       take();
@@ -310,5 +348,8 @@ export class ApprovalExchange {
   }
 }
 
-/** Codes of errors that say why something of a peer does not count. Others are this party's own. */
+/**
+ * The error codes which mean that a peer's message is invalid. Any other code indicates a problem at this
+ * party.
+ */
 const REFUSALS: ReadonlySet<ErrorCode> = new Set(['FORBIDDEN', 'DISAGREEMENT', 'CONFIG', 'USAGE']);

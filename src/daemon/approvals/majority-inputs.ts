@@ -1,4 +1,7 @@
-/** The daemon's side of the operations that a majority commits to: a policy change, and `unfreeze`. */
+/**
+ * The daemon's side of the two operations that need the commitment of a majority of the parties: a change of
+ * the approval policy, and `unfreeze`.
+ */
 
 import { requestIdOf } from '../../approvals/freeze.js';
 import { gateDigest } from '../../approvals/gate-records.js';
@@ -30,7 +33,8 @@ export function majorityInputs(
     initiator: from,
     isRecordOf: (party, record) => record?.party === party && identity.verify(record, digest) === 'current',
     async commit(gate) {
-      // The gate judges in this same tick. An approval that expires or is suspended later still belongs to the proof.
+      // Collect the approvals in the same tick in which the gate evaluates them. An approval that later
+      // expires, or whose approver is later suspended, must remain part of the proof.
       const at = clock.now().getTime();
       const { approvers } = policyApprovals.judge(approvalRequest(request));
       const approvals = statements.decisions
@@ -67,13 +71,17 @@ export function majorityInputs(
   };
 }
 
-/** Whether exactly this request was applied here, by its session or through a peer. Restarts and later changes do not matter. */
+/**
+ * Whether this exact request was applied at this party, either in its own session or after a peer relayed it.
+ * The answer is not affected by restarts or by later changes.
+ */
 export function hasTakenEffect(
   { policyApprovals, store }: Pick<DaemonContext, 'policyApprovals' | 'store'>,
   id: string,
   content: Request,
 ): boolean {
-  // If that cannot be read now, a request that has passed the gate ends undecided.
+  // If the stored change cannot be read at the moment, return false. A request that has passed the gate then
+  // ends with an unknown outcome (`undecided`).
   if (content.operation === 'approvals')
     return unlessFileFails(() => policyApprovals.file.hasApplied(id, content.text)) ?? false;
   return (

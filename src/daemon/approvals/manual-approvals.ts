@@ -1,7 +1,7 @@
 /**
- * Requests that wait for people: until the user of this party approves or rejects them, or enough people have approved them
- * as the approval policy demands, or the request ends. Whoever decides names a request by its id, the hash of its whole
- * content.
+ * Holds the requests that wait for a human decision. A request waits until the operator of this party
+ * approves or rejects it, until it has the approvals that the approval policy requires, or until it ends for
+ * another reason. A decision refers to a request by its id, which is the hash of its whole content.
  */
 
 import { whenAborted } from '../../core/abort-signal.js';
@@ -13,18 +13,24 @@ const MAX_REASON = 200;
 
 const OVER = new MpcError('INTERRUPTED', 'the request does not wait any more');
 
-/** Ends a wait when the settings name another decider, whom the caller must then ask. */
+/**
+ * The error that ends a wait when the approval mode changes. The caller must then request a decision under
+ * the new mode.
+ */
 export const OTHER_DECIDER = new MpcError('INTERRUPTED', 'the approval mode has changed');
 
 interface Waiting {
   readonly by: 'user' | 'policy';
   readonly decide: (decision: Decision) => void;
   readonly end: (reason: MpcError) => void;
-  /** Tells the listener of the request. Unset once that is done. */
+  /** Notifies the listener that the request is waiting. Set to undefined after that notification. */
   announce: (() => void) | undefined;
 }
 
-/** Called when a request begins to wait. `over.signal` is aborted when it has stopped waiting; a signal that nobody reads takes no memory. */
+/**
+ * Called when a request starts to wait. `over.signal` is aborted when the request stops waiting. The listener
+ * gets the controller instead of the signal, because a signal takes no memory until it is first accessed.
+ */
 export type WaitListener = (request: ApprovalRequest, over: Pick<AbortController, 'signal'>) => void;
 
 export class ManualApprovals {
@@ -35,7 +41,7 @@ export class ManualApprovals {
     this.#begins = begins;
   }
 
-  /** Ids of the requests that wait, oldest first. */
+  /** The ids of the waiting requests, oldest first. */
   get waiting(): readonly string[] {
     return [...this.#waiting.keys()];
   }
@@ -49,8 +55,8 @@ export class ManualApprovals {
   }
 
   /**
-   * Waits for the decision of the user, or of the approval policy; see `Approval`. The listener hears of a
-   * request that `isQuiet` only by {@link announce}.
+   * Waits for the decision of the operator or of the approval policy. See `Approval`. If `isQuiet` is true,
+   * the listener is not notified of the request until {@link announce} is called.
    */
   wait(
     request: ApprovalRequest,
@@ -82,7 +88,7 @@ export class ManualApprovals {
     });
   }
 
-  /** Whether the request waits, and the listener has not heard of it. */
+  /** Whether the request is waiting and the listener has not been notified of it yet. */
   isQuiet(id: string): boolean {
     return this.#waiting.get(id)?.announce !== undefined;
   }
@@ -94,11 +100,15 @@ export class ManualApprovals {
     announce?.();
   }
 
+  /** Ends the wait with {@link OTHER_DECIDER}, so that the request is decided under the new approval mode. */
   handOver(id: string): void {
     this.#waiting.get(id)?.end(OTHER_DECIDER);
   }
 
-  /** Throws `USAGE` when no request of that id waits for the user. `client` decides in the place of the user. */
+  /**
+   * Approves a request for the operator. `client` is the API client that decides on the operator's behalf, if
+   * any. Throws `USAGE` if no request with this id is waiting for the operator.
+   */
   approve(id: string, client?: string): void {
     if (this.waitsForPolicy(id))
       throw new MpcError('USAGE', 'the approval policy says who approves this request', {
@@ -107,7 +117,7 @@ export class ManualApprovals {
     this.decide(id, { decision: 'approved', by: 'user', ...named(client) });
   }
 
-  /** Throws `USAGE` when no request of that id waits. */
+  /** Rejects a waiting request. Throws `USAGE` if no request with this id is waiting. */
   reject(id: string, reason?: string, client?: string): void {
     this.decide(id, {
       decision: 'rejected',
@@ -117,7 +127,7 @@ export class ManualApprovals {
     });
   }
 
-  /** Throws `USAGE` when no request of that id waits. */
+  /** Ends the wait of a request with `decision`. Throws `USAGE` if no request with this id is waiting. */
   decide(id: string, decision: Decision): void {
     const waiting = this.#waiting.get(id);
     if (waiting === undefined) throw notWaiting(id);
@@ -125,7 +135,7 @@ export class ManualApprovals {
   }
 }
 
-/** The error for a decision on a request that does not wait for one. */
+/** Returns the error for an attempt to decide on a request that is not waiting for a decision. */
 export const notWaiting = (id: string): MpcError =>
   new MpcError('USAGE', `no request ${quoted(id, 40)} waits for a decision here`, {
     hint: 'list the waiting requests: ecdsa-mpc requests',

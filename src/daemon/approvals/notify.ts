@@ -1,7 +1,9 @@
 /**
- * Runs the `notify` script. It gets the fields of an event, and a waiting request as an approval hook does, in one
- * line of JSON on its standard input. A failure holds up nothing. Of a request that has
- * stopped waiting before its turn, nobody is told.
+ * Runs the `notify` script. The script gets one line of JSON on its standard input. The line contains the
+ * fields of an event and, for a waiting request, the same fields that an approval hook gets.
+ *
+ * A failing script does not delay any request. If a request stops waiting while its notification is still
+ * queued, the notification is dropped.
  */
 import type { UserProgram } from '../../config/settings.js';
 import { Semaphore } from '../../core/condition.js';
@@ -10,27 +12,30 @@ import { legible } from '../../core/untrusted.js';
 import type { ApprovalRequest } from './approval-request.js';
 import { inputOf, runProgram } from './program.js';
 
-/** How many run at a time. The others wait: a request waits longer. */
+/** The maximum number of script processes that run at once. Further notifications are queued. */
 const MAX_RUNNING = 4;
 
-/** Most requests that the program is still to be told of, and most bytes of their messages. */
+/**
+ * The limits of the queue: the number of pending notifications, and the total size of their messages in
+ * bytes.
+ */
 const LIMITS = { count: 10_000, bytes: 64 * 1024 * 1024 };
 
 export interface NotifierOptions {
-  /** Called with the reason why people were not notified. */
+  /** Called with the reason when a notification fails. */
   readonly failed: (reason: string) => void;
-  /** Aborted when the daemon ends. */
+  /** Aborted when the daemon stops. */
   readonly signal: AbortSignal;
   readonly limits?: typeof LIMITS;
 }
 
 export class Notifier {
-  /** A change is for requests that come later. */
+  /** The script to run. Changing it affects only notifications that are queued afterwards. */
   program: UserProgram | undefined;
   readonly #options: NotifierOptions;
   readonly #places = new Semaphore(MAX_RUNNING);
   readonly #queued = { count: 0, bytes: 0 };
-  /** Whether a request was left out since the queue was empty. */
+  /** Whether a notification has been dropped since the queue was last empty. */
   #isBehind = false;
 
   constructor(program: UserProgram | undefined, options: NotifierOptions) {
@@ -38,7 +43,10 @@ export class Notifier {
     this.#options = options;
   }
 
-  /** Runs the program, if there is one. Returns at once. `over` is aborted when the request has stopped waiting. */
+  /**
+   * Queues a run of the script, if one is configured, and returns at once. The caller aborts `over` when the
+   * request stops waiting.
+   */
   tell(request: ApprovalRequest | undefined, over?: AbortSignal, fields?: () => object): void {
     if (this.program === undefined) return;
     const { failed, limits = LIMITS } = this.#options;

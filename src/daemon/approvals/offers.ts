@@ -1,17 +1,18 @@
 /**
- * Carries the text of a first approval policy to the operators of other parties, so that nobody copies a file. An offer decides
- * nothing: it stays in memory, unread, until the receiver's operator looks at it with `approvals setup`.
+ * Sends the text of the first approval policy to the other parties, so that their operators do not have to
+ * copy a file. An offer has no effect by itself. The receiver keeps it in memory, unparsed, until the
+ * operator reviews it with `approvals setup`.
  */
 import type { PartyName } from '../../core/errors.js';
 import type { DaemonContext } from '../context.js';
 
-/** The hash of the policy in force at each peer whose link is up. */
+/** The hash of the approval policy that is in force at each connected peer. */
 type Greetings = ReadonlyMap<PartyName, { readonly policy?: string | undefined }>;
 
 export class PolicyOffers {
   readonly #context: Pick<DaemonContext, 'post' | 'policyApprovals'>;
   readonly #greetings: Greetings;
-  /** What the operator of this party offers. */
+  /** The policy text that this party's operator is offering. */
   #own: string | undefined;
   readonly #sent = new Map<PartyName, string | undefined>();
   readonly #received = new Map<PartyName, string | undefined>();
@@ -21,13 +22,13 @@ export class PolicyOffers {
     this.#greetings = greetings;
   }
 
-  /** Offers `text` to all peers, or takes the offer back. */
+  /** Offers `text` to all connected peers. Withdraws the offer if `text` is undefined. */
   offer(text: string | undefined): void {
     this.#own = text;
     for (const peer of this.#greetings.keys()) this.send(peer);
   }
 
-  /** Sends `peer` what this party offers, unless the peer has that already. */
+  /** Sends this party's current offer to `peer`, unless that offer was already sent. */
   send(peer: PartyName): void {
     const text = this.#own ?? this.#inForceFor(peer);
     if (text === this.#sent.get(peer)) return;
@@ -39,7 +40,7 @@ export class PolicyOffers {
     this.#received.set(peer, text ?? undefined);
   }
 
-  /** What `peer` offers. */
+  /** Returns the policy text that `peer` is offering. */
   of(peer: PartyName): string | undefined {
     return this.#received.get(peer);
   }
@@ -49,7 +50,10 @@ export class PolicyOffers {
     this.#received.delete(peer);
   }
 
-  /** The policy in force, for a peer that has none, or has the one that this party's operator has replaced. */
+  /**
+   * Returns the text of the policy in force if `peer` needs it: either the peer has no policy, or it still
+   * has the policy that this party's operator replaced by hand.
+   */
   #inForceFor(peer: PartyName): string | undefined {
     const { file } = this.#context.policyApprovals;
     const { policy } = file;

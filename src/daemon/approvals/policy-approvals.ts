@@ -1,6 +1,7 @@
 /**
- * Decides on requests by the approval policy: a rule must allow what this party has read in the request, and enough people
- * must have approved it with their passkeys. Every daemon judges by itself, also requests of its own users.
+ * Decides on requests by the approval policy. A rule must allow the request as this party decoded it, and
+ * enough approvers must have approved it with their passkeys. Each daemon evaluates every request itself,
+ * including the requests that start at its own party.
  */
 
 import { changesOf, newWarnings, readingOfChange } from '../../approvals/changes.js';
@@ -30,34 +31,40 @@ import { type Verdict, verdictOf } from './verdict.js';
 
 export type StateFolder = Pick<SecretFolder, 'path' | 'read' | 'replace'>;
 
-/** The requests of one session, which the rules allow together. Their amounts are reserved until this is disposed. */
+/**
+ * The approval policy's permission to run the requests of one session together. The amounts of the requests
+ * are reserved against the daily limits until this object is disposed.
+ */
 export interface Admission extends Disposable {
   readonly judgements: readonly Judgement[];
-  /** Counts the amounts durably, in place of the reservation. */
+  /** Adds the amounts to the spend totals on disk, and releases the reservation. */
   readonly count: () => Counted;
 }
 
 export class PolicyApprovals {
-  /** Whether the settings say that the approval policy decides. */
+  /** Whether the approval mode in the settings is `policy`. */
   isInForce = false;
   readonly file: PolicyFile;
   readonly people: People;
-  /** Called when there is news for peers: another file. */
+  /** Called when a different policy comes into force, so that the peers can be notified. */
   changed: () => void = () => {};
-  /** Each is called at once when another file is in force. */
+  /** Callbacks that are called synchronously when a different policy comes into force. */
   readonly watchers = new Set<() => void>();
   readonly #context: PolicyContext;
   readonly #spending: Spending;
-  /** Where requests wait for people. */
+  /** Holds the requests that wait for a human decision. */
   readonly #waiting: ManualApprovals;
   readonly #changes: PolicyChanges;
 
-  /** `folder` is the state folder. Throws `CONFIG` or `FILE` when a file in it cannot be used. */
+  /**
+   * `folder` is the state folder. Throws `CONFIG` or `FILE` if a file in that folder is invalid or
+   * unreadable.
+   */
   constructor(context: PolicyContext, folder: StateFolder, waiting: ManualApprovals) {
     this.#context = context;
     this.file = new PolicyFile(context, folder);
     this.people = new People(context, folder);
-    // The file may have been changed while no daemon ran.
+    // The policy file may have been changed while the daemon was not running.
     if (this.file.policy !== undefined) this.people.begin(this.file.policy);
     this.#spending = new Spending(
       folder,
@@ -78,7 +85,8 @@ export class PolicyApprovals {
   decides(operation: string): boolean {
     if (this.isInForce || isForPeopleOnly(operation)) return true;
     if (operation !== 'approvals' || !this.file.policy?.people.size) return false;
-    // Otherwise one requester could replace the rule by which freezes are lifted.
+    // In these two modes, approvers must decide on a policy change. Otherwise a single requester could get it
+    // approved automatically, and replace the rule for lifting freezes.
     const mode = this.#context.approvalMode();
     return mode === 'auto' || mode === 'command';
   }
@@ -91,35 +99,41 @@ export class PolicyApprovals {
     return this.#context.isBehind(initiator);
   }
 
-  /** What the approval policy lists for readers, where it decides. */
+  /**
+   * The catalog (such as tokens and contracts) that the approval policy provides to the message decoders.
+   * Undefined unless the approval mode is `policy` and a policy is installed.
+   */
   get catalog(): Catalog | undefined {
     const { policy } = this.file;
     return this.isInForce && policy !== undefined ? catalogIn(policy) : undefined;
   }
 
-  /** The sums, for a recovery. */
+  /** The spend totals, which the recovery of a party needs. */
   get spending(): Pick<Spending, 'spent' | 'inherit' | 'recent'> {
     return this.#spending;
   }
 
-  /** What its lists call addresses. */
+  /** The labels that the lists of the approval policy give to addresses. */
   get names(): ApprovalPolicy['names'] | undefined {
     return this.isInForce ? this.file.policy?.names : undefined;
   }
 
-  /** Reads the file again. Throws `CONFIG` or `FILE`, and then the last one stays in force. */
+  /**
+   * Reloads the policy file. Throws `CONFIG` or `FILE` if the file cannot be used, in which case the current
+   * policy stays in force.
+   */
   read(): void {
     if (this.file.read()) this.#begin();
   }
 
-  /** Puts a file in force that the user of this party has chosen. Throws `CONFIG` when there is something wrong with it. */
+  /** Installs a policy that this party's operator has chosen. Throws `CONFIG` if the policy is invalid. */
   install(text: string): ApprovalPolicy {
     const policy = this.file.install(text);
     this.#begin();
     return policy;
   }
 
-  /** Ids of the requests that wait for people. */
+  /** The ids of the requests that wait for a human decision. */
   get waiting(): readonly string[] {
     return this.#waiting.waiting;
   }
@@ -128,12 +142,12 @@ export class PolicyApprovals {
     return this.#waiting.isWaiting(id);
   }
 
-  /** Whether people at the consoles have to decide on the request, and not the operator. */
+  /** Whether the request waits for approvers at the consoles, rather than for the operator. */
   waitsForPeople({ id }: { readonly id: string }): boolean {
     return this.#waiting.waitsForPolicy(id);
   }
 
-  /** Decides on an open request; see `Approval`. */
+  /** Decides on an open request, and waits for approvers if necessary. See `Approval`. */
   async wait(request: ApprovalRequest, signal: AbortSignal): Promise<Decision> {
     throwIfAborted(signal);
     this.#context.statements().decisions.logged(request.id);
@@ -142,7 +156,11 @@ export class PolicyApprovals {
     );
   }
 
-  /** Ends the waiting of a request, unless the verdict is still to wait. After a reload, the policy takes over from the operator. */
+  /**
+   * Evaluates a waiting request again, and ends its wait unless the verdict is still `wait`. If a reload has
+   * switched the approval mode to `policy`, a request that was waiting for the operator is handed over to the
+   * approval policy.
+   */
   settle(request: ApprovalRequest): void {
     if (this.decides(request.operation) && !this.#waiting.waitsForPolicy(request.id))
       this.#waiting.handOver(request.id);
@@ -152,15 +170,18 @@ export class PolicyApprovals {
       this.#waiting.announce(request.id);
   }
 
-  /** Whether only a missed policy change could allow the request. No approver can act on it, so none is notified. */
+  /**
+   * Whether the request waits only because this party may have missed a policy change that allows it.
+   * Approvers can do nothing about such a request, so they are not notified.
+   */
   #awaitsCatchUp(request: ApprovalRequest): boolean {
     const verdict = this.isBehind(request.from) ? this.verdictOn(request) : undefined;
     return verdict?.is === 'wait' && verdict.until === 'caught up';
   }
 
   /**
-   * Notes that `party` has seen a person use a new passkey. Returns the fingerprint. Throws `FORBIDDEN` when the proof does
-   * not hold.
+   * Records that an approver used a new passkey at the console of `party`. Returns the passkey's fingerprint.
+   * Throws `FORBIDDEN` if the proof of use is invalid.
    */
   enrol(party: PartyName, use: FirstUse): string {
     return this.people.addUse(this.#policy(), party, use);
@@ -171,14 +192,14 @@ export class PolicyApprovals {
     this.#changes.checkNext(text);
   }
 
-  /** The file `text` as a change of the one in force here, in words. */
+  /** Describes in words how the policy `text` differs from the policy in force at this party. */
   readChange(text: string): ReturnType<typeof readingOfChange> {
     const [before, after] = [this.#policy(), this.file.next(text)];
     const { unnamed } = this.#context.statements().prohibitions;
     return readingOfChange(changesOf(before, after), newWarnings(before, after, unnamed));
   }
 
-  /** What counts for a limit per day of a rule in force, as a decimal number. */
+  /** Returns the spend total that counts against a daily limit of `rule`, as a decimal number. */
   spent(rule: string, sum: SumName): string {
     return this.#spending.spent(this.#policy(), rule, this.#context.clock.now(), sum);
   }
@@ -189,7 +210,10 @@ export class PolicyApprovals {
     this.#spending.followClock(clock.now().getTime(), boundsOf(clock).settled);
   }
 
-  /** Puts in force what an approved request wants. A peer that was faster may have sent it already. */
+  /**
+   * Applies the policy change of an approved request. Does nothing if the change is already applied, which
+   * happens when a faster peer has relayed it.
+   */
   change(id: string, text: string, change: PolicyChange): void {
     if (text === this.file.policy?.text || this.file.hasApplied(id, text)) return;
     this.file.change(this.file.next(text), id, change);
@@ -201,7 +225,10 @@ export class PolicyApprovals {
     if (this.#changes.takeMissed(sender, change)) this.#begin();
   }
 
-  /** Gathers the inputs of the verdict. Throws `CONFIG` when no approval policy is installed. */
+  /**
+   * Gathers the inputs for the verdict on a request, and computes the verdict. Throws `CONFIG` if no approval
+   * policy is installed.
+   */
   verdictOn(request: ApprovalRequest): Verdict {
     const policy = this.#policy();
     const spending = this.#spending;
@@ -228,12 +255,19 @@ export class PolicyApprovals {
     });
   }
 
-  /** What each rule says of a request. Throws as {@link verdictOn} does. */
+  /**
+   * Returns the result of evaluating the request against each rule. Throws `CONFIG` if no approval policy is
+   * installed.
+   */
   judge(request: ApprovalRequest): Judgement {
     return this.verdictOn(request).judgement;
   }
 
-  /** The verdict as this party's answer, or nothing while the request waits. A reservation holds up only the session. */
+  /**
+   * Converts the verdict to this party's decision. Returns undefined if the request must keep waiting. A
+   * request that waits only for another request's reservation to end counts as approved, because a
+   * reservation delays only the session.
+   */
   decisionOn(request: ApprovalRequest): Decision | undefined {
     const by = 'policy';
     if (this.file.policy === undefined)
@@ -248,7 +282,10 @@ export class PolicyApprovals {
     return names.length === 0 ? { decision, by, rule } : { decision, by, rule, names: [...names] };
   }
 
-  /** Whether this party's approval of the request still stands. One by the policy lapses when the policy no longer decides. */
+  /**
+   * Whether this party's earlier approval of the request is still valid. An approval that the approval policy
+   * gave becomes invalid if the approval mode changes so that the policy does not decide on the request.
+   */
   upholds(request: ApprovalRequest): boolean {
     return this.decides(request.operation)
       ? this.decisionOn(request)?.decision === 'approved'
@@ -259,7 +296,11 @@ export class PolicyApprovals {
     return this.#context.audit.unfinished().get(id)?.by === 'policy';
   }
 
-  /** Throws {@link BusyError} unless each request is allowed now, and `DISAGREEMENT` if they exceed a limit only together. */
+  /**
+   * Checks that the requests may run together in one session, and reserves their amounts. Throws
+   * {@link BusyError} if any request is not allowed at the moment. Throws `DISAGREEMENT` if each request is
+   * allowed, but together they exceed a daily limit.
+   */
   admit(requests: readonly ApprovalRequest[]): Admission {
     const judgements = requests.map((request) => {
       const verdict = this.verdictOn(request);
@@ -286,7 +327,7 @@ export class PolicyApprovals {
     };
   }
 
-  /** Another file is in force. */
+  /** Updates all state that depends on the approval policy, after a different policy has come into force. */
   #begin(): void {
     this.people.begin(this.#policy());
     this.#changes.forget();
@@ -309,5 +350,8 @@ export class PolicyApprovals {
   }
 }
 
-/** One object for each file, so that most comparisons take no time. */
+/**
+ * Memoized so that each policy has a single catalog object. Most comparisons of catalogs are then a fast
+ * identity check.
+ */
 const catalogIn = memoized((policy: ApprovalPolicy) => catalogOf(policy));

@@ -1,4 +1,7 @@
-/** Checks changes of the approval policy: those that a request proposes, and those that this party has missed. */
+/**
+ * Validates changes of the approval policy. A change is either proposed by a request, or relayed by a peer
+ * because this party missed it.
+ */
 
 import { checkPersonalApproval } from '../../approvals/assertion.js';
 import { gateDigest, genuineRecords, isCommittedByMajority } from '../../approvals/gate-records.js';
@@ -16,7 +19,7 @@ import { whyNot } from './why-not.js';
 export class PolicyChanges {
   readonly #context: PolicyContext;
   readonly #state: PolicyState;
-  /** By peer: the request id of the successor that it has sent. */
+  /** For each peer, the request id of the missed change that the peer has sent. */
   readonly #sent = new Map<PartyName, string>();
 
   constructor(context: PolicyContext, state: PolicyState) {
@@ -25,8 +28,8 @@ export class PolicyChanges {
   }
 
   /**
-   * Throws `CONFIG` or `DISAGREEMENT` unless `text` is a sound file that can follow the one in force. New passkeys must have
-   * been used at the consoles of two parties.
+   * Throws `CONFIG` or `DISAGREEMENT` unless `text` is a valid policy that can follow the policy in force.
+   * Each new passkey in `text` must have been used at the consoles of two parties.
    */
   checkNext(text: string): void {
     const [stranger] = this.#unknownPasskeys(this.#state.file.next(text));
@@ -37,9 +40,12 @@ export class PolicyChanges {
   }
 
   /**
-   * Takes a change that this party has missed. Its gate records outrank a rejection or suspension held here. Returns false for a
-   * change of another file, and for one that more peers must confirm. Throws `UndecodableError`, `CONFIG`, `DISAGREEMENT` or
-   * `FORBIDDEN` for one that is refused for good.
+   * Verifies and applies a change that this party missed. Valid gate records take precedence over any
+   * rejection or suspension that this party knows of.
+   *
+   * Returns true if the change was applied. Returns false if the change does not follow the policy in force,
+   * or if more peers must confirm it first. Throws `UndecodableError`, `CONFIG`, `DISAGREEMENT` or
+   * `FORBIDDEN` if the change can never be accepted.
    */
   takeMissed(sender: PartyName, change: PolicyChange): boolean {
     const { self, identity } = this.#context;
@@ -63,7 +69,8 @@ export class PolicyChanges {
     });
     const isApproved = judgement.decision === 'approved';
     const gateRecords = genuineRecords(identity, id, change.gateRecords);
-    // Where the operator decides, this party's own record shows that it had agreed, and was then cut off.
+    // If the operator decides on policy changes at this party, approvals are not required. This party's own
+    // gate record then proves that it agreed to the change, and was disconnected before it could apply it.
     const hasAgreed =
       !this.#state.decides('approvals') &&
       gateRecords.some(
@@ -79,12 +86,18 @@ export class PolicyChanges {
     return true;
   }
 
-  /** Another file is in force, so the changes that peers have sent do not follow it. */
+  /**
+   * Discards the changes that peers have sent. Called when a different policy comes into force, because those
+   * changes follow the previous policy.
+   */
   forget(): void {
     this.#sent.clear();
   }
 
-  /** The people to whom a file gives passkeys that this party has not seen at two consoles. */
+  /**
+   * Returns the approvers who have a new passkey in the given policy that, as far as this party knows, has
+   * not been used at two consoles.
+   */
   #unknownPasskeys({ people }: ApprovalPolicy): readonly string[] {
     const old = this.#state.policy().people;
     const known = new Set(

@@ -1,9 +1,11 @@
 /**
- * The approval policy in force at this daemon: `approvals.json` in its state folder. Every file that comes into force is in
- * the audit log as a whole, so that the approvals given under it can be checked for ever.
+ * Manages the approval policy that is in force at this daemon: the file `approvals.json` in the state folder.
+ * The full text of every policy that comes into force is written to the audit log, so that the approvals
+ * given under it can be verified at any later time.
  *
- * A new file must have no flaws (see `flawsOf`). A file that is in force, here or at the others, only causes warnings by them:
- * an earlier version may have accepted it, and no upgrade may stop a daemon.
+ * A new policy must have no flaws (see `flawsOf`). In a policy that is already in force, here or at other
+ * parties, flaws only cause warnings. An earlier version may have accepted that policy, and an upgrade must
+ * never stop a daemon.
  */
 
 import { checkFlawless, flawsOf, readApprovalPolicy } from '../../approvals/flaws.js';
@@ -31,7 +33,7 @@ import {
   storedChange,
 } from './stored-changes.js';
 
-/** Most flaws that are reported of one file, and the length of a warning. */
+/** The maximum number of flaws that are reported for one policy, and the maximum length of one warning. */
 const MAX_WARNINGS = 10;
 const MAX_WARNING = 500;
 
@@ -45,15 +47,21 @@ export interface PolicyFileContext extends Pick<Recording, 'audit' | 'record' | 
 export class PolicyFile {
   readonly #context: PolicyFileContext;
   readonly #folder: Pick<SecretFolder, 'read' | 'replace'>;
-  /** Hash of the last file that is in the audit log. */
+  /** The hash of the latest policy in the audit log. */
   #recorded: string | undefined;
   #policy: ApprovalPolicy | undefined;
   #warnings: readonly string[] = [];
   #isByRequest = false;
-  /** The last file that was proposed. One request needs it several times, and its tests can take a second. */
+  /**
+   * The most recently proposed policy. It is cached because one request needs it several times, and running
+   * its tests can take a second.
+   */
   #proposed: ApprovalPolicy | undefined;
 
-  /** Reads the file in the state folder, if there is one. Throws `CONFIG` or `FILE` when it cannot be used. */
+  /**
+   * Reads the policy file from the state folder, if the file exists. Throws `CONFIG` or `FILE` if it cannot
+   * be used.
+   */
   constructor(context: PolicyFileContext, folder: Pick<SecretFolder, 'read' | 'replace'>) {
     this.#context = context;
     this.#folder = folder;
@@ -70,23 +78,26 @@ export class PolicyFile {
     return this.#policy;
   }
 
-  /** Whether a request has brought the file in force. */
+  /**
+   * Whether the current policy came into force through a request, rather than being installed by the
+   * operator.
+   */
   get isByRequest(): boolean {
     return this.#isByRequest;
   }
 
-  /** The flaws and start warnings of the file in force, each with its remedy. */
+  /** The flaws and startup warnings of the policy in force, each with a hint on how to fix it. */
   get warnings(): readonly string[] {
     return this.#warnings;
   }
 
   /**
-   * Reads the file, which the user may have changed. Returns whether it is another one. Throws `CONFIG` or `FILE`, and then
-   * the last one stays in force.
+   * Reloads the policy file, which the operator may have edited. Returns whether the policy has changed.
+   * Throws `CONFIG` or `FILE` if the file cannot be used, in which case the current policy stays in force.
    */
   read(): boolean {
     const text = this.#stored();
-    // If it was removed, the last one stays in force until this daemon ends.
+    // If the file was deleted, the current policy stays in force until the daemon stops.
     if (text === undefined) return false;
     if (text !== this.#policy?.text) {
       const policy = readApprovalPolicy(text, APPROVALS_FILE);
@@ -98,7 +109,7 @@ export class PolicyFile {
     return false;
   }
 
-  /** Puts a file in force that the user of this party has chosen. Throws `CONFIG` when there is something wrong with it. */
+  /** Installs a policy that this party's operator has chosen. Throws `CONFIG` if the policy is invalid. */
   install(text: string): ApprovalPolicy {
     const policy = readApprovalPolicy(text, 'the file');
     this.#record(policy);
@@ -107,7 +118,10 @@ export class PolicyFile {
     return policy;
   }
 
-  /** The file that `text` is, if it can follow the one in force, or is that one. Throws `CONFIG` or `DISAGREEMENT`. */
+  /**
+   * Parses and checks the proposed policy `text`. Throws `CONFIG` or `DISAGREEMENT` unless it is the policy
+   * in force or a valid successor of that policy.
+   */
   next(text: string): ApprovalPolicy {
     if (text === this.#policy?.text) return this.#policy;
     if (text === this.#proposed?.text) return this.#following(this.#proposed);
@@ -117,7 +131,10 @@ export class PolicyFile {
     return this.#following(policy);
   }
 
-  /** The policy in a file that people have approved while this party was away. It may have flaws. */
+  /**
+   * Parses a policy that was approved while this party was offline. Unlike {@link next}, this method accepts
+   * a policy with flaws.
+   */
   missed(text: string): ApprovalPolicy {
     return this.#following(this.#parsed(text));
   }
@@ -141,7 +158,11 @@ export class PolicyFile {
     );
   }
 
-  /** Puts a proven change in force. `parties` have sent it, if it was missed. Its record in the log is the point of no return. */
+  /**
+   * Applies a change whose proof has been verified. For a missed change, `parties` are the peers that sent
+   * it. The audit record is the commit point: after a crash, the next start completes a change that has this
+   * record.
+   */
   change(policy: ApprovalPolicy, id: string, change: PolicyChange, parties?: PartyName[]): void {
     const { hash, text, previous } = policy;
     const { from, approvals, gateRecords } = change;
@@ -163,7 +184,10 @@ export class PolicyFile {
     this.#use(policy, id);
   }
 
-  /** Whether the request `id` has ever put `text` in force here. The operator may have gone back to the earlier file since. */
+  /**
+   * Whether the request `id` has ever put the policy `text` in force at this party. This remains true if the
+   * operator has since reinstalled the earlier policy.
+   */
   hasApplied(id: string, text: string): boolean {
     const stored = this.#readable(previousOf(text));
     return (
@@ -172,12 +196,18 @@ export class PolicyFile {
     );
   }
 
-  /** The change of the file with this hash, if this party knows it. Throws `FILE` when it cannot be read. */
+  /**
+   * Returns the stored change that replaced the policy with this hash, or undefined if there is none. Throws
+   * `FILE` if the change cannot be read.
+   */
   changeAfter(hash: string): PolicyChange | undefined {
     return readChange(this.#folder, hash)?.change;
   }
 
-  /** A damaged proof must not stop the daemon. It is reported when a peer needs it. */
+  /**
+   * Returns the stored change that replaced the policy `previous`, and treats a damaged file as missing. A
+   * damaged proof must not stop the daemon. The damage is reported when a peer needs that change.
+   */
   #readable(previous: string | null | undefined): StoredChange | undefined {
     try {
       return previous ? readChange(this.#folder, previous) : undefined;
@@ -192,14 +222,21 @@ export class PolicyFile {
     this.#folder.replace(changeFile(previous), bytes);
   }
 
-  /** The mark tells a crash from an operator who went back. If it cannot be written, the next start tries again. */
+  /**
+   * Marks the stored change as applied. If a later start finds the earlier policy on disk, this mark shows
+   * that the operator reinstalled it, and that the change was not interrupted by a crash. If the mark cannot
+   * be written, the next start tries again.
+   */
   #markApplied({ previous, text }: ApprovalPolicy): void {
     const stored = unlessFileFails(() => this.#readable(previous));
     if (stored?.text !== text || stored.applied.includes(stored.id)) return;
     unlessFileFails(() => this.#store(previous!, stored.change, [...stored.applied, stored.id]));
   }
 
-  /** Finishes a change that a crash has cut off after its record. Returns the policy in force. */
+  /**
+   * Completes a change if a crash interrupted it after its audit record was written. Returns the policy in
+   * force.
+   */
   #finishChange(onDisk: ApprovalPolicy): ApprovalPolicy {
     const next = this.#readable(onDisk.hash);
     const isCutOff =
@@ -210,20 +247,20 @@ export class PolicyFile {
     return policy;
   }
 
-  /** Writes a file that the log has as the one in force. */
+  /** Writes the policy file. The policy must already be in the audit log, which is synced first. */
   #write({ text }: ApprovalPolicy): void {
     this.#context.sync();
     try {
       this.#folder.replace(APPROVALS_FILE, new TextEncoder().encode(text));
     } catch (error) {
-      // The earlier one stays in force.
+      // The previous policy stays in force, so record it again as the latest policy in the audit log.
       if (this.#policy !== undefined) this.#record(this.#policy);
       throw error;
     }
   }
 
   #stored(): string | undefined {
-    // In UTF-16 with CRLF a character takes up to four bytes.
+    // The file may be saved as UTF-16 with CRLF line endings, so one character can take up to four bytes.
     const bytes = this.#folder.read(APPROVALS_FILE, 4 * MAX_POLICY_BYTES, 'see docs/approvals/approvers.md');
     return bytes && savedText(bytes);
   }
@@ -263,7 +300,10 @@ export function unlessFileFails<T>(act: () => T): T | undefined {
   }
 }
 
-/** The fields by which `audit verify` computes the id of a change from its text. None for a change that version 0.2 has made. */
+/**
+ * Returns the record fields that `audit verify` needs to recompute the request id from the policy text.
+ * Returns no fields for a change that version 0.2 made, because its id was computed differently.
+ */
 function proofOf(
   id: string,
   change: PolicyChange,

@@ -1,4 +1,4 @@
-/** What the parts of `PolicyApprovals` share. */
+/** The interfaces that `PolicyApprovals` shares with its helper classes. */
 
 import type { People } from '../../approvals/people.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
@@ -28,6 +28,6 @@ export interface PolicyState {
   readonly file: PolicyFile;
   readonly people: People;
   readonly decides: (operation: string) => boolean;
-  /** The file in force. Throws `CONFIG` when there is none. */
+  /** Returns the approval policy in force. Throws `CONFIG` if none is installed. */
   readonly policy: () => ApprovalPolicy;
 }

@@ -1,6 +1,7 @@
 /**
- * Runs a program of the user: one that decides on requests, or tells people of them. It gets one line of JSON on its standard
- * input. It runs without a shell, in a process group of its own that ends with it.
+ * Runs an executable that the operator has configured: the approval hook or the `notify` script. The
+ * executable gets one line of JSON on its standard input. It runs without a shell, in its own process group,
+ * and the group is killed when the executable exits.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { checkUserProgram, type UserProgram } from '../../config/settings.js';
@@ -11,14 +12,19 @@ import { messageFields } from '../../party/one-message.js';
 import { CREDENTIALS_FOLDER } from '../../storage/keystore/passphrase.js';
 import { type ApprovalRequest, describeMessage, graveIn } from './approval-request.js';
 
-/** So many bytes of a program's output are read. */
+/** The number of bytes of a program's output that are kept. The rest is discarded. */
 const MAX_OUTPUT = 4096;
-/** How long to wait for output after a program's end: a process that has left its group may hold the pipe open. */
+/**
+ * How long to wait for more output after the program has exited. The wait must be limited, because a child
+ * process that has left the process group may keep the pipe open.
+ */
 const OUTPUT_MILLIS = 1_000;
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** The daemon's environment without what leads to a passphrase or to the service manager. */
+/**
+ * Returns the environment without the variables that give access to a passphrase or to the service manager.
+ */
 function withoutSecrets(environment: Environment): Record<string, string> {
   const hidden = (name: string) => name.startsWith('ECDSA_MPC_') || HIDDEN.includes(name);
   return Object.fromEntries(
@@ -29,31 +35,34 @@ function withoutSecrets(environment: Environment): Record<string, string> {
 const HIDDEN: readonly string[] = [CREDENTIALS_FOLDER, 'NOTIFY_SOCKET'];
 
 export interface Surroundings {
-  /** Default: that of this process. What leads to a passphrase is left out. */
+  /**
+   * The program's environment. Defaults to that of this process. Variables that give access to a passphrase
+   * are removed.
+   */
   readonly environment?: Environment | undefined;
   readonly signal: AbortSignal;
 }
 
-/** How a program has ended. */
+/** The result of running a program. */
 export interface Ended {
   readonly status: number | null;
   readonly killedBy: string | null;
   /** Whether it was killed because it took too long. */
   readonly late: boolean;
-  /** The first line that it printed, or an empty text. */
+  /** The first non-blank line that the program printed, or an empty string. */
   readonly line: string;
 }
 
 /**
- * Gives `input` to the program, and waits for its end. Kills it when `signal` is aborted. Throws `FILE` when it cannot be
- * started, or when other users can change it.
+ * Runs the program with `input`, and waits until it exits. Kills the program if `signal` is aborted. Throws
+ * `FILE` if the program cannot be started, or if other users can modify it.
  */
 export async function runProgram(
   user: UserProgram,
   input: object,
   { environment = process.env, signal }: Surroundings,
 ): Promise<Ended> {
-  // Other users may have changed it since the settings were read.
+  // Check the file permissions again, because they may have changed since the settings were read.
   checkUserProgram(user);
   const { program, args, folder, timeoutMillis } = user;
   const env = withoutSecrets(environment);
@@ -61,7 +70,7 @@ export async function runProgram(
   const [output, errors] = [new FirstLine(), new FirstLine()];
   child.stdout?.on('data', (chunk: Uint8Array) => output.push(chunk)).on('error', () => {});
   child.stderr?.on('data', (chunk: Uint8Array) => errors.push(chunk)).on('error', () => {});
-  // It may end without reading its input.
+  // Ignore write errors, because the program may exit without reading its input.
   child.stdin?.on('error', () => {}).end(`${asciiJson(input)}\n`);
   let late = false;
   const timer = setTimeout(() => {
@@ -79,7 +88,10 @@ export async function runProgram(
   }
 }
 
-/** Some failures are thrown at once, others are events of the process: see `endOf`. */
+/**
+ * Spawns the child process, and converts a synchronous failure to a `FILE` error. Other spawn failures arrive
+ * as `error` events, which `endOf` handles.
+ */
 function started(spawnChild: () => ChildProcess): ChildProcess {
   try {
     return spawnChild();
@@ -94,7 +106,10 @@ export function inputOf(request: ApprovalRequest): object {
   return { ...request, grave: graveIn(messages), messages: messages.map(describeMessage), ...short };
 }
 
-/** Waits for the end of a program and of its output, and kills what it has left running. */
+/**
+ * Waits until the program has exited and its output is closed. Kills any processes that remain in its process
+ * group.
+ */
 function endOf(child: ChildProcess): Promise<Pick<Ended, 'status' | 'killedBy'>> {
   return new Promise((resolve, reject) => {
     child.on('error', (error: NodeJS.ErrnoException) => reject(notStarted(error)));
@@ -123,7 +138,7 @@ function killGroup(child: ChildProcess): void {
   }
 }
 
-/** The first line of an output that is not blank, of its first {@link MAX_OUTPUT} bytes. */
+/** Collects up to {@link MAX_OUTPUT} bytes of a program's output, and provides the first non-blank line. */
 export class FirstLine {
   #bytes = Buffer.alloc(0);
 
@@ -137,7 +152,7 @@ export class FirstLine {
     return lines.find((line) => line.trim() !== '')?.trim() ?? '';
   }
 
-  /** How many bytes are held. */
+  /** The number of bytes collected. */
   get length(): number {
     return this.#bytes.length;
   }

@@ -1,4 +1,7 @@
-/** The proof of each policy change, for parties that have missed it: `approvals-HASH.change`, named after the replaced policy. */
+/**
+ * Stores the proof of each change of the approval policy, so that it can be sent to parties that missed the
+ * change. Each proof is in a file `approvals-HASH.change`, where HASH is the hash of the replaced policy.
+ */
 import { z } from 'zod';
 import { personalApprovalSchema } from '../../approvals/assertion.js';
 import { parseJson } from '../../config/json-file.js';
@@ -19,7 +22,10 @@ export type PolicyChange = ControlBody<'policy-change'>;
 
 export const storedChange = CONTROL_SCHEMAS['policy-change'].extend({
   approvals: z.array(personalApprovalSchema).max(MAX_APPROVALS),
-  /** The requests that have replaced this policy here: several if the operator went back. This one is added once it is in force. */
+  /**
+   * The ids of the requests that have replaced this policy at this party. There are several if the operator
+   * reinstalled the policy in between. The id of the stored change is added once that change is in force.
+   */
   applied: z.array(digest).max(MAX_APPLIED),
   version: z.literal(2),
 });
@@ -37,7 +43,10 @@ export interface StoredChange {
 
 export const changeFile = (previous: string): string => `approvals-${previous}.change`;
 
-/** Throws `UndecodableError`. */
+/**
+ * Decodes the request of a policy change. Throws `UndecodableError` if it is malformed or is for another
+ * operation.
+ */
 export function contentOf({ request }: Pick<PolicyChange, 'request'>): ApprovalsRequest {
   const content = decodeAs(requestSchema, request, request.length);
   if (content.operation !== 'approvals')
@@ -45,7 +54,10 @@ export function contentOf({ request }: Pick<PolicyChange, 'request'>): Approvals
   return content;
 }
 
-/** The hash of the policy that `text` claims to follow. Parsing the whole policy takes much longer. */
+/**
+ * Returns the hash of the policy that `text` claims to follow. Reads only that field, because validating the
+ * whole policy is much slower.
+ */
 export function previousOf(text: string): string | undefined {
   try {
     return digest.parse((parseJson(text, 'the policy') as { previous?: unknown }).previous);
@@ -54,7 +66,10 @@ export function previousOf(text: string): string | undefined {
   }
 }
 
-/** Throws `FILE` when the file cannot be read. */
+/**
+ * Reads the stored change that replaced the policy with the hash `previous`. Returns undefined if there is
+ * none. Throws `FILE` if the file cannot be read.
+ */
 export function readChange(folder: Pick<SecretFolder, 'read'>, previous: string): StoredChange | undefined {
   const name = changeFile(previous);
   const bytes = folder.read(name, MAX_CHANGE_BYTES, REMOVE);

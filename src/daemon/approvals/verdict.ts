@@ -1,4 +1,7 @@
-/** The verdict of the approval policy on a request: a pure function, which runs whenever an input has changed, and at the gate. */
+/**
+ * Computes the verdict of the approval policy on a request. The verdict is a pure function of its inputs. It
+ * is computed again whenever an input changes, and once more at the gate.
+ */
 import type { PersonalApproval } from '../../approvals/assertion.js';
 import type { KeyNames } from '../../approvals/key-names.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
@@ -24,12 +27,19 @@ export interface VerdictInputs {
   readonly suspended: ReadonlySet<string>;
   readonly spent: Circumstances['spent'];
   readonly replaced?: Circumstances['replaced'];
-  /** Where it may be more: `spent` with what other requests have reserved, and with what has expired only by an unconfirmed clock. */
+  /**
+   * Like `spent`, but also counts the amounts that other requests have reserved, and amounts that have
+   * expired only according to a time that the peers have not confirmed. Undefined if the result would be the
+   * same as `spent`.
+   */
   readonly spentOrReserved: Circumstances['spent'] | undefined;
   readonly now: Date;
 }
 
-/** `judgement` has the rules and approvers that allow the request, or the approvers for whom it waits. */
+/**
+ * Whether a request is allowed, must wait, or is denied. `judgement` contains the rules and approvers that
+ * allow the request, or the approvers that it is waiting for.
+ */
 export type Verdict = { readonly judgement: Judgement } & (
   | { readonly is: 'allow' }
   | {
@@ -39,7 +49,10 @@ export type Verdict = { readonly judgement: Judgement } & (
   | { readonly is: 'deny'; readonly refusal: Refusal }
 );
 
-/** A suspension, a reservation and a missed policy change only delay a request. They never deny it. */
+/**
+ * Computes the verdict. A suspension, a reservation or a possibly missed policy change can only delay a
+ * request, and never causes a denial.
+ */
 export function verdictOf(inputs: VerdictInputs): Verdict {
   const { request, policy, key, approvals, rejection, suspended, spent, spentOrReserved, replaced, now } =
     inputs;
@@ -54,14 +67,16 @@ export function verdictOf(inputs: VerdictInputs): Verdict {
   const judgement = spentOrReserved === undefined ? strict : judgeWith({ now, replaced, suspended, spent });
   if (judgement.decision === 'approved') return { is: 'wait', until: 'reservation ended', judgement };
   const deny = (): Verdict => ({ is: 'deny', refusal: policyRefusal(judgement), judgement });
-  // Approvers decide on a batch operation as a whole, and are not asked for its keys.
+  // Approvers decide on a batch operation as a whole, and are never asked about its individual keys. So the
+  // request for one key must not wait for them.
   if (request.lot !== undefined) return deny();
   if (judgement.decision === 'waiting') return { is: 'wait', until: 'approved', judgement };
   if (suspended.size > 0) {
     const unsuspended = judgeWith({ now, replaced, spent });
     if (unsuspended.decision !== 'rejected') {
       const people = unsuspended.people.filter((person) => !suspended.has(person));
-      // The reasons of these rules name the suspended approvers.
+      // Mark the rules that only a suspension blocks as waiting. Keep their reasons, which name the suspended
+      // approvers.
       const verdicts = judgement.verdicts.map((each, i) =>
         unsuspended.verdicts[i]!.state === 'refuses' ? each : { ...each, state: 'waits' as const },
       );

@@ -1,4 +1,7 @@
-/** Why a party refuses a request. A refusal travels as bounded data, and becomes a message and a hint only here. */
+/**
+ * Describes why a party refuses a request. A refusal is sent between parties as structured data of limited
+ * size. Only this file turns it into an error message and a hint.
+ */
 
 import { z } from 'zod';
 import type { PersonalApproval } from '../../approvals/assertion.js';
@@ -19,7 +22,7 @@ const PROPOSE = 'to change the rules: ecdsa-mpc approvals propose FILE';
 const each = <F extends string>(remedy: string, ...fields: F[]): Record<F, string> =>
   Object.fromEntries(fields.map((field) => [field, remedy])) as Record<F, string>;
 
-/** What the requester can do about each field of a rule. */
+/** For each field of a rule, the hint that the requester gets when that condition fails. */
 const REMEDIES: Readonly<Record<Failure['field'], string>> = {
   ...each('ask as a party and client that the rule names', 'from', 'client'),
   ...each('ask again during the hours of the rule', 'hours'),
@@ -40,7 +43,7 @@ const REMEDIES: Readonly<Record<Failure['field'], string>> = {
 };
 
 const reason = z.string().max(MAX_TEXT);
-/** These two become words of a command. */
+/** The patterns are strict because both values are inserted into a command that the hint suggests. */
 const payee = z.strictObject({ address: z.string().regex(/^[0-9A-Za-z]{1,100}$/), list: personField });
 const failure = z.strictObject({
   field: z.enum(Object.keys(REMEDIES) as Failure['field'][]),
@@ -52,7 +55,7 @@ export const refusalSchema = z.discriminatedUnion('type', [
   /** No rule allows the request. The closest rule comes first. */
   z.strictObject({
     type: z.literal('policy'),
-    /** Which key of a lot. */
+    /** For a batch operation: the key that no rule allows. */
     key: reason.exactOptional(),
     rules: z
       .array(
@@ -65,8 +68,12 @@ export const refusalSchema = z.discriminatedUnion('type', [
   }),
   z.strictObject({ type: z.literal('person'), person: personField, reason }),
   /**
-   * `not-holder`: the party does not know the key, or the requester as a holder of it. `check`: the request fails another check of
-   * settings, keys or content. `not-admitted`: the request is too old or has ended before, or too many are open.
+   * The remaining types of refusal:
+   *
+   * - `operator`, `hook`: the operator or the approval hook rejected the request.
+   * - `not-holder`: the party does not know the key, or does not know the requester as a holder of the key.
+   * - `check`: the request fails another check of the settings, the keys or its content.
+   * - `not-admitted`: the request is too old or has already ended, or too many requests are open.
    */
   z.strictObject({ type: z.enum(['operator', 'hook', 'not-holder', 'check', 'not-admitted']), reason }),
 ]);
@@ -84,7 +91,7 @@ export const policyRefusal = ({ nearest, key }: Judgement): Denial => ({
     rule,
     failures: failures.slice(0, MAX_FAILURES).map((failed) => ({
       field: failed.field,
-      // The other clients of a rule may be those of other keys.
+      // Do not reveal the other clients that the rule names. They may be the clients of other keys.
       reason: failed.field === 'client' ? 'the rule is for other clients' : legible(failed.reason, MAX_TEXT),
       ...(failed.payee && payee.safeParse(failed.payee).success && { payee: failed.payee }),
     })),
@@ -100,10 +107,13 @@ export const personRefusal = (rejection: {
   reason: rejection.reason ?? '',
 });
 
-/** One line, for records and events. */
+/** Returns the refusal as one line of text, for audit records and events. */
 export const reasonOf = (refusal: Refusal): string => legible(textOf(refusal), MAX_TEXT);
 
-/** The end of a sentence which says that the approval policy does not allow something. */
+/**
+ * Explains why the approval policy does not allow a request. The text is meant to follow a colon in an error
+ * message.
+ */
 export const whyNot = (judgement: Judgement): string =>
   legible(rulesText(policyRefusal(judgement)), MAX_TEXT);
 
@@ -121,14 +131,18 @@ function rulesText({ key, rules }: Denial): string {
   return `closest rule ${key ? `for the key ${key}, ` : ''}${texts.join('. Next rule ')}`;
 }
 
-/** A request as the party that has made it has decoded it. */
+/** A refused request, as its initiator decoded it. */
 interface Refused {
   readonly from: PartyName;
   readonly facts: { readonly key?: string | undefined };
   readonly messages: readonly Pick<ReadMessage, 'facts' | 'calls'>[];
 }
 
-/** The error for a request of this party that `party` refuses. A peer's word for an approver is no proof, so it stays the peer's. */
+/**
+ * Returns the error for this party's request when `party` refuses it. If a peer claims that an approver or
+ * the approval policy rejected the request, that claim is not proven, so the message attributes the refusal
+ * to the peer.
+ */
 export function refusalError(party: PartyName, refusal: Refusal, request: Refused): MpcError {
   const text = legible(textOf(refusal), 2 * MAX_TEXT) || 'no reason is given';
   const isProven = (refusal.type === 'person' || refusal.type === 'policy') && party === request.from;
@@ -145,14 +159,15 @@ function hintOf(party: PartyName, refusal: Refusal, { from, facts: { key }, mess
       ? `ask ${refusal.person} why`
       : `talk to ${refusal.person} before you ask again`;
   if (refusal.type === 'hook') return `${ask} about its approval hook`;
-  // A peer gains nothing by lying: `keys forget` erases nothing without a proof.
+  // This hint is safe even if the peer is lying, because `keys forget` erases nothing without a proof.
   if (refusal.type === 'not-holder' && key !== undefined)
     return `if the key was reshared without ${from}, erase the old share: ecdsa-mpc keys forget ${key}; otherwise ${ask}`;
   if (refusal.type === 'check' && party === from)
     return 'see whether the key or the approval policy has changed (ecdsa-mpc status), and make a new request';
   if (refusal.type !== 'policy') return ask;
   const failures = refusal.rules[0]?.failures ?? [];
-  // A peer must not get an address of its own choice recommended.
+  // Suggest `add-payee` only for a recipient of this request. Otherwise a peer could make the hint recommend
+  // an address of its own choice.
   const recipients = messages
     .flatMap((read) => [read, ...(read.calls ?? [])])
     .flatMap(({ facts }) => facts.to ?? []);
@@ -165,5 +180,5 @@ function hintOf(party: PartyName, refusal: Refusal, { from, facts: { key }, mess
   return [...new Set(failures.map(({ field }) => REMEDIES[field])), change].join('; ');
 }
 
-/** The words for a person's rejection. */
+/** Returns an approver's rejection as one line of text. */
 export const rejectionReason = (rejection: PersonalApproval): string => reasonOf(personRefusal(rejection));

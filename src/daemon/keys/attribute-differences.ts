@@ -1,4 +1,7 @@
-/** Finds holders with different attributes of a key, as after a change that was cut off. A peer's claim only causes a report. */
+/**
+ * Detects holders that have different attributes for a key, which can happen after an interrupted change. The
+ * attributes that a peer reports are not verified, so a difference is only shown and changes nothing.
+ */
 import { equalBytes, fromHex } from '../../core/bytes.js';
 import type { PartyName } from '../../core/errors.js';
 import { hash } from '../../core/transcript.js';
@@ -32,9 +35,9 @@ const differs = (key: ListedKey, peer: PartyName, claim: Claim): boolean =>
 
 export class AttributeDifferences {
   readonly #context: Context;
-  /** By key id and peer: the claims that differed when they came. */
+  /** The claims that differed from this party's attributes when they arrived, keyed by key id and peer. */
   readonly #claims = new Map<string, Map<PartyName, Claim>>();
-  /** By key id: the attributes and holders at the last announcement. */
+  /** For each key id, the attributes and holders that were last announced to the peers. */
   readonly #announced = new Map<string, string>();
 
   constructor(context: Context) {
@@ -60,7 +63,10 @@ export class AttributeDifferences {
       if (peer !== self && isUp(peer)) post(peer, 'attributes', { isAnswer: false, keys: [claimOf(key)] });
   }
 
-  /** A claim that differs is answered, so that both holders report it. */
+  /**
+   * Handles an `attributes` message. If a claim differs from this party's attributes, replies with this
+   * party's own claim, so that both holders report the difference.
+   */
   told(peer: PartyName, { isAnswer, keys }: ControlBody<'attributes'>): void {
     const { store, post } = this.#context;
     const answers = keys.flatMap((claim) => {
@@ -82,7 +88,8 @@ export class AttributeDifferences {
       if (key === undefined || others.length === 0) return [];
       const parties = others.map(([peer]) => peer).toSorted();
       const newer = others.find(([, { number }]) => number > key.terms.number)?.[0];
-      // Each of these commands gives all holders the initiator's attributes.
+      // Choose the command that sets the key's current state. Each of these commands also copies the
+      // initiator's attributes to all holders.
       const command = {
         enabled: 'enable',
         disabled: 'disable',

@@ -1,6 +1,7 @@
 /**
- * For which keys all parties have a verified backup of their present shares. Each daemon tells its peers which of its shares it
- * has backed up. A peer can only claim this: nobody sees from here whether its files still exist.
+ * Tracks which parties have a verified backup of their current share of each key. Each daemon reports to its
+ * peers which of its shares it has backed up. A peer's report is only a claim, because this party cannot
+ * check that the peer's backup files still exist.
  */
 import { equalBytes } from '../../core/bytes.js';
 import type { PartyName } from '../../core/errors.js';
@@ -14,7 +15,7 @@ type BackedUp = ControlBody<'backed-up'>['shares'][number];
 export type FolderState = ControlBody<'backed-up'>['folder'];
 type CoverageContext = Pick<DaemonContext, 'self' | 'store' | 'isUp' | 'post'>;
 
-/** A key, and the parties that are not known to have a backup of their present share. */
+/** A key, and the parties that are not known to have a backup of their current share. */
 export interface MissingBackups {
   readonly key: ListedKey;
   readonly parties: readonly PartyName[];
@@ -22,10 +23,13 @@ export interface MissingBackups {
 
 export class BackupCoverage {
   readonly #context: CoverageContext;
-  /** By peer and key id in hex: the shid of the share that it has backed up, as it told last. */
+  /**
+   * The id of the sharing (`shid`) that each peer last reported as backed up, keyed by peer and key id in
+   * hex.
+   */
   readonly #told = new Map<PartyName, Map<string, Uint8Array>>();
   readonly #folders = new Map<PartyName, FolderState>();
-  /** The peers that have been told `#folder`. */
+  /** The peers to which this party has sent the state of its backup folder (`#folder`). */
   readonly #informed = new Set<PartyName>();
   #folder: FolderState = 'none';
 
@@ -33,7 +37,7 @@ export class BackupCoverage {
     this.#context = context;
   }
 
-  /** Those of `keys` of which not every share in force is known to have a backup. */
+  /** Returns the keys among `keys` for which at least one current share has no known backup. */
   missing(keys: readonly ListedKey[]): readonly MissingBackups[] {
     return keys.flatMap((key) => {
       const id = printId(key.keyId);
@@ -48,7 +52,10 @@ export class BackupCoverage {
     });
   }
 
-  /** Why a refresh of the key would fail for lack of a backup, or leave a holder without the backup that it has now. */
+  /**
+   * Returns the reason why a refresh of the key would fail because a backup cannot be written, or would
+   * supersede a holder's backup without replacing it. Returns undefined if neither applies.
+   */
   whyNotRenewed(key: ListedKey): string | undefined {
     const lacking = this.missing([key])[0]?.parties ?? [];
     for (const party of inForce(key).sharing.parties) {
@@ -61,7 +68,7 @@ export class BackupCoverage {
     return undefined;
   }
 
-  /** Undefined for a peer that has not reported. */
+  /** Returns the state of a party's backup folder, or undefined for a peer that has not reported it. */
   folderOf(party: PartyName): FolderState | undefined {
     return party === this.#context.self ? this.#folder : this.#folders.get(party);
   }
@@ -74,7 +81,10 @@ export class BackupCoverage {
       if (isUp(peer)) post(peer, 'backed-up', { anew: false, folder, shares: [] });
   }
 
-  /** Tells `peer` of all backups. What it was told before does not count any more: it may have forgotten it. */
+  /**
+   * Sends the full list of backups to a peer that has just connected. The list replaces all earlier reports,
+   * because the peer may have lost them.
+   */
   linkUp(peer: PartyName): void {
     const shares = this.#context.store
       .list()
@@ -92,7 +102,10 @@ export class BackupCoverage {
     } while (at < shares.length);
   }
 
-  /** Another share of the key is in force, or there is a new backup: tells its parties. */
+  /**
+   * Called when the key has a new share in force or a new backup. If the share is backed up, notifies the
+   * other holders.
+   */
   changed(keyId: Uint8Array): void {
     const { store, self, isUp, post } = this.#context;
     const [key] = store.list([keyId]);
@@ -103,7 +116,10 @@ export class BackupCoverage {
         post(peer, 'backed-up', { folder: this.#folder, anew: false, shares: [own] });
   }
 
-  /** `peer` tells of its backups. Only shares of sharings that this party holds, too, are kept: there may be no others. */
+  /**
+   * Handles a peer's report of its backups. Stores only entries for sharings that both parties hold, because
+   * other sharings may not exist at all.
+   */
   told(peer: PartyName, { anew, folder, shares }: ControlBody<'backed-up'>): void {
     this.#folders.set(peer, folder);
     const known = (anew ? undefined : this.#told.get(peer)) ?? new Map<string, Uint8Array>();
@@ -117,7 +133,7 @@ export class BackupCoverage {
     }
   }
 
-  /** This party's share in force, if it has a backup. */
+  /** Returns the report entry for this party's current share, or undefined if that share has no backup. */
   #ownOf(key: ListedKey): BackedUp | undefined {
     const { shid } = inForce(key).sharing;
     const isBackedUp = key.backups.some((backup) => equalBytes(backup.shid, shid));

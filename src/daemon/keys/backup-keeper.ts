@@ -1,6 +1,7 @@
 /**
- * Keeps the backup folder of a daemon complete: at its start, after a reload, when a key changes, and when the folder is back or replaced.
- * What fails is reported by {@link BackupKeeper.problems}, and tried again.
+ * Keeps the daemon's backup folder complete. Missing backups are written at startup, after a reload, when a
+ * key changes, and when the folder becomes available again or is replaced. Failures are reported by
+ * {@link BackupKeeper.problems} and are retried.
  */
 import { fromHex } from '../../core/bytes.js';
 import { pause } from '../../core/clock.js';
@@ -15,15 +16,21 @@ import type { ListedKey } from '../../storage/keystore/keystore.js';
 import type { DaemonContext } from '../context.js';
 import type { FolderState } from './backup-coverage.js';
 
-/** A missing folder costs nothing to look for. A failed backup costs a proof and a record, so its pauses double. */
+/**
+ * The pauses between retries. Checking for a missing folder is cheap, so that check always uses the first
+ * pause. Retrying a failed backup costs a proof and an audit record, so its pause doubles each time.
+ */
 const RETRY_MILLIS = { first: 5_000, most: 3_600_000 } as const;
 
-/** The most keys whose problems are named. */
+/** The maximum number of keys whose problems are listed. */
 const MAX_PROBLEMS = 10;
 
 export interface KeeperOptions {
   readonly context: Pick<DaemonContext, 'store' | 'backups' | 'compute' | 'emit' | 'clock' | 'signal'>;
-  /** Resolves when the file system of the folder answers. The keeper does not touch it before, since a hanging mount would block the process. */
+  /**
+   * Resolves when the folder's file system responds. The folder is not accessed before then, because a
+   * hanging mount would block the whole process.
+   */
   readonly reach?: ((folder: string) => Promise<unknown>) | undefined;
   readonly backedUp: (keyId: Uint8Array) => void;
   readonly stateChanged: (state: FolderState) => void;
@@ -34,7 +41,7 @@ export class BackupKeeper implements Disposable {
   readonly #options: KeeperOptions;
   readonly #end = new AbortController();
   readonly #signal: AbortSignal;
-  /** Both by key id in hex. */
+  /** The keys that wait to be processed, and the last seen revision of each key. Both use key ids in hex. */
   readonly #queue = new Set<string>();
   readonly #revisions = new Map<string, string>();
   #folderError: string | undefined;
@@ -51,7 +58,7 @@ export class BackupKeeper implements Disposable {
     this.#signal = AbortSignal.any([options.context.signal, this.#end.signal]);
   }
 
-  /** Goes through all keys, with the present settings. */
+  /** Checks the backups of all keys under the current settings. */
   start(): void {
     const { auto } = this.#options.context.backups;
     if (auto !== undefined) auto.failed = () => void this.checkFolder();
@@ -73,7 +80,7 @@ export class BackupKeeper implements Disposable {
     this.#enqueue([printId(keyId)]);
   }
 
-  /** Finds out whether the folder is there. Resolves after a second at the latest, and never rejects. */
+  /** Checks whether the backup folder is available. Resolves within one second, and never rejects. */
   async checkFolder(): Promise<void> {
     const { clock, store, backups } = this.#options.context;
     const folder = backups.auto?.folder;
@@ -83,7 +90,8 @@ export class BackupKeeper implements Disposable {
     await new Promise<void>((resolve) => {
       timer = clock.after(1_000, () => {
         if (folder === this.#probed) this.#folderError ??= 'it does not answer';
-        // A busy process may be late, too. So only a second delay in a row counts as a hanging mount.
+        // The check can also be late because this process is busy. So treat the mount as hanging only if the
+        // check is late twice in a row.
         if (isLate) manifestsOf(store).hanging = folder;
         this.#report();
         resolve();
@@ -93,7 +101,7 @@ export class BackupKeeper implements Disposable {
     timer?.[Symbol.dispose]();
   }
 
-  /** Why backups or manifests are not current, in sentences. */
+  /** Returns messages that explain why backups or manifests are out of date. */
   problems(): string[] {
     const { store, backups } = this.#options.context;
     const obstacles = [
@@ -108,7 +116,10 @@ export class BackupKeeper implements Disposable {
     return [...failures, ...manifestsOf(store).problems.values()].slice(0, MAX_PROBLEMS);
   }
 
-  /** Why the recovery key of the settings gets no share. */
+  /**
+   * If the recovery key in the settings differs from that of the recovered backups, no share is backed up to
+   * it. Returns the message that explains this, or undefined if there is no such conflict.
+   */
   whyReplaced(): string | undefined {
     const { store, backups } = this.#options.context;
     const error = backups.auto && replacedKeyError(store, backups.auto.fingerprint);
@@ -133,7 +144,8 @@ export class BackupKeeper implements Disposable {
       if (this.#signal.aborted) return;
       try {
         context.backups.auto?.prepareFolder();
-        // A mount point stays when its disk comes or goes.
+        // Compare the folder's identity, because a mount point continues to exist when a disk is mounted or
+        // unmounted there.
         const identity = folder && folderIdentity(folder);
         if (this.#folderError !== undefined || identity !== (this.#identity ?? identity)) this.#enqueueAll();
         this.#identity = identity;
@@ -163,7 +175,7 @@ export class BackupKeeper implements Disposable {
     const { store, compute, emit, clock } = context;
     const signal = this.#signal;
     this.#isWorking = true;
-    // The caller may be in the middle of a change.
+    // Yield first, because the caller may be in the middle of changing a key.
     await Promise.resolve();
     await this.checkFolder();
     for (const key of this.#queue) {
@@ -186,7 +198,10 @@ export class BackupKeeper implements Disposable {
     this.#report();
   }
 
-  /** Tells the peers and the operator what is new, and plans the next try. */
+  /**
+   * Reports the folder's state to the peers, warns the operator about new problems, and schedules the next
+   * retry.
+   */
   #report(): void {
     const { context, stateChanged, warn } = this.#options;
     if (this.#signal.aborted) return;

@@ -1,4 +1,7 @@
-/** The backups of a daemon: only to the recovery key that its settings name, and none without a record. */
+/**
+ * Enforces two rules for the daemon's backups: a share is encrypted only to the recovery key in the settings,
+ * and every backup is first recorded in the audit log.
+ */
 import type { ClusterConfig } from '../../config/cluster.js';
 import type { BackupPlace } from '../../config/settings.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -11,11 +14,11 @@ import type { PublicStore } from '../../storage/keystore/keystore.js';
 import type { Recording } from '../recorder.js';
 
 export class Backups {
-  /** Undefined if the settings name no recovery key. */
+  /** Writes the automatic backups. Undefined if the settings name no recovery key. */
   readonly auto: AutoBackup | undefined;
   readonly #log: Pick<Recording, 'record' | 'sync'>;
 
-  /** Throws `FILE` or `BACKUP` if there is no such recovery key. */
+  /** Throws `FILE` or `BACKUP` if the configured recovery key is missing or invalid. */
   constructor(
     place: BackupPlace | undefined,
     cluster: ClusterConfig,
@@ -26,7 +29,10 @@ export class Backups {
     this.auto = place && new AutoBackup(place, cluster, self);
   }
 
-  /** Throws `CONFIG` unless the settings name the recovery key. Its owner gets the share. */
+  /**
+   * Throws `CONFIG` unless `recipient` is the recovery key in the settings. This matters because the owner of
+   * that key can decrypt the share.
+   */
   check({ recipient }: Pick<BackupTarget, 'recipient'>): void {
     const asked = fingerprint(recipient);
     if (asked === this.auto?.fingerprint) return;
@@ -39,7 +45,10 @@ export class Backups {
     );
   }
 
-  /** Checks and records that a share is about to be backed up. If it throws, there must be no backup. */
+  /**
+   * Checks the recovery key, and records in the audit log that a share is about to be backed up. If this
+   * function throws, the caller must not write the backup.
+   */
   readonly before = ({ keyId, epoch }: Sharing, recipient: Recipient, store: PublicStore): void => {
     this.check({ recipient });
     checkNotReplaced(store, fingerprint(recipient));

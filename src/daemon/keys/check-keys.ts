@@ -1,16 +1,28 @@
 /**
- * Tells which stored keys cannot be used. The opening of the state folder finds damaged manifests. Shares take longer, so they
- * are read here, one at a time while the daemon works: a damaged one is known before it is needed.
+ * Finds stored keys that cannot be used. Damaged key manifests are already detected when the state folder is
+ * opened. Reading the shares takes longer, so this file reads them one at a time in the background. A damaged
+ * share is then reported before it is needed.
+ *
+ * This folder contains the daemon's background tasks that maintain its stored keys:
+ *
+ * - `backups.ts`, `backup-keeper.ts` and `backup-coverage.ts` write backups, and track those of the peers.
+ * - `confirmations.ts` completes an interrupted refresh or resharing.
+ * - `epochs.ts` and `attribute-differences.ts` detect holders with stale shares or different attributes.
+ * - `deletions.ts` erases deleted keys, and `refresh-schedule.ts` refreshes old shares.
+ * - `recovery.ts` and `recovery-step.ts` complete a recovery from backups with the help of the peers.
  */
 
 import { pause } from '../../core/clock.js';
 import { asMpcError, type MpcError } from '../../core/errors.js';
 import type { DaemonContext } from '../context.js';
 
-/** Pause before each key, which takes up to a millisecond. */
+/** The pause before each key is checked. The check itself takes up to a millisecond. */
 const PAUSE_MILLIS = 20;
 
-/** Resolves when all keys have been read, or the daemon has ended. `failed` is told of each that cannot be used. */
+/**
+ * Reads all shares, and calls `failed` for each key that cannot be used. Resolves when all keys have been
+ * read, or when the daemon stops.
+ */
 export async function checkKeys(
   { store, clock, signal }: Pick<DaemonContext, 'store' | 'clock' | 'signal'>,
   failed: (error: MpcError) => void,

@@ -1,6 +1,7 @@
 /**
- * Hands on the confirmations of sharings (docs/security/protocol.md §9): a party that was cut off while the shares of a key were replaced
- * learns from any other that all new ones are stored, and erases its old one.
+ * Relays the confirmations of sharings (docs/security/protocol.md §9). A confirmation proves that all parties
+ * of a new sharing have stored their shares. A party that was disconnected during a refresh or resharing can
+ * get the confirmation from any peer, and then erases its old share.
  */
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex, toHex } from '../../core/bytes.js';
@@ -25,13 +26,19 @@ type ConfirmationsContext = Pick<
 /** How long {@link Confirmations.forget} waits for a confirmation. */
 const ANSWER_MILLIS = 10_000;
 
-/** Whether something of the key waits for its confirmation. */
+/**
+ * Whether any sharing of the key, including a successor that is held by other parties, still lacks its
+ * confirmation.
+ */
 const isOpen = ({ sharings, successors }: ListedKey): boolean =>
   successors.length > 0 || sharings.some(({ confirmed }) => !confirmed);
 
 /**
- * Whether `told` gives the key to others, after all that this party has seen confirmed. The party has no record of its own to
- * compare it with. So only one counts whose shid is recomputed: proofs are bound to the shid alone.
+ * Whether the sharing that a peer sent removes this party from the key, and is newer than every confirmed
+ * sharing that is stored here.
+ *
+ * This party has no record of that sharing to compare it with, and the proofs of a confirmation are bound
+ * only to the sharing id (`shid`). So the sharing must have a `history`, from which its id is recomputed.
  */
 const hasLeft = ({ sharings }: StoredKey, { history, parties, epoch }: Sharing, self: PartyName): boolean =>
   history !== undefined &&
@@ -41,11 +48,20 @@ const hasLeft = ({ sharings }: StoredKey, { history, parties, epoch }: Sharing, 
 export class Confirmations {
   readonly #context: ConfirmationsContext;
   readonly #logger: TransportLogger;
-  /** Questions that are open: key ids in hex, after the name of the peer. Nobody else can make this party verify anything. */
+  /**
+   * The unanswered questions, each as a peer name followed by a key id in hex. Only answers to these
+   * questions are verified, so a peer cannot trigger verifications at will.
+   */
   readonly #asked = new Set<string>();
-  /** By key id in hex: peers that have asked about a key of this party, and the shid that was confirmed here then. */
+  /**
+   * For each key id in hex, the peers that have asked about the key. Each peer has the id of the sharing that
+   * was confirmed here when it asked.
+   */
   readonly #askers = new Map<string, Map<PartyName, string | undefined>>();
-  /** Keys whose user agrees that others hold them now. */
+  /**
+   * The keys for which `keys forget` is running. The operator has agreed that this party's share may be
+   * erased.
+   */
   readonly #forgotten = new Set<string>();
   readonly #condition = new Condition();
 
@@ -54,18 +70,21 @@ export class Confirmations {
     this.#logger = logger;
   }
 
-  /** Asks `peer` about all keys of which something waits for its confirmation. */
+  /** Asks a peer that has just connected about all keys that lack a confirmation. */
   linkUp(peer: PartyName): void {
     for (const key of this.#context.store.list()) if (isOpen(key)) this.#ask(peer, key);
   }
 
-  /** Asks all peers about this key, if something of it waits for its confirmation: an operation on it has ended. */
+  /**
+   * Called when an operation on the key has ended. If the key lacks a confirmation, asks all connected peers
+   * for it.
+   */
   ended(key: string | undefined): void {
     const [stored] = key === undefined ? [] : this.#context.store.list([fromHex(key)!]);
     if (stored !== undefined && isOpen(stored)) for (const peer of this.#peersUp()) this.#ask(peer, stored);
   }
 
-  /** `from` asks for the confirmation of a sharing of the epoch `above`, or a higher one. */
+  /** Handles a peer's question for the confirmation of a sharing whose epoch is at least `above`. */
   asked(from: PartyName, { key, above }: ControlBody<'unconfirmed'>): void {
     const { store } = this.#context;
     try {
@@ -79,7 +98,10 @@ export class Confirmations {
     }
   }
 
-  /** Another sharing of the key may be in force. A peer that was cut off may have asked for its confirmation too early. */
+  /**
+   * Called when a different sharing of the key may have come into force. Sends its confirmation to the peers
+   * that asked before this party had it.
+   */
   changed(keyId: Uint8Array): void {
     const askers = this.#askers.get(toHex(keyId));
     const proved = askers && this.#context.store.lastConfirmed(keyId);
@@ -91,13 +113,15 @@ export class Confirmations {
     }
   }
 
-  /** `from` proves that all parties of a sharing have stored their shares. */
+  /**
+   * Handles a confirmation from a peer, which proves that all parties of a sharing have stored their shares.
+   */
   async received(from: PartyName, told: ControlBody<'certificate'>): Promise<void> {
     const { keyId } = told.sharing;
     if (!this.#asked.has(questionOf(from, keyId))) return;
     try {
       if (this.#actionFor(from, told) === undefined) return;
-      // The key may have changed while this party waited for it.
+      // Determine the action again, because the key may have changed while this party waited for the lock.
       await this.#alone(keyId, () => this.#actionFor(from, told)?.());
       this.#condition.changed();
     } catch (error) {
@@ -105,7 +129,9 @@ export class Confirmations {
     }
   }
 
-  /** What this party does because of a confirmation. Undefined: it is no news here, or it is false. */
+  /**
+   * Returns the action to take for a confirmation, or undefined if the confirmation is not new or is invalid.
+   */
   #actionFor(
     from: PartyName,
     { sharing: told, certificate: confirmation }: ControlBody<'certificate'>,
@@ -127,15 +153,18 @@ export class Confirmations {
     return undefined;
   }
 
-  /** A damaged key must not let a message of a peer end the daemon, which serves other keys, too. */
+  /**
+   * Logs a damaged key file, and rethrows any other error. A peer's message about a damaged key must not stop
+   * the daemon, because the other keys are still usable.
+   */
   #tellDamage(peer: PartyName, error: unknown): void {
     if (!(error instanceof MpcError && error.code === 'FILE')) throw error;
     this.#logger.warn({ peer, reason: withHint(error) }, 'a key cannot be used');
   }
 
   /**
-   * Erases this party's share of a key that others hold now, as one of them proves. Throws `USAGE` when nobody does within some
-   * seconds.
+   * Erases this party's share of a key that was reshared to other holders, once a peer proves the resharing.
+   * Throws `USAGE` if no peer does so within {@link ANSWER_MILLIS}.
    */
   async forget(key: StoredKey, signal: AbortSignal): Promise<void> {
     const { store, self, clock } = this.#context;
@@ -169,7 +198,8 @@ export class Confirmations {
   #ask(peer: PartyName, key: ListedKey): void {
     const { keyId } = key;
     const { confirmed, sharing } = inForce(key);
-    // What waits for its confirmation may have the same epoch as the sharing in force.
+    // Also ask for the current epoch if a confirmation is missing, because the unconfirmed sharing may have
+    // the same epoch as the sharing in force.
     const above = confirmed ? sharing.epoch + (isOpen(key) ? 0 : 1) : key.sharings.at(-1)!.sharing.epoch;
     this.#asked.add(questionOf(peer, keyId));
     this.#context.post(peer, 'unconfirmed', { key: keyId, above });
@@ -179,7 +209,10 @@ export class Confirmations {
     this.#context.post(peer, 'certificate', { sharing, certificate: confirmation });
   }
 
-  /** Runs `act` when nothing else uses the key. If others want it alone, this party asks again when they have ended. */
+  /**
+   * Runs `act` with an exclusive lock on the key. If another operation has reserved the key, `act` is
+   * skipped, and this party asks for the confirmation again when that operation ends.
+   */
   async #alone(keyId: Uint8Array, act: () => void): Promise<void> {
     const { locks, self, signal } = this.#context;
     const lock = locks.of(printId(keyId));

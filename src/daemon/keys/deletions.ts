@@ -1,7 +1,7 @@
 /**
- * Erases the shares of deleted keys when their days of waiting are over (docs/security/protocol.md §9). This party's clock alone does not
- * decide that: one start with a wrong date would destroy a key whose deletion could still be cancelled. So its peers must agree, or
- * its operator.
+ * Erases the shares of a deleted key once its waiting period is over (docs/security/protocol.md §9). This
+ * party's clock alone is not enough to decide that, because a single start with a wrong date would destroy a
+ * key whose deletion could still be cancelled. So either the peers or the operator must agree.
  */
 import { equalBytes } from '../../core/bytes.js';
 import { Condition } from '../../core/condition.js';
@@ -19,10 +19,13 @@ import { BusyError } from '../requests/key-lock.js';
 
 const LOOK_EVERY_MILLIS = 3_600_000;
 
-/** How long a party waits for the answers of all other holders. After a start their links come up in this time. */
+/**
+ * How long to wait for the answers of all other holders. This is also long enough for their connections to be
+ * established after startup.
+ */
 const ANSWER_MILLIS = 10_000;
 
-/** For which the key is locked, in place of a request. */
+/** The name under which the key is locked for erasure, in place of a request id. */
 const DELETION = 'deletion';
 
 type DeletionsContext = Pick<
@@ -32,7 +35,7 @@ type DeletionsContext = Pick<
 
 type Answer = ControlBody<'deletion-answer'>['answer'];
 
-/** A question to the other holders of a key. */
+/** A question to the other holders of a key: is its waiting period over? */
 interface Question {
   readonly message: ControlBody<'deletion'>;
   readonly peers: readonly PartyName[];
@@ -42,31 +45,37 @@ interface Question {
 export class Deletions implements Disposable {
   readonly #context: DeletionsContext;
   readonly #failed: (error: MpcError) => void;
-  /** By key id in hex. */
+  /** The open questions, keyed by key id in hex. */
   readonly #questions = new Map<string, Question>();
   readonly #condition = new Condition();
   #timer: Disposable | undefined;
 
-  /** Looks now, and every hour while a key is to be deleted. `failed` is told why a share is not erased yet. */
+  /**
+   * Checks for keys to erase immediately, and then every hour while any deletion is pending. `failed` is
+   * called with the reason when a share cannot be erased yet.
+   */
   constructor(context: DeletionsContext, failed: (error: MpcError) => void) {
     this.#context = context;
     this.#failed = failed;
     this.#look();
   }
 
-  /** `peer` can be asked. */
+  /** Called when `peer` connects. Sends it the open questions, and checks the pending deletions again. */
   linkUp(peer: PartyName): void {
     for (const { message, peers } of this.#questions.values())
       if (peers.includes(peer)) this.#context.post(peer, 'deletion', message);
     if (this.#timer !== undefined) this.#look();
   }
 
-  /** `from` asks whether the days of a key are over. A party that has erased its share still knows the time. */
+  /**
+   * Answers a peer's question whether the waiting period of a key is over. If this party has already erased
+   * its share, it answers by its clock alone.
+   */
   asked(from: PartyName, { id, key, at }: ControlBody<'deletion'>): void {
     const { store, clock, post } = this.#context;
     const [stored] = store.list([key]);
     const now = clock.now();
-    // A key that cannot be read is on no list, and may be this one.
+    // A damaged key is not listed. So if any key is damaged, it may be the one that the peer asks about.
     const isUnknown = stored === undefined && store.faults.length > 0;
     const isOver = now.getTime() >= at && (stored === undefined || isDue(stored.terms, now));
     const isKept = isUnknown || (stored !== undefined && !isDeleted(stored));
@@ -81,12 +90,15 @@ export class Deletions implements Disposable {
     this.#condition.changed();
   }
 
-  /** The key may have other terms. */
+  /** Called when the attributes of the key may have changed. */
   changed(keyId: Uint8Array): void {
     if (this.#context.store.list([keyId]).some(isDeleted)) this.#lookLater();
   }
 
-  /** Erases the shares of a key, on the word of `by`. Throws `USAGE` unless its days are over by this party's clock, or the key `isAbandoned`. */
+  /**
+   * Erases the shares of a key. `by` is the operator, or the peers that agreed. Throws `USAGE` if the waiting
+   * period is not over by this party's clock, unless `isAbandoned` is true.
+   */
   async erase(
     { keyId, terms }: ListedKey,
     by: readonly PartyName[] | 'operator',
@@ -101,7 +113,7 @@ export class Deletions implements Disposable {
       using _alone = await lock.exclusive(DELETION, signal);
       const stored = store.key(keyId);
       if (stored === undefined) return;
-      // The deletion may have been cancelled in the meantime.
+      // Check again, because the deletion may have been cancelled while this party waited for the lock.
       if (!isAbandoned) checkDue(stored, clock.now());
       keys.erase(keyId, by);
       emit({ event: 'key-erased', party: self, keyId: key, name: terms.name ?? undefined });
@@ -130,13 +142,17 @@ export class Deletions implements Disposable {
     });
   }
 
-  /** Erases the shares if no holder objects, and those that agree satisfy the policy. For a deletion approved here, all others suffice. */
+  /**
+   * Erases the shares if no holder objects, and the holders that agree satisfy the signing policy. If this
+   * party approved the deletion itself, rather than learning of it in a recovery, the agreement of all other
+   * holders is also enough.
+   */
   async #eraseIfAgreed(key: ListedKey): Promise<void> {
     const { self, store, keys, random, signal } = this.#context;
     const { keyId, terms } = key;
     try {
       const { parties, policy } = inForce(keys.stored(keyId)).sharing;
-      // A recovered date comes from peers, and can be before 1970.
+      // After a recovery the date comes from peers, and can be before 1970, so clamp it to zero.
       const message = { id: random(32), key: keyId, at: Math.max(0, Date.parse(terms.deletedAt!)) };
       const question: Question = {
         message,
@@ -163,7 +179,7 @@ export class Deletions implements Disposable {
     }
   }
 
-  /** Resolves when all have answered, or their time is over. */
+  /** Sends the question, and resolves when all holders have answered or {@link ANSWER_MILLIS} has passed. */
   async #ask({ message, peers, answers }: Question): Promise<void> {
     const { clock, isUp, post, signal } = this.#context;
     let isLate = false;

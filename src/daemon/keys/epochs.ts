@@ -1,6 +1,7 @@
 /**
- * Finds parties whose shares are stale, such as after a state folder came back from an old copy. Daemons tell each other the
- * epochs of their shares when a link comes up. A peer can only claim its epochs, so a claim changes nothing on the disk.
+ * Detects parties with stale shares, for example after a state folder was restored from an old copy. Daemons
+ * send each other the epochs of their shares when they connect. A peer's epochs are an unverified claim, so
+ * they never change anything on disk.
  */
 import { fromHex } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -13,15 +14,15 @@ import { type ControlBody, MAX_EPOCHS } from '../control-messages.js';
 
 type EpochsContext = Pick<DaemonContext, 'self' | 'store' | 'isUp' | 'post'>;
 type Told = ControlBody<'epochs'>['keys'][number];
-/** The lowest and the highest epoch of a party's shares of a key; `null`: the party has none. */
+/** The lowest and the highest epoch of a party's shares of a key, or `null` if the party has no share. */
 type Held = Told['held'];
 
-/** So many claims of a peer are kept that are about keys which this party lacks. */
+/** The maximum number of claims that are stored per peer for keys that this party does not have. */
 const MAX_UNKNOWN = 1_000;
 
-/** A party that cannot sign with a key. */
+/** A party that cannot sign with a key, because its share is stale or missing. */
 export interface StaleShare {
-  /** The key id, hex. */
+  /** The key id, in hex. */
   readonly key: string;
   readonly name?: string | undefined;
   readonly party: PartyName;
@@ -33,11 +34,11 @@ export interface StaleShare {
 
 export class Epochs {
   readonly #context: EpochsContext;
-  /** By peer and key id in hex: the claims that did not fit this party's shares when they came. */
+  /** The claims that did not match this party's shares when they arrived, keyed by peer and key id in hex. */
   readonly #claims = new Map<PartyName, Map<string, Held>>();
-  /** By peer and key id in hex: its names of the keys in those claims. */
+  /** The key names that came with those claims, keyed by peer and key id in hex. */
   readonly #names = new Map<PartyName, Map<string, string>>();
-  /** By key id in hex: what the holders were told of a key that has changed. */
+  /** The epochs that were last announced to the holders after a change, keyed by key id in hex. */
   readonly #announced = new Map<string, string>();
 
   constructor(context: EpochsContext) {
@@ -60,7 +61,9 @@ export class Epochs {
     this.#names.delete(peer);
   }
 
-  /** This party may have another share of the key: tells the other holders. */
+  /**
+   * Called when this party's shares of the key may have changed. Sends the new epochs to the other holders.
+   */
   changed(keyId: Uint8Array): void {
     const { self, isUp, post } = this.#context;
     const key = this.#listed(keyId);
@@ -73,7 +76,10 @@ export class Epochs {
       if (peer !== self && isUp(peer)) post(peer, 'epochs', { isAnswer: false, keys: [told] });
   }
 
-  /** `peer` tells its epochs. It is answered where they do not fit: this party would not tell it of all such keys otherwise. */
+  /**
+   * Handles a peer's `epochs` message. Replies for each key whose epochs do not match. Without the reply the
+   * peer could miss a mismatch, because this party announces only keys that it shares with the peer.
+   */
   told(peer: PartyName, { isAnswer, keys }: ControlBody<'epochs'>): void {
     const claims = this.#claims.get(peer) ?? new Map<string, Held>();
     this.#claims.set(peer, claims);
@@ -94,7 +100,10 @@ export class Epochs {
       this.#context.post(peer, 'epochs', { isAnswer: true, keys: answers });
   }
 
-  /** Whether `peer` and this party have no sharing of the key in common, as far as the peer has told. `key` is the id in hex. */
+  /**
+   * Whether `peer` and this party have no sharing of the key in common, according to the peer's report. `key`
+   * is the key id in hex.
+   */
   differs(peer: PartyName, key: string): boolean {
     const held = this.#claims.get(peer)?.get(key);
     if (held === undefined) return false;
@@ -102,7 +111,7 @@ export class Epochs {
     return isBehind(own, held) || isBehind(held, own);
   }
 
-  /** Whether {@link differs} holds for some key. */
+  /** Whether {@link differs} is true for any key. */
   differsInAny(peer: PartyName): boolean {
     const claims = this.#claims.get(peer);
     for (const key of claims?.keys() ?? []) {
@@ -113,11 +122,12 @@ export class Epochs {
     return false;
   }
 
-  /** The first `most` stale shares of the keys that `isWanted` accepts, this party's own among them. */
+  /** Returns up to `most` stale shares, including this party's own, of the keys that `isWanted` accepts. */
   stale(most: number, isWanted: (key: string) => boolean = () => true): StaleShare[] {
     const found: StaleShare[] = [];
     const ids = [...new Set([...this.#claims.values()].flatMap((claims) => [...claims.keys()]))];
-    // Keys that a single peer has made up must not hide the others.
+    // List first the keys that this party holds or that many peers report. Otherwise one peer could push real
+    // keys off the list by inventing keys.
     const weightOf = (id: string): number =>
       this.#listed(fromHex(id)!)
         ? MAX_PARTIES
@@ -130,7 +140,10 @@ export class Epochs {
     return found.slice(0, most);
   }
 
-  /** Throws `DISAGREEMENT` when so many holders report newer shares than this party's that the rest cannot sign. */
+  /**
+   * Throws `DISAGREEMENT` if so many holders report newer shares than this party's that the remaining holders
+   * do not form a quorum.
+   */
   checkOwn(id: string): void {
     const { self, store } = this.#context;
     if (![...this.#claims.values()].some((claims) => claims.has(id))) return;
@@ -183,13 +196,17 @@ export class Epochs {
   }
 }
 
-/** Holders store a new key, and erase a deleted one, at different moments. */
+/**
+ * Excludes keys that are still being created or are pending deletion. Holders store a new key, and erase a
+ * deleted one, at different times, so a mismatch is normal for those keys.
+ */
 const isInUse = (key: ListedKey): boolean => !isPending(inForce(key)) && key.terms.deletedAt === null;
 
 function heldOf(key: ListedKey | undefined): Held {
   if (key === undefined) return null;
   const epochs = key.sharings.map(({ sharing }) => sharing.epoch);
-  // A recovered share without a confirmation may be of a failed refresh, and proves nobody stale.
+  // A recovered share without a confirmation may come from a failed refresh. Report 0 as its oldest epoch, so
+  // that it makes no other party look stale.
   const { confirmed, origin } = inForce(key);
   return { oldest: origin === 'backup' && !confirmed ? 0 : Math.min(...epochs), newest: Math.max(...epochs) };
 }
@@ -199,5 +216,5 @@ function toldOf(key: ListedKey): Told {
   return key.terms.name === null ? told : { ...told, name: key.terms.name };
 }
 
-/** Whether all shares of `one` are older than those that `other` has kept. */
+/** Whether all shares of `one` are older than the oldest share of `other`. */
 const isBehind = (one: Held, other: Held): boolean => other !== null && (one?.newest ?? -1) < other.oldest;

@@ -1,6 +1,7 @@
 /**
- * What a party that has lost its state folder counts for the limits per day. Every request that it has signed was signed by other
- * parties, too, and stands in their sums. So these give an upper bound.
+ * Estimates the spend totals of a party that has lost its state folder, so that it can still enforce daily
+ * limits. Every request that the party signed was also signed by other parties, and is included in their
+ * spend totals. Their totals therefore give an upper bound.
  */
 import type { Entry } from '../../approvals/spend-entries.js';
 import { DIGITS, decimal, unitsOf } from '../../content/amount.js';
@@ -10,10 +11,13 @@ import { lossesOf } from '../../party/backups/losses.js';
 import { inForce } from '../../party/sharings.js';
 import type { Keystore, StoredKey } from '../../storage/keystore/keystore.js';
 
-/** For so long after a recovery, amounts of the lost machine count: a day, and the ten minutes of an entry. */
+/**
+ * How long after a recovery the amounts of the lost machine still count: one day, plus the ten minutes that
+ * one spend entry spans.
+ */
 export const SUMS_MILLIS = (24 * 60 + 10) * 60_000;
 
-/** The size of the smallest quorum. */
+/** Returns the size of the smallest quorum. */
 function fewestOf(node: PolicyNode): number {
   if (node.kind === 'leaf') return 1;
   const sizes = node.children.map(fewestOf).toSorted((a, b) => a - b);
@@ -22,18 +26,22 @@ function fewestOf(node: PolicyNode): number {
 
 export interface LostSums {
   readonly entries: readonly Entry[];
-  /** The peers that have not told their sums, if they could have signed with this party alone. */
+  /**
+   * The peers that have not sent their spend totals yet, if they could have formed a quorum with this party
+   * without any peer that has.
+   */
   readonly awaited: readonly PartyName[];
 }
 
-/** The sums that this party takes from its peers. */
+/** Computes this party's spend totals from the totals that its peers have sent. */
 export function lostSumsOf(store: Keystore, keys: readonly StoredKey[]): LostSums {
   const { folder, trusted } = lossesOf(store);
   if (folder === null) return { entries: [], awaited: [] };
   const sharings = keys.map((key) => inForce(key).sharing);
   const isHeard = (name: PartyName): boolean => Object.hasOwn(folder.sums, name);
   const awaited = new Set<PartyName>();
-  // Each request of this party stands in the sums of at least so many peers that have answered.
+  // Each request that this party signed is included in the totals of at least this many of the peers that
+  // have answered. So the reported amounts can be divided by this number.
   let witnesses = Number.POSITIVE_INFINITY;
   for (const { parties, policy } of sharings) {
     const silent = parties.filter((name) => !isHeard(name));

@@ -1,4 +1,7 @@
-/** The control messages by which a party with recovered shares asks for what it has lost (docs/security/protocol.md §12). */
+/**
+ * The control messages with which a recovering party asks its peers for the state that it has lost
+ * (docs/security/protocol.md §12).
+ */
 import { z } from 'zod';
 import { entrySchema } from '../../approvals/spend-entries.js';
 import { bytesField } from '../../core/codec.js';
@@ -7,13 +10,13 @@ import { keyIdField } from '../../party/operations/fields.js';
 import { epochField } from '../../protocol/stored-sharing.js';
 import { termsSchema } from '../../storage/keystore/terms.js';
 
-/** Most keys that one question or answer names. */
+/** The maximum number of keys in one question or answer. */
 export const MAX_ASKED = 200;
 
-/** Most sharings of a key in a report. */
+/** The maximum number of sharings of one key in a report. */
 export const MAX_REPORTED = 512;
 
-/** Most entries of sums in an answer. */
+/** The maximum number of spend entries in an answer. */
 export const MAX_SUMS = 1_000;
 
 const toldEntry = entrySchema.extend({
@@ -25,25 +28,33 @@ const toldEntry = entrySchema.extend({
 });
 
 export const RECOVERY_SCHEMAS = {
-  /** The sender has recovered its shares of these keys. `folder`: it has a new state folder. */
+  /**
+   * The sender has recovered its shares of these keys. `folder` is true if the sender has a new state folder.
+   */
   recovering: z.strictObject({ keys: z.array(keyIdField).max(MAX_ASKED), folder: z.boolean() }),
-  /** What the sender has of keys that the receiver has recovered. */
+  /** The sender's report on the keys that the receiver has recovered. */
   'terms-held': z.strictObject({
     keys: z
       .array(
         z.strictObject({
           key: keyIdField,
           held: z.union([
-            /** The sender has no share; the receiver is no holder; the sender lacks the attributes. */
+            /**
+             * `none`: the sender has no share of the key. `removed`: the receiver is not a holder of the key.
+             * `lost`: the sender does not know the key's attributes.
+             */
             z.enum(['none', 'removed', 'lost']),
-            /** With the sharing in force, and when it was made. */
+            /**
+             * The key's attributes, the id of the sharing in force, and the time at which that sharing was
+             * created.
+             */
             z.strictObject({ terms: termsSchema, shid: bytesField(32), since: dateField }),
           ]),
-          /** The shids of the sharings that the sender would use with the receiver. */
+          /** The ids of the sharings that the sender would use together with the receiver. */
           sharings: z.array(bytesField(32)).max(MAX_REPORTED).exactOptional(),
-          /** The highest epoch of which the sender has a confirmation. */
+          /** The highest epoch for which the sender has a confirmation. */
           confirmed: epochField.nullable().exactOptional(),
-          /** Whether the sender's own attributes are from a recovery that is not complete. */
+          /** Whether the sender's own attributes come from a recovery that is not complete yet. */
           unverified: z.boolean().exactOptional(),
         }),
       )

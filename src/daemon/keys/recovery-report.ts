@@ -1,4 +1,4 @@
-/** What a party tells a peer that has recovered a key. */
+/** Builds the report that this party sends to a peer that has recovered a key. */
 import type { PartyName } from '../../core/errors.js';
 import { lossesOf } from '../../party/backups/losses.js';
 import { sharesSince } from '../../party/share-age.js';
@@ -12,7 +12,8 @@ export function reportFor(peer: PartyName, store: Keystore, key: StoredKey | und
   if (key === undefined) return { held: 'none' };
   const losses = lossesOf(store);
   const id = printId(key.keyId);
-  // The share of an unfinished operation comes into force only among recovering parties that trust each other.
+  // A sharing from an unfinished operation may come into force only among recovering parties that trust each
+  // other. So such sharings are reported only in that case.
   const offersAll = losses.isRecovering(id) && losses.trusted.includes(peer);
   const sharings = key.sharings
     .filter((info) => info.sharing.parties.includes(peer) && (offersAll || !isPending(info)))

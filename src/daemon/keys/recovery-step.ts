@@ -1,7 +1,10 @@
 /**
- * The next step in the recovery of one key, given what its other holders report (docs/security/protocol.md §12). Every report is only a claim.
- * One holder can delay the recovery. Only holders that satisfy the policy without this party, or that its operator trusts, can change
- * anything.
+ * Decides the next step in the recovery of one key, from the reports of its other holders
+ * (docs/security/protocol.md §12).
+ *
+ * Every report is an unverified claim. So a single holder can at most delay the recovery. A change requires
+ * either a group of holders that satisfies the signing policy without this party, or the holders that the
+ * operator trusts.
  */
 import { equalBytes } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
@@ -20,14 +23,17 @@ export interface Evidence {
   readonly self: PartyName;
   readonly key: StoredKey;
   readonly stage: Stage;
-  /** The reports of the peers whose freezes and suspensions have arrived. */
+  /**
+   * The reports of the peers. A peer's report is included only after its freezes and suspensions have
+   * arrived.
+   */
   readonly reports: ReadonlyMap<PartyName, Report>;
   readonly trusted: readonly PartyName[];
   readonly clock: Pick<Clock, 'now'>;
 }
 
 export type Step =
-  /** The sharing comes into force without a confirmation. */
+  /** Put this sharing in force although it has no confirmation. */
   | { readonly do: 'use'; readonly sharing: Sharing }
   | { readonly do: 'take'; readonly terms: KeyTerms; readonly parties: readonly PartyName[] }
   | { readonly do: 'release' }
@@ -46,14 +52,18 @@ export function nextStep(evidence: Evidence): Step {
   return evidence.stage === 'outdated' ? witnessedTerms(evidence) : { do: 'release' };
 }
 
-/** The holders that report the same attributes as this party has stored. */
+/** Returns the holders that report the same attributes as this party has stored. */
 const witnessesOf = (evidence: Evidence): PartyName[] =>
   holdersOf(evidence).filter((peer) => {
     const terms = termsOf(evidence, peer);
     return terms !== undefined && textOf(terms) === textOf(evidence.key.terms);
   });
 
-/** Outdated attributes have turned out to be right, but their number may be made up. */
+/**
+ * Returns the step that accepts attributes from an outdated manifest, after other holders have reported the
+ * same ones. The manifest's version number may be forged, so it is capped at the highest number that those
+ * holders report.
+ */
 function witnessedTerms(evidence: Evidence): Step {
   const { terms } = evidence.key;
   const parties = witnessesOf(evidence);
@@ -76,7 +86,8 @@ const holdersOf = ({ self, key }: Evidence): PartyName[] =>
 function termsOf({ key, reports }: Evidence, peer: PartyName): KeyTerms | undefined {
   const { held, unverified, confirmed } = reports.get(peer) ?? {};
   const { sharing, confirmation } = inForce(key);
-  // A peer that has recovered an earlier sharing only repeats a manifest, which an old share has signed.
+  // Ignore the attributes of a peer that has recovered an earlier sharing. That peer only repeats a manifest
+  // that was signed with an old share.
   const isOutdated = unverified && confirmation && sharing.history && (confirmed ?? -1) < sharing.epoch;
   return typeof held === 'object' && !isOutdated ? held.terms : undefined;
 }
@@ -87,19 +98,25 @@ const textOf = ({ name, kinds, state }: KeyTerms): string =>
 const holds = ({ reports }: Evidence, peer: PartyName, { shid }: Sharing): boolean =>
   reports.get(peer)?.sharings?.some((each) => equalBytes(each, shid)) ?? false;
 
-/** Without a confirmation any stored sharing may be in force, so `peers` must satisfy the policy of each. */
+/**
+ * Whether `peers` satisfy the key's signing policy. Without a confirmation, any of the stored sharings may be
+ * the one in force, so the peers must satisfy the policy of each.
+ */
 function satisfyPolicy({ key }: Evidence, peers: readonly PartyName[]): boolean {
   const candidates = inForce(key).confirmed ? [inForce(key)] : key.sharings;
   return candidates.every(({ sharing }) => isSatisfied(sharing.policy, new Set(peers)));
 }
 
-/** The trusted ones among `parties`, once all of them have reported. */
+/** Returns the trusted peers among `parties`. Returns an empty list until all of them have reported. */
 function trustedAmong({ trusted, reports }: Evidence, parties: readonly PartyName[]): PartyName[] {
   const among = trusted.filter((peer) => parties.includes(peer));
   return among.every((peer) => reports.has(peer)) ? among : [];
 }
 
-/** Whether the common word of `group` counts. A trusted holder that knows no attributes abstains. */
+/**
+ * Whether a claim that all of `group` make can be believed: the group must satisfy the signing policy, or
+ * contain all trusted holders. A trusted holder that does not know the attributes is not counted.
+ */
 function isCredible(evidence: Evidence, group: readonly PartyName[]): boolean {
   const voting = trustedAmong(evidence, holdersOf(evidence)).filter(
     (peer) => termsOf(evidence, peer) !== undefined || evidence.reports.get(peer)!.held === 'removed',
@@ -109,11 +126,14 @@ function isCredible(evidence: Evidence, group: readonly PartyName[]): boolean {
   );
 }
 
-/** Whether `peer` can prove a sharing that supersedes one of this party's. */
+/** Whether `peer` reports a confirmed sharing that supersedes one of this party's sharings. */
 const isAhead = ({ key, reports }: Evidence, peer: PartyName): boolean =>
   (reports.get(peer)?.confirmed ?? -1) > key.sharings.at(-1)!.sharing.epoch;
 
-/** The newest sharing that this party and its trusted peers can use together, if no confirmed one serves them. */
+/**
+ * Returns the newest sharing that this party and its trusted peers can use together. Returns undefined if
+ * there is none, or if they can already use the sharing in force.
+ */
 function commonSharing(evidence: Evidence): Sharing | undefined {
   const { self, key, reports } = evidence;
   const trusted = trustedAmong(
@@ -135,7 +155,11 @@ function commonSharing(evidence: Evidence): Sharing | undefined {
   return common === present && !isPending(present) ? undefined : common?.sharing;
 }
 
-/** The attributes of `peer`, if they are news here. A key is without its name while another key has that name. */
+/**
+ * Returns the attributes that `peer` reports, if they are newer than the stored ones. Attributes with the
+ * same number also count as newer if they add a name, because a recovered key is stored without its name
+ * while another key has that name.
+ */
 function newerAt(evidence: Evidence, peer: PartyName): KeyTerms | undefined {
   const { key, stage, clock } = evidence;
   const terms = termsOf(evidence, peer);
@@ -156,7 +180,8 @@ function newerTerms(evidence: Evidence): Step | undefined {
   }
   const [parties, another] = [...groups.values()].filter((group) => isCredible(evidence, group));
   if (parties === undefined || another !== undefined) return undefined;
-  // Of numbers and dates that differ, those count that do least harm.
+  // If the holders report different numbers or deletion dates, take the safest ones: the lowest number and
+  // the latest date.
   const all = parties.map((peer) => newerAt(evidence, peer)!);
   const deletedAt =
     all
@@ -167,14 +192,18 @@ function newerTerms(evidence: Evidence): Step | undefined {
   return { do: 'take', terms: { ...all[0]!, deletedAt, number }, parties };
 }
 
-/** Why the report of `peer` speaks against using the key as it is stored here. */
+/**
+ * Returns the reason why the report of `peer` conflicts with the key as it is stored here, or undefined if
+ * there is no conflict.
+ */
 function objectionOf(evidence: Evidence, peer: PartyName): string | undefined {
   const { self, key, stage, reports } = evidence;
   if (reports.get(peer)?.held === 'removed')
     return `${peer} reports that ${self} is not a holder; if that is right, run \`ecdsa-mpc keys forget KEY\``;
   if (isAhead(evidence, peer))
     return `${peer} reports newer shares; recover the newest backups, or run \`ecdsa-mpc reshare --all --lost ${self}\` at ${peer}`;
-  // Anybody can have made up an unconfirmed manifest, so its number does not outrank a healthy holder.
+  // Anybody could have forged an unconfirmed manifest. So even with a higher number, it does not override the
+  // report of a holder that is not recovering.
   const isOutranked = stage === 'unverified' && !inForce(key).confirmed && !reports.get(peer)?.unverified;
   const terms = isOutranked ? termsOf(evidence, peer) : newerAt(evidence, peer);
   if (terms === undefined || textOf(terms) === textOf(key.terms)) return undefined;
@@ -184,6 +213,7 @@ function objectionOf(evidence: Evidence, peer: PartyName): string | undefined {
   return `${peer} reports other attributes (${textOf(terms)}), and too few holders confirm them; run \`ecdsa-mpc keys terms\` at ${peer}`;
 }
 
+/** Returns the reason why the recovered key must not be used yet, or undefined if it can be released. */
 function whyHeld(evidence: Evidence): string | undefined {
   const { self, key, stage, reports } = evidence;
   const holders = holdersOf(evidence);
@@ -198,7 +228,8 @@ function whyHeld(evidence: Evidence): string | undefined {
   if (silent.length > 0 && !satisfyPolicy(evidence, sharers) && trustedAmong(evidence, holders).length === 0)
     return noAnswer;
 
-  // A peer that is recovering, too, may have a manifest that is just as old.
+  // A peer that is itself recovering does not count as a supporter, because its manifest may be just as
+  // outdated.
   const witnesses = witnessesOf(evidence);
   const supporters = witnesses.filter(
     (peer) => sharers.includes(peer) && !reports.get(peer)!.unverified && !objections.get(peer),

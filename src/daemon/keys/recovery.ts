@@ -1,8 +1,11 @@
 /**
- * Completes a recovery with the help of the peers, and helps them with theirs (docs/security/protocol.md §12).
+ * Completes this party's recovery with the help of its peers, and answers the peers during their recoveries
+ * (docs/security/protocol.md §12).
  *
- * - A recovered key is held until recovery-step.ts releases it. A peer's report counts only once it has sent all its statements.
- * - Every new state folder asks for the spend totals of an earlier one. These only forbid, so one peer's word counts.
+ * - A recovered key is blocked until `recovery-step.ts` releases it. A peer's report counts only after that
+ *   peer has sent all its statements.
+ * - A party with a new state folder asks its peers for their spend totals, in case it replaces a lost folder.
+ *   Spend totals can only restrict signing, so the answer of a single peer is accepted.
  */
 import { equalBytes, fromHex } from '../../core/bytes.js';
 import { boundsOf } from '../../core/clock.js';
@@ -28,21 +31,30 @@ type RecoveryContext = Pick<
 export class Recovery {
   readonly #context: RecoveryContext;
   readonly #losses: Losses;
-  /** By key id in hex: what the other holders have reported, and the sharing that was in force here when they were asked. */
+  /**
+   * `#reports` has the reports of the other holders. `#askedUnder` has the sharing that was in force here
+   * when they were asked. Both are keyed by key id in hex.
+   */
   readonly #reports = new Map<string, Map<PartyName, Report>>();
   readonly #askedUnder = new Map<string, string>();
-  /** By key id in hex: the peers that have asked about it, and the last report to each. They are told of each change. */
+  /**
+   * For each key id in hex, the peers that have asked about the key, with the last report that was sent to
+   * each. These peers get a new report after every change.
+   */
   readonly #askers = new Map<string, Map<PartyName, string>>();
-  /** The peers that have not answered yet what they remember. */
+  /** The peers that were asked for their spend totals and have not answered yet. */
   readonly #asked = new Set<PartyName>();
   readonly #reconciled = new Set<PartyName>();
-  /** By key id in hex: the recovered key that waits for its name. */
+  /**
+   * The recovered keys that wait for a name that another key still has. The map key is the id of that other
+   * key, in hex.
+   */
   readonly #awaitingName = new Map<string, Uint8Array>();
   /** The signing policies for which the spend totals were computed. */
   #policies: ReadonlySet<string> = new Set();
   #awaitedSums: readonly PartyName[] = [];
 
-  /** Throws `FILE` when the file of losses cannot be used. */
+  /** Throws `FILE` if the file `losses` cannot be used. */
   constructor(context: RecoveryContext) {
     this.#context = context;
     this.#losses = lossesOf(context.store);
@@ -63,7 +75,10 @@ export class Recovery {
       post(peer, 'recovering', { keys: keys.slice(at, at + MAX_ASKED), folder: false });
   }
 
-  /** A clock that was ahead during the recovery must not block the daily limits for weeks. */
+  /**
+   * Corrects the recorded time of the recovery if it is in the future. Otherwise a clock that was ahead
+   * during the recovery could block the daily limits for weeks.
+   */
   followClock(): void {
     const { latest, settled } = boundsOf(this.#context.clock);
     if (settled === 0 || (this.#losses.folder?.at ?? 0) <= latest) return;
@@ -71,7 +86,7 @@ export class Recovery {
     this.#useSums();
   }
 
-  /** `peer` has recovered shares, or has a new state folder. */
+  /** Answers a peer that has recovered shares or has a new state folder. */
   asked(peer: PartyName, { keys, folder }: ControlBody<'recovering'>): void {
     const { store, policyApprovals, post, clock } = this.#context;
     if (folder) {
@@ -87,7 +102,7 @@ export class Recovery {
     this.#tell(peer, keys);
   }
 
-  /** The key may have other attributes or sharings. */
+  /** Called when the attributes or the sharings of the key may have changed. */
   changed(keyId: Uint8Array): void {
     const { self, isUp, post } = this.#context;
     const key = printId(keyId);
@@ -105,14 +120,14 @@ export class Recovery {
       if (peer !== self && isUp(peer)) post(peer, 'recovering', { keys: [keyId], folder: false });
   }
 
-  /** `peer` has sent all its statements. */
+  /** Called when `peer` has sent all its statements. */
   reconciled(peer: PartyName): void {
     if (this.#reconciled.has(peer)) return;
     this.#reconciled.add(peer);
     for (const { keyId } of this.#recovering()) this.#advance(keyId);
   }
 
-  /** `peer` reports on recovered keys. */
+  /** Handles a peer's reports on the keys that this party has recovered. */
   told(peer: PartyName, { keys }: ControlBody<'terms-held'>): void {
     for (const { key: keyId, ...report } of keys) {
       const key = printId(keyId);
@@ -122,10 +137,11 @@ export class Recovery {
     }
   }
 
-  /** `peer` tells what it remembers of this party. Its word is taken once. */
+  /** Handles the spend totals that `peer` has sent. Only one answer per peer is accepted. */
   remembered(peer: PartyName, { sums }: ControlBody<'remembered'>): void {
     if (!this.#asked.delete(peer)) return;
-    // No peer can make an amount count for more than a day.
+    // Cap the time of each entry, so that a peer cannot make an amount count for more than a day after the
+    // recovery.
     const latest = this.#losses.folder!.at + SUMS_MILLIS - 86_400_000;
     const entries = sums.map((entry) => ({ ...entry, until: Math.min(entry.until, latest) }));
     this.#losses.heard(peer, entries);
@@ -138,7 +154,7 @@ export class Recovery {
     return evidence !== undefined && isAbandoned(evidence);
   }
 
-  /** What has not come back, and what to do, in sentences. */
+  /** Returns messages that say what is not fully recovered yet, and what the operator can do. */
   problems(): string[] {
     const byReason = new Map<string, string[]>();
     for (const { keyId, terms } of this.#recovering()) {
@@ -163,7 +179,10 @@ export class Recovery {
     return this.#context.store.list(this.#losses.keys.map((key) => fromHex(key)!));
   }
 
-  /** A damaged key has errors of its own, and must not let a message of a peer end the daemon. */
+  /**
+   * Returns the stored key, or undefined if it is missing or damaged. A peer's message about a damaged key
+   * must not stop the daemon, and the damage is reported elsewhere.
+   */
   #stored(keyId: Uint8Array): StoredKey | undefined {
     try {
       return this.#context.store.key(keyId);
@@ -178,7 +197,9 @@ export class Recovery {
     const id = printId(keyId);
     const key = this.#losses.isRecovering(id) ? this.#stored(keyId) : undefined;
     if (key === undefined) return undefined;
-    // The freeze of a removed approver may be genuine, and another peer may be hiding it.
+    // Ignore the report of a peer that has sent an unverifiable freeze, unless the key is frozen here anyway.
+    // The freeze may be a genuine one from an approver who has since been removed, and another peer may be
+    // hiding it.
     const isHeard = (peer: PartyName): boolean =>
       this.#reconciled.has(peer) &&
       (freezesOf(this.#context.store).byPeople(id).length > 0 ||
@@ -187,7 +208,10 @@ export class Recovery {
     return { self, key, stage: this.#losses.stageOf(id)!, reports, trusted: this.#losses.trusted, clock };
   }
 
-  /** A name that only an old manifest gives to another key is free. */
+  /**
+   * Returns the next step, but waits if that step would give the key a name that another key has. The name
+   * counts as free if the other key has it only from an outdated manifest.
+   */
   #stepOf(evidence: Evidence): Step {
     const step = nextStep(evidence);
     const namesake = step.do === 'take' ? this.#namesake(evidence.key, step.terms.name) : undefined;
@@ -207,14 +231,17 @@ export class Recovery {
           .find((each) => each.terms.name === name && !equalBytes(each.keyId, keyId));
   }
 
-  /** Whether the key has its name from a manifest, and its holders have given that name up. */
+  /** Whether the key's name comes from a manifest, and its holders report a different name. */
   #isOutdated({ keyId, terms }: ListedKey): boolean {
     const evidence = this.#evidenceOn(keyId);
     const step = evidence && nextStep(evidence);
     return step?.do === 'take' && step.terms.name !== terms.name;
   }
 
-  /** Takes the next step. The key ring reports each step to {@link changed}, which takes the one after it. */
+  /**
+   * Performs the next step of the key's recovery. The key ring then calls {@link changed}, which triggers the
+   * following step.
+   */
   #advance(keyId: Uint8Array): void {
     const { store, keys } = this.#context;
     const evidence = this.#evidenceOn(keyId);
@@ -240,7 +267,8 @@ export class Recovery {
     const { store, post } = this.#context;
     const keys = keyIds.flatMap((key) => {
       const stored = this.#stored(key);
-      // A key that cannot be read may be this one.
+      // A damaged key could be the one that the peer asks about, so send no report instead of reporting that
+      // there is no share.
       if (stored === undefined && store.faults.length > 0) return [];
       const report = reportFor(peer, store, stored);
       const askers = this.#askers.get(printId(key));
@@ -269,7 +297,7 @@ export class Recovery {
   }
 }
 
-/** A report may list hundreds of sharings. */
+/** The number of reports per message is small, because one report may list hundreds of sharings. */
 const REPORTS_PER_MESSAGE = 25;
 
 const MAX_PROBLEMS = 20;

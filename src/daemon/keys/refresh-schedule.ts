@@ -1,9 +1,12 @@
 /**
- * The setting `refreshEvery`: the daemon asks for a refresh of the keys whose shares are older. The request is an ordinary one, which each
- * party decides. The keys that need approvers go into one request, and those that need none into another. One of each sort is open at
- * a time. Keys that a holder's rules deny are left out.
+ * Implements the setting `refreshEvery`: the daemon requests a refresh of the keys whose shares are older
+ * than that period. This is an ordinary request, on which each party decides as usual.
  *
- * The time of day only says what is due. Pauses run on the clock that nobody sets, and no timer is longer than a minute.
+ * Keys that need approvers go into one request, and keys that need none go into another. At most one request
+ * of each sort is open at a time. Keys that a holder's rules deny are left out.
+ *
+ * The wall clock is used only to determine which keys are due. Pauses use the monotonic clock, and no timer
+ * is longer than a minute.
  */
 import { asMpcError, type MpcError, type PartyName } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
@@ -18,52 +21,70 @@ import type { RefreshPreview } from '../lots/refresh-previews.js';
 
 const DAY_MILLIS = 86_400_000;
 
-/** The daemon looks ten times in a period, within these limits. */
+/**
+ * The limits of the interval between checks for due keys. Within these limits, the daemon checks ten times
+ * per period.
+ */
 const LOOK_MILLIS = { least: 200, most: 60_000 } as const;
 
-/** Each holder asks so much later than the one before it, and sees the request of that one by then. */
+/**
+ * Holders take turns, so that they do not all request the same refresh. Each holder waits this much longer
+ * than the previous one, which is enough time to see the previous holder's request.
+ */
 const TURN_MILLIS = 3_000;
 
-/** Most keys in one request. */
+/** The maximum number of keys in one request. */
 const MAX_KEYS = 1_000;
 
-/** Most rejections by approval hooks before a pause: enough to single out one of {@link MAX_KEYS} keys by halving. */
+/**
+ * The maximum number of rejections by approval hooks before the schedule pauses. This is enough to find one
+ * rejected key among {@link MAX_KEYS} by bisection.
+ */
 const MAX_REJECTIONS = 12;
 
-/** Most keys that are named for one problem, and most problems that are listed. */
+/** The maximum number of keys that are named for one problem, and of problems that are listed. */
 const MAX_NAMED = 10;
 
 export interface ScheduleOptions {
   readonly context: Pick<PublicContext, 'self' | 'store' | 'settings' | 'backups' | 'isUp' | 'clock'>;
   readonly preview: (keys: readonly Uint8Array[], holders: readonly PartyName[]) => Promise<RefreshPreview>;
-  /** Asks for one refresh of the keys with these ids in hex. Rejects with what ends the request. A batch reports each key that has `failed`. */
+  /**
+   * Requests one refresh of the keys with these ids (in hex). The promise rejects with the error that ended
+   * the request. In a batch operation, `failed` is called for each key that fails.
+   */
   readonly refresh: (
     keys: readonly string[],
     failed: (key: string, reason: string) => void,
   ) => Promise<unknown>;
-  /** The ids of the keys that open requests of their holders give new shares. */
+  /** Returns the ids of the keys for which a holder already has an open request to replace the shares. */
   readonly underWay: () => ReadonlySet<string>;
-  /** Whether `peer` has no share that fits this party's. */
+  /** Whether `peer` has no share of the key that matches this party's share. */
   readonly differs: (peer: PartyName, key: string) => boolean;
-  /** Why a holder could not replace its backup of the key. */
+  /** Returns the reason why a holder could not replace its backup of the key, if there is one. */
   readonly whyNoBackups: (key: ListedKey) => string | undefined;
   readonly warn: (reason: string) => void;
 }
 
 export interface ScheduleStatus {
   readonly everySeconds: number;
-  /** How many keys have shares that are too old, and when the next key will. */
+  /**
+   * `due` is the number of keys whose shares are too old. `next` is the time at which the next key becomes
+   * due.
+   */
   readonly due: number;
   readonly next?: string | undefined;
   readonly problems: string[];
 }
 
-/** The refreshes of a key's sharing that have failed in a row, and the time of the next one, in milliseconds of the clock. */
+/**
+ * The retry state of one sharing of a key: the number of consecutive failed refreshes, and the time of the
+ * next attempt on the monotonic clock.
+ */
 interface Retry {
   readonly sharing: string;
   readonly failures: number;
   readonly at: number;
-  /** Why the last try did not refresh the key. */
+  /** The reason why the last attempt did not refresh the key. */
   readonly problem: string | undefined;
 }
 
@@ -72,10 +93,16 @@ export const NO_BACKUPS =
 
 export class RefreshSchedule implements Disposable {
   readonly #options: ScheduleOptions;
-  /** Both by key id in hex. The second: since when the key is due and can be refreshed. */
+  /**
+   * Both maps are keyed by key id in hex. `#ready` has the time since which each key has been due and ready
+   * for a refresh.
+   */
   readonly #retries = new Map<string, Retry>();
   #ready = new Map<string, number>();
-  /** The ids of the keys whose request needs approvers. Other keys do not wait for it. */
+  /**
+   * The ids of the keys in the open request that needs approvers. The refresh of other keys does not wait for
+   * that request.
+   */
   #awaited = new Set<string>();
   #restUntil = 0;
   #isAsking = false;
@@ -86,7 +113,10 @@ export class RefreshSchedule implements Disposable {
     this.#options = options;
   }
 
-  /** Begins, or goes on with new settings. These may allow what has failed, so the pauses end. */
+  /**
+   * Starts the schedule, or restarts it with new settings. All retry pauses are cleared, because the new
+   * settings may allow a refresh that failed before.
+   */
   start(): void {
     const { context, warn } = this.#options;
     if (context.settings.refreshEveryMillis !== undefined && context.backups.auto === undefined)
@@ -142,19 +172,24 @@ export class RefreshSchedule implements Disposable {
     this.#timer = context.clock.after(pause, () => this.#look());
   }
 
-  /** Returns the milliseconds until it is this party's turn, if keys wait for that. */
+  /**
+   * Requests a refresh if keys are due and it is this party's turn. Returns the milliseconds until this
+   * party's turn, or `Infinity` if no key is waiting for it.
+   */
   #askIfDue(period: number): number {
     const { self, clock } = this.#options.context;
     const now = clock.millis();
     const underWay = this.#options.underWay();
-    // Keys that are nearly due come along, so that people are asked once.
+    // Include keys that are nearly due, so that the approvers are asked only once.
     const old = this.#keys().filter(
       (key) => this.#ageOf(key) >= 0.9 * period && !this.#awaited.has(printId(key.keyId)),
     );
-    // Should the request of another fail, this party does not ask the same people again at once.
+    // Postpone the keys that another request is already refreshing. If that request fails, this party should
+    // not ask the same approvers again immediately.
     for (const key of old)
       if (underWay.has(printId(key.keyId))) this.#putOff(key, period / 30, period, false);
-    // Keys that are put off again and again must not keep those of other holders from their turn.
+    // Sort by retry time, so that keys which are postponed repeatedly do not starve the keys that have other
+    // holders.
     const retryAt = (key: ListedKey): number => this.#retryOf(key)?.at ?? 0;
     const possible = old
       .filter((key) => now >= retryAt(key) && this.#whyNot(key) === undefined)
@@ -170,7 +205,8 @@ export class RefreshSchedule implements Disposable {
     }, Infinity);
     const wait = Math.max(turn, this.#restUntil) - now;
     if (wait > 0) return wait;
-    // The parties of one request hold all of its keys.
+    // Put only keys with the same holders into one request, so that each of its parties holds all of its
+    // keys.
     const holdersOf = (key: ListedKey): string => inForce(key).sharing.parties.toSorted().join();
     void this.#ask(
       possible.filter((key) => holdersOf(key) === holdersOf(due[0]!)).slice(0, MAX_KEYS),
@@ -179,7 +215,10 @@ export class RefreshSchedule implements Disposable {
     return Infinity;
   }
 
-  /** Sorts keys of the same holders into requests, and waits for the request that needs no approvers. */
+  /**
+   * Splits keys that have the same holders into two requests: one that needs approvers, and one that does
+   * not. Waits only for the second.
+   */
   async #ask(keys: readonly ListedKey[], period: number): Promise<void> {
     const { preview, underWay, warn } = this.#options;
     this.#isAsking = true;
@@ -215,7 +254,10 @@ export class RefreshSchedule implements Disposable {
     }
   }
 
-  /** Refreshes the keys if one of them is due. An approval hook does not say for which key it rejects a batch, so it gets the halves. */
+  /**
+   * Refreshes the keys if at least one of them is due. An approval hook that rejects a batch operation does
+   * not say which key is the cause, so a rejected batch is split in half and each half is retried.
+   */
   async #refresh(
     keys: readonly ListedKey[],
     batchHooks: readonly PartyName[],
@@ -224,7 +266,8 @@ export class RefreshSchedule implements Disposable {
     if (!keys.some((key) => this.#ageOf(key) >= period)) return;
     const { context, refresh, warn } = this.#options;
     const began = context.clock.millis();
-    // Keys that have failed before must not use up the rejections.
+    // Put keys that have failed before last, so that they do not use up {@link MAX_REJECTIONS} before the
+    // other keys are tried.
     const failuresOf = (key: ListedKey): number => this.#retryOf(key)?.failures ?? 0;
     const batches = [keys.toSorted((one, other) => failuresOf(one) - failuresOf(other))];
     for (let rejections = 0; batches.length > 0 && rejections < MAX_REJECTIONS && !this.#isOver; ) {
@@ -251,12 +294,16 @@ export class RefreshSchedule implements Disposable {
         if (isSplit) batches.unshift(batch.slice(0, batch.length >> 1), batch.slice(batch.length >> 1));
       }
     }
-    // However short the period is, signatures get half of the time.
+    // Rest for as long as the refresh took, up to a minute. Signing then gets half of the time even if the
+    // period is very short.
     const now = context.clock.millis();
     this.#restUntil = now + Math.min(now - began, LOOK_MILLIS.most);
   }
 
-  /** Pauses double with each failure, from `first` to a quarter of the period. Short periods have from 5 seconds to 5 minutes. */
+  /**
+   * Postpones the next attempt for a key. The pause starts at `first`, but at no less than 5 seconds, and
+   * doubles with each failure. It is capped at a quarter of the period, or at 5 minutes if that is longer.
+   */
   #putOff(
     key: ListedKey,
     first: number,
@@ -285,14 +332,20 @@ export class RefreshSchedule implements Disposable {
       .filter((key) => !isPending(inForce(key)) && key.terms.deletedAt === null);
   }
 
-  /** Shares from more than a day in the future were made by a wrong clock, and may have any age. */
+  /**
+   * Returns the age of the key's shares. Shares that are dated more than a day in the future were created
+   * under a wrong clock. Their real age is unknown, so they count as due.
+   */
   #ageOf(key: ListedKey): number {
     const { store, clock } = this.#options.context;
     const age = clock.now().getTime() - sharesSince(store, key).getTime();
     return age < -DAY_MILLIS ? Infinity : age;
   }
 
-  /** Why a request for this key would fail, or do harm. */
+  /**
+   * Returns the reason why a refresh of this key would fail or do harm at the moment, or undefined if it can
+   * go ahead.
+   */
   #whyNot(key: ListedKey): string | undefined {
     const { context, differs, whyNoBackups } = this.#options;
     const { self, store, isUp } = context;
@@ -308,7 +361,7 @@ export class RefreshSchedule implements Disposable {
   }
 }
 
-/** The keys that have a problem, for each problem. */
+/** Groups keys by their problem. Keys without a problem are left out. */
 function groupsOf(
   keys: readonly ListedKey[],
   problemOf: (key: ListedKey) => string | undefined,
@@ -326,5 +379,5 @@ function groupsOf(
 const namesOf = (keys: readonly ListedKey[]): string =>
   `${keys.slice(0, MAX_NAMED).map(nameOf).join(', ')}${keys.length > MAX_NAMED ? ', and more' : ''}`;
 
-/** Whether people or rules have said no, or nobody has answered. */
+/** Whether the request was rejected, or timed out because nobody decided on it. */
 const isRefusal = ({ code }: MpcError): boolean => code === 'REJECTED' || code === 'TIMEOUT';

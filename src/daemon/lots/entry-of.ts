@@ -1,4 +1,7 @@
-/** The entry that a lot must have for a request, as this party reads that request. */
+/**
+ * Computes the entry that a batch operation must contain for the request of one key, based on this party's
+ * own view of that request.
+ */
 import { namesOf } from '../../approvals/key-names.js';
 import { fromHex } from '../../core/bytes.js';
 import type { LotEntry } from '../../party/lots/entry.js';
@@ -6,7 +9,10 @@ import { refused } from '../../party/operations/fields.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
 import type { ValidRequest } from '../requests/validate-request.js';
 
-/** `toldName` counts only where this party has no name for the key from its store or from the request. */
+/**
+ * `toldName` is the key name that the batch operation claims. It is used only if neither this party's
+ * keystore nor the request determines the name.
+ */
 export function entryOf(
   { id, content, operation, participants }: ValidRequest,
   store: Keystore,

@@ -1,6 +1,8 @@
 /**
- * Finds the keys from which a party has to be removed (docs/security/protocol.md §9). The sharing in force at the initiator does not show them
- * all: the party may withhold the confirmation of another sharing, or stall an approved request, and perhaps only peers know of these.
+ * Finds the keys from which a party must be removed (docs/security/protocol.md §9). The sharings in force at
+ * the initiator are not enough to find all of them. The party may be withholding the confirmation of another
+ * sharing, or stalling an approved resharing, and possibly only the peers know about that. So the peers are
+ * asked too.
  */
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex, toHex } from '../../core/bytes.js';
@@ -24,7 +26,10 @@ export interface Removal {
   readonly parties: readonly PartyName[];
   /** For each peer: the id prefixes of the keys that it reports, and that this party does not hold. */
   readonly foreign: ReadonlyMap<PartyName, readonly string[]>;
-  /** Whether a key needs a resharing: one of its holders reports it, has not answered, or has another sharing. */
+  /**
+   * Whether a key needs a resharing. That is the case if one of its holders reports the key, has not
+   * answered, or has a different sharing.
+   */
   readonly concerns: (key: ListedKey) => boolean;
 }
 
@@ -45,7 +50,7 @@ export class Holdings {
     this.#daemon = daemon;
   }
 
-  /** Asks all connected peers, except the parties to remove. */
+  /** Finds the keys that `parties` may hold, by asking all connected peers other than `parties`. */
   async removalOf(parties: readonly PartyName[], signal: AbortSignal): Promise<Removal> {
     if (parties.length === 0) return { parties, foreign: new Map(), concerns: () => false };
     const { self, cluster, store, post } = this.#context;
@@ -72,7 +77,8 @@ export class Holdings {
 
   asked(from: PartyName, { id, parties }: ControlBody<'holdings'>): void {
     const held = this.#heldBy(parties);
-    // A truncated answer would vouch for the keys that it omits.
+    // If the list is too long, send no answer. A truncated answer would wrongly imply that the omitted keys
+    // are not affected.
     if (held.length <= MAX_HOLDINGS)
       this.#context.post(from, 'holdings-answer', { id, prefixes: fromHex(held.join(''))! });
   }
@@ -86,17 +92,22 @@ export class Holdings {
       .map(({ keyId }) => prefixOf(toHex(keyId)));
   }
 
-  /** The ids of the keys with an open resharing to such a policy, which this party has approved. */
+  /**
+   * Yields the ids of the keys with an open resharing that this party has approved, and whose new signing
+   * policy matches `isWanted`.
+   */
   *#promised(isWanted: (policy: Policy) => boolean): Generator<string> {
     const { initiator, participant } = this.#daemon;
     for (const [id, { request, isApproved, by }] of this.#context.audit.unfinished()) {
       const { operation, key } = request;
-      // A batch that only the settings have approved needs another decision for each key.
+      // Skip a batch operation that was accepted automatically (`by` is `rule`), because each of its keys
+      // still needs a separate decision.
       if (!isApproved || !(operation === 'reshare' || (operation === 'reshare-all' && by !== 'rule')))
         continue;
       const open = initiator.find(id) ?? participant.find(id);
       if (open !== undefined) yield* resharedBy(open.request.content, isWanted);
-      // After a restart, the policy of a durable request is unknown until its initiator is back.
+      // After a restart, the new signing policy of a durable request is unknown until its initiator
+      // reconnects. So assume that it matches.
       else if (key !== undefined) yield key;
     }
   }

@@ -1,9 +1,15 @@
-/** The approval policy allows a lot only if it allows the request for each key. */
+/**
+ * Evaluates a batch operation against the approval policy. The batch is allowed only if the request for each
+ * of its keys is allowed.
+ */
 import type { JudgedRequest, Judgement } from '../../approvals/rules.js';
 import { ruleOperationOf } from '../../config/operations.js';
 import type { ApprovalRequest } from '../approvals/approval-request.js';
 
-/** The names are those of the lot. Each holder compares them with its own, and judges again, before it works on a key. */
+/**
+ * Uses the key names that the batch operation claims. This is safe because, before processing a key, each
+ * holder compares the name with its own and evaluates the request again.
+ */
 export function judgeLot(
   { from, client, operation, parties, keys = [] }: ApprovalRequest,
   judge: (request: JudgedRequest) => Judgement,

@@ -1,4 +1,4 @@
-/** Keys that a batch operation cannot handle, and that must keep it from reporting success. */
+/** Finds keys that a batch operation cannot process, and because of which it must not report success. */
 import { partiesOf } from '../../config/cluster.js';
 import { MpcError } from '../../core/errors.js';
 import { lotKeyOf } from '../../party/lots/tally.js';
@@ -7,10 +7,13 @@ import type { Removal } from './holdings.js';
 import type { Planning } from './plan-lot.js';
 import { prefixOf } from './survey-messages.js';
 
-/** The most keys that are named on the word of one peer. */
+/** The maximum number of keys that are listed because of one peer's unverified report. */
 const MAX_FOREIGN = 100;
 
-/** Leaves the keys of which peers call this party a holder, though it has no share. A party that is being removed has no say. */
+/**
+ * Marks a key as not processed if a remaining peer lists this party as a holder, but no share is stored here.
+ * Reports from a party that is being removed are ignored.
+ */
 export function leaveUnheld(
   { context: { self, cluster }, daemon: { epochs }, tally }: Planning,
   removal: Removal,
@@ -22,8 +25,9 @@ export function leaveUnheld(
 }
 
 /**
- * Leaves the keys that the removed parties may hold at the end of the batch: those that they have got in the meantime, and those that
- * only peers hold. `except` has ids or their prefixes.
+ * Marks as not processed the keys that the removed parties may still hold when the batch ends. These are the
+ * keys of which they got a share while the batch was running, and the keys that only peers hold. `except`
+ * contains key ids or id prefixes to leave out.
  */
 export function leaveStillHeld(
   { context: { self, store }, order, tally }: Planning,
@@ -40,7 +44,8 @@ export function leaveStillHeld(
           hint: 'run the command again',
         }),
       );
-  // A signing policy is meant for the keys of this party only.
+  // An explicit signing policy applies only to this party's own keys, so do not report keys that only peers
+  // hold.
   if (order.policy !== undefined) return;
   for (const [peer, keys] of removal.foreign)
     for (const keyId of keys.filter((key) => !handled.has(key)).slice(0, MAX_FOREIGN)) {

@@ -1,4 +1,7 @@
-/** The lots of peers that this party has approved. Each serves the requests that it names, once, and only while it is open. */
+/**
+ * Tracks the batch operations of peers that this party has approved. The approval of a batch operation covers
+ * each request that the batch lists. It covers each request only once, and only while the batch is open.
+ */
 import { toHex } from '../../core/bytes.js';
 import { isSameEntry, type LotEntry } from '../../party/lots/entry.js';
 import { refused } from '../../party/operations/fields.js';
@@ -17,7 +20,10 @@ interface Covered {
   isUsed: boolean;
 }
 
-/** A peer's lot must not get in the way of the requests of other peers. */
+/**
+ * The map key includes the initiator, so that one peer's batch operation cannot interfere with the requests
+ * of other peers.
+ */
 const nameOf = (from: string, id: string): string => `${from} ${id}`;
 
 export class PeerLots {
@@ -28,7 +34,10 @@ export class PeerLots {
     this.#context = context;
   }
 
-  /** This party has approved the request, which may be a lot. */
+  /**
+   * Called when this party has approved a request. If it is a batch operation, registers the requests that it
+   * lists.
+   */
   approved({ id: lot, from, content }: AnyRequest): void {
     const entries = entriesOf(content);
     if (entries === undefined) return;
@@ -39,20 +48,25 @@ export class PeerLots {
     }
   }
 
-  /** The new request as a part of its lot, if a lot names it. Otherwise it is a request like any other. */
+  /**
+   * If an approved batch operation lists this new request, returns the request marked as part of that batch.
+   * Otherwise returns the request unchanged.
+   */
   adopt(asked: AnyRequest): AnyRequest {
     const covered = this.#covered.size === 0 ? undefined : this.#covered.get(nameOf(asked.from, asked.id));
     if (covered === undefined || covered.isUsed || this.#context.audit.unfinished().has(asked.id))
       return asked;
-    // An entry may have any id, and a part of a lot is spared the check for forgotten requests.
+    // Check that the operation matches the entry. An entry can list any request id, and a request in a batch
+    // skips the check that refuses requests too old for the audit log to remember.
     if (asked.operation.name !== (covered.entry.resharing === null ? 'refresh' : 'reshare')) return asked;
     covered.isUsed = true;
     return inLot(asked, covered.lot, covered.tree.proofOf(covered.place));
   }
 
   /**
-   * The decision on a request of a lot that the operator or a program has seen whole. Otherwise the request is judged by itself.
-   * Throws `DISAGREEMENT` unless the request is what its lot has shown.
+   * Returns an approval if the request belongs to a batch operation that the operator or the approval hook
+   * approved as a whole. Otherwise returns undefined, and the request needs its own decision. Throws
+   * `DISAGREEMENT` if the request differs from its entry in the batch.
    */
   decisionOn(request: ValidRequest): Decision | undefined {
     const { audit, store, policyApprovals } = this.#context;
@@ -68,12 +82,15 @@ export class PeerLots {
     return isSeen ? { decision: 'approved', by } : undefined;
   }
 
-  /** Whether the request is a lot that has served a request. */
+  /** Whether the request is a batch operation of which at least one listed request has arrived. */
   hasBegun({ from, content }: AnyRequest): boolean {
     return entriesOf(content)?.some(({ id }) => this.#covered.get(nameOf(from, toHex(id)))?.isUsed) ?? false;
   }
 
-  /** The request has ended, and may be a lot. Returns the ids of the requests that it has served. */
+  /**
+   * Called when a request has ended. If it is a batch operation, unregisters its entries, and returns the ids
+   * of the listed requests that had arrived.
+   */
   ended({ id: lot, from, content }: AnyRequest): readonly string[] {
     return (entriesOf(content) ?? []).flatMap((entry) => {
       const id = toHex(entry.id);

@@ -1,4 +1,12 @@
-/** Makes the request for each key of an order for all keys. A key for which there can be none does not hold up the others. */
+/**
+ * Plans a batch operation (`refresh --all` or `reshare --all`) by creating one request for each key. A key
+ * for which no request can be created does not block the other keys.
+ *
+ * This folder contains the daemon's side of batch operations. At the initiator, this file plans a batch,
+ * `run-lot.ts` runs it, and `leftovers.ts` reports the keys that it cannot process. At a participant,
+ * `peer-lots.ts` tracks the approved batches. `judge-lot.ts` applies the approval policy to a batch.
+ * `holdings.ts` and `refresh-previews.ts` query the peers before a batch starts.
+ */
 import { setImmediate } from 'node:timers/promises';
 import { pause } from '../../core/clock.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
@@ -35,7 +43,7 @@ export interface Planning {
   readonly requester: Requester;
   readonly tally: Tally;
   readonly signal: AbortSignal;
-  /** How long parties may take to come up. */
+  /** How long to wait for the other parties to connect. */
   readonly connectMillis?: number | undefined;
 }
 
@@ -43,19 +51,25 @@ export interface Plan {
   readonly planned: readonly PlannedKey[];
   readonly unfinished: UnfinishedLot | undefined;
   readonly removal: Removal;
-  /** The keys that the order leaves out: ids, or prefixes for keys that only peers hold. */
+  /**
+   * The keys that the command excludes with `--except`: their ids, or id prefixes for keys that only peers
+   * hold.
+   */
   readonly omitted: readonly string[];
 }
 
-/** A daemon that has just started has its links within such a time. */
+/** The time within which a daemon that has just started normally connects to its peers. */
 const CONNECT_MILLIS = 3_000;
 const LOOK_MILLIS = 100;
 
-/** The keys of the lot. The tally is told of all others. */
+/**
+ * Selects the keys of the batch operation, and creates their requests. Keys that are skipped or cannot be
+ * processed are reported to the tally.
+ */
 export async function planLot(planning: Planning): Promise<Plan> {
   const { context, daemon, order, tally, signal } = planning;
   const removed = removedBy(order, context.cluster);
-  // The keys of a removal depend on what the peers report.
+  // Wait for the peers first, because their reports determine which keys a removal covers.
   if (removed.length > 0) await linked(planning, context.store.list());
   const removal = await daemon.holdings.removalOf(removed, signal);
   const foreign = new Set([...removal.foreign.values()].flat());
@@ -72,10 +86,10 @@ export async function planLot(planning: Planning): Promise<Plan> {
   if (removed.length === 0) await linked(planning, keys);
   const planned: PlannedKey[] = [];
   let room = MAX_LOT_BYTES;
-  // Approvers read the keys in this order.
+  // Sort the keys by name, because approvers see them in this order.
   const { compare } = new Intl.Collator('en', { numeric: true });
   for (const stored of keys.toSorted((one, other) => compare(nameOf(one), nameOf(other)))) {
-    // Signing goes on.
+    // Yield to the event loop, so that signing continues while a large batch is planned.
     await setImmediate();
     signal.throwIfAborted();
     const key = lotKeyOf(stored);
@@ -101,7 +115,7 @@ export async function planLot(planning: Planning): Promise<Plan> {
   return { planned, unfinished, removal, omitted: [...omitted, ...except.filter(isForeign)] };
 }
 
-/** Waits a moment for the parties that are to have shares. */
+/** Waits briefly until the parties that will hold shares are connected. */
 async function linked(planning: Planning, keys: readonly ListedKey[]): Promise<void> {
   const { context, order, signal, connectMillis = CONNECT_MILLIS } = planning;
   const { self, isUp, clock } = context;
@@ -113,7 +127,7 @@ async function linked(planning: Planning, keys: readonly ListedKey[]): Promise<v
   if ([...wanted].every(isUp)) return;
   const end = clock.millis() + connectMillis;
   while (![...wanted].every(isUp) && clock.millis() < end) await pause(clock, LOOK_MILLIS, signal);
-  // A peer tells of its shares just after its link has come up.
+  // Wait a little longer, because a peer reports the epochs of its shares just after it connects.
   await pause(clock, 5 * LOOK_MILLIS, signal);
 }
 
@@ -131,7 +145,10 @@ function requestFor({ name, order, requester }: Planning, stored: StoredKey, rem
   return reshare.requestOf({ key, ...changes, lost }, requester);
 }
 
-/** The lot needs the approval of all its parties, so it must not have one that is away. */
+/**
+ * Throws `UNREACHABLE` if a party of this key is not connected. The batch needs the approval of all its
+ * parties, so one unreachable party would block all keys.
+ */
 function checkReady({ context: { self, isUp } }: Planning, { parties }: LotEntry): void {
   const culprits = parties.filter((name) => name !== self && !isUp(name));
   if (culprits.length > 0)

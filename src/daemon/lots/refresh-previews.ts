@@ -1,6 +1,7 @@
 /**
- * Predicts how the holders would decide on the refresh of each key, so that the schedule can form batches that pass. A preview shows
- * approvers nothing and binds nobody: the requests are decided as usual.
+ * Predicts how the holders would decide on the refresh of each key, so that the refresh schedule can form
+ * batches that will be approved. A preview is not shown to approvers and is not binding. The actual requests
+ * are decided as usual.
  */
 import { toHex } from '../../core/bytes.js';
 import type { PartyName } from '../../core/errors.js';
@@ -11,7 +12,7 @@ import { Survey } from './survey.js';
 import type { Verdict } from './survey-messages.js';
 
 export interface RefreshPreview {
-  /** For each key, in the order of the question. */
+  /** The prediction for each key, in the order in which the keys were given. */
   readonly keys: readonly { readonly deniedBy: readonly PartyName[]; readonly needsApprovers: boolean }[];
   /** The holders whose approval hooks decide on whole batches. */
   readonly batchHooks: readonly PartyName[];
@@ -28,7 +29,7 @@ export class RefreshPreviews {
     this.#context = context;
   }
 
-  /** A holder that does not answer counts as one that waits for approvers. */
+  /** Asks the holders for their predictions. A holder that does not answer is assumed to need approvers. */
   async of(keys: readonly Uint8Array[], holders: readonly PartyName[]): Promise<RefreshPreview> {
     const { self, post, signal } = this.#context;
     const answers = await this.survey.ask(

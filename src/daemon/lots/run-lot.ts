@@ -1,4 +1,4 @@
-/** Carries out an approved lot of this party, one key after the other. */
+/** Runs an approved batch operation that this party initiated, one key at a time. */
 import { whenAborted } from '../../core/abort-signal.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
 import type { Tally } from '../../party/lots/tally.js';
@@ -17,7 +17,10 @@ export interface LotRun extends Pick<BackupInputs, 'backupTarget'> {
   readonly tally: Tally;
 }
 
-/** Throws what ends the lot early. Ends the lot as failed if one of its keys has failed. */
+/**
+ * Processes each key. Throws if the batch operation is aborted early. If any key fails, continues with the
+ * other keys, and then ends the batch as failed.
+ */
 export async function runLot(lot: OwnRequest, run: LotRun): Promise<void> {
   const { daemon, planned, tally } = run;
   const tree = treeOf(planned.map(({ entry }) => entry));
@@ -31,7 +34,8 @@ export async function runLot(lot: OwnRequest, run: LotRun): Promise<void> {
       hasFailed = true;
       tally.leave(key, asMpcError(cause));
     }
-  // Whatever has stopped some keys, nobody has rejected the lot.
+  // Use the state `failed` even if some keys were rejected, because nobody rejected the batch operation
+  // itself.
   if (hasFailed) lot.end({ error: tally.failure()!, state: 'failed' });
 }
 
@@ -41,7 +45,8 @@ async function runKey(
   { context: { self, signal }, daemon, backupTarget }: LotRun,
 ): Promise<BackupOutcome> {
   lot.signal.throwIfAborted();
-  // A peer that was lost has forgotten the lot, and would wait for a decision on this key alone.
+  // A peer that disconnected has forgotten the batch operation, and would wait for a separate decision on
+  // this key. So fail the key instead.
   const culprits = request.participants.parties.filter((name) => !lot.quorumTracker.approvals.has(name));
   if (culprits.length > 0)
     throw new MpcError('PEER_LEFT', `${culprits.join(', ')} has left since the approval`, { culprits });
@@ -50,7 +55,8 @@ async function runKey(
   try {
     return (await daemon.run(own)) as BackupOutcome;
   } catch (cause) {
-    // The approvals of people have stopped counting.
+    // This party rejected the key's request itself, which means that the approvals of the batch have become
+    // invalid. So end the whole batch.
     if (own.state === 'rejected' && !own.quorumTracker.approvals.has(self))
       lot.end({ error: asMpcError(cause), state: 'rejected' });
     throw cause;

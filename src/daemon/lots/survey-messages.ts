@@ -4,11 +4,14 @@ import { bytesField } from '../../core/codec.js';
 import { MAX_LOT_KEYS } from '../../party/lots/entry.js';
 import { anyPartiesField, keyIdField } from '../../party/operations/fields.js';
 
-/** Answers name keys by half of their ids: with a whole id, a party that is no holder could ask for the public key and chain code. */
+/**
+ * Answers identify a key by the first half of its id. With the whole id, a party that is not a holder could
+ * ask for the key's public key and chain code.
+ */
 export const PREFIX_BYTES = 8;
 export const prefixOf = (keyId: string): string => keyId.slice(0, 2 * PREFIX_BYTES);
 
-/** The most keys in one `holdings-answer`. */
+/** The maximum number of keys in one `holdings-answer`. */
 export const MAX_HOLDINGS = 100_000;
 
 const id = bytesField(32);
@@ -16,9 +19,12 @@ const verdict = z.enum(['allow', 'wait', 'deny']);
 export type Verdict = z.output<typeof verdict>;
 
 export const SURVEY_SCHEMAS = {
-  /** Which keys of the receiver does one of these parties hold, or could it hold without a new approval? */
+  /**
+   * Asks which of the receiver's keys are held by one of these parties, or could go to one of them without a
+   * new approval.
+   */
   holdings: z.strictObject({ id, parties: anyPartiesField }),
-  /** The concatenated id prefixes of these keys. */
+  /** The answer to `holdings`: the id prefixes of those keys, concatenated. */
   'holdings-answer': z.strictObject({
     id,
     prefixes: z.custom<Uint8Array>(
@@ -29,9 +35,12 @@ export const SURVEY_SCHEMAS = {
       'is not a list of keys',
     ),
   }),
-  /** How would the receiver decide on the sender's request to refresh each of these keys? */
+  /** Asks how the receiver would decide on a request from the sender to refresh each of these keys. */
   'refresh-preview': z.strictObject({ id, keys: z.array(keyIdField).max(MAX_LOT_KEYS) }),
-  /** The verdicts, in the same order. `hasBatchHook`: an approval hook decides on whole batches, which no verdict predicts. */
+  /**
+   * The answer to `refresh-preview`: one verdict per key, in the same order. `hasBatchHook` is true if an
+   * approval hook decides on whole batch operations, in which case the verdicts cannot predict its decision.
+   */
   'refresh-preview-answer': z.strictObject({
     id,
     verdicts: z.array(verdict).max(MAX_LOT_KEYS),

@@ -18,7 +18,10 @@ export class Survey<Answer extends { readonly id: Uint8Array }> {
     this.#context = context;
   }
 
-  /** Calls `send` for each connected peer among `parties`. Rejects with the signal's reason. */
+  /**
+   * Calls `send` for each connected peer among `parties`, and returns the answers that arrive in time. If
+   * `signal` is aborted, rejects with its reason.
+   */
   async ask(
     parties: readonly PartyName[],
     send: (peer: PartyName, id: Uint8Array) => void,

@@ -1,4 +1,4 @@
-/** What the set of statements uses of its daemon. */
+/** The parts of the daemon that the statement classes depend on. */
 import type { PersonalApproval } from '../../approvals/assertion.js';
 import type { People } from '../../approvals/people.js';
 import type { ApprovalPolicy } from '../../approvals/policy.js';
@@ -36,22 +36,28 @@ export interface StatementsContext extends Recording {
   readonly random: Random;
 }
 
-/** The requests that are open in the daemon. */
+/** Access to the requests that are open in the daemon. */
 export interface DecidedRequests {
-  /** The peers at which the request may be open. */
+  /** Returns the peers at which the request may be open. */
   readonly peersOf: (id: string) => readonly PartyName[];
-  /** Puts an open request into the audit log, unless it is there. Returns its identity, and all who could take part in it. */
+  /**
+   * Writes an open request to the audit log, unless it is already there. Returns the fields from which its id
+   * is computed, and all parties that could take part in it. Returns undefined if the request is not open.
+   */
   readonly record: (
     id: string,
   ) => { readonly request: RequestIdentity; readonly holders: readonly PartyName[] } | undefined;
   readonly review: (id: string) => void;
-  /** Ends the request. Throws `USAGE` after its gate. */
+  /**
+   * Ends the request because an approver rejected it. Throws `USAGE` if the request has already passed the
+   * gate.
+   */
   readonly refuse: (id: string, rejection: PersonalApproval) => void;
 }
 
 export type RequestIdentity = NonNullable<StatementOf<'rejection'>['request']>;
 
-/** The approval policy in force. Throws `CONFIG` when there is none. */
+/** Returns the approval policy in force. Throws `CONFIG` if none is installed. */
 export function policyOf({ self, policyApprovals }: StatementsContext): ApprovalPolicy {
   const { policy } = policyApprovals.file;
   if (policy !== undefined) return policy;
@@ -60,13 +66,16 @@ export function policyOf({ self, policyApprovals }: StatementsContext): Approval
   });
 }
 
-/** The parties of all sharings of the key that are stored here. */
+/** Returns the parties of all sharings of the key that are stored at this party. */
 export const holdersOfKey = ({ store }: StatementsContext, key: string): readonly PartyName[] => [
   ...new Set(
     store.list([fromHex(key) ?? new Uint8Array()])[0]?.sharings.flatMap(({ sharing }) => sharing.parties),
   ),
 ];
 
-/** The other parties of the cluster. A stored sharing or rejection may also name parties that have left it. */
+/**
+ * Returns the other parties of the cluster. Use this to filter the names in a stored sharing or rejection,
+ * which may include parties that have left the cluster.
+ */
 export const peersIn = ({ self, cluster }: StatementsContext): readonly PartyName[] =>
   partiesOf(cluster).filter((name) => name !== self);

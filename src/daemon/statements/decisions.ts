@@ -1,6 +1,9 @@
 /**
- * Approvals and rejections. The audit log stores both. An approval lives as long as its request. A rejection is relayed for 31 days, also
- * to holders that never saw the request: otherwise its initiator could show them the approvals alone.
+ * Verifies and stores the approvals and rejections that approvers give. Both are written to the audit log.
+ *
+ * An approval is kept for as long as its request is open. A rejection is relayed for 31 days, even to holders
+ * that never saw the request. Otherwise the initiator could send those holders the request with only its
+ * approvals, and hide the rejection.
  */
 
 import { z } from 'zod';
@@ -24,13 +27,23 @@ import { type DecidedRequests, holdersOfKey, policyOf, type StatementsContext } 
 import type { Prohibitions } from './prohibitions.js';
 import { identitySchema, type StatementOf, type StatementRules } from './statement.js';
 
-/** No approval counts for longer, so neither does a request. */
+/**
+ * The maximum validity of an approval. A rejection is relayed for the same time, because by then the
+ * approvals of its request have expired.
+ */
 const MAX_MILLIS = 31 * 24 * 3_600_000;
 
-/** How far an initiator's clock may be ahead. Requests of a later time would make this party forget, and refuse, present ones. */
+/**
+ * How far an initiator's clock may be ahead. The audit log remembers only the most recently dated requests,
+ * and refuses older ones. So rejections of requests dated far in the future could make this party refuse
+ * current requests.
+ */
 const AHEAD_MILLIS = 5 * 60_000;
 
-/** Most rejections by one approver that are taken from peers while their requests could still be open. */
+/**
+ * The maximum number of rejections by one approver that are accepted from peers, counting only rejections
+ * whose requests could still be open.
+ */
 export const MAX_RELAYED = 1_024;
 
 export const relayedRejection = z.strictObject({
@@ -40,19 +53,19 @@ export const relayedRejection = z.strictObject({
 
 export interface CheckedApproval {
   readonly approval: PersonalApproval;
-  /** The party at whose console it was given. */
+  /** The party at whose console the approver made the decision. */
   readonly console: PartyName;
 }
 
 interface Open {
   readonly operation: string;
-  /** The approval policy that was in force when the request came. */
+  /** The approval policy that was in force when the request arrived. */
   readonly policy: ApprovalPolicy | undefined;
-  /** Whether approvals go to the audit log. */
+  /** Whether the request's approvals are written to the audit log. */
   isLogged: boolean;
-  /** By approver and console. */
+  /** The verified approvals, keyed by approver and console. */
   given?: Map<string, CheckedApproval>;
-  /** How many approvals each approver has given, also those that no longer count. */
+  /** How many approvals each approver has given, including approvals that have since become invalid. */
   counts?: Map<string, number>;
   rejection?: CheckedApproval;
 }
@@ -62,11 +75,17 @@ export class Decisions {
   readonly #requests: DecidedRequests;
   readonly #prohibitions: Prohibitions;
   readonly #open = new Map<string, Open>();
-  /** The predecessors of the open requests that have some. */
+  /**
+   * For each open request that has predecessors, their ids. A predecessor is an earlier request for the same
+   * transaction with a different nonce.
+   */
   readonly #predecessors = new Map<string, readonly string[]>();
-  /** By the id of the request. */
+  /** The rejections that this party relays, keyed by request id. */
   readonly #relayed: Table<z.output<typeof relayedRejection>>;
-  /** By approver: when this daemon stored or read each of those, the oldest first. */
+  /**
+   * For each approver, the request ids of their entries in `#relayed`, oldest first. Each id has the time at
+   * which this daemon stored the entry or loaded it from the journal.
+   */
   readonly #quotas = new Map<string, Map<string, number>>();
 
   constructor(context: StatementsContext, requests: DecidedRequests, prohibitions: Prohibitions) {
@@ -103,7 +122,10 @@ export class Decisions {
     },
   };
 
-  /** Decisions on the request are taken until the result is disposed. It inherits the rejections of its predecessors. */
+  /**
+   * Starts accepting decisions on a request, until the returned object is disposed. If a predecessor of the
+   * request was rejected, the request inherits that rejection.
+   */
   open(
     id: string,
     operation: string,
@@ -127,7 +149,10 @@ export class Decisions {
     };
   }
 
-  /** The request is in the audit log, and the approval policy decides on it. Its approvals go there, too. */
+  /**
+   * Starts writing the request's approvals to the audit log, including those already received. Called once
+   * the request itself is in the log and the approval policy decides on it.
+   */
   logged(id: string): void {
     const open = this.#open.get(id);
     if (open === undefined) throw notOpen();
@@ -135,7 +160,7 @@ export class Decisions {
     for (const { approval } of open.given?.values() ?? []) this.#record(id, approval);
   }
 
-  /** The approvals of the request that count now. */
+  /** Returns the approvals of the request that are currently valid. */
   approvalsOf(id: string): readonly CheckedApproval[] {
     const given = this.#open.get(id)?.given;
     return given === undefined ? [] : [...given.values()].filter(({ approval }) => !this.#whyNot(approval));
@@ -145,7 +170,10 @@ export class Decisions {
     return this.#open.get(id)?.rejection;
   }
 
-  /** The approvals of these requests, also those that count only by a peer's clock or suspensions. */
+  /**
+   * Returns the approvals of these requests, for sending to peers. This includes approvals that have expired
+   * or are suspended here, because a peer's clock or suspensions may differ.
+   */
   approvals(ids: Iterable<string> = this.#open.keys()): StatementOf<'approval'>[] {
     const all: StatementOf<'approval'>[] = [];
     for (const id of ids)
@@ -182,7 +210,9 @@ export class Decisions {
     const { person, decision, signature } = approval;
     const open = this.#open.get(id);
     if (open === undefined && sender === self) throw notOpen();
-    // An initiator sends the approvals with its request. The end may be in the log while the session closes.
+    // Ignore an approval for a request that is not open, because the initiator sends the approvals again
+    // together with the request. Also ignore it if the audit log already has the request's result, which can
+    // happen while the session is closing.
     if (open === undefined || (open.isLogged && !audit.unfinished().has(id))) return false;
     open.given ??= new Map();
     const isKnown = [...open.given.values()].some((each) => each.approval.signature === signature);
@@ -198,14 +228,16 @@ export class Decisions {
       throw uncounted(why);
     }
     const earlier = open.given.get(`${person} ${console}`);
-    // While one counts, another would only fill the log. A peer's is deferred: the earlier one may be about to expire here, too.
+    // While the earlier approval is valid, a second one would only fill the audit log. If a peer sent the
+    // second one, throw so that it is deferred, because the earlier approval may be about to expire here too.
     if (earlier !== undefined && !this.#whyNot(earlier.approval)) {
       if (sender === self) return false;
       throw uncounted('an earlier one still counts');
     }
     if (earlier === undefined && open.given.size >= MAX_APPROVALS)
       throw uncounted(`the request has ${MAX_APPROVALS} approvals already`);
-    // A peer with one passkey could fill the log with approvals that expire at once.
+    // Limit the approvals per approver. Otherwise a peer that has one passkey could fill the audit log with
+    // approvals that expire immediately.
     open.counts ??= new Map();
     const count = open.counts.get(person) ?? 0;
     if (count >= MAX_APPROVALS) throw uncounted(`they have approved the request ${count} times`);
@@ -216,7 +248,10 @@ export class Decisions {
     return true;
   }
 
-  /** A rejection counts whatever time and approval policy it names, and whoever decides at this party. */
+  /**
+   * Verifies and stores a rejection. A rejection is valid regardless of the expiry time and the approval
+   * policy that it names, and regardless of this party's approval mode.
+   */
   #takeRejection(statement: StatementOf<'rejection'>, sender: PartyName): boolean {
     const { self, audit, emit } = this.#context;
     const { id, approval, request } = statement;
@@ -228,11 +263,13 @@ export class Decisions {
     if (request !== undefined && requestId(request) !== id) return false;
     if (open === undefined && (logged ? logged.approvals.some(isRejection) : this.#hasEnded(statement)))
       return false;
-    // The approver may have been removed while the rejection was on its way.
+    // If the rejection names the policy that was in force when the request arrived, verify it under that
+    // policy. The approver may have been removed while the rejection was in transit.
     const policy = open?.policy?.hash === approval.policy ? open.policy : policyOf(this.#context);
     const console = checkRejection(policy, id, approval);
     if (open?.rejection !== undefined) return false;
-    // Otherwise a stolen passkey could prevent its own removal, and keep its freezes in force.
+    // A suspended approver cannot reject a policy change or an unfreeze. Otherwise a thief with a stolen
+    // passkey could block the removal of that passkey, and keep its freezes in force.
     if (ruleOperationOf(operation) === 'approvals' && this.#prohibitions.suspended.has(person)) {
       if (sender !== self) return false;
       const what = operation === 'unfreeze' ? 'the lifting of a freeze' : 'a change of the approval policy';
@@ -261,7 +298,10 @@ export class Decisions {
     return true;
   }
 
-  /** Whether a request that is not open here can never begin here, and neither can a successor that its rejection would stop. */
+  /**
+   * Whether it is safe to ignore the rejection of a request that is not open here. That is the case if
+   * neither the request, nor any successor that the rejection would stop, can still begin at this party.
+   */
   #hasEnded({ id, request }: StatementOf<'rejection'>): boolean {
     const { audit, cluster, clock, settings } = this.#context;
     if (request === undefined || !partiesOf(cluster).includes(request.from)) return true;
@@ -269,20 +309,27 @@ export class Decisions {
     const [end, made] = [begun.endOf(id), madeOf(request.nonce)];
     if (end === undefined && made > begun.forgotten) return false;
     if (end === 'done' || end === 'signing' || this.#storedRejection(request.from, id)) return true;
-    // Only the transactions of clients are moved, and a successor expires when the first request would have.
+    // A successor exists only for an Ethereum transaction of an API client, which can be moved to another
+    // nonce. The successor expires at the same time as the original request.
     const isMovable = request.client !== undefined && request.items?.[0]?.startsWith('ethereum ');
     const mayFollow = isMovable && boundsOf(clock).earliest < made + settings.requestTimeoutMillis;
     return !mayFollow && this.#successorsOf(id).length === 0;
   }
 
-  /** A peer with one passkey could fill the log with rejections of invented requests. */
+  /**
+   * Applies extra limits to the rejection of a request that this party has never seen. Otherwise a peer that
+   * has one passkey could fill the audit log with rejections of invented requests.
+   */
   #checkUnseen({ request, approval }: StatementOf<'rejection'>, hasRoom: boolean): void {
     if (!hasRoom) throw new MpcError('FORBIDDEN', `${approval.person} has rejected too many requests`);
     if (madeOf(request!.nonce) > this.#context.clock.now().getTime() + AHEAD_MILLIS)
       throw new MpcError('FORBIDDEN', 'the rejected request is dated in the future');
   }
 
-  /** Whether the approver's quota has room. Rejections of requests that have expired give way. */
+  /**
+   * Returns whether the approver's quota allows another rejection. If the quota is full, first evicts
+   * rejections whose requests have expired.
+   */
   #makeRoom(approval: PersonalApproval): boolean {
     const { clock, settings } = this.#context;
     const quota = this.#quotaOf(approval);
@@ -311,7 +358,7 @@ export class Decisions {
     this.#quotaOf(approval).set(id, clock.millis());
   }
 
-  /** The log has the decisions already that were given before a restart. */
+  /** Writes a decision to the audit log, unless it is already there because it was given before a restart. */
   #record(id: string, approval: PersonalApproval): void {
     const { audit, record } = this.#context;
     const logged = audit.unfinished().get(id)?.approvals;

@@ -1,4 +1,7 @@
-/** The freezes of approvers, and the completed `unfreeze` requests that lift them. The file `freezes` stores both. */
+/**
+ * Handles the freezes that approvers issue, and the completed `unfreeze` requests that lift them. Both are
+ * stored in the file `freezes`.
+ */
 
 import {
   approvalsOf,
@@ -19,7 +22,7 @@ import { madeOf } from '../../storage/audit/request-id.js';
 import { holdersOfKey, policyOf, type StatementsContext } from './context.js';
 import type { StatementOf, StatementRules } from './statement.js';
 
-/** The peers whose copy of the statement is deferred. */
+/** Returns the peers that have sent this statement and whose copy is still deferred. */
 type SendersOf = (statement: StatementOf<'unfreeze'>) => readonly PartyName[];
 
 export class PersonalFreezes {
@@ -27,14 +30,17 @@ export class PersonalFreezes {
   readonly #freezes: Freezes;
   readonly #sendersOf: SendersOf;
 
-  /** Throws `FILE` when the file of freezes cannot be read. */
+  /** Throws `FILE` if the file `freezes` cannot be read. */
   constructor(context: StatementsContext, sendersOf: SendersOf) {
     this.#sendersOf = sendersOf;
     this.#context = context;
     this.#freezes = freezesOf(context.store);
   }
 
-  /** Both types also go back to their sender, which shows where the key is frozen. */
+  /**
+   * Freezes and unfreezes are also relayed back to their sender, so that the sender can show at which parties
+   * the key is frozen.
+   */
   readonly freeze: StatementRules<StatementOf<'freeze'>> = {
     subject: ({ freeze }) => freeze.key,
     slot: ({ freeze }) => textOfName(freeze),
@@ -49,7 +55,10 @@ export class PersonalFreezes {
     audience: () => partiesOf(this.#context.cluster),
   };
 
-  /** All statements, or those about one key. Freezes come first: a key with an old and a new one must not be free in between. */
+  /**
+   * Returns all stored freezes and unfreezes, or only those of one key. Freezes come first. Otherwise, if a
+   * key has an old lifted freeze and a new freeze, the receiver would briefly treat the key as unfrozen.
+   */
   held(key?: string): StatementOf<'freeze' | 'unfreeze'>[] {
     const standing = (key === undefined ? this.#freezes.keys : [key]).flatMap((each) =>
       this.#freezes.byPeople(each),
@@ -61,7 +70,10 @@ export class PersonalFreezes {
     ];
   }
 
-  /** The approvals need not count any more: the gate records prove that they did. */
+  /**
+   * Verifies and applies a completed `unfreeze`. Its approvals may have become invalid since. That is
+   * acceptable, because the gate records prove that they were valid at the time.
+   */
   #lift(statement: StatementOf<'unfreeze'>, sender: PartyName): boolean {
     const { identity, keys } = this.#context;
     const { lifting } = statement;
@@ -72,7 +84,8 @@ export class PersonalFreezes {
     const approvals = approvalsOf(policy, lifting);
     const isApproved = (now: Date): boolean =>
       judge(policy, request, approvals, { now, spent: () => '0' }).decision === 'approved';
-    // The hours of the rule may have begun after the request was made.
+    // Try both the time of the request and the current time, because the rule's `hours` may have started
+    // after the request was made.
     if (![new Date(madeOf(lifting.nonce)), this.#context.clock.now()].some(isApproved))
       throw new MpcError('FORBIDDEN', 'the unfreeze is not approved');
     const gateRecords = genuineRecords(identity, id, lifting.gateRecords ?? []);
@@ -107,7 +120,9 @@ export class PersonalFreezes {
       if (policy === undefined) throw uncounted(`${self} has no approval policy`);
       checkFreeze(policy, freeze);
     } catch (error) {
-      // The approver may have been removed since. With a single peer, a removed passkey could go on freezing for ever.
+      // The freeze cannot be verified, perhaps because its approver has since been removed. Accept it anyway
+      // if enough other holders have it, or if a trusted peer has it during a recovery. One peer is normally
+      // not enough, because a removed passkey could then keep freezing the key through that peer.
       witnesses = parties.filter((peer) => freezes.isHeldBy(peer, freeze));
       const enough = Math.min(parties.length - 1, Math.floor(parties.length / 2) + 1);
       const losses = lossesOf(store);

@@ -1,4 +1,8 @@
-/** What a party stores about the prohibitions of one party and one subject, and when such a prohibition holds. */
+/**
+ * The stored state of one party's prohibitions of one subject, and the rules for when such a prohibition is
+ * in force. A prohibition is the suspension of an approver, or an operator's freeze of a key. Its subject is
+ * that approver or key, and its author is the party that signed it.
+ */
 import { z } from 'zod';
 import { LIFTING_ID_BYTES } from '../../approvals/assertion.js';
 import { toHex } from '../../core/bytes.js';
@@ -10,29 +14,48 @@ export type Prohibition = StatementOf<'suspension' | 'operator-freeze'>;
 export type Lifting = StatementOf<'lifting'>;
 export type Unsigned = Omit<Prohibition, 'signed'> | Omit<Lifting, 'signed'>;
 
-/** A prohibition whose signature could not be checked here. Its author and its number are only claimed. */
+/**
+ * A prohibition whose signature this party could not verify. Its author and its number are unverified claims.
+ */
 const relayedSchema = z.strictObject({ author: z.string(), number: z.int(), isOverruled: z.boolean() });
 export type Relayed = z.output<typeof relayedSchema>;
 
-/** What one party has said of one subject. */
+/** The state of the prohibitions and liftings that one author has issued for one subject. */
 export const entrySchema = z.strictObject({
   of: partyLiftingSchema.shape.of,
   author: z.string(),
   subject: z.string(),
-  /** The number of the latest prohibition, and the highest number that has ended. */
+  /**
+   * `number` is the number of the latest prohibition. All prohibitions with numbers up to `lifted` have been
+   * lifted.
+   */
   number: z.int(),
   lifted: z.int(),
-  /** `null` also for a peer's suspension from version 0.3, until that peer has signed it. */
+  /**
+   * The latest signed prohibition, if any. A peer's suspension that was stored by version 0.3 is also `null`,
+   * until that peer has signed it.
+   */
   prohibition: prohibitionSchema.nullable(),
   lifting: partyLiftingSchema.nullable(),
-  /** The number that this party's operator has overruled with `--off`, and whether `--ignore` was given. */
+  /**
+   * `overruled` is the number of the prohibition that this party's operator overruled with `--off`.
+   * `isIgnored` says whether the operator also passed `--ignore` for this author.
+   */
   overruled: z.int(),
   isIgnored: z.boolean(),
-  /** Whether the prohibition was given in this state folder. Then no lifting from an earlier one ends it. */
+  /**
+   * Whether the prohibition was issued from the current state folder. If so, a lifting that was signed by an
+   * earlier, lost state folder does not end it.
+   */
   isGivenHere: z.boolean(),
-  /** The prohibitions that count on the word of this entry's party, which has relayed them. Oldest first. */
+  /**
+   * The unverifiable prohibitions that this entry's author has relayed, oldest first. They count only because
+   * that party vouches for them.
+   */
   relayed: z.array(relayedSchema).default([]),
-  /** Whether this party has recovered the key from a backup, so that a lost state folder may have frozen it. */
+  /**
+   * Whether this party recovered the key from a backup. If so, its lost state folder may have frozen the key.
+   */
   isRecovered: z.boolean().default(false),
   /** Version 0.4 stored this field. It has no effect. */
   wasNamed: z.boolean().optional(),
@@ -54,7 +77,7 @@ export const emptyEntry = (of: Entry['of'], subject: string, author: PartyName):
   isRecovered: false,
 });
 
-/** What the author signs. It is also the id of the statement. */
+/** Returns the digest that the author signs. The digest also identifies the statement. */
 export function digestOf(statement: Unsigned): Uint8Array {
   const { type, author, subject, number } = statement;
   const [of, nonce] = type === 'lifting' ? [statement.of, statement.nonce] : [type, ''];
@@ -68,10 +91,13 @@ export const isLater = (one: Lifting, other: Lifting | null): boolean =>
 
 export const isUnlifted = ({ number, lifted }: Entry): boolean => number > lifted;
 
-/** Whether the party's own prohibition holds here. */
+/** Whether the prohibition that the entry's author issued itself is in force at this party. */
 export const holds = (entry: Entry): boolean =>
   isUnlifted(entry) && entry.number !== entry.overruled && !entry.isIgnored;
 
-/** Whether the entry already decides on its party's prohibition with this number, so that a relayed copy adds nothing. */
+/**
+ * Whether the entry already accounts for the author's prohibition with this number, because that prohibition
+ * is stored, superseded, lifted or overruled. A relayed copy then adds nothing.
+ */
 export const covers = (entry: Entry, number: number): boolean =>
   number <= Math.max(entry.number, entry.lifted, entry.overruled);

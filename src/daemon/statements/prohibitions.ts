@@ -1,13 +1,17 @@
 /**
- * The statements that parties sign: suspensions, the freezes of operators, and their liftings.
+ * Handles the statements that parties sign: prohibitions and their liftings. A prohibition is the suspension
+ * of an approver, or an operator's freeze of a key. Its subject is that approver or key, and its author is
+ * the party that signed it.
  *
- * Of each author and subject only the latest prohibition and the latest lifting are kept. So no author can fill the disk, a replay changes
- * nothing, and parties that were shown different liftings agree once they have relayed them.
+ * For each author and subject, only the latest prohibition and the latest lifting are stored. As a result, no
+ * author can fill the disk, and a replayed statement changes nothing. Parties that received different
+ * liftings also agree once they have relayed them to each other.
  *
- * A signature becomes uncheckable when the cluster gets a new CA, or when its author leaves. A prohibition
- * must outlast both, so it then counts on the word of the peer that relays it. Anybody could invent such a
- * statement, so it never has more effect than that peer could have in its own name, except for one freeze
- * of a recovering party. An uncheckable lifting has no effect, and is deferred.
+ * A signature cannot be verified after the cluster gets a new CA, or after its author leaves the cluster. A
+ * prohibition must survive both events, so it is then attributed to the peer that relays it. Anybody could
+ * invent an unverifiable statement, so it never has more effect than a statement that the peer could sign
+ * itself. The only exception is that each peer may restore one former freeze per key of a party that is
+ * recovering. An unverifiable lifting has no effect, and is deferred.
  */
 import { liftingsIn, MAX_LIFTINGS, type PersonalApproval } from '../../approvals/assertion.js';
 import { personField } from '../../approvals/people.js';
@@ -40,14 +44,23 @@ import type { Statement, StatementOf, StatementRules } from './statement.js';
 type Signed = Prohibition | Lifting;
 type ByParty = Signed | StatementOf<'relayed-suspension'>;
 
-/** An author could fill the log by suspending and lifting in turn. So many changes are taken at once, and then one in each such time. */
+/**
+ * A rate limit, because an author could otherwise fill the audit log by alternately suspending and lifting.
+ * `BURST` changes are accepted at once, and after that one change per `CHANGE_MILLIS`.
+ */
 const BURST = 32;
 const CHANGE_MILLIS = 60_000;
 
-/** Most subjects of one party that are stored while the approval policy does not name them, or the key is missing. */
+/**
+ * The maximum number of unknown subjects that are stored per author. A subject is unknown if the approval
+ * policy does not name the approver, or if the key is not stored here.
+ */
 export const MAX_UNKNOWN = { suspension: 256, 'operator-freeze': 10_000 } as const;
 
-/** Most uncheckable suspensions of one approver from one peer: those that hold, and all that are remembered. */
+/**
+ * Limits on the unverifiable suspensions of one approver that one peer relays: how many may be in force
+ * (`holding`), and how many are stored in total (`stored`).
+ */
 export const MAX_RELAYED = { holding: 4, stored: 64 } as const;
 
 const kindOf = (statement: ByParty): Entry['of'] =>
@@ -59,27 +72,30 @@ const kindOf = (statement: ByParty): Entry['of'] =>
 const forbidden = (why: string): MpcError => new MpcError('FORBIDDEN', why);
 
 interface Listeners {
-  /** This party has signed a statement. */
+  /** Called when this party has signed a statement. */
   readonly signed: (statement: Signed) => void;
   readonly changed: (of: Entry['of']) => void;
-  /** The statements about a subject that are deferred, by the peer that has sent them. */
+  /** Returns the deferred statements about a subject, grouped by the peer that sent them. */
   readonly deferred: (subject: string) => ReadonlyMap<PartyName, readonly Statement[]>;
 }
 
 export class Prohibitions {
-  /** The suspended approvers whom the approval policy names. Without a policy, all who are suspended. */
+  /**
+   * The suspended approvers whom the approval policy names. If no policy is installed, all suspended
+   * approvers.
+   */
   readonly suspended = new Set<string>();
-  /** Called when the operator of a peer has frozen a key. The audit log has no record of that. */
+  /** Called when the operator of a peer freezes a key. This party's audit log does not record that event. */
   frozenByPeer: (key: string, peer: PartyName) => void = () => {};
   readonly #context: StatementsContext;
   readonly #listeners: Listeners;
   readonly #table: Table<Entry>;
-  /** By type, subject and author. */
+  /** The stored entries, keyed by prohibition type, subject and author. */
   readonly #entries: Record<Entry['of'], Map<string, Map<PartyName, Entry>>> = {
     suspension: new Map(),
     'operator-freeze': new Map(),
   };
-  /** When each quota has its whole burst again, in milliseconds of the clock. */
+  /** For each rate limit, the time on the monotonic clock at which its full burst is available again. */
   readonly #refilledAt = new Map<string, number>();
   #preferred = '';
 
@@ -108,12 +124,16 @@ export class Prohibitions {
     apply: (statement, isNew) => isNew && this.#listeners.changed(kindOf(statement)),
   };
 
-  /** Signs what version 0.3, or a command without a daemon, has left unsigned. */
+  /**
+   * Runs at startup. Signs the suspensions that version 0.3 stored without a signature, and the freezes that
+   * commands changed while no daemon was running.
+   */
   start(): void {
     const { self, policyApprovals, store, sync } = this.#context;
     policyApprovals.people.moveSuspensions((suspensions) => {
       for (const { person, by, times, state } of suspensions) {
-        // Author and peers give a suspension the same number, so one that was overruled stays so.
+        // The author and its peers derive the same number for a migrated suspension, so an overruled
+        // suspension stays overruled.
         const number = state === 'stands' ? Math.max(1, times) : 0;
         const own = by === self && number > 0;
         this.#store(this.#entry('suspension', person, by), {
@@ -130,7 +150,9 @@ export class Prohibitions {
     for (const key of new Set(keys.flat())) this.keyChanged(key);
   }
 
-  /** The statements of a type that this party relays: all, or those about one subject. */
+  /**
+   * Returns the statements of one type that this party relays: all of them, or only those about one subject.
+   */
   held(of: Entry['of'], subject?: string): ByParty[] {
     let certificate: string | undefined;
     const signedAgain = <S extends Signed>(statement: S): S => {
@@ -140,8 +162,9 @@ export class Prohibitions {
       return signed;
     };
     return this.#all(of, subject).flatMap((entry) => {
-      // The certificate may have been replaced. A statement that only bears this party's name may be a
-      // thief's, so this party signs again only what it has given itself.
+      // Sign this party's statements again, in case its certificate has been replaced. But do so only for
+      // statements that it issued itself. A statement that merely has this party's name may come from the
+      // thief of a TLS key.
       if (entry.isGivenHere) entry.prohibition &&= signedAgain(entry.prohibition);
       if (
         entry.author === this.#context.self &&
@@ -150,7 +173,8 @@ export class Prohibitions {
       )
         entry.lifting = signedAgain(entry.lifting);
       const { prohibition, lifting } = entry;
-      // An overruled prohibition is passed on only while it proves itself. Otherwise it would count as this party's.
+      // Relay an overruled prohibition only while its signature can be verified. Otherwise the receivers
+      // would attribute it to this party, which has overruled it.
       const isRelayed = prohibition !== null && (holds(entry) || this.#statusOf(prohibition) !== 'invalid');
       return [
         ...(isRelayed ? [prohibition] : []),
@@ -161,8 +185,12 @@ export class Prohibitions {
   }
 
   /**
-   * The parties on whose word the approver is suspended here, those of them that have only relayed a
-   * suspension, those that are ignored, and the ids of the liftings that an approval must cover here or at a peer.
+   * Describes the suspension state of an approver:
+   *
+   * - `suspendedBy`: the parties because of which the approver is suspended here.
+   * - `relayedBy`: the parties in `suspendedBy` that have only relayed a suspension.
+   * - `ignored`: the parties whose suspensions of this approver are ignored.
+   * - `liftings`: the ids of the liftings that an approval must include to be valid here or at a peer.
    */
   describe(person: string): Record<'suspendedBy' | 'relayedBy' | 'ignored' | 'liftings', string[]> {
     const all = this.#all('suspension', person);
@@ -174,32 +202,47 @@ export class Prohibitions {
     };
   }
 
-  /** The parties that have given the approver's suspensions which hold here, or are said to have. */
+  /**
+   * Returns the authors of the approver's suspensions that are in force here. For a relayed suspension, this
+   * is the claimed author.
+   */
   authorsOf(person: string): PartyName[] {
     return this.#all('suspension', person).flatMap((entry) =>
       [...(holds(entry) ? [entry] : []), ...this.#holdingIn(entry)].map(({ author }) => author),
     );
   }
 
-  /** The suspended approvers whom the approval policy does not name. A policy that names them again does not lift that. */
+  /**
+   * The suspended approvers whom the approval policy does not name. They remain suspended if a later policy
+   * names them again.
+   */
   get unnamed(): string[] {
     return [...this.#entries.suspension.keys()].filter(
       (person) => !this.#isNamed(person) && this.authorsOf(person).length > 0,
     );
   }
 
-  /** The liftings that a challenge covers. A console may not know who will sign, so these are everybody's, as far as they fit. */
+  /**
+   * Returns the lifting ids to include in a passkey challenge. The console may not know which approver will
+   * sign, so the list has the liftings of all approvers, up to `MAX_LIFTINGS`.
+   */
   liftings(): readonly string[] {
     const everybody = this.#liftingIds([...policyOf(this.#context).people.keys()]);
     return [...new Set([...this.#liftingIds([this.#preferred]), ...everybody])].slice(0, MAX_LIFTINGS);
   }
 
-  /** The next challenges cover this approver's liftings for certain. */
+  /**
+   * Ensures that the next challenges include this approver's liftings, even if the liftings of all approvers
+   * do not fit.
+   */
   prefer(person: string): void {
     this.#preferred = person;
   }
 
-  /** Why a suspension or a lifting keeps a checked approval from counting. */
+  /**
+   * Returns the reason why a suspension or a lifting invalidates a correctly signed approval, or undefined if
+   * the approval is valid.
+   */
   whyVoid(approval: PersonalApproval): string | undefined {
     const { person } = approval;
     if (this.suspended.has(person)) return `${person} is suspended`;
@@ -212,8 +255,9 @@ export class Prohibitions {
   }
 
   /**
-   * Suspends an approver. Or lifts this party's suspension, and overrules here those of all peers, and later ones of the peers `ignored`.
-   * Throws `USAGE` for an unknown name.
+   * If `isOn` is true, suspends an approver. Otherwise lifts this party's suspension of the approver, and
+   * overrules the suspensions of all peers, at this party only. Future suspensions of the approver by the
+   * peers in `ignored` are overruled too. Throws `USAGE` if the approver is unknown.
    */
   suspend(person: string, isOn: boolean, ignored: readonly PartyName[] = [], reason?: string): void {
     const { self, record, sync } = this.#context;
@@ -221,7 +265,8 @@ export class Prohibitions {
       throw new MpcError('USAGE', `the approval policy names nobody called ${quoted(person, 40)}`, {
         hint: 'list its approvers: ecdsa-mpc approvals show',
       });
-    // Peers that could still check these suspensions from a lost state folder accept their lifting.
+    // Find the suspensions that peers attribute to a lost state folder of this party. The lifting must cover
+    // their numbers too, so that it ends them at the peers that had verified them.
     const earlier = this.#all('suspension', person)
       .flatMap((entry) => this.#holdingIn(entry))
       .flatMap(({ author, number }) => (author === self ? this.#plausible(number) : []));
@@ -229,7 +274,8 @@ export class Prohibitions {
     for (const entry of this.#all('suspension', person)) {
       if (entry.author !== self && (isOn ? entry.isIgnored : holds(entry)))
         this.#store(entry, { overruled: entry.number, isIgnored: false });
-      // Otherwise a suspension that has waited for room would take the place of the overruled ones.
+      // Also overrule the suspensions that were deferred because of the quota. Otherwise one of them would
+      // take effect in place of those just overruled.
       if (!isOn) this.#overrule(entry, this.#deferredClaims(person, entry.author));
     }
     const own = this.#entry('suspension', person, self);
@@ -249,12 +295,18 @@ export class Prohibitions {
     this.#listeners.changed('suspension');
   }
 
-  /** The approval policy may name other approvers. No change of it ends a suspension. */
+  /**
+   * Updates {@link suspended}, because the new approval policy may name different approvers. A policy change
+   * never lifts a suspension.
+   */
   policyChanged(): void {
     for (const person of this.#entries.suspension.keys()) this.#update(person);
   }
 
-  /** The file `freezes` says what this party's operator has frozen. The statements follow it. */
+  /**
+   * Brings this party's signed statements about the key in line with the file `freezes`, which is the source
+   * of truth for the operator's freezes.
+   */
   keyChanged(key: string): void {
     const { self, store } = this.#context;
     if (lossesOf(store).isRecovering(key) && !this.#entry('operator-freeze', key, self).isRecovered)
@@ -266,9 +318,10 @@ export class Prohibitions {
     else if (!isFrozen && isUnlifted(own)) this.#lift(own);
   }
 
-  /** Signs the entry's next prohibition. */
+  /** Signs the next prohibition for the entry, with a number higher than `above`. */
   #next({ of: type, author, subject, number: last, lifting }: Entry, above: number): Prohibition {
-    // With the time, the numbers of a new state folder follow those of a lost one.
+    // The number is at least the current time in seconds, so that the numbers of a new state folder are
+    // higher than those of a lost one.
     const number = Math.max(last, lifting?.number ?? 0, above, this.#seconds) + 1;
     return this.#sign({ type, author, subject, number });
   }
@@ -279,7 +332,10 @@ export class Prohibitions {
     this.#listeners.signed(prohibition);
   }
 
-  /** Ends here what the entry's party has relayed, and what of it is `deferred`. */
+  /**
+   * Overrules, at this party, the prohibitions that the entry's author has relayed. `deferred` contains
+   * further ones from that peer that are not stored yet.
+   */
   #overrule(entry: Entry, deferred: readonly ByParty[] = []): void {
     const all = [...entry.relayed, ...deferred].slice(-MAX_RELAYED.stored);
     if (all.length > 0)
@@ -297,7 +353,10 @@ export class Prohibitions {
     this.#listeners.signed(lifting);
   }
 
-  /** Handles a statement whose author has a newer certificate than the stored statement of that author has. */
+  /**
+   * Updates the stored entry if `statement` is signed under a newer certificate of its author than the stored
+   * statement is.
+   */
   #compareSignatures(statement: Signed): void {
     const entry = this.#entry(kindOf(statement), statement.subject, statement.author);
     const { prohibition, lifting } = entry;
@@ -305,11 +364,13 @@ export class Prohibitions {
       signed.certificate !== statement.signed.certificate && this.#statusOf(statement) === 'current';
     const isRenewalOf = (stored: Signed | null): boolean =>
       stored !== null && toHex(digestOf(stored)) === toHex(digestOf(statement)) && isNewerThan(stored);
-    // The same statement is relayed under the new certificate from now on.
+    // The same statement was signed again. Store the new signature, so that it is relayed under the new
+    // certificate.
     if (statement.type === 'lifting' ? isRenewalOf(lifting) : isRenewalOf(prohibition))
       this.#store(entry, statement.type === 'lifting' ? { lifting: statement } : { prohibition: statement });
-    // After a new CA, a new state folder cannot check the liftings of the lost one, so its numbers may be
-    // lower. Such a lifting gives way. Otherwise it would end prohibitions that were given after it.
+    // The stored lifting has become unverifiable, so discard it. After a new CA, the author's new state
+    // folder cannot verify the liftings of the lost folder, and may therefore use lower numbers. If the old
+    // lifting were kept, it would end prohibitions that were issued after it.
     else if (
       lifting !== null &&
       statement.number <= lifting.number &&
@@ -338,7 +399,10 @@ export class Prohibitions {
     return true;
   }
 
-  /** An uncheckable suspension counts as one by `sender`, under its quota. Any party can suspend anyway. */
+  /**
+   * Accepts an unverifiable suspension as if `sender` had issued it, and counts it against a quota of
+   * `sender`. This gives the sender no extra power, because any party can suspend an approver anyway.
+   */
   #takeRelayed(statement: ByParty, sender: PartyName): boolean {
     const { author, subject, number } = statement;
     const isSame = (other: Relayed): boolean => other.author === author && other.number === number;
@@ -353,7 +417,8 @@ export class Prohibitions {
     const holding = this.#holdingIn(entry);
     if (holding.length >= MAX_RELAYED.holding)
       throw forbidden(`${sender} has relayed too many suspensions of ${subject}`);
-    // This quota is apart from the sender's own: an honest sender also relays what a dishonest one has invented.
+    // Use a rate limit that is separate from the one for the sender's own statements, because an honest
+    // sender also relays suspensions that a dishonest party has invented.
     this.#count(`relayed by ${sender}`, sender, holding.length > 0);
     const ended = entry.relayed.filter((each) => !holding.includes(each));
     const relayed = [...ended, ...holding, { author, number, isOverruled: false }];
@@ -364,9 +429,10 @@ export class Prohibitions {
   }
 
   /**
-   * Takes a freeze in this party's name that lacks its current signature. The freeze may come from a lost
-   * state folder, or be invented. So each peer is believed once for each key, and only during a recovery:
-   * if this party has recovered the key, or does not have it yet.
+   * Handles a freeze that names this party as its author, but is not signed under this party's current
+   * certificate. The freeze may come from a lost state folder, or it may be invented. So each peer is
+   * believed only once per key, and only during a recovery, that is, if this party has recovered the key or
+   * does not have it yet.
    */
   #takeFormerFreeze({ author, subject, number }: Prohibition, sender: PartyName): boolean {
     const entry = this.#entry('operator-freeze', subject, sender);
@@ -380,14 +446,16 @@ export class Prohibitions {
     return false;
   }
 
-  /** Puts the former freezes that peers have relayed in force, once the key is stored here. */
+  /** Restores this party's former freezes that peers have relayed, once the key is stored here. */
   #restoreFreeze(key: string): void {
     const { self, store } = this.#context;
     const claims = this.#all('operator-freeze', key).filter((entry) => this.#holdingIn(entry).length > 0);
     const [listed] = claims.length === 0 ? [] : store.list([fromHex(key)!]);
     if (listed === undefined) return;
     const own = this.#entry('operator-freeze', key, self);
-    // A peer can learn the id of a new key before this party has stored it. No lost folder had that key.
+    // A peer can learn the id of a new key before this party stores it, and could claim a former freeze. If
+    // the key was generated or imported in this state folder, no lost folder can have frozen it, so reject
+    // such claims.
     if (
       !own.isRecovered &&
       listed.sharings.some(({ origin }) => origin === 'keygen' || origin === 'import')
@@ -395,7 +463,8 @@ export class Prohibitions {
       for (const entry of claims) this.#overrule(entry);
       return;
     }
-    // Peers replace the former freeze only by one with a higher number.
+    // Use a number above all claimed ones, because peers replace the former freeze only with one that has a
+    // higher number.
     const prohibition = this.#next(own, Math.max(...claims.map(({ relayed }) => relayed[0]!.number)));
     this.#freezeAgain(
       own,
@@ -405,16 +474,24 @@ export class Prohibitions {
     this.#listeners.signed(prohibition);
   }
 
-  /** This party has lost its state folder, and `peers` have told it of its freeze. */
+  /**
+   * Freezes the key again after this party lost its state folder. `peers` are the peers that reported the
+   * former freeze.
+   */
   #freezeAgain(own: Entry, prohibition: Prohibition, peers: readonly PartyName[]): void {
     const { keys, clock } = this.#context;
-    // The file comes first: a stored entry without it would be lifted at the next start.
+    // Write the file `freezes` before the journal entry. After a crash in between, a journal entry without a
+    // freeze in the file would be lifted at the next start.
     this.#index(Object.assign(own, { number: prohibition.number, prohibition, isGivenHere: true }));
     keys.freezer.freeze(own.subject, clock.now(), peers);
     this.#store(own, {});
   }
 
-  /** A lifting under a replaced certificate lifts nothing. It still voids approvals, as it does at the parties that took it in time. */
+  /**
+   * Verifies and stores a lifting. A lifting that is signed under a replaced certificate does not end any
+   * prohibition. It still invalidates earlier approvals, as it does at the parties that received it before
+   * the certificate was replaced.
+   */
   #takeLifting(lifting: Lifting, sender: PartyName): boolean {
     const { of, author, subject, number } = lifting;
     const entry = this.#entry(of, subject, author);
@@ -422,7 +499,8 @@ export class Prohibitions {
     const isStored = !isLatest && !isLater(entry.lifting!, lifting);
     if (isStored && number <= entry.lifted) return false;
     const status = this.#statusOf(lifting);
-    // An uncheckable lifting is deferred even if it is older than the stored one: its sender may know no later one.
+    // An unverifiable lifting is deferred even if it is older than the stored one. It may be the latest
+    // lifting that its sender knows, so challenges must still include it.
     const isDeferred = status === 'invalid' && !isStored;
     if (!isLatest && !isDeferred && (number <= entry.lifted || status !== 'current')) return false;
     this.#check(lifting, status, sender);
@@ -446,31 +524,37 @@ export class Prohibitions {
     return true;
   }
 
-  /** `invalid` stands for every signature that cannot be checked: it may be forged, or older than the CA. */
+  /**
+   * Verifies the statement's signature. `invalid` covers every signature that cannot be verified, whether it
+   * is forged or was made under an earlier CA.
+   */
   #statusOf(statement: Signed): SignatureStatus {
     const { author, signed } = statement;
     const mayHaveSigned = signed.party === author && this.#isMember(author);
     return mayHaveSigned ? this.#context.identity.verify(signed, digestOf(statement)) : 'invalid';
   }
 
-  /** Throws `FORBIDDEN` unless the statement counts as its author's. */
+  /** Throws `FORBIDDEN` unless the statement can be accepted as issued by its author. */
   #check(statement: Signed, status: SignatureStatus, sender: PartyName): void {
     const { self, clock } = this.#context;
     const { type, author, subject, number } = statement;
-    // Honest numbers count seconds. So nobody can use up the numbers of a party.
+    // Honest numbers are close to the time in seconds. Rejecting numbers above the time in milliseconds
+    // ensures that nobody can exhaust a party's numbers.
     if (number > clock.now().getTime()) throw forbidden(`the number of the ${type} is too high`);
     if (status === 'invalid') throw forbidden(`the signature of ${author} on the ${type} cannot be checked`);
     const of = kindOf(statement);
     const mayComeLater = of === 'suspension' ? personField.safeParse(subject).success : author === self;
     this.#checkSubject(this.#entry(of, subject, author), mayComeLater);
-    // The operator cannot ignore their own party, and the thief of its former TLS key must not stop it again and again.
+    // A thief with this party's former TLS key could suspend approvers in its name again and again, and the
+    // operator cannot ignore their own party. So refuse such a statement if the operator ignores its sender.
     if (status === 'replaced' && author === self && this.#isIgnored(subject, sender))
       throw forbidden(`the ${type} is signed under a replaced certificate of ${self}`);
   }
 
   /**
-   * Throws `FORBIDDEN` unless the entry may be stored. A subject that is unknown here `mayComeLater`: a
-   * removed approver may be named again, and a lost key may come back.
+   * Throws `FORBIDDEN` unless the entry may be stored. An unknown subject is accepted, up to a quota, if
+   * `mayComeLater` is true. This is needed because a removed approver may be added again, and a lost key may
+   * be recovered.
    */
   #checkSubject({ of, subject, author }: Entry, mayComeLater: boolean): void {
     const isKnown =
@@ -483,7 +567,10 @@ export class Prohibitions {
       throw forbidden(`the statement names an unknown ${subject}`);
   }
 
-  /** Counts a change by the entry's author. Only a lifting or a repetition `mayWait`. */
+  /**
+   * Counts a change against the rate limit of the entry's author. The limit can delay a change only if
+   * `mayWait` is true, which callers set only for a lifting or a repeated prohibition.
+   */
   #pace({ of, author, subject }: Entry, mayWait: boolean): void {
     this.#count(of === 'suspension' ? author : `${author} ${subject}`, author, mayWait);
   }
@@ -496,7 +583,10 @@ export class Prohibitions {
     this.#refilledAt.set(quota, refilledAt);
   }
 
-  /** The latest liftings of the approver's suspensions. A party that has left voids no approval: newer parties never learn its liftings. */
+  /**
+   * Returns each party's latest lifting for the approver. The liftings of a party that has left the cluster
+   * are excluded and invalidate no approval, because parties that joined later never receive them.
+   */
   #liftingsOf(person: string): Lifting[] {
     return this.#all('suspension', person).flatMap(({ author, lifting }) =>
       lifting !== null && this.#isMember(author) ? lifting : [],
@@ -504,8 +594,9 @@ export class Prohibitions {
   }
 
   /**
-   * The ids of the liftings that count here, and then of those that this party cannot check, since they may
-   * count at their senders. The peers with the fewest come first, so a flood of invented ones displaces none.
+   * Returns the ids of the verified liftings, followed by the ids of the unverifiable ones, which may be
+   * valid at their senders. The senders with the fewest unverifiable liftings come first, so that one peer
+   * cannot displace the liftings of others with a flood of invented ones.
    */
   #liftingIds(people: readonly string[]): string[] {
     const bySender = new Map<PartyName, Lifting[]>();
@@ -521,7 +612,10 @@ export class Prohibitions {
     return [...new Set([...checked, ...deferred.filter(({ author }) => this.#isMember(author))].map(idOf))];
   }
 
-  /** The uncheckable suspensions of the approver that `sender` has relayed beyond its quota. */
+  /**
+   * Returns the unverifiable suspensions of the approver that `sender` has relayed, and that were deferred
+   * because they exceed its quota.
+   */
   #deferredClaims(person: string, sender: PartyName): ByParty[] {
     return (this.#listeners.deferred(person).get(sender) ?? []).flatMap((each) =>
       each.type === 'relayed-suspension' || (each.type === 'suspension' && this.#statusOf(each) === 'invalid')
@@ -530,14 +624,20 @@ export class Prohibitions {
     );
   }
 
-  /** The uncheckable prohibitions that the entry's party has relayed, and that nothing has ended or replaced. */
+  /**
+   * Returns the unverifiable prohibitions that the entry's author has relayed and that are still in force,
+   * that is, not overruled, lifted or superseded.
+   */
   #holdingIn({ of, subject, relayed }: Entry): Relayed[] {
     return relayed.filter(
       ({ author, number, isOverruled }) => !isOverruled && !covers(this.#entry(of, subject, author), number),
     );
   }
 
-  /** The entry's suspensions that hold here, and of which this party has no signature. */
+  /**
+   * Returns the entry's suspensions that are in force here but have no stored signature, as
+   * `relayed-suspension` statements.
+   */
   #unsignedIn(entry: Entry): StatementOf<'relayed-suspension'>[] {
     const own = entry.prohibition === null && holds(entry) ? [entry] : [];
     return [...own, ...this.#holdingIn(entry)].map(({ author, number }) => ({
@@ -556,7 +656,7 @@ export class Prohibitions {
     return Math.floor(this.#context.clock.now().getTime() / 1000);
   }
 
-  /** Limits a number that a peer has only claimed, so that the peer cannot use up this party's numbers. */
+  /** Caps an unverified number from a peer, so that the peer cannot exhaust this party's numbers. */
   #plausible(number: number): number {
     return Math.min(number, 2 * this.#seconds);
   }

@@ -1,4 +1,7 @@
-/** The open requests of a daemon, as the set of statements sees them. */
+/**
+ * Gives the statement classes access to the daemon's open requests, whether this party is their initiator or
+ * a participant.
+ */
 import { partiesOf } from '../../config/cluster.js';
 import { MpcError } from '../../core/errors.js';
 import { rejectionReason } from '../approvals/why-not.js';

@@ -1,4 +1,7 @@
-/** Statements: what approvers and operators have signed, as it travels between daemons (docs/security/protocol.md §12). */
+/**
+ * The wire format of statements, which are the signed decisions of approvers and operators that daemons relay
+ * to each other (docs/security/protocol.md §12).
+ */
 import { z } from 'zod';
 import { receivedApprovalSchema, receivedDecisionSchema } from '../../approvals/assertion.js';
 import { liftingSchema, personalFreezeSchema } from '../../approvals/freeze.js';
@@ -8,7 +11,7 @@ import { MAX_TIME } from '../../core/time-fields.js';
 import { partySignatureSchema } from '../../network/party-signature.js';
 import { digest, request, shortId } from '../../storage/audit/fields.js';
 
-/** The fields from which the id of a request is computed, as the audit log has them. */
+/** The fields from which a request id is computed, in the format of the audit log. */
 export const identitySchema = z
   .strictObject(request)
   .pick({
@@ -17,7 +20,10 @@ export const identitySchema = z
   })
   .required({ nonce: true });
 
-/** `number` grows with each prohibition of one subject by its author. */
+/**
+ * The fields of every statement that a party signs. `number` increases with each prohibition that the author
+ * issues for the same subject.
+ */
 const byParty = { author: request.from, number: z.int().min(1).max(MAX_TIME), signed: partySignatureSchema };
 
 export const prohibitionSchema = z.discriminatedUnion('type', [
@@ -25,7 +31,10 @@ export const prohibitionSchema = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('operator-freeze'), subject: shortId, ...byParty }),
 ]);
 
-/** Lifts its author's prohibitions of the subject up to `number`. With the nonce, no approval can cover the lifting in advance. */
+/**
+ * A lifting ends its author's prohibitions of the subject, up to and including `number`. The random nonce
+ * makes its id unpredictable, so an approval that was signed before the lifting cannot include that id.
+ */
 export const partyLiftingSchema = z.strictObject({
   type: z.literal('lifting'),
   of: z.enum(['suspension', 'operator-freeze']),
@@ -36,7 +45,7 @@ export const partyLiftingSchema = z.strictObject({
 
 export const statementSchema = z.discriminatedUnion('type', [
   z.strictObject({ type: z.literal('approval'), id: digest, approval: receivedApprovalSchema }),
-  /** With `request`, a party can store the rejection of a request that it has never seen. */
+  /** The optional field `request` lets a party store the rejection of a request that it has never seen. */
   z.strictObject({
     type: z.literal('rejection'),
     id: digest,
@@ -44,7 +53,7 @@ export const statementSchema = z.discriminatedUnion('type', [
     request: identitySchema.exactOptional(),
   }),
   ...prohibitionSchema.options,
-  /** A suspension whose signature the sender could not check, or has never had. */
+  /** A suspension whose signature the sender could not verify, or never received. */
   z
     .strictObject({ type: z.literal('relayed-suspension'), subject: personField, ...byParty })
     .omit({ signed: true }),
@@ -58,36 +67,54 @@ export const statementSchema = z.discriminatedUnion('type', [
 export type Statement = z.output<typeof statementSchema>;
 export type StatementOf<T extends Statement['type']> = Extract<Statement, { type: T }>;
 
-/** Most statements in one message. */
+/** The maximum number of statements in one message. */
 export const MAX_STATEMENTS = 128;
 
-/** Most suspended approvers that a party reports. No approval policy has room for more. */
+/**
+ * The maximum number of suspended approvers that a party reports. No approval policy can contain more
+ * approvers than this.
+ */
 export const MAX_REPORTED = 1_024;
 const approvers = z.array(personField).max(MAX_REPORTED);
 
 export const STATEMENT_SCHEMAS = {
-  /** Statements that the sender holds. `first` and `last` mark the ends of a list of all that concern the receiver. */
+  /**
+   * Statements that the sender has stored. When the sender sends all statements that concern the receiver,
+   * `first` and `last` mark the first and the last message of that list.
+   */
   statements: z.strictObject({
     statements: z.array(statementSchema).max(MAX_STATEMENTS),
     first: z.boolean(),
     last: z.boolean(),
   }),
-  /** The sender had no room to defer some statements, and asks for all of them again. */
+  /**
+   * The sender dropped some statements because its buffer for deferred statements was full, and asks for all
+   * statements again.
+   */
   'statements-wanted': z.strictObject({}),
-  /** The approvers who are suspended at the sender: those whom only the receiver has suspended, and the rest. */
+  /**
+   * The approvers who are suspended at the sender. `byReceiver` lists those whom only the receiver has
+   * suspended, and `byOthers` lists the rest.
+   */
   suspended: z.strictObject({ byReceiver: approvers, byOthers: approvers }),
 } as const;
 
-/** How the set treats one type of statement. */
+/** Defines how one type of statement is verified, stored and relayed. */
 export interface StatementRules<S> {
   /** The request, approver or key that the statement is about. */
   subject(statement: S): string;
-  /** Of a peer's deferred statements of one type, subject and slot, only the last is kept. */
+  /**
+   * Returns a key for deduplication. If a peer has several deferred statements with the same type, subject
+   * and slot, only the latest is kept.
+   */
   slot(statement: S): string;
-  /** Checks signature and quota, and stores the statement. Returns whether it is new. Throws `FORBIDDEN` if it does not count now. */
+  /**
+   * Checks the signature and the quota, and stores the statement. Returns whether the statement is new.
+   * Throws `FORBIDDEN` if it cannot be accepted at the moment.
+   */
   take(statement: S, sender: PartyName): boolean;
   /** The parties to which the statement is relayed. */
   audience(statement: S, sender: PartyName): readonly PartyName[];
-  /** Acts on the statement, after the relay. */
+  /** Applies the effects of the statement. Called after the statement has been relayed. */
   apply?(statement: S, isNew: boolean): void;
 }

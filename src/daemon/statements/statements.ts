@@ -1,7 +1,18 @@
 /**
- * The replicated set of statements (docs/security/protocol.md §12). Each statement proves itself, so any peer may bring it, and its absence
- * means nothing. A party relays what is new to it, and sends all that it holds on each new connection; approvals go with their request.
- * A statement that does not count now is deferred, and tried again when something has changed, and every minute.
+ * The replicated set of statements (docs/security/protocol.md §12). Statements are signed, so any peer may
+ * deliver them, and a statement that is missing from a peer's list is not thereby revoked.
+ *
+ * A party relays each statement that is new to it, and sends all its statements on each new connection.
+ * Approvals are the exception: they are sent together with their request. A statement that cannot be accepted
+ * at the moment is deferred. It is retried after each relevant change, and once a minute.
+ *
+ * This folder verifies, stores and relays the signed decisions of approvers and operators:
+ *
+ * - `statement.ts` defines their wire format.
+ * - `decisions.ts` handles approvals and rejections.
+ * - `prohibitions.ts` handles suspensions, the freezes of operators, and their liftings.
+ * - `personal-freezes.ts` handles the freezes of approvers.
+ * - `suspension-reports.ts` tracks which approvers are suspended at each peer.
  */
 import type { PersonalApproval } from '../../approvals/assertion.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
@@ -24,19 +35,25 @@ import { SuspensionReports } from './suspension-reports.js';
 
 const RETRY_MILLIS = 60_000;
 
-/** Sizes as JSON: of the deferred statements of one peer, and of a message that is full. */
+/**
+ * Size limits, measured as JSON: the total size of one peer's deferred statements, and the size at which a
+ * message counts as full.
+ */
 export const MAX_DEFERRED_BYTES = 1024 * 1024;
 const MESSAGE_BYTES = 128 * 1024;
 const sizeOf = (statement: Statement): number => JSON.stringify(statement).length;
 
 interface Peer {
-  /** By subject, and by type and slot. */
+  /** The peer's deferred statements, keyed first by subject, and then by type and slot. */
   readonly deferred: Map<string, Map<string, Statement>>;
   bytes: number;
-  /** Whether a statement of the peer has found no room, and whether the peer has said that of ours. */
+  /**
+   * `hasOverflowed`: whether one of the peer's statements was dropped because the buffer was full.
+   * `wantsAll`: whether the peer dropped one of this party's statements, and has asked for all of them again.
+   */
   hasOverflowed: boolean;
   wantsAll: boolean;
-  /** Whether a suspension or a freeze was among those without room. */
+  /** Whether a suspension or a freeze was among the dropped statements. */
   hasLostProhibition: boolean;
 }
 
@@ -50,9 +67,11 @@ export class Statements {
   readonly decisions: Decisions;
   readonly prohibitions: Prohibitions;
   readonly reports: SuspensionReports;
-  /** Each is called at once when a suspension is given or lifted. */
+  /** Callbacks that are called synchronously when a suspension is issued or lifted. */
   readonly watchers = new Set<() => void>();
-  /** Grows whenever a suspension or a freeze may have changed, here or at a peer. */
+  /**
+   * A counter that increases whenever a suspension or a freeze may have changed, at this party or at a peer.
+   */
   changes = 0;
   readonly #context: StatementsContext;
   readonly #options: Options;
@@ -60,7 +79,10 @@ export class Statements {
   readonly #rules: Record<Statement['type'], StatementRules<Statement>>;
   readonly #peers = new Map<PartyName, Peer>();
   #timer: Disposable | undefined;
-  /** The subjects to try again after the statement that is being added. `undefined` stands for all. */
+  /**
+   * The subjects whose deferred statements are retried once the current statement has been added. An
+   * `undefined` entry means all subjects.
+   */
   readonly #due = new Set<string | undefined>();
   #isAdding = false;
 
@@ -108,12 +130,16 @@ export class Statements {
     return this.prohibitions.suspended;
   }
 
-  /** Takes a statement, and relays it if it is new. Throws `FORBIDDEN` or `CONFIG` if it does not count now, and `USAGE` if it is too late. */
+  /**
+   * Verifies and stores a statement, and relays it if it is new. Throws `FORBIDDEN` or `CONFIG` if the
+   * statement cannot be accepted at the moment, and `USAGE` if it arrives too late.
+   */
   add(statement: Statement, sender = this.#context.self): void {
     const rules = this.#rules[statement.type];
     this.#adding(() => {
       const isNew = rules.take(statement, sender);
-      // A rejection goes out before this party's refusal, on which the initiator would ask another quorum.
+      // Relay before applying, so that a rejection reaches the initiator before this party's refusal does. If
+      // the initiator saw only the refusal, it would ask another quorum.
       if (isNew) this.#relay([statement], sender);
       rules.apply?.(statement, isNew);
     });
@@ -124,7 +150,10 @@ export class Statements {
     this.add({ type: isRejection(approval) ? 'rejection' : 'approval', id, approval });
   }
 
-  /** Takes the approvals that the audit log has of an open request. Returns its rejection, if the log has one. */
+  /**
+   * Restores the approvals of an open request from the audit log. Returns the request's rejection, if the log
+   * contains one.
+   */
   restore({ request: { id }, approvals }: UnfinishedRequest): PersonalApproval | undefined {
     const decisions = approvals.map(decisionIn);
     for (const approval of decisions)
@@ -137,7 +166,11 @@ export class Statements {
     this.send(peer, this.decisions.approvals([id]));
   }
 
-  /** Rejections come first: a suspension must not overtake an earlier rejection by its approver. */
+  /**
+   * Sends all relevant statements to a peer that has just connected. Rejections are sent first. If a
+   * suspension arrived first, the peer might ignore a rejection that the approver gave before being
+   * suspended.
+   */
   linkUp(peer: PartyName, approvals: readonly Statement[] = []): void {
     const { decisions, prohibitions } = this;
     const all = [
@@ -152,7 +185,10 @@ export class Statements {
     this.reports.linkUp(peer);
   }
 
-  /** Returns whether this party has now got all statements of `peer`. */
+  /**
+   * Handles a `statements` message. Returns whether this party has received the complete list of statements
+   * from `peer`.
+   */
   received(peer: PartyName, { statements, first, last }: ControlBody<'statements'>): boolean {
     const freezes = freezesOf(this.#context.store);
     if (first) freezes.forgetHeldBy(peer);
@@ -165,14 +201,14 @@ export class Statements {
     return isReconciled;
   }
 
-  /** Whether `peer` has sent a freeze of the key that this party cannot check. */
+  /** Whether `peer` has sent an approver's freeze of the key that this party cannot verify. */
   hasUncheckedFreeze(peer: PartyName, key: string): boolean {
     return [...(this.#peers.get(peer)?.deferred.get(key)?.values() ?? [])].some(
       ({ type }) => type === 'freeze',
     );
   }
 
-  /** `peer` asks for all statements. It gets them at most once a minute. */
+  /** Handles a request from `peer` for all statements. They are sent at most once a minute. */
   wanted(peer: PartyName): void {
     this.#peer(peer).wantsAll = true;
     this.#plan();
@@ -183,24 +219,28 @@ export class Statements {
     this.retry();
   }
 
-  /** The key may have other freezes or holders. */
+  /** Called when the freezes or the holders of the key may have changed. */
   keyChanged(key: string): void {
     this.prohibitions.keyChanged(key);
     if (!this.#isAdding) this.#relay(this.#ofKey(key));
     this.retry(key);
   }
 
-  /** Tries the deferred statements about a subject again, or all. */
+  /** Retries the deferred statements about one subject, or about all subjects if none is given. */
   retry(subject?: string): void {
     if (this.#timer !== undefined) this.#adding(() => this.#due.add(subject));
   }
 
-  /** `isAll`: the statements are all that concern the peer. */
+  /**
+   * Sends statements to `peer`, split into messages of limited size. `isAll` marks them as the complete list
+   * of statements that concern the peer.
+   */
   send(peer: PartyName, statements: readonly Statement[], isAll = false): void {
     if (statements.length === 0 && !isAll) return;
     const parts: Statement[][] = [[]];
     let bytes = 0;
-    // Earlier versions have stored times that no peer accepts.
+    // Skip statements that fail the schema. Earlier versions stored some with timestamps that no peer
+    // accepts.
     for (const statement of statements.filter((each) => statementSchema.safeParse(each).success)) {
       if (bytes >= MESSAGE_BYTES || parts.at(-1)!.length === MAX_STATEMENTS) {
         parts.push([]);
@@ -221,14 +261,15 @@ export class Statements {
 
   #relay(statements: readonly Statement[], sender = this.#context.self): void {
     const { isUp } = this.#context;
-    // An interrupted connection may resume, and then no request is sent again with its approvals.
+    // Approvals are also queued for a peer that is not connected. An interrupted connection may resume, and
+    // in that case the request and its approvals are not sent again.
     for (const statement of statements)
       for (const peer of this.#rules[statement.type].audience(statement, sender))
         if (peersIn(this.#context).includes(peer) && (isUp(peer) || statement.type === 'approval'))
           this.send(peer, [statement]);
   }
 
-  /** Runs `act`, and then the retries that it has asked for. */
+  /** Runs `act`, and then performs the retries that were requested while it ran. */
   #adding<T>(act: () => T): T {
     if (this.#isAdding) return act();
     this.#isAdding = true;
@@ -246,7 +287,10 @@ export class Statements {
     }
   }
 
-  /** Returns why the statement is deferred. */
+  /**
+   * Adds the statement, or defers it if it cannot be accepted at the moment. Returns the reason if it was
+   * deferred.
+   */
   #addOrDefer(statement: Statement, sender: PartyName): string | undefined {
     try {
       return void this.add(statement, sender);
@@ -267,7 +311,8 @@ export class Statements {
     const [subject, slot] = this.#placeOf(statement);
     const slots = peer.deferred.get(subject) ?? new Map<string, Statement>();
     const bytes = peer.bytes + sizeOf(statement) - (slots.has(slot) ? sizeOf(slots.get(slot)!) : 0);
-    // Prohibitions have further room, so that old rejections cannot hold up a recovery.
+    // Suspensions and freezes get a larger limit. A recovery waits for them, so old rejections must not be
+    // able to crowd them out.
     const isProhibition = ['suspension', 'relayed-suspension', 'operator-freeze', 'freeze'].includes(
       statement.type,
     );
@@ -322,7 +367,7 @@ export class Statements {
   }
 }
 
-/** What the approver has signed, without the other fields of the record. */
+/** Extracts the approver's signed decision from an audit record, without the record's other fields. */
 function decisionIn(record: PersonalApproval): PersonalApproval {
   const { person, decision, until, policy, credential, authenticatorData, clientData, signature, reason } =
     record;

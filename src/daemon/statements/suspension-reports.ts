@@ -1,7 +1,7 @@
 /**
- * Tells the peers which approvers are suspended here, and keeps what they report. An operator can end a
- * suspension at their own party alone, so parties can differ, and a request then waits at only some of them.
- * The reports are claimed, and are only shown.
+ * Reports to the peers which approvers are suspended at this party, and stores the reports of the peers.
+ * Parties can differ, because an operator can overrule a suspension at their own party only. A request then
+ * waits at some parties but not at others. The reports are not verified, and are used only for display.
  */
 import type { PartyName } from '../../core/errors.js';
 import type { ControlBody } from '../control-messages.js';
@@ -15,7 +15,7 @@ export class SuspensionReports {
   readonly #context: StatementsContext;
   readonly #prohibitions: Prohibitions;
   readonly #received = new Map<PartyName, Report>();
-  /** The last report to each peer, as JSON. */
+  /** The last report that was sent to each peer, as JSON. */
   readonly #sent = new Map<PartyName, string>();
 
   constructor(context: StatementsContext, prohibitions: Prohibitions) {
@@ -28,7 +28,10 @@ export class SuspensionReports {
     this.#tell(peer);
   }
 
-  /** Other approvers may be suspended here. */
+  /**
+   * Called when the set of suspended approvers may have changed. Sends updated reports to the connected
+   * peers.
+   */
   changed(): void {
     for (const peer of peersIn(this.#context).filter(this.#context.isUp)) this.#tell(peer);
   }
@@ -42,8 +45,9 @@ export class SuspensionReports {
   }
 
   /**
-   * The connected peers that report the approver as suspended. `isLifted`: this party has just lifted its own
-   * suspension, which the peers have not reported yet.
+   * Returns the connected peers that report the approver as suspended. Pass `isLifted` if this party has just
+   * lifted its own suspension. The reports do not reflect that yet, so suspensions that only this party
+   * issued are then left out.
    */
   peersWith(person: string, isLifted = false): PartyName[] {
     return peersIn(this.#context).filter((peer) => {
@@ -52,7 +56,7 @@ export class SuspensionReports {
     });
   }
 
-  /** The peers of which this party does not know whom they have suspended. */
+  /** The peers for which there is no current report. */
   get unreached(): PartyName[] {
     return peersIn(this.#context).filter((peer) => this.#reportOf(peer) === undefined);
   }

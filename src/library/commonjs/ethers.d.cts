@@ -1,6 +1,10 @@
 /**
- * The types of src/library/ethers.ts for CommonJS. ethers declares its classes once for each module system, and TypeScript
- * holds the two incompatible, so the class is declared again here. test/library/types.test.ts compares both declarations.
+ * The CommonJS type declarations for src/library/ethers.ts. ethers declares its classes separately for each
+ * module system, and TypeScript treats the two versions as incompatible. So the class is declared again here.
+ * test/library/types.test.ts checks that both declarations match.
+ *
+ * This folder contains the type declarations for applications that load the SDK with `require`. Its other
+ * files only re-export the types of the ES modules.
  */
 import {
   AbstractSigner,
@@ -17,7 +21,7 @@ export type { EthereumOptions };
 
 export declare class KeySigner extends AbstractSigner {
   constructor(key: Key, provider?: Provider | null, options?: EthereumOptions);
-  /** The account, as a `Wallet` has it. Throws `USAGE` for a key that is not on secp256k1. */
+  /** The key's Ethereum address, like `Wallet.address`. Throws `USAGE` if the key is not on secp256k1. */
   get address(): string;
   getAddress(): Promise<string>;
   connect(provider: Provider | null): KeySigner;
