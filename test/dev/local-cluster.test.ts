@@ -1,4 +1,5 @@
-// `ecdsa-mpc dev` and `startCluster()`: what they give works with real clients, and nothing is left behind.
+// Tests `ecdsa-mpc dev` and `startCluster()`. The cluster must work with real clients, and must leave no
+// processes or files behind.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { randomBytes, verify } from 'node:crypto';
@@ -36,7 +37,10 @@ after(async () => {
   fs.rmSync(root, { recursive: true });
 });
 
-/** Runs Node.js in a process group and a TMPDIR of its own, with the variables of some real cluster. */
+/**
+ * Runs Node.js with its own process group and TMPDIR. The environment has variables meant for a real cluster,
+ * which the local cluster must ignore.
+ */
 function run(args: readonly string[], cwd = REPOSITORY, name = 't'): Running & { readonly TMPDIR: string } {
   const TMPDIR = fs.mkdtempSync(join(root, name));
   const env = {
@@ -59,7 +63,7 @@ const processes = (): { pid: number; parent: number }[] =>
     ...execFileSync('ps', ['-Ao', 'pid,ppid,stat'], { encoding: 'utf8' }).matchAll(/(\d+) +(\d+) +[^Z ]/g),
   ].map(([, pid, parent]) => ({ pid: Number(pid), parent: Number(parent) }));
 
-/** The supervisor and the three daemons, once they exist. */
+/** Waits until the supervisor and the three daemons are running, and returns their process ids. */
 const descendants = ({ child }: Running): Promise<number[]> =>
   until(async () => {
     const all = processes();
@@ -85,7 +89,7 @@ describe('dev, in a folder with another cluster.json', () => {
     service = await connect({ url, secret });
   });
 
-  test('the program of README signs', async () => {
+  test('the example in the README signs a message', async () => {
     const [, code = ''] = /^```js\n(.*?)^```/ms.exec(fs.readFileSync(join(REPOSITORY, 'README.md'), 'utf8'))!;
     const script = [...pasted().slice(0, 2), '"$0" --input-type=module --eval "$1"'].join('\n');
     const { stdout } = await start('sh', ['-c', script, process.execPath, code], { cwd: REPOSITORY }).ended;
@@ -93,7 +97,7 @@ describe('dev, in a folder with another cluster.json', () => {
     assert.ok(verify('sha256', Buffer.from('hello'), publicKey, Buffer.from(stdout.trim(), 'hex')));
   });
 
-  test('it warns, and the printed call signs, but only with the secret', async () => {
+  test('prints a warning, and the printed curl command signs only with the correct secret', async () => {
     assert.match(dev.stderr(), /keys are thrown away/);
     const answer = async (script: string) => JSON.parse((await start('sh', ['-c', script]).ended).stdout);
     const { signatures } = await answer(pasted().join('\n'));
@@ -111,7 +115,7 @@ describe('dev, in a folder with another cluster.json', () => {
     );
   });
 
-  test('the other curves sign texts', async () => {
+  test('the keys on the other curves sign texts', async () => {
     for (const [name, hash] of [
       ['secp256k1', 'sha256'],
       ['eddsa', null],
@@ -184,7 +188,7 @@ describe('dev, in a folder with another cluster.json', () => {
     assert.ok(transfer.verifySignatures());
   });
 
-  test('a second cluster starts under a long TMPDIR, and goes with a program that never stops it', async () => {
+  test('a second cluster starts under a long TMPDIR, and is removed when an application exits without stopping it', async () => {
     const code = `const cluster = await startCluster({ keys: ['eddsa'] });
       for (const address of [{ url: cluster.url, secret: cluster.secret }, cluster])
         await (await (await require('ecdsa-mpc').connect(address)).key()).sign({ kind: 'text', message: 'hi' });
@@ -215,7 +219,7 @@ const ENDINGS: Record<string, (command: number, supervisor: number) => unknown> 
   SIGHUP: (command) => process.kill(command, 'SIGHUP'),
 };
 for (const [name, end] of Object.entries(ENDINGS).slice(0, TORTURE ? undefined : 2))
-  test(`nothing is left after ${name} during the start`, async () => {
+  test(`leaves no process or file behind after ${name} during startup`, async () => {
     const dev = run([LAUNCHER, 'dev']);
     const ids = await descendants(dev);
     end(dev.child.pid!, ids[0]!);
@@ -224,14 +228,14 @@ for (const [name, end] of Object.entries(ENDINGS).slice(0, TORTURE ? undefined :
     assert.deepEqual(fs.readdirSync(dev.TMPDIR), []);
   });
 
-test('a closed output ends dev', async () => {
+test('dev exits when its standard output is closed', async () => {
   const dev = run([LAUNCHER, 'dev']);
   dev.child.stdout!.destroy();
   assert.match((await dev.ended).stderr, /standard output/);
   assert.deepEqual(fs.readdirSync(dev.TMPDIR), []);
 });
 
-test('a failed start names its cause, and leaves nothing', async () => {
+test('a failed start reports its cause, and leaves no files behind', async () => {
   const failing = run(
     program('await startCluster({ tokens: [{}] }).catch((error) => console.log(error.code, error.message))'),
   );
@@ -243,7 +247,7 @@ test('a failed start names its cause, and leaves nothing', async () => {
 });
 
 if (TORTURE) {
-  test('--json prints one line; a daemon that exits is replaced during the start, and later only alice is needed', async () => {
+  test('--json prints one line, a daemon that exits during startup is restarted, and later only alice is needed', async () => {
     const dev = run([LAUNCHER, 'dev', '--json']);
     process.kill((await descendants(dev))[1]!, 'SIGKILL');
     await dev.prints(/\n/);

@@ -1,4 +1,4 @@
-// bitcoinjs-lib spends coins of a key on regtest: old addresses, and those of a multisig wallet.
+// Tests spending regtest coins with bitcoinjs-lib, from legacy addresses and from a multisig wallet.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
@@ -15,7 +15,10 @@ import { clusterFolders } from '../support/processes/cluster-folder.js';
 const PARTIES = ['alice', 'bob'];
 const network = networks.regtest;
 const PAYEE = payments.p2wpkh({ hash: randomBytes(20), network }).address!;
-/** The cluster imports the first, so that the wallet can be listed beforehand. */
+/**
+ * The two cosigners' keys. The cluster imports `ours` instead of generating a key, so that the wallet can be
+ * listed in cluster.json beforehand.
+ */
 const [ours, theirs] = [1, 2].map((seed) =>
   HDKey.fromMasterSeed(new Uint8Array(32).fill(seed), network.bip32),
 ) as [HDKey, HDKey];
@@ -65,7 +68,7 @@ function assertSpends(psbt: Psbt): void {
   assert.equal(psbt.finalizeAllInputs().extractTransaction().ins.length, psbt.inputCount);
 }
 
-test('P2PKH of the key and of a derived key, beside SegWit in P2SH without its script', async () => {
+test('signs P2PKH inputs of the key and a derived key, and a P2SH-SegWit input without its redeem script', async () => {
   const [first, second] = [named(ours, 'm/0/1'), named(ours, 'm/0/2')];
   const psbt = new Psbt({ network })
     .addInput(coinAt(payments.p2pkh({ pubkey: ours.publicKey! }).output!))
@@ -79,7 +82,7 @@ test('P2PKH of the key and of a derived key, beside SegWit in P2SH without its s
   assertSpends(psbt);
 });
 
-test("one coin at the key's address, with only its witnessUtxo", async () => {
+test("signs an input at the key's address that has only a witnessUtxo", async () => {
   const script = payments.p2wpkh({ address: key.bitcoinAddress!, network }).output!;
   const psbt = new Psbt({ network })
     .addInput({ hash: randomBytes(32), index: 0, witnessUtxo: { script, value: 50_000n } })
@@ -88,7 +91,7 @@ test("one coin at the key's address, with only its witnessUtxo", async () => {
   assertSpends(psbt);
 });
 
-test('a multisig coin, whose other cosigner signs before or after the key', async () => {
+test('signs a multisig input before or after the other cosigner', async () => {
   assert.equal(key.keyExpression, expressionOf(ours));
   const bip32Derivation = [named(ours, 'm/0/4'), named(theirs, 'm/0/4')];
   const pubkeys = bip32Derivation.map(({ pubkey }) => pubkey).toSorted(Buffer.compare);

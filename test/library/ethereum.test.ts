@@ -1,4 +1,5 @@
-// ethers and viem use keys of a cluster through their wallet clients and contracts, and a real node takes what they send.
+// Tests the adapters for ethers and viem through their wallet clients and contract APIs. A real Ethereum node
+// must accept the transactions.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -21,22 +22,25 @@ import { installed } from '../support/programs/installed.js';
 const PARTIES = ['alice', 'bob'];
 const TOKEN = `0x${'70'.repeat(20)}` as const;
 const LEDGER = `0x${'71'.repeat(20)}` as const;
-/** Has the code of Simple7702Account. */
+/** The address at which the code of Simple7702Account is installed. */
 const DELEGATE = `0x${'72'.repeat(20)}` as const;
 const NOTE = 'function note(address about, uint256 count) payable';
 const abi = viem.parseAbi(['function transfer(address to, uint256 amount) returns (bool)', NOTE]);
 /** A contract that stores the second argument of any call under the first, and returns true. */
 const CODE = '6024356004355533600055600160005260206000f3';
-/** Returns the 21 bytes of {@link CODE}. */
+/** Deployment code that returns the 21 bytes of {@link CODE}. */
 const bytecode = `0x74${CODE}6000526015600bf3` as const;
 
 const makeFolder = clusterFolders();
 let node: Anvil;
 let provider: ethers.JsonRpcProvider;
-/** A key that signs all kinds of Ethereum, one that signs only transactions, and one that signs `digest`. */
+/**
+ * `treasury` signs all Ethereum message types, `payer` signs only transactions, and `blindKey` signs only
+ * `digest`.
+ */
 let treasury: Key;
 let payer: Key;
-/** An account that no daemon knows, which pays for the gas of others. */
+/** An ordinary account outside the cluster, which pays the gas for other accounts. */
 let sponsor: ReturnType<typeof walletOf>;
 let blindKey: Key;
 
@@ -81,7 +85,7 @@ after(async () => {
   await node?.stop();
 });
 
-/** Puts a contract of ERC-4337 at `address`. */
+/** Installs one of the ERC-4337 contracts at `address`. */
 async function install(name: string, address: string): Promise<void> {
   const artifact = join(
     installed('contracts'),
@@ -96,7 +100,10 @@ async function install(name: string, address: string): Promise<void> {
 }
 
 let accounts = 0;
-/** A derived key with coins that has sent nothing. ethers caches the nonce of an account for a moment. */
+/**
+ * Returns a funded derived key that has not sent any transaction. Each test needs a new account, because
+ * ethers briefly caches an account's nonce.
+ */
 async function funded(key = treasury): Promise<Key> {
   accounts += 1;
   const derived = await key.derive(`0/${accounts}`);
@@ -108,12 +115,12 @@ const newAddress = () => viem.getAddress(ethers.hexlify(ethers.randomBytes(20)))
 const balanceOf = async (address: string) =>
   BigInt(await node.call<string>('eth_getBalance', address, 'latest'));
 const codeAt = (address: string) => node.call<string>('eth_getCode', address, 'latest');
-/** The code of an account that is delegated. */
+/** The code that a delegated account has (EIP-7702). */
 const DELEGATED = `0xef0100${DELEGATE.slice(2)}`;
 const storedIn = async (contract: string, address: string) =>
   BigInt(await node.call<string>('eth_getStorageAt', contract, ethers.zeroPadValue(address, 32), 'latest'));
 
-/** Both libraries may wrap an error of the daemon. */
+/** Returns a validator for a `CONTENT` error from the daemon, which either library may have wrapped. */
 const refusedFor = (reason: RegExp) => (error: Error) => {
   const cause = error instanceof viem.BaseError ? error.walk() : error;
   assert.deepEqual([cause.name, 'code' in cause && cause.code], ['MpcError', 'CONTENT'], error.message);
@@ -156,7 +163,7 @@ test('ethers sends payments of types 0, 1 and 2', async () => {
   assert.equal(await balanceOf(to), 20n);
 });
 
-test('ethers writes to the contract of a token, several times at once with its NonceManager', async () => {
+test('ethers sends several concurrent calls to a token contract with its NonceManager', async () => {
   await node.fund(treasury.ethereumAddress!);
   const token = new ethers.Contract(TOKEN, abi, new ethers.NonceManager(new KeySigner(treasury, provider)));
   const receivers = [newAddress(), newAddress(), newAddress()];
@@ -164,7 +171,7 @@ test('ethers writes to the contract of a token, several times at once with its N
   for (const to of receivers) assert.equal(await storedIn(TOKEN, to), 7n);
 });
 
-test('ethers resolves names and objects with an address, and checks the sender', async (context) => {
+test('ethers resolves ENS names and addressable objects, and checks the sender', async (context) => {
   const signer = new KeySigner(await funded(), provider);
   const to = newAddress();
   context.mock.method(provider, 'resolveName', async (name: string) => (name === 'shop.eth' ? to : null));
@@ -180,7 +187,7 @@ test('ethers resolves names and objects with an address, and checks the sender',
   await assert.rejects(signer.signTransaction({ ...fees, to: 'nobody.eth' }), { code: 'UNCONFIGURED_NAME' });
 });
 
-test('ethers signs messages and typed data, whole or blind', async () => {
+test('ethers signs messages and typed data, both normally and blind', async () => {
   for (const signer of [new KeySigner(treasury), new KeySigner(blindKey, null, { blind: true })]) {
     for (const message of ['I agree ✓', ethers.toUtf8Bytes('so do I')])
       assert.equal(ethers.verifyMessage(message, await signer.signMessage(message)), signer.address);
@@ -216,7 +223,7 @@ test('ethers delegates the account in a transaction of type 4, and ends the dele
   assert.equal(ethers.verifyAuthorization(filled, signature), fresh.address);
 });
 
-test('ethers gets a clear refusal for what approvers cannot read', async () => {
+test('ethers gets a clear error for messages that cannot be decoded for approvers', async () => {
   const signer = new KeySigner(await funded(), provider);
   const to = newAddress();
   await assert.rejects(signer.sendTransaction({ to, data: '0x01' }), refusedFor(/not in the list of tokens/));
@@ -237,7 +244,7 @@ test('ethers gets a clear refusal for what approvers cannot read', async () => {
   assert.throws(() => new KeySigner(treasury, null, { blnd: true } as never), { code: 'USAGE' });
 });
 
-test('ethers deploys and calls any contract when it is told to sign blind', async () => {
+test('ethers deploys and calls any contract with the option `blind`', async () => {
   const key = await funded(blindKey);
   await assert.rejects(new KeySigner(key).signMessage('hello'), { code: 'USAGE' });
   const signer = new ethers.NonceManager(new KeySigner(key, null, { blind: true }).connect(provider));
@@ -273,7 +280,7 @@ test('viem sends legacy payments, and those of EIP-2930 and EIP-1559', async () 
   assert.equal(await balanceOf(to), 20n);
 });
 
-test('viem writes to the contract of a token, several times at once with its nonceManager', async () => {
+test('viem sends several concurrent calls to a token contract with its nonceManager', async () => {
   const client = walletOf(accountOf(await funded(), { nonceManager: viem.nonceManager }));
   const token = viem.getContract({ address: TOKEN, abi, client });
   const receivers = [newAddress(), newAddress(), newAddress()];
@@ -282,7 +289,7 @@ test('viem writes to the contract of a token, several times at once with its non
   for (const to of receivers) assert.equal(await storedIn(TOKEN, to), 7n);
 });
 
-test("viem uses a chain's own serializer, and signs a parsed transaction anew", async () => {
+test("viem uses a chain's own serializer, and signs a parsed transaction again", async () => {
   const account = accountOf(await funded());
   const transaction: viem.SerializeTransactionFn = (fields, signature) =>
     viem.serializeTransaction({ ...fields, value: 9n }, signature);
@@ -295,7 +302,7 @@ test("viem uses a chain's own serializer, and signs a parsed transaction anew", 
   assert.deepEqual([again.from, again.nonce], [account.address, 4]);
 });
 
-test('viem signs messages and typed data, also with types and values that it passes over', async () => {
+test('viem signs messages and typed data, including unused types and values that it ignores', async () => {
   for (const account of [accountOf(treasury), accountOf(blindKey, { blind: true })]) {
     const [wallet, { address, publicKey }] = [walletOf(account), account];
     assert.equal(ethers.computeAddress(publicKey), address);
@@ -331,7 +338,7 @@ test('viem deploys a contract, and calls a listed one with coin attached', async
   assert.deepEqual([await storedIn(LEDGER, about), await balanceOf(LEDGER)], [3n, before + 2n]);
 });
 
-test('viem delegates the account: a sponsor sends that, or the key itself together with a payment', async () => {
+test("viem delegates the account, in a sponsor's transaction or in the key's own payment", async () => {
   const [sponsored, wallet] = [walletOf(accountOf(await funded())), walletOf(accountOf(await funded()))];
   const given = await sponsored.signAuthorization({ contractAddress: DELEGATE });
   await sponsor.waitForTransactionReceipt({
@@ -351,7 +358,7 @@ test('viem delegates the account: a sponsor sends that, or the key itself togeth
   assert.equal(await balanceOf(to), 6n);
 });
 
-/** What a bundler does with a user operation: it hands the operation to the EntryPoint. */
+/** A minimal bundler, which submits a user operation to the EntryPoint. */
 async function bundle({
   method,
   params,
@@ -401,7 +408,7 @@ test("viem's smart account sends user operations, the first with its delegation"
   assert.deepEqual([await balanceOf(to), await storedIn(TOKEN, to)], [5n, 9n]);
 });
 
-test('viem gets a clear refusal for what approvers cannot read', async () => {
+test('viem gets a clear error for messages that cannot be decoded for approvers', async () => {
   const wallet = walletOf(accountOf(await funded()));
   const [{ account }, to] = [wallet, newAddress()];
   await assert.rejects(account.signTransaction({ to, gasPrice: 1n }), refusedFor(/no chain id/));
@@ -419,7 +426,7 @@ test('viem gets a clear refusal for what approvers cannot read', async () => {
   assert.throws(() => accountOf(treasury, { blnd: true } as never), { code: 'USAGE' });
 });
 
-test('viem deploys and calls any contract, and signs blobs, when it is told to sign blind', async () => {
+test('viem deploys and calls any contract, and signs blob transactions, with the option `blind`', async () => {
   const wallet = walletOf(accountOf(await funded(blindKey), { blind: true }));
   const deployed = await wallet.waitForTransactionReceipt({
     hash: await wallet.deployContract({ abi, bytecode }),

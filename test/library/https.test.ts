@@ -1,4 +1,4 @@
-// The package over HTTPS, where a proxy stands before the daemon or in its place.
+// Tests the SDK's HTTPS transport with a mock server, which plays both the daemon and a proxy in front of it.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import type { ServerResponse } from 'node:http';
@@ -28,7 +28,7 @@ const open = json(202, { request: 'abc' });
 
 let server: Server;
 let address: HttpsAddress;
-/** What the server answers, in this order, and the paths that it was asked for. */
+/** The replies that the server will send, in order, and the paths that were requested from it. */
 let replies: Reply[] = [];
 let paths: string[] = [];
 
@@ -52,13 +52,13 @@ async function keyAt(changes: Partial<HttpsAddress> = {}): Promise<Key> {
   return await (await connect({ ...address, ...changes })).key();
 }
 
-/** Signs at a server that gives these replies. */
+/** Signs a message against a server that sends these replies. */
 async function signWith(next: readonly Reply[], signal?: AbortSignal): Promise<bigint> {
   serve(json(200, facts), ...next);
   return (await (await keyAt()).sign({ message: 'hello' }, { signal })).s;
 }
 
-test('the path of the url stays', async () => {
+test('keeps the path prefix of the URL', async () => {
   for (const [end, prefix] of [
     ['', ''],
     ['/', ''],
@@ -76,7 +76,7 @@ test('the path of the url stays', async () => {
   }
 });
 
-test('an answer that no daemon gives is an MpcError', async () => {
+test('throws an MpcError for a response that cannot come from a daemon', async () => {
   const cases: readonly (readonly [Reply, RegExp])[] = [
     [page(502), /status 502, text\/html/],
     [page(200), /status 200, text\/html/],
@@ -102,13 +102,13 @@ test('an answer that no daemon gives is an MpcError', async () => {
   }
 });
 
-test("the daemon's own error keeps its code, hint and culprits, and ends the waiting", async () => {
+test("the daemon's own error keeps its code, hint and culprits, and ends the wait", async () => {
   const error = { code: 'UNREACHABLE', message: 'bob is away', hint: 'start it', culprits: ['bob'] };
   await assert.rejects(signWith([open, json(503, error), signed]), { name: 'MpcError', ...error });
   await assert.rejects(signWith([json(200, { event: 'result' })]), { code: 'UNDECIDED' });
 });
 
-test('the waiting for approvals outlasts failures of a proxy, but not for ever', async () => {
+test('waiting for approvals survives proxy failures, but only for a limited time', async () => {
   assert.equal(
     await signWith([open, page(504), cutOff, open, page(502), open, page(502), open, page(502), signed]),
     2n,
@@ -120,14 +120,14 @@ test('the waiting for approvals outlasts failures of a proxy, but not for ever',
   });
 });
 
-test('the waiting for a lasting request outlasts a busy daemon, and ends with the request', async () => {
+test('waiting for a durable request survives a busy daemon, and stops when the request ends', async () => {
   const lasting = json(202, { request: 'abc', state: 'waiting' });
   const error = { code: 'UNREACHABLE', message: 'too many' };
   assert.equal(await signWith([lasting, json(503, error), signed]), 2n);
   await assert.rejects(signWith([lasting, json(503, { ...error, state: 'failed' }), signed]), error);
 });
 
-test('a list of requests has all pages', async () => {
+test('listing requests fetches all pages', async () => {
   const listed = (id: string) => ({ id, state: 'done', operation: 'sign', summary: '', since: '' });
   serve(json(200, { requests: [listed('a')], more: true }), json(200, { requests: [listed('b')] }));
   const requests = await (await connect(address)).requests();
@@ -137,17 +137,17 @@ test('a list of requests has all pages', async () => {
   );
 });
 
-test('a kept connection that the server has closed is replaced', async () => {
+test('retries on a new connection if the server has closed a keep-alive connection', async () => {
   assert.equal(await signWith([hangUp, signed]), 2n);
 });
 
-test('a signal ends the waiting with its reason', async () => {
+test('aborting the signal ends the wait with the abort reason', async () => {
   const controller = new AbortController();
   const reason = new Error('enough');
   await assert.rejects(signWith([open, () => controller.abort(reason)], controller.signal), reason);
 });
 
-test('a failed connection names its cause, and no password', async () => {
+test('a connection error names its cause, and contains no password', async () => {
   const url = `https://user:password@127.0.0.1:${await freePort()}`;
   await assert.rejects(keyAt({ url }), {
     code: 'UNREACHABLE',
@@ -156,7 +156,7 @@ test('a failed connection names its cause, and no password', async () => {
   await assert.rejects(keyAt({ ca: undefined }), { code: 'UNREACHABLE', message: /certificate/ });
 });
 
-test('a faulty address is refused at once', async () => {
+test('refuses an invalid address immediately', async () => {
   const cases: readonly (readonly [unknown, RegExp])[] = [
     [undefined, /not an object/],
     ['control.sock', /not an object/],

@@ -1,4 +1,5 @@
-// Lasting requests in the package, over the control socket and over HTTPS. Alice asks, and bob's operator decides.
+// Tests durable requests in the SDK, over the control socket and over HTTPS. alice submits the requests, and
+// bob's operator decides on them.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { createPublicKey, verify } from 'node:crypto';
@@ -53,7 +54,7 @@ const openAtBob = (count: number): Promise<string[]> =>
     return ids.length === count ? ids : undefined;
   }, `${count} requests at bob`);
 
-test('calls wait through a stop and a kill of the daemon, and a repeated call gets the same signature', async () => {
+test('calls keep waiting while the daemon is stopped or killed, and a repeated call gets the same signature', async () => {
   const options = { idempotencyKey: 'invoice-17', note: 'rent for März' };
   const signed = ways.map(async ({ name, service, key }) => {
     const { id, state } = await key.signAll([{ message: 'one' }, { message: name }], { detach: true });
@@ -69,7 +70,8 @@ test('calls wait through a stop and a kill of the daemon, and a repeated call ge
   const decide = async (): Promise<void> => {
     const ids = await openAtBob(4);
     assert.equal((await daemons.requests('bob')).filter(({ note }) => note === options.note).length, 2);
-    // These answers come after those that name the ids to the calls above.
+    // Make one more round trip, to ensure that the calls above have received their request ids before alice
+    // stops.
     for (const { service } of ways) await service.requests();
     for (const end of ['stop', 'kill'] as const) {
       await daemons[end]('alice');
@@ -81,7 +83,7 @@ test('calls wait through a stop and a kill of the daemon, and a repeated call ge
   await Promise.all([...signed, decide()]);
 });
 
-test('a signal ends the waiting and leaves the request open; cancel ends it', async () => {
+test('aborting the signal ends the wait but leaves the request open, and `cancel` ends the request', async () => {
   for (const { service, key } of ways) {
     const { id } = await key.sign({ message: 'left' }, { detach: true, note: 'a note' });
     await assert.rejects(service.wait(id, { signal: AbortSignal.timeout(50) }), { name: 'TimeoutError' });
@@ -94,7 +96,7 @@ test('a signal ends the waiting and leaves the request open; cancel ends it', as
   }
 });
 
-test('a refusal ends the waiting with its code', async () => {
+test('`wait` throws REJECTED if a party refuses the request', async () => {
   await daemons.atRest();
   for (const { service, key } of ways) {
     const { id } = await key.sign({ message: 'refused' }, { detach: true });
@@ -104,7 +106,7 @@ test('a refusal ends the waiting with its code', async () => {
   }
 });
 
-test('the operator lists all lasting requests, and a client its own', async () => {
+test('the operator lists all durable requests, and a client lists only its own', async () => {
   const [operator, client] = ways.map(({ service }) => service) as [Service, Service];
   const own = await client.requests();
   assert.deepEqual(
@@ -118,7 +120,7 @@ test('the operator lists all lasting requests, and a client its own', async () =
     await assert.rejects(client[call](other!.id), { name: 'MpcError', code: 'USAGE' });
 });
 
-test('a faulty call is refused through both endpoints', async () => {
+test('refuses invalid calls over both endpoints', async () => {
   for (const { service, key } of ways) {
     const sign = (options: object) => () => key.sign({ message: 'x' }, options);
     for (const [call, message] of [

@@ -1,4 +1,5 @@
-// Signers for the libraries that applications use. Each makes something that another implementation accepts.
+// Tests the SDK, its adapters for other libraries, and the examples. Their output is verified with an
+// independent implementation.
 import '../support/shortcuts.js';
 import 'reflect-metadata';
 import assert from 'node:assert/strict';
@@ -30,10 +31,10 @@ const KEYS: readonly (OrderOf<'keygen'> & { readonly name: string })[] = [
 ];
 const makeFolder = clusterFolders();
 let daemons: DaemonProcesses;
-/** Over the control socket, and as a client over HTTPS. */
+/** Two connections to alice: one over the control socket, and one as a client over HTTPS. */
 let services: readonly [Service, Service];
 let socket: string;
-/** What the examples have in their environment. */
+/** The environment variables with which the examples run. */
 let environment: Readonly<Record<string, string>>;
 
 before(async () => {
@@ -61,7 +62,7 @@ before(async () => {
 
 const keyNamed = async (name: string): Promise<Key> => await services[1].key(name);
 
-test('both endpoints lead to the same key', async () => {
+test('signs with the same key over both endpoints', async () => {
   for (const service of services) {
     const key = await service.key('service');
     const { der, compact } = await key.sign({ message: 'hello' });
@@ -73,7 +74,7 @@ test('both endpoints lead to the same key', async () => {
   await assert.rejects(services[1].key(), { code: 'USAGE' });
 });
 
-test('a faulty call gets an MpcError through both endpoints', async () => {
+test('an invalid call throws an MpcError over both endpoints', async () => {
   for (const service of services) {
     const key = await service.key('service');
     const calls: readonly (readonly [() => Promise<unknown>, RegExp])[] = [
@@ -99,7 +100,7 @@ test('a faulty call gets an MpcError through both endpoints', async () => {
   await assert.rejects(mistyped(services[1]), { name: 'MpcError', code: 'FORBIDDEN', message: /etherium/ });
 });
 
-test('a derived key signs by itself', async () => {
+test("a derived key's signature verifies against its own public key", async () => {
   const key = await (await keyNamed('service')).derive('0/5');
   const { der } = await key.sign({ message: 'hello' });
   assert.ok(verify('sha256', Buffer.from('hello'), createPublicKey(key.publicKey), der));
@@ -125,7 +126,7 @@ test('bitcoinjs-lib spends coins of the key', async () => {
   assert.equal(psbt.extractTransaction().outs.length, 1);
 });
 
-test('bitcoinjs-lib gets each signature under the key that made it, also twice', async () => {
+test('bitcoinjs-lib gets each signature under the right public key, even if the PSBT is signed twice', async () => {
   const key = await keyNamed('coins');
   const compressed = ({ point }: Key) => secp256k1.Point.fromBytes(point).toBytes(true);
   const named = async (path: string) => ({
@@ -159,7 +160,7 @@ test('bitcoinjs-lib gets each signature under the key that made it, also twice',
   assert.equal(psbt.finalizeAllInputs().extractTransaction().ins.length, 3);
 });
 
-test('@peculiar/x509 gets a refusal for another hash, another kind, and another curve', async () => {
+test('@peculiar/x509 gets an error for an unsupported hash, message type or curve', async () => {
   const { keys, crypto } = await certificateKeysOf(await keyNamed('authority'));
   const name = 'CN=www.example';
   await assert.rejects(
@@ -181,7 +182,7 @@ test('@peculiar/x509 gets a refusal for another hash, another kind, and another 
   await assert.rejects(certificateKeysOf(await keyNamed('coins')), { code: 'USAGE' });
 });
 
-test('@peculiar/x509 makes a certificate with its defaults, and the Web Crypto of any key signs it', async () => {
+test('@peculiar/x509 creates a certificate with its defaults, using the Web Crypto provider of any key', async () => {
   const { crypto } = await certificateKeysOf(await keyNamed('service'));
   const { keys } = await certificateKeysOf(await (await keyNamed('authority')).derive('7'));
   const made = await x509.X509CertificateGenerator.createSelfSigned({ name: 'CN=Our root', keys }, crypto);
@@ -189,7 +190,7 @@ test('@peculiar/x509 makes a certificate with its defaults, and the Web Crypto o
   assert.ok(certificate.verify(certificate.publicKey));
 });
 
-test('@peculiar/x509 makes a certificate authority, certificates and requests', async () => {
+test('@peculiar/x509 creates a CA certificate and a CSR', async () => {
   const { keys, crypto } = await certificateKeysOf(await keyNamed('authority'));
   const signingAlgorithm = { name: 'ECDSA', hash: 'SHA-256' };
   const root = await x509.X509CertificateGenerator.createSelfSigned(
@@ -212,7 +213,7 @@ test('@peculiar/x509 makes a certificate authority, certificates and requests', 
   assert.ok(await request.verify());
 });
 
-/** What an example prints. */
+/** Runs an example, and returns its output. */
 async function example(name: string, ...args: readonly string[]): Promise<string> {
   const { status, stdout, stderr } = await start(
     process.execPath,
@@ -244,7 +245,7 @@ test('example: be a certificate authority', async () => {
   assert.equal(certificate!.checkHost('www.example'), 'www.example');
 });
 
-test('example: give out tokens', async () => {
+test('example: issue JWTs', async () => {
   const port = await freePort();
   const args = [join(REPOSITORY, 'examples', 'token-service.mjs'), String(port), 'tokens'];
   const running = start(process.execPath, args, { env: { ...process.env, ...environment } });

@@ -1,4 +1,4 @@
-// What the package hands to its endpoint for the options of a call.
+// Tests which options of a call the SDK passes to its endpoint.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Psbt } from 'bitcoinjs-lib';
@@ -18,7 +18,7 @@ const key = new Key({ sign: refuse, detach: refuse } as unknown as Endpoint, {
 });
 const message = 'x';
 
-test('a misspelt or misplaced option is refused, and other fields of released programs are not', async () => {
+test('refuses a misspelled or misplaced option, but accepts other fields that existing applications pass', async () => {
   const ofKey = [
     'idempotency_key',
     'Idempotency-Key',

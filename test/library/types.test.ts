@@ -1,4 +1,5 @@
-// A user's program in TypeScript compiles against all entry points, and loads them, with each module system.
+// Tests that a TypeScript application compiles against all entry points of the SDK, and can load them, with
+// each module system.
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -57,7 +58,7 @@ await x509.X509CertificateGenerator.createSelfSigned({ name: 'CN=Root', keys }, 
 }
 `;
 
-/** KeySigner is declared once for each module system. */
+/** Checks that the two declarations of `KeySigner`, one for each module system, match. */
 const SAME_SIGNER = `
 type Imported = typeof import('ecdsa-mpc/ethers', { with: { 'resolution-mode': 'import' } });
 type Required = typeof import('ecdsa-mpc/ethers', { with: { 'resolution-mode': 'require' } });

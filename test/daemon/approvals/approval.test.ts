@@ -1,4 +1,4 @@
-/** Rules of approval, with real programs where a program decides. */
+/** Tests the approval modes. Approval hooks are real shell scripts. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import {
@@ -30,7 +30,7 @@ after(() => rmSync(folder, { recursive: true }));
 
 const quiet = new AbortController().signal;
 const manualApprovals = () => new ManualApprovals();
-/** A message as its reader has understood it. */
+/** Creates a decoded message. */
 const readingOf = (message: Uint8Array, kind = 'text'): ReadMessage => ({
   ...{ kind, path: [0, 5], message },
   summary: 'a text',
@@ -51,7 +51,7 @@ const REQUEST: ApprovalRequest = {
 
 let scripts = 0;
 
-/** A script of the shell as the command of the settings. */
+/** Writes a shell script, and returns the setting that makes it the approval hook. */
 function script(text: string, more: Partial<ApprovalCommand> = {}): ApprovalCommand {
   const program = join(folder, `approve-${++scripts}`);
   writeFileSync(program, `#!/bin/sh\n${text}\n`);
@@ -70,8 +70,8 @@ const APPROVED: Decision = { decision: 'approved', by: 'command', reason: undefi
 const rejected = (reason: string): Decision => ({ decision: 'rejected', by: 'command', reason });
 
 /**
- * A pipe that a process holds open: `ended` settles when none does any more. What opens it is `exec 9>"$0.pipe"`, or
- * a redirection of that kind, in a script.
+ * Creates a named pipe that shows whether the hook's processes are still running. The script opens the pipe
+ * with `exec 9>"$0.pipe"` or a similar redirection. `ended` resolves when no process has the pipe open.
  */
 function pipe(command: ApprovalCommand): { readonly begun: Promise<void>; readonly ended: Promise<string> } {
   const path = `${command.program}.pipe`;
@@ -81,7 +81,7 @@ function pipe(command: ApprovalCommand): { readonly begun: Promise<void>; readon
   return { begun, ended: textOf(stream) };
 }
 
-test('a request is approved by rule, or by the user', async () => {
+test('"auto" approves at once, and "manual" waits for the operator', async () => {
   assert.deepEqual(await approvalOf({ by: 'auto' }, { manualApprovals: manualApprovals() })(REQUEST, quiet), {
     decision: 'approved',
     by: 'rule',
@@ -92,7 +92,7 @@ test('a request is approved by rule, or by the user', async () => {
   assert.deepEqual(await waiting, { decision: 'approved', by: 'user' });
 });
 
-test('some things need a person, unless the settings name them', async () => {
+test("sensitive operations need a human's approval unless approveAlso lists them", async () => {
   const digests = [readingOf(new Uint8Array(4)), readingOf(new Uint8Array(32), 'digest')];
   const marker = join(folder, 'was-asked');
   for (const [name, request, what] of [
@@ -116,7 +116,7 @@ test('some things need a person, unless the settings name them', async () => {
   }
 });
 
-test('a request that was withdrawn is not decided', async () => {
+test('makes no decision on a request that is already withdrawn', async () => {
   const gone = new MpcError('PEER_LEFT', 'bob has gone');
   const marker = join(folder, 'was-run');
   for (const rule of [{ by: 'auto' } as const, { by: 'manual' } as const, script(`touch ${marker}`)])
@@ -127,7 +127,7 @@ test('a request that was withdrawn is not decided', async () => {
   assert.throws(() => readFileSync(marker), { code: 'ENOENT' });
 });
 
-test('a command gets the request, and its arguments unchanged', async () => {
+test('the hook gets the request on standard input, and its arguments unchanged', async () => {
   const command = script('cat > input.json; printf "%s\\n" "$@" > arguments', {
     args: ['$HOME', '; exit 1', ''],
   });
@@ -152,7 +152,7 @@ test('a command gets the request, and its arguments unchanged', async () => {
   assert.deepEqual(input(), refresh);
 });
 
-test('a command decides by its exit status, and its first line is the reason', async () => {
+test("the hook's exit status is the decision, and its first output line is the reason", async () => {
   const cases: readonly (readonly [text: string, decision: Decision])[] = [
     ['exit 0', APPROVED],
     ['echo fine; echo more', { ...APPROVED, reason: 'fine' }],
@@ -168,19 +168,19 @@ test('a command decides by its exit status, and its first line is the reason', a
   for (const [text, decision] of cases) assert.deepEqual(await decide(script(text)), decision, text);
 });
 
-test('only the beginning of an output is kept', () => {
+test("keeps only the first 4096 bytes of a hook's output", () => {
   const line = new FirstLine();
   for (let count = 0; count < 1_000; count++) line.push(new Uint8Array(10_000).fill(0x61));
   assert.equal(line.length, 4096);
 });
 
-test('a command need not read its input', async () => {
+test('a hook does not have to read its input', async () => {
   const messages = [readingOf(new Uint8Array(2 * 1024 * 1024))];
   assert.equal((await decide(script('exit 0'), { ...REQUEST, messages })).decision, 'approved');
   assert.equal((await decide(script('exec 0<&-; echo ok'), { ...REQUEST, messages })).decision, 'approved');
 });
 
-test('a command that cannot be run rejects', async () => {
+test('rejects the request if the hook cannot be run', async () => {
   const gone = script('exit 0');
   rmSync(gone.program);
   assert.deepEqual(
@@ -202,26 +202,26 @@ test('a command that cannot be run rejects', async () => {
   assert.deepEqual(await decide(large), rejected('the command cannot be run: E2BIG'));
 });
 
-test('a command that takes too long is killed with all that it has started, and rejects', async () => {
+test('a hook that times out is killed with its child processes, and the request is rejected', async () => {
   const command = script('trap "" TERM; echo fine; sleep 1000 9>"$0.pipe" & exec 9>"$0.pipe"; wait; exit 0', {
     timeoutMillis: 300,
   });
   const held = pipe(command);
   assert.deepEqual(await decide(command), rejected('the command took longer than 300ms and was ended'));
-  // It may have been ended before it had opened its pipe.
+  // Open the pipe once from here, in case the hook was killed before it opened the pipe.
   execFileSync('sh', ['-c', `exec 9<>"${command.program}.pipe"`]);
   await held.ended;
 });
 
-test('what a command leaves running is killed', async () => {
+test('kills the processes that a hook leaves running', async () => {
   const command = script('exec 9>"$0.pipe"; sleep 1000 & exit 0');
   const held = pipe(command);
-  // It holds standard output open as well.
+  // The background process also keeps the hook's standard output open.
   assert.deepEqual(await decide(command), APPROVED);
   await held.ended;
 });
 
-test('a process that has left the group of a command does not hold up the decision', async (context) => {
+test("a process that has left the hook's process group does not delay the decision", async (context) => {
   try {
     execFileSync('setsid', ['true']);
   } catch {
@@ -235,7 +235,7 @@ test('a process that has left the group of a command does not hold up the decisi
   process.kill(Number(readFileSync(`${command.program}.left`, 'utf8')), 'SIGKILL');
 });
 
-test('a command is killed when its request is withdrawn', async () => {
+test('kills the hook when its request is withdrawn', async () => {
   const command = script('case "$(cat)" in *charlie*) exit 0;; esac; exec 9>"$0.pipe"; sleep 1000; exit 0');
   const held = pipe(command);
   const controller = new AbortController();
@@ -245,7 +245,7 @@ test('a command is killed when its request is withdrawn', async () => {
   const impatient = new AbortController();
   const queued = approval(REQUEST, impatient.signal);
   await held.begun;
-  // The first one has not been started, and takes no place.
+  // Abort the queued request first. Its hook has not started, and must not occupy a slot afterwards.
   impatient.abort(stopped);
   await assert.rejects(queued, stopped);
   controller.abort(stopped);
@@ -254,13 +254,13 @@ test('a command is killed when its request is withdrawn', async () => {
   assert.equal((await approval({ ...REQUEST, from: 'charlie' }, quiet)).decision, 'approved');
 });
 
-test('a limited number of commands run at once, and each gets its turn', async () => {
+test('limits the number of concurrent hook processes per peer, and runs every queued request', async () => {
   const command = script('mkdir running || exit 9; sleep 0.02; rmdir running');
   const approval = approvalOf(command, { manualApprovals: manualApprovals(), maxCommands: 1 });
   const decisions = await Promise.all(Array.from({ length: 8 }, () => approval(REQUEST, quiet)));
   for (const decision of decisions) assert.deepEqual(decision, APPROVED);
 
-  // Those of one peer hold up nobody else's.
+  // A slow hook for one peer does not delay the requests of another peer.
   const held = script('case "$(cat)" in *charlie*) exit 0;; esac; sleep 1000');
   const other = approvalOf(held, { manualApprovals: manualApprovals(), maxCommands: 1 });
   const enough = new AbortController();
@@ -269,14 +269,14 @@ test('a limited number of commands run at once, and each gets its turn', async (
   enough.abort(new MpcError('INTERRUPTED', 'enough'));
   await assert.rejects(waiting, /enough/);
 
-  // The default is four: each waits until there are four.
+  // The default limit is four. Each script waits until four scripts are running.
   mkdirSync(join(folder, 'four'));
   const four = script('touch "four/$$"; while [ "$(ls four | wc -l)" -lt 4 ]; do sleep 0.01; done');
   const together = approvalOf(four, { manualApprovals: manualApprovals() });
   await Promise.all(Array.from({ length: 4 }, () => together(REQUEST, quiet)));
 });
 
-test('a command sees no variable that leads to the passphrase', async () => {
+test("removes the variables that give access to the passphrase from the hook's environment", async () => {
   const environment = {
     PATH: process.env.PATH,
     LANG: 'C',
@@ -299,7 +299,7 @@ test('a command sees no variable that leads to the passphrase', async () => {
   }
 });
 
-test('programs and "auto" are asked only if the settings name each grave reading', async () => {
+test('a hook and "auto" can approve a high-risk message only if approveAlso lists all its risk flags', async () => {
   const messages: ReadMessage[] = [
     { ...readingOf(new Uint8Array(4)), grave: ['self-calls', 'calls'] },
     { ...readingOf(new Uint8Array(4)), grave: ['unread-bytes'] },
@@ -314,7 +314,7 @@ test('programs and "auto" are asked only if the settings name each grave reading
   }
 });
 
-test('a program gets only the basic facts, unless the settings name a grave reading', async () => {
+test('a hook gets only the basic decoded fields unless approveAlso lists a risk flag', async () => {
   const calls = [{ facts: { amount: '5' }, grave: [] }];
   const messages = [{ ...readingOf(new Uint8Array(4)), basicFacts: { chain: 1 }, calls }];
   const file = join(folder, 'input');

@@ -1,4 +1,5 @@
-// A party that may have missed a policy change denies nothing, also to its own callers.
+// Tests that a party which may have missed a policy change denies no requests, not even those of its own
+// callers.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -33,7 +34,7 @@ const policy = policyWith(CHANGES);
 const greet = ({ daemon }: TestDaemon, from: string, policy: Uint8Array): Promise<void> =>
   daemon.receive(from, 'greeting', encodeControl('greeting', { version: '0', policy, console: null }));
 
-test('a party that returns signs what the change that it has missed allows, also for a caller who asks at once', async () => {
+test('a party that was offline signs a request that a missed policy change allows, even right after startup', async () => {
   const { daemons, sharing } = await three.make();
   for (const self of ['bob', 'charlie']) await daemons.start(self, { policy });
   await settled();
@@ -78,7 +79,7 @@ test('a party that has just started waits for the greeting of each peer that has
   assert.equal((await denied).code, 'REJECTED');
 });
 
-test('approvers hear of a request only once the party has caught up', async () => {
+test('notifies approvers of a request only after the party has caught up', async () => {
   const { daemons, sharing } = await three.make();
   const announced: string[] = [];
   const alice = await daemons.start('alice', { policy, waits: ({ id }) => void announced.push(id) });
@@ -91,7 +92,7 @@ test('approvers hear of a request only once the party has caught up', async () =
   assert.deepEqual(announced, [id]);
 });
 
-test('one peer that names another policy delays the denials of a party for some seconds only', async () => {
+test("a single peer that announces a different policy delays a party's denials only for a few seconds", async () => {
   const { daemons, sharing } = await three.make();
   const clock = new TestClock();
   const alice = await daemons.start('alice', { policy, clock });
@@ -114,7 +115,7 @@ test('one peer that names another policy delays the denials of a party for some 
   assert.equal(alice.daemon.exchange.isBehind('charlie'), true);
 });
 
-test('a minority that can sign waits for the others only just after its start', async () => {
+test('a minority that can sign waits for the other parties only shortly after startup', async () => {
   const { daemons } = await five.make();
   const clock = new TestClock();
   const { daemon } = await daemons.start('alice', { policy, clock });

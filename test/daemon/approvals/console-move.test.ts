@@ -1,4 +1,5 @@
-// A move of the consoles, with a party that is offline and with other changes in between.
+// Tests moving the consoles to another domain while a party is offline and other policy changes happen in
+// between.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -72,13 +73,13 @@ for (const how of ['catches up', 'installs the policy by hand'])
     policyApprovals.checkNext(finishMove(policyOf(charlie).text, { passkeys, served }));
   });
 
-test('a correction of one new address keeps the others', () => {
+test('correcting one new console address keeps the other new addresses', () => {
   const bob = `https://robert.${rpId}`;
   const { next } = JSON.parse(startMove(startMove(FIRST, served), new Map([['bob', bob]])));
   assert.deepEqual(next, { rpId, consoles: { ...Object.fromEntries(served), bob } });
 });
 
-test('a move within the domain takes no new passkeys, so unrelated ones cannot hold it up', async () => {
+test('a move within the same domain needs no new passkeys, so unrelated enrolments cannot block it', async () => {
   const { daemons } = await shared.make();
   const policy = startMove(FIRST, new Map([['bob', 'http://localhost:1']]), 'draft');
   const bob = await daemons.start('bob', { policy });

@@ -1,4 +1,4 @@
-// A statement that does not count at a party yet is not lost.
+// Tests that a statement which a party cannot accept yet is deferred and not lost.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -17,7 +17,7 @@ const POLICY = policyWith(TWO_PEOPLE);
 const OTHER = policyWith({ ...TWO_PEOPLE, name: 'other' });
 const UNATTENDED = policyWith({ ...TWO_PEOPLE, approvals: 0, consoles: undefined });
 
-/** A request of alice waits at bob, who has this approval policy. */
+/** Starts a request from alice, which waits at bob. `policy` is bob's approval policy. */
 async function waiting(policy: string) {
   const { daemons, sharing } = await shared.make();
   const clock = new TestClock();
@@ -29,7 +29,7 @@ async function waiting(policy: string) {
   return { alice, bob, clock, id, counted };
 }
 
-test('an approval counts as soon as the approval policies are equal', async () => {
+test('a deferred approval counts as soon as both parties have the same approval policy', async () => {
   const { alice, bob, id, counted } = await waiting(OTHER);
   alice.context.statements.decide(id, decisionAt(alice, 'ann', id));
   await settled();
@@ -38,7 +38,7 @@ test('an approval counts as soon as the approval policies are equal', async () =
   assert.equal(counted(), 1);
 });
 
-test('an approval counts within a minute of when the clock allows it', async () => {
+test('an approval that was deferred because of its expiry time counts within a minute of becoming valid', async () => {
   const { alice, bob, clock, id, counted } = await waiting(POLICY);
   const until = clock.now().getTime() + 31 * 86_400_000 + 30_000;
   relayDecisions('alice', bob, id, decisionAt(alice, 'ann', id, { until }));
@@ -47,7 +47,7 @@ test('an approval counts within a minute of when the clock allows it', async () 
   assert.equal(counted(), 1);
 });
 
-test('what has found no room is asked for again, and until then the peer has not sent everything', async () => {
+test("requests dropped statements again, and treats the peer's list as incomplete until then", async () => {
   const { alice, bob, clock, id, counted } = await waiting(OTHER);
   const { suspension } = STATEMENTS;
   for (let n = 0; n * JSON.stringify(suspension).length < 4 * MAX_DEFERRED_BYTES; n += 1)
@@ -63,7 +63,7 @@ test('what has found no room is asked for again, and until then the peer has not
   await until(() => counted() === 1, 'the approval at bob');
 });
 
-test('an unattended signature sends no statement', async (t) => {
+test('a signature that needs no approvers causes no statements to be sent', async (t) => {
   const { daemons, sharing } = await shared.make();
   await daemons.startAll({ policy: UNATTENDED });
   await settled();

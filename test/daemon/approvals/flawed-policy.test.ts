@@ -1,4 +1,7 @@
-/** A file with failing tests or wrong checksums stays in force where an earlier version has accepted it, and is refused as a new one. */
+/**
+ * Tests approval policies with failing tests or wrong checksums. Such a policy stays in force if an earlier
+ * version accepted it, but is refused as a new policy.
+ */
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
@@ -54,7 +57,7 @@ const put = (daemons: Daemons, self: string, text: string): void =>
 const warnings = ({ events }: TestDaemon): string[] =>
   events.flatMap((event) => (event.event === 'approval-policy-warning' ? [event.reason] : []));
 
-test('a flawed file in force only warns, can be replaced, and its log verifies', async () => {
+test('a flawed policy in force only causes warnings, can be replaced, and leaves a valid audit log', async () => {
   for (const { fields, flaw } of FLAWS) {
     const { daemons } = await shared.make();
     for (const self of ['alice', 'bob']) put(daemons, self, textOf(fields));
@@ -77,7 +80,7 @@ test('a flawed file in force only warns, can be replaced, and its log verifies',
   }
 });
 
-test('a flawed file is refused as a new one, and taken as a change that was missed', async () => {
+test('refuses a flawed policy as a new policy, but accepts it as a missed change', async () => {
   for (const { fields, flaw } of FLAWS) {
     const { daemons } = await shared.make();
     const bob = await daemons.start('bob', { policy: textOf({}) });
@@ -110,7 +113,7 @@ test('a flawed file is refused as a new one, and taken as a change that was miss
   }
 });
 
-test('a daemon names at its start each rule that no longer matches a call with attached coin', async () => {
+test('warns at startup about each rule that does not match a call with attached coin', async () => {
   const contracts = [{ chain: 1, address: PAYEE, name: 'Pool', functions: ['function stake() payable'] }];
   const rule = { operation: 'sign', allow: ['calls'], chain: 1, contract: PAYEE, asset: 'ETH', approvals: 2 };
   const rules = Array.from({ length: 12 }, (_, at) => ({ name: `stakes ${at}`, ...rule }));

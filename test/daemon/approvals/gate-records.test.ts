@@ -1,4 +1,5 @@
-// A policy change takes effect only with gate records, and parties that differ say so.
+// Tests that a policy change takes effect only with gate records, and that parties report differences between
+// them.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { join } from 'node:path';
@@ -32,7 +33,7 @@ after(() => shared[Symbol.dispose]());
 const FIRST = policyWith({ name: 'changes', operation: 'approvals', approvals: 2, consoles: 2 });
 const policyOf = ({ context }: TestDaemon) => context.policyApprovals.file.policy!;
 
-/** charlie is away. The messages of the round `lost` are held back. */
+/** Starts alice and bob, with charlie offline. Messages of the protocol round `lost` are withheld. */
 async function start(lost?: string) {
   const held: Uint8Array[] = [];
   const { daemons } = await shared.make((_from, _to, bytes) => {
@@ -63,7 +64,7 @@ function verify(daemons: Daemons) {
   );
 }
 
-test('a dishonest peer cannot hand on a change that was approved, and then cancelled', async () => {
+test('a dishonest peer cannot relay a change that was approved and then cancelled', async () => {
   const { daemons, held, alice, bob } = await start('record');
   const { id, content, done } = propose(alice);
   await approveAt(alice, bob);
@@ -84,7 +85,7 @@ test('a dishonest peer cannot hand on a change that was approved, and then cance
     assert.deepEqual([policyOf(each).text, hasTakenEffect(each.context, id, content)], [FIRST, false]);
 });
 
-test('a change is done once the initiator has applied it, although the session fails', async () => {
+test('a change is done once the initiator has applied it, even if the session then fails', async () => {
   const { daemons, held, alice, bob } = await start('records');
   const { text, done } = propose(alice);
   await approveAt(alice, bob);
@@ -118,7 +119,7 @@ for (const [liar, honest] of [
   ['alice', 'bob'],
   ['bob', 'alice'],
 ] as const)
-  test(`a false gate record of ${liar} changes nothing in the session`, async () => {
+  test(`a forged gate record from ${liar} does not change the policy of the honest party`, async () => {
     const { daemons, alice, bob } = await start();
     const { context } = daemons.at(liar);
     Object.assign(context.identity, { sign: () => gateRecordsOf('another request', liar)[0] });
@@ -129,7 +130,7 @@ for (const [liar, honest] of [
     assert.equal(policyOf(daemons.at(honest)).text, FIRST);
   });
 
-test('one peer brings six changes, and a restart remembers each request', async () => {
+test('a party gets six missed changes from one peer, and remembers each request after a restart', async () => {
   const { daemons, alice, bob } = await start();
   const changes = [];
   for (let n = 0; n < 6; n += 1) {
@@ -151,7 +152,7 @@ test('one peer brings six changes, and a restart remembers each request', async 
   assert.deepEqual((await verify(daemons)).faults, []);
 });
 
-test('parties with different files are not behind, and their logs do not agree', async () => {
+test('parties with unrelated policies do not count as behind, and `audit verify` reports the difference', async () => {
   const { daemons, alice, bob } = await start();
   bob.context.policyApprovals.install(policyWith(TWO_PEOPLE));
   await pause(5);
@@ -165,7 +166,7 @@ test('parties with different files are not behind, and their logs do not agree',
   );
 });
 
-test('a change that operators have decided reaches only parties whose operators have agreed', async () => {
+test('a change that operators approved reaches only the parties whose own operators agreed', async () => {
   const { daemons } = await shared.make();
   await daemons.startAll();
   for (const self of daemons.homes.parties) {
@@ -196,7 +197,7 @@ test('a change that operators have decided reaches only parties whose operators 
   assert.equal(context.policyApprovals.file.policy?.text, text);
 });
 
-test('holders report different attributes of a key, until the named command has run', async () => {
+test('holders report differing key attributes until the suggested command is run', async () => {
   const { daemons, sharing } = await shared.make();
   await daemons.startAll();
   await settled();

@@ -1,4 +1,7 @@
-/** Grave requests at daemons in memory: the lists of the approval policy, the sums of several rules, and restarts. */
+/**
+ * Tests high-risk requests with in-memory daemons: the lists in the approval policy, the spend totals of
+ * several rules, and restarts.
+ */
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -42,7 +45,7 @@ async function start(): Promise<LastingPair> {
   return pair;
 }
 
-/** Starts both daemons again, with an approval policy if `fields` are given. */
+/** Restarts both daemons. If `fields` is given, they start with an approval policy that has these fields. */
 async function restart(pair: LastingPair, fields?: object): Promise<void> {
   const policy = fields && { policy: JSON.stringify({ ...policyFile(), ...fields }) };
   await until(() => pair.bob.daemon.participant.list().length === 0, 'nothing is open at bob');
@@ -57,7 +60,7 @@ const orderOf = ({ kind, message }: Message) => ({
 });
 const sign = async (pair: LastingPair, message: Message) => (await pair.ask(orderOf(message))).outcome;
 
-test('the wallets of the approval policy are read, and their payments need other-scripts', async () => {
+test('decodes payments of the multisig wallets in the approval policy, and requires other-scripts for them', async () => {
   const pair = await start();
   const { xpub } = await pair.run('public-key', {}, nobody());
   const shape = { roots: [HDKey.fromExtendedKey(xpub!), ann, ben] };
@@ -74,14 +77,14 @@ test('the wallets of the approval policy are read, and their payments need other
   await assert.rejects(sign(pair, payment), /does not allow other-scripts/);
   await restart(pair, { wallets, rules: [{ ...rule, allow: ['other-scripts'] }] });
   assert.equal((await sign(pair, payment)).signatures?.length, 1);
-  // The same input counts once.
+  // A second transaction with the same input does not count again.
   await sign(pair, payment);
   const message = psbtOf([shared('m/0/4', shape)], outputs).toBuffer();
   await assert.rejects(sign(pair, { ...payment, message }), /would make 0.6 in 24 hours/);
   await assertAgreement(pair.daemons);
 });
 
-test('a party judges its own request by the lists that are in force when the reading ends', async (t) => {
+test('a party evaluates its own request by the lists that are in force when decoding finishes', async (t) => {
   const pair = await start();
   const rules = [{ name: 'dollars', operation: 'sign', chain: 1, asset: 'USDC', amount: '8', approvals: 0 }];
   await restart(pair, { tokens: TOKENS, rules });
@@ -97,7 +100,7 @@ test('a party judges its own request by the lists that are in force when the rea
   await assert.rejects(sign(pair, payment), /MpcError: denied by the approval policy: .*50000 is above 8/);
 });
 
-test('fees and the amounts of several rules stay counted at each daemon after a restart', async () => {
+test('each daemon keeps the spend totals for fees and for several rules across a restart', async () => {
   const pair = await start();
   const any = { operation: 'sign', chain: 1, approvals: 0 };
   const ofSafe = { ...any, account: SAFE, allow: ['calls', 'delegatecalls'] };
@@ -127,7 +130,7 @@ test('fees and the amounts of several rules stay counted at each daemon after a 
     );
     await refused(batch(3n, 1n), 'would make 4 in 24 hours');
     await refused(batch(1n, 4n), 'would make 9 in 24 hours');
-    // From here on alice has no limits, and only bob's sums decide.
+    // Remove alice's limits, so that the next iteration tests only bob's spend totals.
     const wide = rules.map((rule) => ({ ...rule, perDay: undefined, feesPerDay: undefined }));
     pair.alice.context.policyApprovals.install(
       JSON.stringify({ ...policyFile(), ...CATALOG, tokens: TOKENS, rules: wide }),
@@ -137,7 +140,7 @@ test('fees and the amounts of several rules stay counted at each daemon after a 
   await assertAgreement(pair.daemons);
 });
 
-test('a lasting grave request is decided again after a restart, and its webhook says what is grave', async (t) => {
+test('a durable high-risk request is decided again after a restart, and its webhook lists the risk flags', async (t) => {
   const pair = await start();
   const bodies: { state: string; grave: string[] }[] = [];
   const receiver = createServer(async (request, response) => {

@@ -1,4 +1,5 @@
-// What stands between an approval and a signature: each party checks again, until its share leaves.
+// Tests the checks between an approval and the signature. Each party checks the approval again until it sends
+// its partial signature.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -32,7 +33,7 @@ const requestFor = (...kinds: string[]) => ({
   })),
 });
 
-test('without a file the approval policy approves nothing', async () => {
+test('rejects every request in policy mode if no approval policy is installed', async () => {
   const { daemons } = await shared.make();
   const { policyApprovals, statements } = (await daemons.start('bob')).context;
   const request = requestFor('bytes');
@@ -41,14 +42,14 @@ test('without a file the approval policy approves nothing', async () => {
   assert.deepEqual([decision, reason], ['rejected', 'bob has no approval policy']);
 });
 
-test('one bare digest among other messages needs a person', async () => {
+test("a request with one raw digest among other messages needs a human's approval", async () => {
   const { daemons } = await shared.make();
   const auto = approvalOf({ by: 'auto' }, { manualApprovals: (await daemons.start('bob')).waiting });
   const { reason } = await auto(requestFor('bytes', 'digest'), nobody().signal);
   assert.equal(reason, 'raw digests need the approval of a person here');
 });
 
-test('an approval ends with its time, its file and the suspension of its person', async () => {
+test('an approval becomes invalid when it expires, the policy changes, or its approver is suspended', async () => {
   const { daemons } = await shared.make();
   const clock = new TestClock();
   const bob = await daemons.start('bob', { policy, clock });
@@ -81,7 +82,7 @@ test('a party that was not asked cannot refuse a request', async () => {
   const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
   const signed = ask(daemons, 'alice', sharing);
   const id = fromHex(await waitingAt(bob))!;
-  // Every holder of the key is asked, and dave is none.
+  // All holders of the key are asked, but dave is not a holder.
   await alice.daemon.receive('dave', 'answer', encodeControl('answer', { id, approved: false, reason: '' }));
   await approveAt(alice, bob);
   assertSigned(sharing, await signed);
@@ -89,7 +90,7 @@ test('a party that was not asked cannot refuse a request', async () => {
   assert.deepEqual([deciders.includes('bob'), deciders.includes('dave')], [true, false]);
 });
 
-test('a request is judged again before it begins', async (context) => {
+test('evaluates a request again before its session begins', async (context) => {
   const { daemons, sharing } = await shared.make();
   const bob = await daemons.start('bob', { policy });
   void bob.daemon.receive('alice', 'request', encodeControl('request', { content: signContent(sharing) }));
@@ -104,7 +105,7 @@ test('a request is judged again before it begins', async (context) => {
   assert.equal(mock.callCount(), 0);
 });
 
-test('a change that is done cannot be rejected while its session closes', async () => {
+test('a completed change cannot be rejected while its session is closing', async () => {
   const { daemons } = await shared.make();
   await daemons.startAll({ policy });
   const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];

@@ -1,4 +1,4 @@
-/** Payments that a rule allows without a person, up to a limit per day. */
+/** Tests payments that a rule allows without approvers, up to a daily limit. */
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
@@ -52,7 +52,7 @@ const payment = (amount: bigint): Uint8Array =>
     }),
   );
 
-test('a limit per day holds for all requests, also after a restart', async () => {
+test('a daily limit applies across requests, and survives a restart', async () => {
   const { cwd } = await makeFolder('limits', PARTIES, { curve: 'secp256k1', multiplication: 'ot' });
   const daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => ({
     approval: 'policy',

@@ -17,7 +17,7 @@ const A: ApprovalRequest = {
 };
 const B: ApprovalRequest = { ...A, id: 'b'.repeat(64), operation: 'refresh' };
 
-test('requests wait until the user decides on each', async () => {
+test('each request waits until the operator decides on it', async () => {
   const manualApprovals = new ManualApprovals();
   const [first, second] = [manualApprovals.wait(A, quiet), manualApprovals.wait(B, quiet)];
   assert.deepEqual(manualApprovals.waiting, [A.id, B.id]);
@@ -38,7 +38,7 @@ test('requests wait until the user decides on each', async () => {
   assert.equal((await fourth).reason?.length, 200);
 });
 
-test('a decision on a request that does not wait is an error', async () => {
+test('throws for a decision on a request that is not waiting', async () => {
   const manualApprovals = new ManualApprovals();
   const decided = manualApprovals.wait(A, quiet);
   manualApprovals.approve(A.id);
@@ -56,11 +56,11 @@ test('a decision on a request that does not wait is an error', async () => {
     () => manualApprovals.approve('\u001b[2J'),
     (error: Error) => !error.message.includes('\u001b'),
   );
-  // The first decision holds.
+  // The later attempts have not changed the first decision.
   assert.equal((await decided).decision, 'approved');
 });
 
-test('a request that is withdrawn does not wait any more', async () => {
+test('a withdrawn request stops waiting', async () => {
   const manualApprovals = new ManualApprovals();
   const controller = new AbortController();
   const gone = new MpcError('PEER_LEFT', 'bob has gone');
@@ -72,7 +72,7 @@ test('a request that is withdrawn does not wait any more', async () => {
   assert.throws(() => manualApprovals.approve(A.id), { code: 'USAGE' });
 });
 
-test('a request that waits already is rejected', async () => {
+test('rejects a duplicate of a request that is already waiting', async () => {
   const manualApprovals = new ManualApprovals();
   const waiting = manualApprovals.wait(A, quiet);
   assert.equal((await manualApprovals.wait({ ...A }, quiet)).reason, 'this request waits already');

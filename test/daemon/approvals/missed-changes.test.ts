@@ -1,4 +1,4 @@
-// Changes of the approval policy in which a party has taken no part.
+// Tests how a party accepts changes of the approval policy in which it did not take part.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -23,7 +23,7 @@ after(() => shared[Symbol.dispose]());
 
 const FIRST = policyWith({ name: 'changes', operation: 'approvals', approvals: 2, consoles: 2 });
 
-/** bob, and a change by alice on which ann and bea have decided. */
+/** Starts bob, and prepares a policy change from alice on which ann and bea have decided. */
 async function missed(fields: object = {}, decided: Partial<PersonalApproval> = {}, policy = FIRST) {
   const { daemons } = await shared.make();
   const bob = await daemons.start('bob', { policy });
@@ -37,7 +37,7 @@ async function missed(fields: object = {}, decided: Partial<PersonalApproval> = 
     decisionAt(bob, 'ann', id, decided),
     decisionAt({ ...bob, self: 'alice' }, 'bea', id, decided),
   ];
-  /** Whether the change is in force after `peer` has brought it. */
+  /** Delivers the change to bob from `peer`, and returns whether the change is then in force. */
   const bring = (peer: string, signers = ['alice', 'charlie'], more: object = {}): boolean => {
     const { policyApprovals } = daemons.at('bob').context;
     policyApprovals.takeMissed(peer, {
@@ -52,7 +52,7 @@ async function missed(fields: object = {}, decided: Partial<PersonalApproval> = 
   return { daemons, bob, content, text, bring };
 }
 
-test('one peer brings a change with the gate records of a majority that includes the initiator', async () => {
+test('accepts a change from one peer if it has the gate records of a majority that includes the initiator', async () => {
   const { bring } = await missed();
   assert.equal(bring('charlie', ['bob', 'charlie', 'eve']), false);
   assert.equal(bring('charlie'), true);
@@ -66,7 +66,7 @@ test('without gate records, a majority must send the change', async () => {
   );
 });
 
-test('the record of a replaced certificate counts only if its party sends the change', async () => {
+test('a gate record under a replaced certificate counts only if its own party sends the change', async () => {
   for (const peer of ['alice', 'charlie']) {
     const { daemons, bring } = await missed();
     daemons.certificates.set('alice', 'second');
@@ -74,7 +74,7 @@ test('the record of a replaced certificate counts only if its party sends the ch
   }
 });
 
-test('forged gate records stay out of the log', async () => {
+test('does not write forged gate records to the audit log', async () => {
   const { daemons, bring } = await missed();
   for (const peer of ['alice', 'charlie']) bring(peer, [], { gateRecords: gateRecordsOf('other', 'alice') });
   assert.match(
@@ -83,7 +83,7 @@ test('forged gate records stay out of the log', async () => {
   );
 });
 
-test('a rule with hours is judged at the time of the gate', async () => {
+test('evaluates a rule with hours at the time of the gate', async () => {
   const hours = { days: ['mon'], from: '08:00', to: '09:00', zone: 'UTC' };
   const { bring } = await missed({}, {}, policyWith({ ...JSON.parse(FIRST).rules[0], hours }));
   const at = (time: string) => bring('alice', undefined, { at: Date.parse(`2026-03-02T${time}Z`) });
@@ -91,7 +91,7 @@ test('a rule with hours is judged at the time of the gate', async () => {
   assert.ok(at('08:30'));
 });
 
-test('no peer brings a change again that the operator has undone by hand', async () => {
+test('a peer cannot reapply a change that the operator has undone by hand', async () => {
   for (const isRunning of [true, false]) {
     const { daemons, bob, bring } = await missed();
     bring('alice');
@@ -102,7 +102,7 @@ test('no peer brings a change again that the operator has undone by hand', async
   }
 });
 
-test('a crash at any step of a change does not look like an operator who went back', async () => {
+test('a crash at any step of a change is not mistaken for a rollback by the operator', async () => {
   for (let at = 0, isDone = false; !isDone; at += 1) {
     const { daemons, text, bring } = await missed();
     daemons.linesOf('bob');
@@ -116,7 +116,7 @@ test('a crash at any step of a change does not look like an operator who went ba
   }
 });
 
-test('the stored changes of earlier releases open, as applied and without gate records', () => {
+test('reads the stored changes of earlier releases as applied and without gate records', () => {
   for (const release of ['0.2.0', '0.2.1', '0.3.0']) {
     const folder = join(REPOSITORY, `test/fixtures/release-${release}/alice`);
     const [, previous] = /approvals-(\w+)\.change/.exec(readdirSync(folder).join())!;
@@ -129,20 +129,20 @@ test('the stored changes of earlier releases open, as applied and without gate r
   }
 });
 
-test('rejections approve no change', async () => {
+test('rejections do not count as approvals of a change', async () => {
   const { bring } = await missed({}, { decision: 'rejected' });
   assert.throws(() => bring('alice'), {
     message: /is not approved: closest rule "changes": waits for 2 more/,
   });
 });
 
-test('a missed change may bring an unknown passkey', async () => {
+test('a missed change may add a passkey that this party has not seen', async () => {
   const people = { ...policyFile().people, dora: { passkeys: [new Authenticator().passkey] } };
   const { bring } = await missed({ people });
   assert.ok(bring('charlie'));
 });
 
-test('a passkey is unknown until it was used at two consoles', async () => {
+test('refuses a new passkey until it has been used at two consoles', async () => {
   const phone = new Authenticator();
   const { bob, text } = await missed({
     people: { ...policyFile().people, dora: { passkeys: [phone.passkey] } },
@@ -155,13 +155,13 @@ test('a passkey is unknown until it was used at two consoles', async () => {
   policyApprovals.checkNext(text);
 });
 
-test('gate records outrank a suspension', async () => {
+test('gate records take precedence over a suspension', async () => {
   const { bob, bring } = await missed();
   bob.context.statements.prohibitions.suspend('ann', true);
   assert.ok(bring('charlie'));
 });
 
-test('gate records outrank a rejection', async () => {
+test('gate records take precedence over a rejection', async () => {
   const { bob, content, bring } = await missed();
   void bob.daemon.receive('alice', 'request', encodeControl('request', { content }));
   const id = await waitingAt(bob);
@@ -169,7 +169,7 @@ test('gate records outrank a rejection', async () => {
   assert.ok(bring('charlie'));
 });
 
-test('a file that was changed on the disk is in the audit log when it comes into force', async () => {
+test('records a policy that was edited on disk in the audit log when it comes into force', async () => {
   const { daemons, bob, text } = await missed();
   writeFileSync(join(daemons.homes.folderOf('bob'), 'approvals.json'), text);
   bob.context.policyApprovals.read();

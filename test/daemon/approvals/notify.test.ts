@@ -1,4 +1,4 @@
-// People are told by a program of the user that a request waits for them.
+// Tests the `notify` script, which informs approvers that a request is waiting for them.
 
 import assert from 'node:assert/strict';
 import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -30,7 +30,7 @@ const REQUEST = {
   messages: [],
 };
 
-test('a program gets each request that begins to wait; its failures hold up nothing', async () => {
+test('runs the script for each request that starts to wait, and a failing script blocks nothing', async () => {
   const failures: string[] = [];
   const end = new AbortController();
   const options = { failed: (reason: string) => failures.push(reason), signal: end.signal };
@@ -54,14 +54,14 @@ test('a program gets each request that begins to wait; its failures hold up noth
   assert.equal((await decided).decision, 'approved');
 });
 
-/** A request with a message of so many bytes. */
+/** Creates a request with one message of the given size. */
 function requestOf(id: string, bytes = 0) {
   const read = { kind: 'bytes', path: [], summary: '', fields: [], facts: {}, digests: [] };
   const messages: ReadMessage[] = [{ ...read, message: new Uint8Array(bytes) }];
   return { ...REQUEST, id, messages };
 }
 
-test('a request that has ended does not stay in the queue of a slow program', async (context) => {
+test('removes a request that has ended from the queue of a slow script', async (context) => {
   const end = new AbortController();
   context.after(() => end.abort());
   const notifier = new Notifier(program('sleep 10'), { failed: assert.fail, signal: end.signal });
@@ -73,12 +73,12 @@ test('a request that has ended does not stay in the queue of a slow program', as
     await decided;
     return new WeakRef(request);
   };
-  // The program runs for the first four.
+  // The first four requests occupy all slots, so later ones are queued.
   for (const id of 'abcd') await decide(id);
   assert.equal(await countHeld(await Promise.all([...'efgh'].map(decide))), 0);
 });
 
-test('the queue has a limit by count and by bytes, and the log says once that it is full', async () => {
+test('limits the queue by count and by bytes, and reports a full queue only once', async () => {
   for (const [bytes, taken] of [
     [0, 6],
     [40, 2],

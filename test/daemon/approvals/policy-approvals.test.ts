@@ -1,4 +1,5 @@
-// Requests among daemons that decide by the approval policy: people approve at consoles, and every daemon checks that.
+// Tests requests between daemons that decide by the approval policy. Approvers approve at the consoles, and
+// every daemon verifies their approvals.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -26,7 +27,7 @@ import { until } from '../../support/until.js';
 const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
 after(() => shared[Symbol.dispose]());
 
-/** alice asks for a signature by her and bob. */
+/** Requests a signature at alice, with alice and bob as the quorum. */
 function askFor(daemons: Daemons, sharing: Sharing) {
   const message = randomBytes(20);
   const content = signContent(sharing, { items: [itemOf(message)] });
@@ -36,7 +37,7 @@ function askFor(daemons: Daemons, sharing: Sharing) {
 const reasonAt = (daemons: Daemons, self: PartyName): string =>
   JSON.parse(recordsOf(daemons, self, 'decided').at(-1)!).reason;
 
-test('a signature waits until two people have approved it at two consoles, at all daemons', async () => {
+test('every daemon waits until two approvers have approved a signature at two consoles', async () => {
   const { daemons, sharing } = await shared.make();
   await daemons.startAll({ policy: policyWith(TWO_PEOPLE) });
   const { message, signed } = askFor(daemons, sharing);
@@ -52,7 +53,7 @@ test('a signature waits until two people have approved it at two consoles, at al
   await assertAgreement(daemons);
 });
 
-test('what no rule allows is refused, first of all by the daemon of whoever asks', async () => {
+test("the initiator's own daemon refuses a request that no rule allows", async () => {
   const { daemons, sharing } = await shared.make();
   await daemons.startAll({ policy: policyWith({ ...TWO_PEOPLE, kind: 'text' }) });
   const { message } = await failure(askFor(daemons, sharing).signed);
@@ -63,7 +64,7 @@ test('what no rule allows is refused, first of all by the daemon of whoever asks
   assert.match(reasonAt(daemons, 'alice'), /the message type bytes is not text/);
 });
 
-test('a person who rejects a request ends it everywhere, also after others have approved it', async () => {
+test("one approver's rejection ends a request at all parties, even after others have approved it", async () => {
   const { daemons, sharing } = await shared.make();
   await daemons.startAll({ policy: policyWith({ ...TWO_PEOPLE, approvals: 3 }) });
   const bob = daemons.at('bob');
@@ -77,7 +78,7 @@ test('a person who rejects a request ends it everywhere, also after others have 
   await assertAgreement(daemons);
 });
 
-test('what a person has rejected cannot be asked for again with the approvals of others', async () => {
+test('a rejected request cannot be submitted again with the approvals of other approvers', async () => {
   const { daemons, sharing } = await shared.make();
   const policy = policyWith(TWO_PEOPLE);
   await daemons.startAll({ policy });
@@ -106,7 +107,7 @@ test('what a person has rejected cannot be asked for again with the approvals of
   assert.deepEqual(decisions, ['rejected']);
 });
 
-test('a daemon that learns of a request later gets the approvals that were given before', async () => {
+test('a daemon that receives a request late also gets the earlier approvals', async () => {
   const { daemons, sharing } = await shared.make();
   const policy = policyWith({ ...TWO_PEOPLE, consoles: 1 });
   const alice = await daemons.start('alice', { policy });
@@ -118,7 +119,7 @@ test('a daemon that learns of a request later gets the approvals that were given
   assertSigned(sharing, { message, signatures: (await signed).signatures });
 });
 
-test('a daemon whose program skips the rules gets no share of the others', async () => {
+test('a dishonest daemon that skips the rules gets no partial signature from its peers', async () => {
   const { daemons, sharing } = await shared.make();
   await daemons.startAll({ policy: policyWith(TWO_PEOPLE) });
   const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
@@ -126,7 +127,7 @@ test('a daemon whose program skips the rules gets no share of the others', async
   const { signed } = askFor(daemons, sharing);
   const id = await waitingAt(bob);
   await until(() => alice.daemon.initiator.find(id)!.quorumTracker.isToAll, 'bob says that he waits');
-  // It believes, or pretends, that bob has approved.
+  // Make alice act as if bob had approved.
   const answer = encodeControl('answer', { id: fromHex(id)!, approved: true, reason: '' });
   await alice.daemon.receive('bob', 'answer', answer);
   assert.match(
@@ -136,7 +137,7 @@ test('a daemon whose program skips the rules gets no share of the others', async
   assert.deepEqual(recordsOf(daemons, 'bob', 'signing'), []);
 });
 
-test('approvals that do not count are refused, each with its own words', async () => {
+test('refuses invalid approvals, each with a specific reason', async () => {
   const { daemons, sharing } = await shared.make();
   const warnings: string[] = [];
   const policy = policyWith(TWO_PEOPLE);
@@ -170,7 +171,7 @@ test('approvals that do not count are refused, each with its own words', async (
   assert.equal(bob.context.statements.decisions.approvalsOf(id).length, 1);
 });
 
-test('a person who decides the same again does not fill the log', async () => {
+test('repeated approvals by the same approver are recorded only once', async () => {
   const { daemons, sharing } = await shared.make();
   await daemons.startAll({ policy: policyWith(TWO_PEOPLE) });
   const bob = daemons.at('bob');
@@ -182,7 +183,7 @@ test('a person who decides the same again does not fill the log', async () => {
   assert.equal(recordsOf(daemons, 'bob', 'approval').length, 1);
 });
 
-test('the operator rejects what waits for people, and cannot approve it in their place', async () => {
+test('the operator can reject a request that waits for approvers, but cannot approve it', async () => {
   const { daemons, sharing } = await shared.make();
   await daemons.startAll({ policy: policyWith(TWO_PEOPLE) });
   const { signed } = askFor(daemons, sharing);
@@ -199,7 +200,7 @@ test('the operator rejects what waits for people, and cannot approve it in their
   assert.deepEqual(context.policyApprovals.waiting, []);
 });
 
-test('an approval that comes just after the end does no harm', async () => {
+test('ignores an approval that arrives just after the request has ended', async () => {
   const { daemons, sharing } = await shared.make();
   await daemons.startAll({ policy: policyWith(TWO_PEOPLE) });
   const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];

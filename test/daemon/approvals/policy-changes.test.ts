@@ -1,4 +1,5 @@
-// How the approval policy changes: by requests that the rules in force allow, with people whom two parties have seen.
+// Tests changes of the approval policy. The rules in force must allow a change, and each new passkey must
+// have been used at two parties.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
@@ -46,7 +47,7 @@ const FIRST = policyWith(CHANGES);
 
 const policyOf = ({ context }: TestDaemon) => context.policyApprovals.file.policy!;
 
-/** A file that follows the one in force at `daemon`. */
+/** Returns a policy that follows the policy in force at `daemon`. */
 const nextAt = (daemon: TestDaemon, fields: Partial<ReturnType<typeof policyFile>> = {}): string =>
   JSON.stringify({
     ...policyFile(),
@@ -55,7 +56,7 @@ const nextAt = (daemon: TestDaemon, fields: Partial<ReturnType<typeof policyFile
     ...fields,
   });
 
-/** The user of `daemon` asks for this approval policy. */
+/** Proposes the approval policy `text` as the operator of `daemon`. */
 async function propose({ daemon, context }: TestDaemon, text: string): Promise<Outcome> {
   return await daemon.ask(approvals.requestOf({ text }, context), nobody());
 }
@@ -66,7 +67,7 @@ const inForce = (daemons: Daemons, text: string) =>
     'the new file in force at all parties',
   );
 
-test('a proposed file is read once, and is compared with the file in force each time', async () => {
+test('parses a proposed policy once, but compares it with the policy in force every time', async () => {
   const { daemons } = await shared.make();
   await daemons.startAll({ policy: FIRST });
   const alice = daemons.at('alice');
@@ -78,7 +79,7 @@ test('a proposed file is read once, and is compared with the file in force each 
   assert.throws(() => file.next(other), /does not follow/);
 });
 
-test('people change the approval policy of all parties, as the one in force allows', async () => {
+test('approvers change the approval policy at all parties, under the rules in force', async () => {
   const { daemons } = await shared.make();
   await daemons.startAll({ policy: FIRST });
   const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
@@ -95,7 +96,7 @@ test('people change the approval policy of all parties, as the one in force allo
   await assertAgreement(daemons);
 });
 
-test('a file that does not follow the one in force, or that nobody may change, is refused', async () => {
+test('refuses a policy that does not follow the one in force, and a change that no rule allows', async () => {
   const { daemons } = await shared.make();
   await daemons.startAll({ policy: policyWith(TWO_PEOPLE) });
   const alice = daemons.at('alice');
@@ -109,7 +110,7 @@ test('a file that does not follow the one in force, or that nobody may change, i
   assert.equal(policyOf(alice).text, policyWith(TWO_PEOPLE));
 });
 
-test('a new passkey comes into the file when two parties have seen its owner use it', async () => {
+test('a new passkey can be added once it has been used at the consoles of two parties', async () => {
   const { daemons } = await shared.make();
   await daemons.startAll({ policy: FIRST });
   const [alice, bob, charlie] = ['alice', 'bob', 'charlie'].map((self) => daemons.at(self)) as [
@@ -124,7 +125,7 @@ test('a new passkey comes into the file when two parties have seen its owner use
   const refusal =
     /^a new passkey of dora was not used at the consoles of two parties, as far as alice knows$/;
   assert.match((await failure(propose(alice, text))).message, refusal);
-  // One party cannot speak for another.
+  // A party cannot report a use that happened at another party's console.
   assert.throws(() => bob.daemon.exchange.enrol(firstUseAt(charlie, 'dora', phone)), {
     message: 'dora has used the new passkey at charlie, not at bob',
   });
@@ -146,7 +147,7 @@ const invitedAt = ({ context }: TestDaemon): string[] =>
     .enrolments()
     .flatMap(({ person, seenAt, invited }) => (invited && seenAt.length === 2 ? [person] : []));
 
-/** dora and erik follow invitations of alice and bob. Returns a policy that adds dora. */
+/** Enrols dora and erik, with invitations, at alice and bob. Returns a policy that adds dora. */
 async function withInvited(daemons: Daemons): Promise<string> {
   const phones = { dora: new Authenticator(), erik: new Authenticator() };
   for (const [person, phone] of Object.entries(phones))
@@ -159,7 +160,7 @@ async function withInvited(daemons: Daemons): Promise<string> {
 }
 
 for (const charlie of ['is down', 'does not get the proposal'])
-  test(`a rejected passkey loses its invitations at every party, also if charlie ${charlie}`, async (t) => {
+  test(`a rejected passkey loses its invitations at every party, even if charlie ${charlie}`, async (t) => {
     const { daemons } = await shared.make();
     await daemons.startAll({ policy: FIRST });
     const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
@@ -203,7 +204,7 @@ test('a rejection ends a proposal even if the withdrawal of its invitations cann
   assert.match(warnings.join(), /the disk is full/);
 });
 
-test('a daemon that was away gets the changes that it has missed', async () => {
+test('a daemon that was offline gets the changes that it missed', async () => {
   const { daemons } = await shared.make();
   await daemons.startAll({ policy: FIRST });
   daemons.kill('charlie');
@@ -218,7 +219,7 @@ test('a daemon that was away gets the changes that it has missed', async () => {
   await inForce(daemons, policyOf(alice).text);
 });
 
-test('a daemon whose record of a change is damaged says so, and goes on', async () => {
+test('a daemon with a damaged change file logs a warning and keeps running', async () => {
   const { daemons } = await shared.make();
   const warnings: string[] = [];
   await daemons.startAll({ policy: FIRST, warned: (reason) => warnings.push(reason) });
@@ -238,7 +239,7 @@ test('a daemon whose record of a change is damaged says so, and goes on', async 
   assert.deepEqual(alice.faults, []);
 });
 
-test('one peer brings a change whose approvals have expired', async () => {
+test('accepts a missed change from one peer even after its approvals have expired', async () => {
   const { daemons } = await shared.make();
   await daemons.startAll({ policy: FIRST });
   daemons.kill('charlie');
@@ -254,7 +255,7 @@ test('one peer brings a change whose approvals have expired', async () => {
   await until(() => policyOf(charlie).text === text, 'the change at charlie');
 });
 
-test('approvals of a suspended person count nowhere', async () => {
+test('no party counts the approvals of a suspended approver', async () => {
   const { daemons } = await shared.make();
   await daemons.startAll({ policy: FIRST });
   const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
@@ -274,7 +275,7 @@ test('approvals of a suspended person count nowhere', async () => {
   await inForce(daemons, text);
 });
 
-test('a file that was changed by hand is in the audit log, and peers learn of it', async () => {
+test('records a policy that was installed by hand in the audit log, and announces it to the peers', async () => {
   const { daemons } = await shared.make();
   await daemons.startAll({ policy: FIRST });
   const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
@@ -285,7 +286,7 @@ test('a file that was changed by hand is in the audit log, and peers learn of it
   assert.deepEqual(texts, [FIRST, text]);
 });
 
-test('a console that is not where the approval policy says is told', async () => {
+test('reports a peer whose console URL differs from the approval policy', async () => {
   const { daemons } = await shared.make();
   const bob = await daemons.start('bob', { policy: FIRST });
   for (const [console, elsewhere] of [
@@ -298,12 +299,12 @@ test('a console that is not where the approval policy says is told', async () =>
   }
 });
 
-test('a file that does not fit on the disk does not come into force, and the log says so', async () => {
+test('a policy that cannot be written to disk does not come into force, and the audit log shows that', async () => {
   const { daemons } = await shared.make();
   const bob = await daemons.start('bob', { policy: FIRST });
   const { policyApprovals } = bob.context;
   const text = policyWith(TWO_PEOPLE);
-  // The record still fits: a write and its sync come first.
+  // Fail the third disk operation. The first two, which succeed, write and sync the audit record.
   const { error } = onFaultyDisk(() => policyApprovals.install(text), { at: 2, kind: 'fails' });
   assert.ok(error instanceof MpcError);
   assert.equal(error.code, 'FILE');
@@ -315,7 +316,7 @@ test('a file that does not fit on the disk does not come into force, and the log
   assert.equal(policyOf(bob).text, text);
 });
 
-test('a peer cannot change the approval policy by a rule for another party, whose name it gives', async () => {
+test('a peer cannot change the approval policy by claiming that a permitted party initiated the change', async () => {
   const { daemons } = await shared.make();
   const first = policyWith({ ...CHANGES, from: 'alice' });
   const bob = await daemons.start('bob', { policy: first });
@@ -335,7 +336,7 @@ test('a peer cannot change the approval policy by a rule for another party, whos
   assert.equal(policyOf(bob).text, text);
 });
 
-test('changes that prove nothing are dropped, and told in the log', async () => {
+test('drops changes without a valid proof, and logs a warning', async () => {
   const { daemons } = await shared.make();
   const warnings: string[] = [];
   const bob = await daemons.start('bob', { policy: FIRST, warned: (reason) => warnings.push(reason) });

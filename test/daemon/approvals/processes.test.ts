@@ -1,4 +1,5 @@
-// Daemons as processes over TLS that decide by the approval policy, with the commands of their users.
+// Tests the approval policy end to end, with daemon processes that connect over TLS and with the operators'
+// commands.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -32,7 +33,7 @@ const hashAt = async (self: string) => (await daemons.order(self, 'approval-poli
 const decide = (...at: [party: keyof typeof CONSOLES, person: keyof typeof PEOPLE]): Promise<string> =>
   decideAtProcess(daemons, ...at);
 
-test('without a file everything is refused; the first one is installed at each party', async () => {
+test('refuses all requests until the first approval policy is installed at each party', async () => {
   await assert.rejects(daemons.request('alice', 'keygen', {}), {
     code: 'REJECTED',
     message: 'alice refused the request: alice has no approval policy',
@@ -42,7 +43,7 @@ test('without a file everything is refused; the first one is installed at each p
   assert.equal((await daemons.request('alice', 'keygen', {})).epoch, 0);
 });
 
-test('a waiting `sign` names the people, and how many of them are still needed', async () => {
+test('a waiting `sign` lists the approvers, and how many approvals are still needed', async () => {
   const signing = daemons.command('alice', 'sign', '--message', 'who', '--quorum', 'alice,bob');
   await signing.prints(/Waiting for approvers: ".*" waits for 2 more.*: ann, bea, cleo\n/);
   const short = /Request (\w{16}) /.exec(signing.stdout())![1]!;
@@ -56,7 +57,7 @@ test('a waiting `sign` names the people, and how many of them are still needed',
   await daemons.atRest();
 });
 
-test('two people have a message signed, and then another file put in force', async () => {
+test('two approvers approve a signature, and then a policy change', async () => {
   const message = 'first of March';
   const items = [{ message: new TextEncoder().encode(message) }];
   const signed = daemons.request('alice', 'sign', { items, quorum: ['alice', 'bob'] });
@@ -75,7 +76,7 @@ test('two people have a message signed, and then another file put in force', asy
     await until(async () => (await hashAt(self)) !== previous, `the change at ${self}`);
 });
 
-test('a file that was changed by hand is read at SIGHUP, and the difference is told', async () => {
+test('SIGHUP reloads a policy that was edited by hand, and a peer reports the difference', async () => {
   const text = policyWith(KEYS);
   const before = await hashAt('bob');
   writeFileSync(join(daemons.stateOf('bob'), APPROVALS_FILE), text, { mode: 0o600 });
@@ -98,7 +99,7 @@ test('`audit verify` checks the approvals in the log again', async () => {
   assert.match(stdout, / approval id=[0-9a-f]{64} person=ann decision=approved /);
 });
 
-test('`history` shows what people saw, and a daemon makes a lost history anew', async () => {
+test('`history` shows what the approvers saw, and the daemon rebuilds a deleted history', async () => {
   const found = await daemons.run('bob', 'history', '--person', 'bea', '--state', 'done', '--json');
   const { id, rule } = JSON.parse(found.stdout);
   assert.equal(rule, TWO_PEOPLE.name);

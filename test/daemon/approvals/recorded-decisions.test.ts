@@ -1,4 +1,4 @@
-// Which decisions of people count when `audit verify` reads them in a log.
+// Tests which decisions of approvers `audit verify` accepts in an audit log.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { PersonalApproval } from '#src/approvals/assertion.js';
@@ -23,7 +23,7 @@ const FIRST = fileWith({});
 const NEXT = fileWith({ previous: FIRST.policy });
 const REQUESTED: AuditEvent = { event: 'requested', id: ID, from: 'alice', operation: 'sign' };
 
-/** ann decides at the console of alice, bea at that of bob. */
+/** Creates a decision. ann decides at alice's console, and bea at bob's. */
 const decisionOf = (person: 'ann' | 'bea', more: Partial<PersonalApproval> = {}): PersonalApproval =>
   PEOPLE[person].approve(
     ID,
@@ -42,7 +42,7 @@ function faultsOf(...events: AuditEvent[]): string {
   return events.flatMap((event) => checker.faultOf({ ...event, ...place }) ?? []).join('; ');
 }
 
-test('only approvals in their time and under the file in force count for a decision', () => {
+test('counts only unexpired approvals that were given under the policy in force', () => {
   const faultsWith = (decision: PersonalApproval, ...between: AuditEvent[]) =>
     faultsOf(FIRST, REQUESTED, recorded(decision), ...between, approvedBy('one person'));
   assert.equal(faultsWith(decisionOf('ann')), '');
@@ -54,14 +54,14 @@ test('only approvals in their time and under the file in force count for a decis
     assert.match(faults, /without the approvals that its rule needs; "one person"/);
 });
 
-test('a request is approved by a rule of the file', () => {
+test('reports a request that was approved by a rule that the policy does not have', () => {
   assert.match(
     faultsOf(FIRST, REQUESTED, approvedBy('nobody')),
     /by a rule that the approval policy does not have$/,
   );
 });
 
-test('a forged decision is a fault', () => {
+test('reports a forged decision', () => {
   for (const decision of ['approved', 'rejected'] as const) {
     const forged = { ...decisionOf('ann', { decision }), until: NOW + 2 };
     assert.match(
@@ -71,7 +71,7 @@ test('a forged decision is a fault', () => {
   }
 });
 
-test('a rejection may name an earlier file, which has not had its person', () => {
+test('accepts a rejection that names an earlier policy, even if that policy lacks the approver', () => {
   const { ann: _ann, ...people } = policyFile().people;
   const earlier = fileWith({ people, groups: {} });
   const named = (decision: PersonalApproval['decision']) =>
@@ -80,13 +80,13 @@ test('a rejection may name an earlier file, which has not had its person', () =>
   assert.match(named('approved'), /ann is not named in the approval policy$/);
 });
 
-test('a change follows the file before it', () => {
+test('reports a change that does not follow the previous policy', () => {
   const approvals = [decisionOf('ann'), decisionOf('bea')];
   const change = { ...fileWith({ previous: ID }), request: ID, from: 'alice', approvals };
   assert.match(faultsOf(FIRST, change), /does not follow the one before it$/);
 });
 
-test('only sound approvals by a rule for changes count for a change', () => {
+test('a policy change needs enough valid approvals under a rule for policy changes', () => {
   const faultsWith = (...approvals: PersonalApproval[]) =>
     faultsOf(FIRST, { ...NEXT, request: ID, from: 'alice', approvals });
   const [ann, bea] = [decisionOf('ann'), decisionOf('bea')];

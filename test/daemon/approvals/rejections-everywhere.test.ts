@@ -1,4 +1,5 @@
-// A person's rejection goes from its console to every holder, also to one that does not know the request.
+// Tests that an approver's rejection reaches every holder, including holders that have never seen the
+// request.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -41,7 +42,7 @@ const send = <S extends Subject>(from: PartyName, { daemon }: TestDaemon, subjec
 const rejectionAt = (daemon: TestDaemon, id: string, more: Partial<PersonalApproval> = {}) =>
   decisionAt(daemon, 'cleo', id, { decision: 'rejected', ...more });
 
-/** The message with which bob tells `to` that cleo has rejected a request of alice. */
+/** Creates the statement that cleo has rejected a request of alice, for delivery to the daemon `to`. */
 function messageOf(to: TestDaemon, content: Request): Required<StatementOf<'rejection'>> {
   const asked = describeRequest('alice', content);
   const request = JSON.parse(JSON.stringify(identityOf(asked)));
@@ -69,7 +70,7 @@ test('a rejection at a console outside the quorum ends the request everywhere, w
   await assertAgreement(daemons);
 });
 
-test('an initiator cannot show the approvals alone to a party that was away', async () => {
+test('an initiator cannot hide a rejection from a party that was offline', async () => {
   const { daemons, sharing } = await shared.make();
   const first = await daemons.start('bob', { policy });
   const content = signContent(sharing, ANY);
@@ -87,7 +88,7 @@ test('an initiator cannot show the approvals alone to a party that was away', as
   await assertAgreement(daemons);
 });
 
-test('a party relays a rejection that was given elsewhere, also after a restart', async () => {
+test('a party relays a rejection that it received from a peer, even after a restart', async () => {
   const { daemons, sharing } = await shared.make();
   const bob = await daemons.start('bob', { policy });
   relay('alice', bob, messageOf(bob, signContent(sharing)));
@@ -97,7 +98,7 @@ test('a party relays a rejection that was given elsewhere, also after a restart'
   await until(() => recordsOf(daemons, 'charlie', 'rejection').length === 1, 'the rejection at charlie');
 });
 
-test('a rejection ends a lasting request that only the log of a restarted holder has', async () => {
+test('a rejection ends a durable request that a restarted holder has only in its audit log', async () => {
   const { daemons, sharing } = await shared.make();
   const content = signContent(sharing);
   const first = await daemons.start('bob', { policy });
@@ -109,7 +110,7 @@ test('a rejection ends a lasting request that only the log of a restarted holder
   assert.match(recordsOf(daemons, 'bob', 'failed').join(), /"state":"rejected"/);
 });
 
-test('what is no rejection of that request by a person who may reject is not stored', async () => {
+test('does not store a forged, mismatched, future-dated or unauthorised rejection', async () => {
   const { daemons, sharing } = await shared.make();
   const charlie = await daemons.start('charlie', { policy });
   const message = messageOf(charlie, signContent(sharing));
@@ -154,7 +155,7 @@ test('a peer with a passkey cannot fill the log with rejections of invented requ
   assert.equal(charlie.audit.begun('alice').endOf(surplus.id), 'rejected');
 });
 
-/** A request that takes the place of `first`, which alice makes and then cancels. */
+/** Submits the request `first` at alice and cancels it. Returns a successor of that request. */
 async function moved(daemons: Daemons, first: Request): Promise<Request> {
   const alice = daemons.at('alice').daemon;
   const cancelled = failure(alice.ask(first, nobody()));
@@ -165,7 +166,7 @@ async function moved(daemons: Daemons, first: Request): Promise<Request> {
   return { ...first, nonce: first.nonce.with(15, first.nonce[15]! ^ 1), predecessors: [id] } as Request;
 }
 
-test('a late rejection of a predecessor ends its successor, and no initiator gets another one past a peer', async () => {
+test('a late rejection of a predecessor ends its successor, and a peer refuses any further successor', async () => {
   const { daemons, sharing } = await shared.make();
   await daemons.startAll({ policy });
   const first = signContent(sharing, ANY);
@@ -188,7 +189,7 @@ test('a late rejection of a predecessor ends its successor, and no initiator get
   assert.equal(bob.audit.begun('alice').endOf(describeRequest('alice', third).id), 'rejected');
 });
 
-test("the rejection of a client's cancelled transaction is kept for a successor that is still to come", async () => {
+test("stores the rejection of a client's cancelled transaction for a successor that may still arrive", async () => {
   const { daemons, sharing } = await shared.make();
   const bob = await daemons.start('bob', { policy });
   const items = [{ kind: 'ethereum', path: [], message: Uint8Array.of(1) }];
@@ -213,7 +214,7 @@ test("the rejection of a client's cancelled transaction is kept for a successor 
   );
 });
 
-test("an operator's rejection holds for the successors of the request", async () => {
+test("an operator's rejection also applies to the successors of the request", async () => {
   const { daemons, sharing } = await shared.make();
   let asked = 0;
   await daemons.start('bob', {

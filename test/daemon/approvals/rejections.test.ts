@@ -1,4 +1,5 @@
-// A person's rejection is final: no other quorum is asked, and nothing is signed, wherever and whenever it was given.
+// Tests that an approver's rejection is final. Regardless of where and when it was given, no other quorum is
+// asked and nothing is signed.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, type TestContext, test } from 'node:test';
@@ -56,7 +57,7 @@ async function started(settings: DaemonSettings = { policy: POLICY }) {
   return { daemons, sharing, alice, bob, charlie };
 }
 
-/** alice orders a signature, and names no quorum: bob is proposed. */
+/** Requests a signature at alice without a fixed quorum. alice proposes bob first. */
 function order({ daemon }: TestDaemon, sharing: Sharing) {
   const ids: string[] = [];
   const emit = (event: PartyEvent): void => void (event.event === 'request' && ids.push(event.id));
@@ -77,13 +78,13 @@ const rejectAt = (daemon: TestDaemon, id: string, more?: Partial<PersonalApprova
 const send = <S extends Subject>(from: PartyName, { daemon }: TestDaemon, subject: S, body: ControlBody<S>) =>
   daemon.receive(from, subject, encodeControl(subject, body));
 
-/** Nothing that this daemon posts leaves it. Returns the subjects. */
+/** Drops all control messages that this daemon sends. Returns a function that lists their subjects. */
 function silence(context: TestContext, daemon: TestDaemon): () => string[] {
   const { mock } = context.mock.method(daemon.context, 'post', () => {});
   return () => mock.calls.map(({ arguments: [, subject] }) => String(subject));
 }
 
-/** bob gets a request that the daemon of alice does not know, as from a dishonest alice. */
+/** Sends bob a request that alice's daemon does not know, as a dishonest alice could. */
 function askBob(bob: TestDaemon, content: ReturnType<typeof signContent>): string {
   void send('alice', bob, 'request', { content });
   return describeRequest('alice', content).id;
@@ -99,7 +100,7 @@ for (const at of ['alice', 'bob'])
     await assertAgreement(daemons);
   });
 
-test('a participant that has approved sends the proof before it takes its approval back', async (context) => {
+test('a participant that has approved relays the rejection before it withdraws its approval', async (context) => {
   const { sharing, bob } = await started();
   const id = askBob(bob, signContent(sharing));
   await approveAt(bob, { ...bob, self: 'alice' });
@@ -109,7 +110,7 @@ test('a participant that has approved sends the proof before it takes its approv
   assert.deepEqual([posted(), bob.daemon.participant.list()], [['statements', 'statements', 'answer'], []]);
 });
 
-test('a rejection that comes together with the answer of the participant is final', async () => {
+test("a rejection that arrives together with the participant's answer is final", async () => {
   const { sharing, alice, bob } = await started();
   for (const isAnswerFirst of [true, false]) {
     const { ids, end } = order(alice, sharing);
@@ -124,7 +125,7 @@ test('a rejection that comes together with the answer of the participant is fina
   assert.deepEqual(alice.faults, []);
 });
 
-test('the refusal of a party lets another quorum be asked, and a late rejection ends that request', async () => {
+test("after a party's refusal another quorum is asked, but a late rejection still ends the request", async () => {
   const { daemons, sharing, alice, bob, charlie } = await started();
   for (const late of [
     (id: string) => relayDecisions('bob', alice, id, rejectionAt(bob, id)),
@@ -141,7 +142,7 @@ test('the refusal of a party lets another quorum be asked, and a late rejection 
   await assertAgreement(daemons);
 });
 
-test('the word of a peer that a person has rejected is not believed without the proof', async () => {
+test("does not believe a peer's claim of a rejection without a valid signature", async () => {
   const { sharing, alice, bob, charlie } = await started();
   const { ids, end } = order(alice, sharing);
   const id = await waitingAt(bob);
@@ -153,7 +154,7 @@ test('the word of a peer that a person has rejected is not believed without the 
   assert.deepEqual([await end, ids.length], [['signed'], 2]);
 });
 
-test('a rejection that was lost with its daemon arrives when that is back', async (context) => {
+test('a rejection that a daemon could not send before it crashed is sent after its restart', async (context) => {
   const { daemons, sharing, alice, bob } = await started();
   const { end } = order(alice, sharing);
   const id = await waitingAt(bob);
@@ -165,7 +166,7 @@ test('a rejection that was lost with its daemon arrives when that is back', asyn
   assert.deepEqual(again.faults, []);
 });
 
-test('a party that is asked again for what a person has rejected answers with the proof', async (context) => {
+test('a party that is asked again for a rejected request answers with the signed rejection', async (context) => {
   const { sharing, bob } = await started();
   const content = signContent(sharing);
   askBob(bob, content);
@@ -175,7 +176,7 @@ test('a party that is asked again for what a person has rejected answers with th
   assert.deepEqual(posted(), ['statements', 'withdrawn']);
 });
 
-test('a rejection that arrives after its party was replaced ends the request to the others', async (context) => {
+test('a rejection from a party that was replaced in the quorum still ends the request', async (context) => {
   const clock = new TestClock();
   const { daemons, sharing } = await shared.make();
   const alice = await daemons.start('alice', { policy: POLICY, clock });
@@ -193,7 +194,7 @@ test('a rejection that arrives after its party was replaced ends the request to 
   assert.deepEqual([await end, ids.length], [REJECTED, 1]);
 });
 
-test('a rejection counts whichever file and time it names', async () => {
+test('a rejection counts regardless of the policy and the expiry time that it names', async () => {
   const { sharing, alice, bob } = await started();
   for (const more of [{ policy: '00'.repeat(32) }, { until: Date.now() - 1 }]) {
     const { ids, end } = order(alice, sharing);
@@ -202,7 +203,7 @@ test('a rejection counts whichever file and time it names', async () => {
   }
 });
 
-test('a rejection counts that was on its way when its person was removed, and no later one', async () => {
+test('a rejection that was in transit when its approver was removed counts, but a later one does not', async () => {
   const { sharing, alice, bob } = await started();
   const { ids, end } = order(alice, sharing);
   const id = await waitingAt(bob);
@@ -233,7 +234,7 @@ test('a rejection ends a request that waits for the operator of a participant', 
   assert.deepEqual([decided, bob.daemon.participant.list(), bob.faults], [['rejected by cleo'], [], []]);
 });
 
-test('a request that is rejected before it is read cannot be asked for again', async () => {
+test('a request that is rejected before it is decoded cannot be submitted again', async () => {
   const { daemons, sharing, bob } = await started();
   const content = signContent(sharing);
   rejectAt(bob, askBob(bob, content));
@@ -244,7 +245,7 @@ test('a request that is rejected before it is read cannot be asked for again', a
   assert.equal(recordsOf(daemons, 'bob', 'approval').length, 1);
 });
 
-test('a rejection that comes together with the last approval wins', async () => {
+test('a rejection that arrives together with the last approval takes precedence', async () => {
   const { daemons, sharing, alice, bob } = await started();
   const all = (id: string) => [
     decisionAt(alice, 'ann', id),
@@ -262,7 +263,7 @@ test('a rejection that comes together with the last approval wins', async () => 
   assert.deepEqual([await end, recordsOf(daemons, 'alice', 'signing')], [REJECTED, []]);
 });
 
-test('no approval takes the place of a rejection, and no share leaves after it', async () => {
+test('no approval overrides a rejection, and no partial signature is sent after it', async () => {
   const { sharing, bob } = await started({
     policy: policyWith({ ...TWO_PEOPLE, approvals: 1, consoles: 1 }),
   });
@@ -284,7 +285,7 @@ test('no approval takes the place of a rejection, and no share leaves after it',
   }
 });
 
-test('a request that has no room for further approvals can be rejected', async () => {
+test('a request that has the maximum number of approvals can still be rejected', async () => {
   const many = Array.from({ length: MAX_APPROVALS + 1 }, (_, n) => [`p${n}`, new Authenticator()] as const);
   const people = Object.fromEntries(
     [...many, ...Object.entries(PEOPLE)].map(([name, { passkey }]) => [name, { passkeys: [passkey] }]),
@@ -304,7 +305,7 @@ test('a request that has no room for further approvals can be rejected', async (
   assert.deepEqual(await end, REJECTED);
 });
 
-test('a rejected request leaves its batch, and the others are signed', async () => {
+test('a rejected request is dropped from its session group, and the other requests are signed', async () => {
   const rule = { ...TWO_PEOPLE, approvals: 0, consoles: undefined };
   const { daemons, sharing, alice, bob } = await started({ policy: policyWith(rule) });
   const [first, second] = [order(alice, sharing), order(alice, sharing)];
@@ -323,7 +324,7 @@ test('a rejected request leaves its batch, and the others are signed', async () 
 
 for (const at of ['alice', 'bob'])
   for (const moment of ['signing', 'done'])
-    test(`who rejects at ${at} after the record ${moment} is told that it is too late`, async () => {
+    test(`a rejection at ${at} after the audit record ${moment} fails as too late`, async () => {
       const { daemons, sharing, alice, bob } = await started();
       const daemon = daemons.at(at);
       const append = daemon.audit.append.bind(daemon.audit);

@@ -1,4 +1,7 @@
-/** Daemons judge by the names of their keys, and let no operation slip a key past a rule by its name. */
+/**
+ * Tests that each daemon applies the rules by its own name for a key, and that no operation can evade a rule
+ * by changing that name.
+ */
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -18,7 +21,7 @@ const PARTIES = ['alice', 'bob', 'charlie'];
 const shared = new DaemonsWithKey(PARTIES, 2);
 after(() => shared[Symbol.dispose]());
 
-/** Daemons whose key is called `treasury`. */
+/** Starts daemons whose key is named `treasury`. */
 async function start(...rules: Rule[]) {
   const { daemons, sharing } = await shared.make();
   await daemons.startAll({ policy: policyWith(...rules) });
@@ -36,7 +39,7 @@ const contentOf = <N extends OperationName>(daemons: Daemons, name: N, order: Or
 const askFor = <N extends OperationName>(daemons: Daemons, name: N, order: OrderOf<N>) =>
   daemons.at('alice').daemon.ask(contentOf(daemons, name, order), nobody());
 
-test('one person cannot rename a key past its rule, and explain and the audit log say so', async () => {
+test('one approver cannot evade a rule by renaming a key, as `explain` and `audit verify` confirm', async () => {
   const { daemons, nameAt } = await start(side('terms'), TREASURY, REHEARSALS, CHANGES);
   const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
   const renamed = askFor(daemons, 'terms', { key: 'treasury', name: 'rehearsal' });
@@ -69,7 +72,7 @@ test('one person cannot rename a key past its rule, and explain and the audit lo
     /without the approvals that its rule needs; "side": also needs the approvers of a rule for approvals/,
   );
   assert.match(faultsIn(withoutBea), /names bea as an approver of \w+, without an approval/);
-  // A log of an earlier version does not say which names a request has changed.
+  // The audit logs of earlier versions do not record which names a request changed, and must still verify.
   assert.equal(
     faultsIn(
       withoutBea.map((record) => ({
@@ -86,7 +89,7 @@ test('one person cannot rename a key past its rule, and explain and the audit lo
   assert.match(faultsIn(otherRule), /by "rehearsals", which is not a rule for terms$/);
 });
 
-test('a daemon lets no deletion free a name without the people for approvals', async () => {
+test('a deletion that frees a name used in a rule also needs the approvers for policy changes', async () => {
   const { daemons } = await start(side('delete', { approvals: 0 }), TREASURY);
   assert.match(
     (await failure(askFor(daemons, 'delete', { key: 'treasury' }))).message,
@@ -94,7 +97,7 @@ test('a daemon lets no deletion free a name without the people for approvals', a
   );
 });
 
-test('a rule that names a key holds at a new holder', async () => {
+test('a rule that names a key also applies at a new holder', async () => {
   const { daemons, nameAt } = await start(side('reshare', { key: 'treasury', approvals: 0 }));
   const reshare = (of: string[]) =>
     askFor(daemons, 'reshare', { key: 'treasury', policy: { threshold: 2, of } });
@@ -104,14 +107,14 @@ test('a rule that names a key holds at a new holder', async () => {
   assert.equal(nameAt('charlie'), 'treasury');
 });
 
-test('a false name in a resharing gets past no holder, and renames the key nowhere', async () => {
+test('holders ignore or refuse a false name in a resharing, and the key is not renamed', async () => {
   const wide = side('reshare', { approvals: 0 });
   const { daemons, call, nameAt } = await start({ ...wide, key: 'rehearsal' }, TREASURY);
   call('alice', 'rehearsal');
   const reshare = (of: string[]) =>
     askFor(daemons, 'reshare', { key: 'rehearsal', policy: { threshold: 2, of } });
   assert.match((await failure(reshare(['alice', 'bob']))).message, /no rule covers/);
-  // A party with another name cannot keep the others from changing the holders.
+  // One party's different name for the key does not block a resharing that adds no holder.
   for (const self of PARTIES) daemons.at(self).context.policyApprovals.install(policyWith(wide, TREASURY));
   await reshare(['alice', 'bob']);
   await until(() => nameAt('charlie') === undefined, 'charlie has left');
@@ -122,7 +125,7 @@ test('a false name in a resharing gets past no holder, and renames the key nowhe
   assert.deepEqual([nameAt('bob'), nameAt('charlie')], ['treasury', undefined]);
 });
 
-test('an import is judged by the name that it gives, and no name passes for an id', async () => {
+test('evaluates an import by the name that it assigns, and refuses a name that looks like a key id', async () => {
   const { daemons, sharing } = await start(side('import', { key: 'legacy', approvals: 0 }));
   using privateKey = Secret.own(new Uint8Array(32).fill(1));
   const content = (name: string) => contentOf(daemons, 'import', { privateKey, curve: 'P-256', name });

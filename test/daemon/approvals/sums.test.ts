@@ -1,4 +1,7 @@
-/** A daemon counts each request whose share has left it, and no others. */
+/**
+ * Tests the spend totals. A daemon counts exactly the requests for which it has sent its partial signature or
+ * completed the signature.
+ */
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -63,7 +66,7 @@ async function start(...rules: Record<string, unknown>[]) {
     const content = signContent(sharing, { items: [{ kind: 'ethereum', path: [], message }], receivers });
     return daemons.at(initiator).daemon.ask(content, nobody());
   };
-  /** As the disk has it, once nothing is open. */
+  /** Waits until no request is open, and returns each party's spend total as stored on disk. */
   const spent = async (): Promise<string[]> => {
     await until(() => daemons.at('bob').daemon.participant.list().length === 0, 'nothing is open at bob');
     return PARTIES.map((self) =>
@@ -74,7 +77,7 @@ async function start(...rules: Record<string, unknown>[]) {
       ),
     );
   };
-  /** `self` refuses at the last moment, when its share would leave. */
+  /** Makes `self` refuse at the last moment, just before it would send its partial signature. */
   const refuseLate = (self: PartyName): void =>
     atCounting(daemons.at(self), () => {
       throw new MpcError('DISAGREEMENT', 'not now');
@@ -82,7 +85,7 @@ async function start(...rules: Record<string, unknown>[]) {
   return { daemons, pay, spent, refuseLate };
 }
 
-test('the only receiver counts a signature that was made, and none that has failed', async () => {
+test('the only receiver counts a completed signature, but not a failed one', async () => {
   const { pay, spent, refuseLate } = await start();
   await pay('0.25');
   assert.deepEqual(await spent(), ['0.25', '0.25']);
@@ -91,9 +94,9 @@ test('the only receiver counts a signature that was made, and none that has fail
   assert.deepEqual(await spent(), ['0.25', '0.25']);
 });
 
-test('a request stays counted where its share has left, though no signature came of it', async () => {
+test('a party that has sent its partial signature counts the amount, even if no signature results', async () => {
   const { daemons, pay, spent } = await start();
-  // bob, who is the only receiver, fails once the share of alice has left.
+  // Make bob, the only receiver, fail after alice has sent her partial signature.
   const { context } = daemons.at('bob');
   const { synced } = context;
   atCounting(daemons.at('bob'), (count) => {
@@ -111,14 +114,14 @@ test('a request stays counted where its share has left, though no signature came
   assert.deepEqual(await spent(), ['0.5', '0']);
 });
 
-test('of requests that together pass a limit, those that fit are signed and counted', async () => {
+test('if concurrent requests together exceed a limit, only those that fit are signed and counted', async () => {
   const { pay, spent } = await start();
   const ends = await Promise.allSettled(Array.from({ length: 4 }, () => pay('0.3')));
   const signed = ends.filter(({ status }) => status === 'fulfilled').length;
   assert.deepEqual([signed, await spent()], [3, ['0.9', '0.9']]);
 });
 
-test('requests of one session are judged by their sum before the session begins', async () => {
+test("checks the total of a session's requests against the limit before the session begins", async () => {
   const { daemons } = await start();
   const { policyApprovals } = daemons.at('bob').context;
   const facts = { chain: 1, asset: 'ETH', amount: '0.6' };
@@ -153,7 +156,7 @@ test('requests of one session are judged by their sum before the session begins'
   assert.match(policyApprovals.decisionOn(first[0]!)!.reason!, /would make 1.2 in 24 hours, above 1$/);
 });
 
-test('of two payments at two parties that do not both fit the limit, one is signed and only that one counts', async () => {
+test('if payments at two parties together exceed the limit, exactly one is signed and counted', async () => {
   const { pay, spent } = await start();
   await pay('0.1');
   const ends = await Promise.allSettled(PARTIES.map((party) => pay('0.6', [party], party)));
@@ -164,7 +167,7 @@ test('of two payments at two parties that do not both fit the limit, one is sign
   assert.deepEqual(await spent(), ['0.7', '0.7']);
 });
 
-test('in a burst, the payments beyond the limit wait for approvers, and the log names what allowed each', async () => {
+test('in a burst, payments beyond the limit wait for approvers, and the audit log names the rule for each', async () => {
   const { daemons, pay } = await start(LARGE);
   const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
   const paid = Promise.all(Array.from({ length: 4 }, () => pay('0.3')));
@@ -202,7 +205,7 @@ test('a payment that needs approvers only at a peer is shown at every console', 
   assert.equal((await paid).signatures?.length, 1);
 });
 
-test('no coin gets past the sums by being attached to a call', async () => {
+test('coin that is attached to a token call cannot bypass the spend totals', async () => {
   const { tokens } = policyFile();
   const read = (fields: object) =>
     readContent(
@@ -223,7 +226,7 @@ test('no coin gets past the sums by being attached to a call', async () => {
   await assert.rejects(read({ data }), /the call of USDC attaches 5 ETH/);
 });
 
-test('a transaction with the same nonce counts once at every signer, also after a restart', async () => {
+test('transactions with the same nonce count once at every signer, even after a restart', async () => {
   const { daemons, pay, spent } = await start();
   await pay('0.6');
   await pay('0.3');
@@ -234,7 +237,7 @@ test('a transaction with the same nonce counts once at every signer, also after 
   assert.match((await failure(pay('0.4', ['alice'], 'alice', 1))).message, /would make 1.1 in 24 hours/);
 });
 
-test('only Ethereum transactions of one chain, signer and nonce replace each other', async () => {
+test('Ethereum transactions replace each other only if chain, signer and nonce are the same', async () => {
   const consumed = async (fields: object, path: number[] = []) => {
     const message = hexToBytes(serializeTransaction({ ...TRANSACTION, ...fields }));
     return (await readContent('ethereum', message, { key, path })).consumes?.join();

@@ -1,4 +1,5 @@
-// Suspensions: how they reach all parties, how long they last, who lifts them, and what a suspended person can do.
+// Tests suspensions: how they reach all parties, what they survive, who can lift them, and what a suspended
+// approver can still do.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -69,7 +70,7 @@ const setAt = (daemon: TestDaemon, on: boolean, ignore?: string[]) =>
   suspend(daemon, { person: 'cleo', on, ignore });
 const isSuspended = ({ context }: TestDaemon): boolean => context.statements.suspended.has('cleo');
 
-/** Waits until cleo is suspended at just these parties. */
+/** Waits until cleo is suspended at exactly these parties. */
 const suspendedAt = (daemons: Daemons, parties: readonly string[]) =>
   until(
     () => PARTIES.every((self) => isSuspended(daemons.at(self)) === parties.includes(self)),
@@ -82,7 +83,10 @@ const changesAt = (daemons: Daemons, self: string): string[] =>
     return `${by} ${suspended ? 'suspends' : 'lifts'} ${person}`;
   });
 
-/** bob alone, on a clock of the test, and what a peer tells him of whom it suspends. */
+/**
+ * Starts only bob, with a test clock. The returned function `say` signs a statement and relays it to bob
+ * through charlie.
+ */
 async function bobAlone() {
   const clock = new TestClock();
   const { daemons } = await shared.make();
@@ -97,7 +101,7 @@ const suspension = (number: number, subject = 'cleo', author = 'alice') =>
 const lifting = (number: number, author = 'alice', digit = '0') =>
   ({ type: 'lifting', of: 'suspension', author, subject: 'cleo', number, nonce: digit.repeat(32) }) as const;
 
-test('a suspension outlasts other files, new passkeys, restarts and the removal of its approver', async () => {
+test('a suspension survives policy changes, new passkeys, restarts and the removal of its approver', async () => {
   const { daemons, alice, bob } = await started();
   setAt(alice, true);
   await suspendedAt(daemons, PARTIES);
@@ -125,7 +129,7 @@ test('a suspension outlasts other files, new passkeys, restarts and the removal 
   await assertAgreement(daemons);
 });
 
-test('a suspension outlasts files that were put in place while no daemon ran', async () => {
+test('a suspension survives policies that were installed while the daemon was stopped', async () => {
   const { daemons, bob } = await bobAlone();
   setAt(bob, true);
   for (const text of [nextAt(bob, WITHOUT_CLEO), FIRST]) {
@@ -148,7 +152,7 @@ test('the suspension of a removed approver reaches a party that was down, and ca
   await until(() => !describeApprovalPolicy(charlie).unnamedSuspended, 'the lifting at charlie');
 });
 
-test('a proposal that names a removed approver again says that they are still suspended', async () => {
+test('a proposal that adds a removed approver again warns that the approver is still suspended', async () => {
   const { bob } = await bobAlone();
   const { policyApprovals } = bob.context;
   const warnings = (): string[] =>
@@ -163,7 +167,7 @@ test('a proposal that names a removed approver again says that they are still su
   assert.doesNotMatch(warnings().join(), /suspended/);
 });
 
-test('a suspension of a person whom a later file names holds as soon as that file does', async () => {
+test('the suspension of an unknown approver takes effect as soon as a policy names that approver', async () => {
   const { bob, say } = await bobAlone();
   say(suspension(1, 'dora'));
   assert.equal(bob.context.statements.suspended.size, 0);
@@ -172,7 +176,7 @@ test('a suspension of a person whom a later file names holds as soon as that fil
   assert.deepEqual([...bob.context.statements.suspended], ['dora']);
 });
 
-test('a lifting, the policy and the explanation of a request say where a suspension still holds', async () => {
+test('the results of lifting, showing the policy and explaining a request list where a suspension remains', async () => {
   const { daemons, sharing, alice, bob, charlie } = await started();
   setAt(bob, true);
   const reported = () => describeApprovalPolicy(alice).people.at(-1)?.suspendedAt?.join();
@@ -188,7 +192,7 @@ test('a lifting, the policy and the explanation of a request say where a suspens
   assert.deepEqual([suspendedAt, unreached], [['bob'], ['charlie']]);
 });
 
-test('a lifting at the party that has suspended names no peer', async () => {
+test('lifting a suspension at the party that issued it lists no peer at which it remains', async () => {
   const { alice } = await started();
   setAt(alice, true);
   await until(() => describeApprovalPolicy(alice).people.at(-1)?.suspendedAt?.length === 2, 'the reports');
@@ -196,7 +200,7 @@ test('a lifting at the party that has suspended names no peer', async () => {
   assert.deepEqual([suspendedAt, unreached], [undefined, undefined]);
 });
 
-test('a party without an approval policy keeps suspensions, within a quota for each author', async () => {
+test('a party without an approval policy stores suspensions, up to a quota per author', async () => {
   const { daemons } = await shared.make();
   const bob = await daemons.start('bob');
   for (let n = 0; n <= MAX_UNKNOWN.suspension; n += 1)
@@ -210,7 +214,7 @@ test('a party without an approval policy keeps suspensions, within a quota for e
   );
 });
 
-test('only its author lifts a suspension, and no replay undoes either', async () => {
+test('only its author can lift a suspension, and a replay undoes neither a suspension nor a lifting', async () => {
   const { bob, say } = await bobAlone();
   say(suspension(2 * Date.now()));
   assert.equal(isSuspended(bob), false);
@@ -226,7 +230,7 @@ test('only its author lifts a suspension, and no replay undoes either', async ()
   assert.equal(isSuspended(bob), false);
 });
 
-test('a party that passes through the removal and return of an approver keeps the suspension of a peer', async () => {
+test("a party keeps a peer's suspension while the approver is removed and added again", async () => {
   const { bob, say } = await bobAlone();
   say(suspension(2));
   for (const fields of [WITHOUT_CLEO, {}]) bob.context.policyApprovals.install(nextAt(bob, fields));
@@ -235,14 +239,14 @@ test('a party that passes through the removal and return of an approver keeps th
   assert.equal(isSuspended(bob), false);
 });
 
-test('a lifting from a lost state folder ends no suspension that was given in the new one', async () => {
+test('a lifting from a lost state folder does not end a suspension from the new state folder', async () => {
   const { bob, say } = await bobAlone();
   setAt(bob, true);
   say(lifting(Math.floor(Date.now() / 500), 'bob'));
   assert.equal(isSuspended(bob), true);
 });
 
-test('a suspension and its lifting reach a party through another, while their author is away', async () => {
+test('a suspension and its lifting reach a party through a peer while their author is offline', async () => {
   const { daemons, bob } = await started();
   for (const on of [true, false]) {
     daemons.kill('charlie');
@@ -255,7 +259,7 @@ test('a suspension and its lifting reach a party through another, while their au
   }
 });
 
-test('a lifting voids the approvals from before and during the suspension, also those that were held back', async () => {
+test('a lifting invalidates approvals from before and during the suspension, including withheld ones', async () => {
   const { daemons, sharing, alice, bob } = await started();
   const signed = ask(daemons, 'alice', sharing);
   const id = await waitingAt(bob);
@@ -297,7 +301,7 @@ test('a lifting voids the approvals from before and during the suspension, also 
   assert.match(faults.join(), /that the lifting of cleo's suspension has voided/);
 });
 
-test('parties that are shown different liftings agree on one, and an ignored party voids nothing', async () => {
+test("parties that receive different liftings agree on one, and an ignored party's lifting has no effect", async () => {
   const { daemons, sharing, alice, bob, charlie } = await started();
   daemons.kill('charlie');
   const show = (to: TestDaemon, digit: string): void =>
@@ -334,7 +338,7 @@ test('a suspension can be repeated after it was lifted, at any party and in any 
   await suspendedAt(daemons, PARTIES);
 });
 
-test('a party that was away tells a new suspension from the one that it has lifted', async () => {
+test('a party that was offline distinguishes a new suspension from the one that it has overruled', async () => {
   const { daemons, alice, bob } = await started();
   setAt(alice, true);
   await suspendedAt(daemons, PARTIES);
@@ -361,11 +365,11 @@ test('each suspension and lifting is in the audit log of every party', async () 
   await assertAgreement(daemons);
 });
 
-test('a peer cannot fill the log with suspensions, and its last word holds', async () => {
+test('a peer cannot fill the audit log with suspensions, and its latest statement eventually applies', async () => {
   const { daemons, bob, clock, say } = await bobAlone();
   for (let n = 0; n < 200; n += 1) for (const make of [suspension, lifting]) say(make(n + 1));
   assert.deepEqual([changesAt(daemons, 'bob').length, isSuspended(bob)], [33, true]);
-  // Neither the suspension of somebody else waits, nor that by another peer.
+  // The rate limit delays neither the suspension of another approver nor a suspension by another peer.
   say(suspension(1, 'ann'));
   say(suspension(1, 'bea', 'charlie'));
   assert.deepEqual(changesAt(daemons, 'bob').slice(33), ['alice suspends ann', 'charlie suspends bea']);
@@ -373,7 +377,7 @@ test('a peer cannot fill the log with suspensions, and its last word holds', asy
   assert.deepEqual([changesAt(daemons, 'bob').slice(35), isSuspended(bob)], [['alice lifts cleo'], false]);
 });
 
-test('a peer that the operator ignores cannot suspend the person again, and other peers can', async () => {
+test('a peer that the operator ignores cannot suspend the approver again, but other peers can', async () => {
   const { daemons, bob, say } = await bobAlone();
   say(suspension(1));
   setAt(bob, false, ['alice']);
@@ -386,14 +390,14 @@ test('a peer that the operator ignores cannot suspend the person again, and othe
   assert.deepEqual(JSON.parse(recordsOf(daemons, 'bob', 'suspension').at(-1)!).ignored, ['alice']);
   say(suspension(1, 'cleo', 'charlie'));
   assert.equal(isSuspended(again), true);
-  // That ends when the operator suspends the person.
+  // The operator's own suspension of the approver ends the ignoring of that peer.
   setAt(again, true);
   setAt(again, false);
   say(suspension(3));
   assert.equal(isSuspended(again), true);
 });
 
-test('only people of the file are suspended, and only peers are ignored', async () => {
+test('can suspend only approvers in the policy, and can ignore only peers', async () => {
   const { bob } = await bobAlone();
   assert.throws(() => suspend(bob, { person: 'eve', on: true }), { message: /names nobody called "eve"$/ });
   assert.throws(() => setAt(bob, true, ['alice']), { code: 'USAGE', hint: 'add --off' });
@@ -401,7 +405,7 @@ test('only people of the file are suspended, and only peers are ignored', async 
     assert.throws(() => setAt(bob, false, [name]), { message: `"${name}" is not a peer of bob` });
 });
 
-test('suspensions and liftings in a file of version 1 go on', async () => {
+test('migrates the suspensions and liftings in a people.json of version 1', async () => {
   const { daemons } = await shared.make();
   const file = {
     version: 1,
@@ -414,7 +418,7 @@ test('suspensions and liftings in a file of version 1 go on', async () => {
   assert.deepEqual([...statements.suspended], ['cleo', 'bea']);
 });
 
-test('suspensions of version 0.3 go on: their authors sign them, and overruled ones stay so', async () => {
+test('migrates suspensions from version 0.3: their authors sign them, and overruled ones stay overruled', async () => {
   const { daemons } = await shared.make();
   const stored = {
     alice: { ann: 'stands', bea: 'stands', cleo: 'stands' },
@@ -450,7 +454,7 @@ test('suspensions of version 0.3 go on: their authors sign them, and overruled o
 const rejectAt = (daemon: TestDaemon, id: string) =>
   giveApproval(daemon, { id, approval: decisionAt(daemon, 'cleo', id, { decision: 'rejected' }) });
 
-test('a suspended person cannot reject a change of the approval policy, and can reject a signature', async () => {
+test('a suspended approver cannot reject a policy change, but can reject a signature', async () => {
   const { daemons, sharing, alice, bob } = await started();
   setAt(alice, true);
   await suspendedAt(daemons, PARTIES);
@@ -466,7 +470,7 @@ test('a suspended person cannot reject a change of the approval policy, and can 
   await removed;
 });
 
-test('a person who is not suspended rejects a change at any console', async () => {
+test('an approver who is not suspended can reject a policy change at any console', async () => {
   const { daemons, alice, bob } = await started();
   for (const daemon of [alice, bob]) {
     const removed = propose(alice, WITHOUT_CLEO);
@@ -477,7 +481,7 @@ test('a person who is not suspended rejects a change at any console', async () =
   await assertAgreement(daemons);
 });
 
-test('a rejection of a change stays when its person is suspended afterwards, also at a party that was away', async () => {
+test("a rejection of a change survives the approver's later suspension, even at a party that was offline", async () => {
   const { daemons, alice, bob } = await started();
   daemons.kill('charlie');
   const removed = failure(propose(alice, WITHOUT_CLEO));
@@ -490,7 +494,7 @@ test('a rejection of a change stays when its person is suspended afterwards, als
   assert.equal(charlie.audit.begun('alice').endOf(id), 'rejected');
 });
 
-test('a replaced certificate proves a suspension, and no lifting', async () => {
+test('accepts a suspension that is signed under a replaced certificate, but not a lifting', async () => {
   const { daemons, bob, say } = await bobAlone();
   daemons.certificates.set('alice', 'second');
   say(suspension(1));
@@ -500,7 +504,7 @@ test('a replaced certificate proves a suspension, and no lifting', async () => {
   assert.equal(isSuspended(bob), false);
 });
 
-test('an author signs its own lifting again under a new certificate, and none by the thief of the old one', async () => {
+test('an author re-signs its own lifting under a new certificate, but not one signed with its stolen key', async () => {
   const { daemons, alice, bob } = await started();
   for (const person of ['cleo', 'ann']) suspend(alice, { person, on: true });
   await until(() => bob.context.statements.suspended.size === 2, 'the suspensions');
@@ -515,7 +519,7 @@ test('an author signs its own lifting again under a new certificate, and none by
   assert.deepEqual([...again.context.statements.suspended], ['ann', 'bea']);
 });
 
-test('with more liftings than a challenge holds, the second attempt of an approver counts', async () => {
+test("if not all liftings fit into a challenge, an approver's second attempt succeeds", async () => {
   const { daemons, sharing, alice } = await started();
   const { statements, policyApprovals } = alice.context;
   const many = Array.from({ length: MAX_LIFTINGS }, (_, n) => [

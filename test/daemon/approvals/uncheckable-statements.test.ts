@@ -1,4 +1,5 @@
-// Suspensions, freezes and liftings whose signatures cannot be checked: after a new CA, or when their author has left.
+// Tests suspensions, freezes and liftings whose signatures cannot be verified, because the cluster has a new
+// CA or their author has left.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -44,13 +45,16 @@ async function started(parties = ['alice', 'bob', 'charlie'], settings: DaemonSe
   return { daemons, sharing, key: printId(sharing.keyId), bob: daemons.at('bob') };
 }
 
-/** Resolves when all that the daemons have sent each other has arrived, and is on their disks. */
+/** Resolves when all messages between the daemons have arrived and have been written to disk. */
 async function exchanged(...all: TestDaemon[]): Promise<void> {
   await settled();
   for (const { context } of all) await context.synced();
 }
 
-/** The machine of `self` is lost. Its successor gets the share back, unless a holder has left the cluster. */
+/**
+ * Replaces the machine of `self` with a new one. The new machine recovers its share from a backup, unless a
+ * holder has left the cluster.
+ */
 async function newMachine(
   daemons: Daemons,
   self: string,
@@ -70,7 +74,7 @@ async function set(daemon: TestDaemon, on: boolean, ignore?: string[]): Promise<
 const suspendedBy = ({ context }: TestDaemon): string =>
   context.statements.prohibitions.describe('cleo').suspendedBy.join();
 
-/** A statement with a signature that nobody can check. */
+/** Signs a statement with a signature that no party can verify. */
 const invented = (statement: Unsigned): Statement =>
   signedBy(testIdentity(statement.author, new Map([[AUTHORITY, 'another']])), statement);
 const suspension = (number: number, author = 'dave', subject = 'cleo') =>
@@ -80,7 +84,7 @@ const lifting = (number: number, author = 'alice', subject = 'cleo') =>
 const freezeOf = (subject: string, number: number, author = 'bob'): Statement =>
   invented({ type: 'operator-freeze', author, subject, number });
 
-test('a suspension outlasts the removal of its author, and then the loss of all machines that could check it', async () => {
+test('a suspension survives the removal of its author, and the loss of all machines that had verified it', async () => {
   const { daemons, bob } = await started();
   await set(daemons.at('charlie'), true);
   await exchanged(bob);
@@ -93,7 +97,7 @@ test('a suspension outlasts the removal of its author, and then the loss of all 
   assert.equal(suspendedBy(await newMachine(daemons, 'bob', { without })), 'alice');
 });
 
-test('each operator lifts the suspension by a party that has left, and their party stops relaying it', async () => {
+test('each operator can lift the suspension of a party that has left, and their party stops relaying it', async () => {
   const { daemons, bob } = await started();
   await set(daemons.at('charlie'), true);
   await exchanged(bob);
@@ -109,7 +113,7 @@ test('each operator lifts the suspension by a party that has left, and their par
   assert.equal(suspendedBy(await newMachine(daemons, 'alice', { without })), '');
 });
 
-test('a lifting by a party that has left voids no approval, and is not relayed', async () => {
+test('a lifting by a party that has left invalidates no approval, and is not relayed', async () => {
   const { daemons, bob } = await started();
   for (const on of [true, false]) await set(daemons.at('charlie'), on);
   await exchanged(bob);
@@ -125,10 +129,10 @@ test('a lifting by a party that has left voids no approval, and is not relayed',
   );
 });
 
-test('a party that is recovered under a new CA gets its suspension and its freeze back, and lifts both everywhere', async () => {
+test('a party recovered under a new CA gets its suspension and freeze back, and can lift both everywhere', async () => {
   const { daemons, key, bob } = await started(['alice', 'bob']);
   daemons.at('alice').context.keys.freezer.freeze(key, new Date());
-  // The numbers of the lost state folder are ahead of the clock.
+  // Suspend repeatedly, so that the numbers of the lost state folder are ahead of the clock.
   for (let n = 0; n < 20; n += 1) suspend(daemons.at('alice'), { person: 'cleo', on: true });
   await exchanged(bob);
   daemons.certificates.set(AUTHORITY, 'second');
@@ -141,7 +145,7 @@ test('a party that is recovered under a new CA gets its suspension and its freez
   assert.deepEqual([suspendedBy(bob), freezesOf(bob.keystore).isByPeer('alice', key)], ['', false]);
 });
 
-test('a party does not sign again a suspension that the thief of its former TLS key has signed', async () => {
+test('a party does not re-sign a suspension that a thief signed with its former TLS key', async () => {
   const { daemons, bob } = await started(['bob']);
   const stolen = signedBy(bob.context.identity, suspension(1, 'bob'));
   daemons.certificates.set('bob', 'second');
@@ -149,7 +153,7 @@ test('a party does not sign again a suspension that the thief of its former TLS 
   assert.deepEqual(bob.context.statements.prohibitions.held('suspension'), [stolen]);
 });
 
-test('a statement that its author has signed again is relayed under the new CA', async () => {
+test('a statement that its author has re-signed is relayed under the new CA', async () => {
   const { daemons, bob } = await started(['alice', 'bob']);
   for (const on of [true, false, true]) await set(daemons.at('alice'), on);
   const records = recordsOf(daemons, 'bob', 'suspension');
@@ -163,7 +167,7 @@ test('a statement that its author has signed again is relayed under the new CA',
   assert.deepEqual(recordsOf(daemons, 'bob', 'suspension'), records);
 });
 
-test('an approver whose lifting a new machine cannot check can approve at its console', async () => {
+test('an approver can approve at a new machine that cannot verify the lifting of their suspension', async () => {
   const { daemons, sharing, bob } = await started();
   for (const on of [true, false]) await set(daemons.at('alice'), on);
   await exchanged(bob);
@@ -177,7 +181,7 @@ test('an approver whose lifting a new machine cannot check can approve at its co
   await assertAgreement(daemons);
 });
 
-test('a lifting that has become uncheckable ends no later suspension with a lower number', async () => {
+test('a lifting that has become unverifiable does not end a later suspension with a lower number', async () => {
   const { daemons, bob } = await started(['bob']);
   const say = (statement: Unsigned): void =>
     relay('charlie', bob, signedBy(testIdentity('alice', daemons.certificates), statement));
@@ -194,7 +198,7 @@ test('a lifting that has become uncheckable ends no later suspension with a lowe
   assert.equal(suspendedBy(bob), '');
 });
 
-test('an uncheckable lifting lifts nothing, and displaces no checked one', async () => {
+test('an unverifiable lifting lifts nothing, and does not replace a verified lifting', async () => {
   const { bob } = await started(['bob']);
   const { prohibitions } = bob.context.statements;
   const checked = [suspension(2, 'alice'), lifting(1)].map((each) => signedBy(testIdentity('alice'), each));
@@ -202,7 +206,7 @@ test('an uncheckable lifting lifts nothing, and displaces no checked one', async
   assert.deepEqual([suspendedBy(bob), prohibitions.held('suspension')], ['alice', checked]);
 });
 
-test('invented liftings push no lifting of an honest peer out of the challenge', async () => {
+test("forged liftings do not push an honest peer's liftings out of the challenge", async () => {
   const names = Array.from({ length: MAX_LIFTINGS }, (_, n) => `a${n}`);
   const many = names.map((name) => [name, { passkeys: [new Authenticator().passkey] }]);
   const people = { ...Object.fromEntries(many), ...policyFile().people };
@@ -218,7 +222,7 @@ test('invented liftings push no lifting of an honest peer out of the challenge',
   assert.equal(ids.length, MAX_LIFTINGS);
 });
 
-test('an invented suspension counts as that of its sender, whom the operator can ignore', async () => {
+test('a forged suspension is attributed to its sender, whom the operator can ignore', async () => {
   const { bob } = await started(['bob']);
   relay('charlie', bob, invented(suspension(1, 'alice')));
   assert.equal(suspendedBy(bob), 'charlie');
@@ -230,7 +234,7 @@ test('an invented suspension counts as that of its sender, whom the operator can
   assert.equal(suspendedBy(bob), 'alice');
 });
 
-test('an invented suspension hides no real one, and uses up no numbers', async () => {
+test("a forged suspension does not hide a genuine one, and does not exhaust a party's numbers", async () => {
   const { bob } = await started(['bob']);
   for (const author of ['alice', 'bob']) relay('charlie', bob, invented(suspension(Date.now(), author)));
   await set(bob, false);
@@ -242,7 +246,7 @@ test('an invented suspension hides no real one, and uses up no numbers', async (
   assert.equal(suspendedBy(bob), 'alice');
 });
 
-test('invented suspensions fill neither the journal nor the log, and leave other peers their room', async () => {
+test('forged suspensions cannot fill the journal or the audit log, or use up the quota of other peers', async () => {
   const { daemons, bob } = await started(['bob'], { clock: new TestClock() });
   const count = (): number => recordsOf(daemons, 'bob', 'suspension').length;
   for (let n = 1; n <= 20; n += 1) relay('charlie', bob, invented(suspension(n, `party-${n}`)));
@@ -251,17 +255,17 @@ test('invented suspensions fill neither the journal nor the log, and leave other
     relay('charlie', bob, invented(suspension(1, 'dave', `nobody-${n}`)));
   const full = MAX_RELAYED.holding + MAX_UNKNOWN.suspension - 1;
   assert.equal(count(), full);
-  // After so many changes, a second suspension of one approver waits.
+  // The rate limit is exhausted, so a second suspension of the same approver is deferred.
   relay('charlie', bob, invented(suspension(2, 'dave', 'nobody-0')));
   relay('alice', bob, invented(suspension(1, 'dave', 'dora')));
   assert.equal(count(), full + 1);
-  // The sender's own quota is untouched.
+  // The rate limit for the sender's own statements is not affected.
   for (const each of [suspension(1, 'charlie', 'ann'), lifting(1, 'charlie', 'ann')])
     relay('charlie', bob, signedBy(testIdentity('charlie'), each));
   assert.deepEqual([...bob.context.statements.suspended], ['cleo']);
 });
 
-test('an uncheckable freeze holds only at its author, during a recovery, and once from each peer', async () => {
+test('an unverifiable freeze is accepted only by its author, during a recovery, and once from each peer', async () => {
   const { daemons, key } = await started(['alice', 'bob']);
   const bob = await newMachine(daemons, 'bob');
   assert.deepEqual(
@@ -299,7 +303,7 @@ test('a new machine without backups gets its freeze back with the key', async ()
   assert.match(recordsOf(daemons, 'alice', 'freeze').join(), /"by":"operator","parties":\["bob"\]/);
 });
 
-test('a peer that has never answered a new state folder cannot freeze the keys that were created in it', async () => {
+test('a peer that never answered a new state folder cannot freeze the keys that were created in that folder', async () => {
   const { daemons, key } = await started(['alice', 'bob', 'charlie'], {
     policy: policyWith({ name: 'keys', operation: 'keygen', approvals: 0 }),
   });
@@ -320,7 +324,7 @@ test('a peer that has never answered a new state folder cannot freeze the keys t
   assert.deepEqual([bob.keystore.list().length, freezesOf(bob.keystore).keys], [2, []]);
 });
 
-test('a challenge covers the uncheckable lifting of a peer that has missed a later one', async () => {
+test('a challenge includes the unverifiable lifting from a peer that has missed a later lifting', async () => {
   const { daemons, bob } = await started(['bob']);
   const [earlier, later] = [1, 2].map(
     (number) => signedBy(testIdentity('charlie'), lifting(number, 'charlie')) as Lifting,
@@ -331,7 +335,7 @@ test('a challenge covers the uncheckable lifting of a peer that has missed a lat
   assert.deepEqual(bob.context.statements.prohibitions.liftings(), [idOf(later!), idOf(earlier!)]);
 });
 
-test('the operator also overrules the uncheckable suspensions that have found no room', async () => {
+test('the operator also overrules unverifiable suspensions that were deferred because of the quota', async () => {
   const { bob } = await started(['bob']);
   for (let n = 1; n <= 3 * MAX_RELAYED.holding; n += 1)
     relay('charlie', bob, invented(suspension(n, `party-${n}`)));

@@ -1,4 +1,4 @@
-// The verdict is a function of its inputs alone, and denies only for a cause that waiting cannot remove.
+// Tests the verdict. It depends only on its inputs, and denies a request only if waiting cannot help.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { PersonalApproval } from '#src/approvals/assertion.js';
@@ -38,19 +38,19 @@ function said(rules: Record<string, unknown>[], inputs: Partial<VerdictInputs> =
   return verdict.is === 'wait' ? `wait: ${verdict.until}` : `deny: ${verdict.refusal.type}`;
 }
 
-test('spend totals and approvals choose the rule', () => {
+test('spend totals and approvals determine which rule applies', () => {
   assert.equal(said([SMALL, LARGE]), 'allow: small');
   assert.equal(said([SMALL], { spent: half }), 'deny: policy');
   assert.equal(said([SMALL, LARGE], { spent: half }), 'wait: approved');
   assert.equal(said([SMALL, LARGE], { spent: half, approvals }), 'allow: large ann bea');
 });
 
-test('a reservation neither denies nor calls for approvers', () => {
+test('a reservation delays a request, without denying it or requiring approvers', () => {
   for (const rules of [[SMALL], [SMALL, LARGE]])
     assert.equal(said(rules, { spentOrReserved: half }), 'wait: reservation ended');
 });
 
-test('a suspension delays only what could be allowed without it', () => {
+test('a suspension delays a request only if it could be allowed without the suspension', () => {
   const suspended = new Set(parseAcceptedPolicy(policyWith(LARGE), 'the policy').people.keys());
   assert.equal(said([LARGE], { approvals, suspended }), 'wait: suspension lifted');
   assert.equal(said([SMALL], { spent: half, suspended }), 'deny: policy');
@@ -60,7 +60,7 @@ test('a party that may have missed a policy change does not deny yet', () => {
   assert.equal(said([SMALL], { spent: half, isBehind: true }), 'wait: caught up');
 });
 
-test('a rejection denies, whatever else holds', () => {
+test('a rejection denies a request regardless of all other inputs', () => {
   const rejection = { person: 'cleo', decision: 'rejected' } as PersonalApproval;
   assert.equal(said([SMALL, LARGE], { approvals, rejection, isBehind: true }), 'deny: person');
 });

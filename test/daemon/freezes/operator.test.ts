@@ -1,4 +1,4 @@
-// The operator's freeze stops one party's share, however far a request has come.
+// Tests an operator's freeze, which stops one party from using its share at any stage of a request.
 
 import { systemClock } from '#src/core/clock.js';
 import { lossesOf } from '#src/party/backups/losses.js';
@@ -53,7 +53,7 @@ async function start(settings: DaemonSettings = {}, intercept?: Intercept) {
 const orderAt = ({ context }: TestDaemon) =>
   sign.requestOf({ items: [{ message: Uint8Array.of(1) }] }, { ...context, client: undefined });
 
-test('a frozen party signs nothing, also after a restart, until its operator lifts the freeze', async () => {
+test('a frozen party signs nothing, even after a restart, until its operator lifts the freeze', async () => {
   const { daemons, sharing, bob } = await start();
   freeze(bob);
   assert.throws(() => orderAt(bob), { code: 'REJECTED', message: FROZEN_AT_BOB });
@@ -74,7 +74,7 @@ test('a frozen party signs nothing, also after a restart, until its operator lif
   await assertAgreement(daemons);
 });
 
-test('a freeze stops a running request with a ready presignature at the last check', async () => {
+test('a freeze stops a running request with a ready presignature at the gate', async () => {
   let atReady = (): void => {};
   const { daemons, sharing, alice, bob } = await start({ presignatures: 2 }, (from, _to, bytes) => {
     const frame = decodeFrame(bytes);
@@ -89,7 +89,7 @@ test('a freeze stops a running request with a ready presignature at the last che
   assert.equal(recordsOf(daemons, 'bob', 'signing').length, 1);
 });
 
-test('all parties show the freeze and who can still sign, and initiators pass the frozen party over', async () => {
+test('all parties show the freeze and who can still sign, and initiators avoid the frozen party', async () => {
   const { daemons, alice, bob } = await start();
   assert.deepEqual(orderAt(alice).quorum, ['alice', 'bob']);
   const one = {
@@ -112,7 +112,7 @@ test('all parties show the freeze and who can still sign, and initiators pass th
   assert.deepEqual(orderAt(alice).quorum, ['alice', 'bob']);
 });
 
-test("a client's order that is repeated after the lifting is signed, and no client freezes", async () => {
+test("a client's call succeeds when repeated after the unfreeze, and a client cannot freeze or unfreeze", async () => {
   const { key, alice, bob } = await start();
   const service = new Service({ ...alice } as unknown as ServiceParts);
   const session = new ClientSession(
@@ -122,7 +122,7 @@ test("a client's order that is repeated after the lifting is signed, and no clie
   const pay = async () =>
     (await session.ask('sign', { items: [{ message: 'aGk=' }], quorum: ['alice', 'bob'] })).outcome;
   freeze(bob);
-  // A greeting has the rules judge anew, too.
+  // Wait for the greetings first, because a greeting would also cause a repeated call to be evaluated again.
   await until(
     () => ['bob', 'charlie'].every((peer) => alice.daemon.exchange.greetingOf(peer)),
     'the greetings',
@@ -136,7 +136,7 @@ test("a client's order that is repeated after the lifting is signed, and no clie
   await assert.rejects(session.ask('unfreeze', { key }), { code: 'FORBIDDEN' });
 });
 
-test('a peer that has lifted its freeze without its daemon is not shown as frozen', async () => {
+test('a peer that lifted its freeze while its daemon was stopped is not shown as frozen', async () => {
   const { daemons, key, alice, bob } = await start();
   freeze(bob);
   await until(() => shownAt(alice), 'the freeze at alice');
@@ -146,7 +146,7 @@ test('a peer that has lifted its freeze without its daemon is not shown as froze
   await until(() => shownAt(alice) === undefined, 'the lifting at alice');
 });
 
-test("a peer's word freezes nothing here, and is kept only for stored keys", async () => {
+test("a peer's freeze statement does not freeze this party, and is stored only for known keys", async () => {
   const { key, alice, bob } = await start();
   const keys = [key, 'ab'.repeat(16)];
   for (const subject of keys)
@@ -176,14 +176,14 @@ test("a peer's word freezes nothing here, and is kept only for stored keys", asy
   );
 });
 
-test('a refresh goes on, and leaves the freeze as it is', async () => {
+test('a frozen key can be refreshed, and stays frozen', async () => {
   const { sharing, key, alice, bob } = await start();
   freeze(bob);
   assert.equal((await alice.daemon.ask(refreshContent(sharing), nobody())).sharing?.epoch, 1);
   assert.equal(isFrozen(bob, key), true);
 });
 
-test('a disk that fails leaves the key frozen', async () => {
+test('the key stays frozen if the disk fails', async () => {
   const { key, bob } = await start();
   bob.keystore.writeOwn = () => assert.fail('the disk is full');
   assert.throws(() => freeze(bob), { hint: /^the freeze holds only until this process ends/ });
@@ -192,7 +192,7 @@ test('a disk that fails leaves the key frozen', async () => {
   assert.equal(isFrozen(bob, key), true);
 });
 
-test('a damaged file of freezes is not taken for none', async () => {
+test('a damaged freezes file causes an error instead of being treated as empty', async () => {
   const { daemons } = await shared.make();
   writeFileSync(join(daemons.homes.folderOf('bob'), 'freezes'), 'rubbish', { mode: 0o600 });
   using store = await daemons.homes.open('bob');

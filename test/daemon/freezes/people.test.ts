@@ -1,4 +1,5 @@
-// A person's freeze holds at every party that hears of it, and only people lift it.
+// Tests an approver's freeze, which applies at every party that receives it and which only approvers can
+// lift.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -65,7 +66,7 @@ async function approve(first: TestDaemon, second: TestDaemon): Promise<void> {
   second.context.statements.decide(id, decisionAt(second, 'cleo', id));
 }
 
-test('a freeze and its lifting reach a party that was away, and the freeze cannot be replayed', async () => {
+test('a freeze and its lifting reach a party that was offline, and the freeze cannot be replayed', async () => {
   const { daemons, sharing, key, first: alice, freeze } = await start('alice', 'bob');
   giveFreeze(alice, freeze);
   await frozenAt(daemons.at('bob'), key);
@@ -94,7 +95,7 @@ test('a freeze and its lifting reach a party that was away, and the freeze canno
   await assertAgreement(daemons);
 });
 
-test('"auto" lifts no freeze: people do, in every approval mode', async () => {
+test('only approvers can lift a freeze, even in the approval mode "auto"', async () => {
   const { daemons, sharing } = await shared.make();
   await daemons.startAll();
   const all = daemons.homes.parties.map((self) => daemons.at(self));
@@ -110,7 +111,7 @@ test('"auto" lifts no freeze: people do, in every approval mode', async () => {
   await assertAgreement(daemons);
 });
 
-test('a lifting needs more than half of the parties, and names one freeze', async () => {
+test('an unfreeze needs a majority of the parties, and must identify a single freeze', async () => {
   const { key, first: alice, freeze } = await start('alice');
   assert.throws(() => askToLift(alice), { code: 'USAGE', message: /^no approver has frozen/ });
   giveFreeze(alice, freeze);
@@ -126,15 +127,16 @@ test('a lifting needs more than half of the parties, and names one freeze', asyn
   );
 });
 
-test('approvals.json has no rules for unfreeze', () => {
+test('refuses an approval policy with a rule for the operation unfreeze', () => {
   const text = policyWith({ name: 'easy', operation: 'unfreeze', approvals: 0 });
   assert.throws(() => readApprovalPolicy(text, 'the file'), { code: 'CONFIG' });
 });
 
-test('a console takes only what the person has signed for this key, file and id', async () => {
+test('accepts a freeze only if the approver signed it for this key, policy and freeze id', async () => {
   const { key, first: bob, freeze } = await start('bob');
   const { decision: _decision, until: _until, ...approval } = decisionAt(bob, 'ann', key + freeze.id);
-  // An unknown key is refused before the signature is checked.
+  // An unknown key is refused before the signature is checked, so test separately that the challenge covers
+  // the key.
   assert.notDeepEqual(freezeChallenge({ ...freeze, key: 'ab'.repeat(16) }), freezeChallenge(freeze));
   const forged = [
     { ...freeze, key: 'ab'.repeat(16) },
@@ -152,7 +154,7 @@ test('a console takes only what the person has signed for this key, file and id'
   assert.deepEqual(freezesOf(bob.keystore).keys, []);
 });
 
-test('a suspended person can freeze, at a console and through one peer, and cannot reject the lifting', async () => {
+test('a suspended approver can freeze, at a console or through a peer, but cannot reject the unfreeze', async () => {
   const { daemons, key, first: bob, freeze } = await start('bob', 'alice');
   bob.context.statements.prohibitions.suspend('ann', true);
   giveFreeze(bob, freeze);
@@ -165,14 +167,14 @@ test('a suspended person can freeze, at a console and through one peer, and cann
   await Promise.all([lifted, approve(bob, daemons.at('alice'))]);
 });
 
-test('the suspension of its person hides no freeze from a party that was away', async () => {
+test('a freeze reaches a party that was offline even if its approver is suspended', async () => {
   const { daemons, key, first: alice, freeze } = await start('alice');
   giveFreeze(alice, freeze);
   alice.context.statements.prohibitions.suspend('ann', true);
   await frozenAt(await daemons.start('bob', { policy: POLICY }), key);
 });
 
-test('a freeze outlives the removal of its person, and then reaches a party on the word of most holders', async () => {
+test("a freeze survives its approver's removal, and a party then accepts it from a majority of the holders", async () => {
   const { daemons, key, first: alice, freeze } = await start('alice', 'bob');
   giveFreeze(alice, freeze);
   await frozenAt(daemons.at('bob'), key);
@@ -187,7 +189,7 @@ test('a freeze outlives the removal of its person, and then reaches a party on t
   await assertAgreement(daemons);
 });
 
-test('a person has a bounded number of freezes, and a lifting makes room', async () => {
+test('limits the number of freezes per approver, and a lifting frees quota', async () => {
   const { key, first: bob, freeze } = await start('bob');
   const more = Array.from({ length: MOST.onKey }, () => freezeAt(bob, 'ann', key));
   const freezes = freezesOf(bob.keystore);
@@ -210,7 +212,10 @@ test('a person has a bounded number of freezes, and a lifting makes room', async
   assert.equal(latestOf(liftings).length, MAX_KEPT_APPROVALS / 2);
 });
 
-/** charlie, where ann's freeze stands. `bring` says whether it still does after a peer has told of a lifting. */
+/**
+ * Starts charlie with a freeze by ann. `bring` relays a lifting from a peer, and returns whether the key is
+ * then frozen or lifted.
+ */
 async function away() {
   const { key, first: charlie, freeze } = await start('charlie');
   giveFreeze(charlie, freeze);
@@ -221,7 +226,7 @@ async function away() {
   return { charlie, freeze, bring };
 }
 
-test('no number of peers lifts a freeze without the approvals of people for it', async () => {
+test('peers cannot lift a freeze without valid approvals for that freeze', async () => {
   const { charlie, freeze, bring } = await away();
   const unproved = [
     liftingOf(charlie, freeze, {}, ['bea']),
@@ -234,7 +239,7 @@ test('no number of peers lifts a freeze without the approvals of people for it',
     assert.deepEqual(['alice', 'bob'].map(bring(lifting)), ['frozen', 'frozen']);
 });
 
-test('one peer brings a lifting with the gate records of a majority that includes its initiator, however late', async () => {
+test('accepts a lifting from one peer, however late, with gate records of a majority including its initiator', async () => {
   const { charlie, freeze, bring } = await away();
   const lifting = liftingOf(charlie, freeze, { until: Date.now() - 1, policy: 'ab'.repeat(32) });
   const others = gateRecordsOf('ab'.repeat(32), 'alice', 'bob');
@@ -246,7 +251,7 @@ test('one peer brings a lifting with the gate records of a majority that include
   assert.deepEqual(freezesOf(charlie.keystore).proofs, [lifting]);
 });
 
-test('most parties must bring a lifting of version 0.3, which has no gate records', async () => {
+test('a lifting from version 0.3 has no gate records, so a majority of the parties must send it', async () => {
   const { charlie, freeze, bring } = await away();
   const { gateRecords: _none, ...lifting } = liftingOf(charlie, freeze);
   assert.deepEqual(['bob', 'bob', 'alice'].map(bring(lifting)), ['frozen', 'frozen', 'lifted']);
@@ -271,7 +276,7 @@ test('audit verify checks freezes and liftings again', async () => {
   assert.match(faultOf(liftingRecord(liftingOf(bob, freeze, {}, ['bea'])))!, /without enough approvals/);
 });
 
-test('one trusted peer brings the freeze of a removed approver, but only during a recovery', async ({
+test('accepts the freeze of a removed approver from one trusted peer, but only during a recovery', async ({
   mock,
 }) => {
   const { daemons, key, freeze } = await start('alice');
@@ -289,9 +294,9 @@ test('one trusted peer brings the freeze of a removed approver, but only during 
   }
 });
 
-test('a relayed lifting counts if the hours of its rule hold when it was asked for, or now', async () => {
+test("accepts a relayed lifting if its rule's hours include the time of the request or the current time", async () => {
   const HOUR = 3_600_000;
-  // In this zone it is between 12:00 and 13:00.
+  // Choose a time zone in which the current time is between 12:00 and 13:00.
   const behind = new Date().getUTCHours() - 12;
   const zone = `Etc/GMT${behind < 0 ? '' : '+'}${behind}`;
   for (const [opens, expected] of [

@@ -1,4 +1,4 @@
-// A resharing is no way around a freeze.
+// Tests that a resharing cannot be used to bypass a freeze.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -19,12 +19,12 @@ after(() => shared[Symbol.dispose]());
 
 const ALL = [...HOLDERS, 'dave'];
 
-test('a new holder has the freezes of people before its share, and knows which were lifted', async () => {
+test("a new holder stores the approvers' freezes before its share, and knows which were lifted", async () => {
   const holders = await shared.start({}, ALL);
   const key = printId(holders.sharing.keyId);
   const make = () => signedFreeze('ann', { key, policy: 'ab'.repeat(32) }, CONSOLES.alice);
   const [standing, lifted, disputed] = [make(), make(), make()];
-  // No party can check these freezes, so that only the resharing brings them.
+  // No party can verify these freezes, so they can reach the new holder only through the resharing.
   holders.at('alice').context.keys.freezer.take(standing, new Date(), ['bob']);
   holders.at('alice').context.keys.freezer.take(disputed, new Date(), ['bob']);
   for (const self of ['alice', 'charlie']) freezesOf(holders.at(self).keystore).lift(lifted);
@@ -53,7 +53,7 @@ test('a new holder has the freezes of people before its share, and knows which w
   await assertAgreement(holders.daemons);
 });
 
-test('a new holder names a holder that tells of freezes of another key, or in no schema, and takes no share', async () => {
+test('a new holder blames a holder that sends malformed freezes or those of another key, and stores no share', async () => {
   const holders = await shared.start({}, ALL);
   const other = signedFreeze('ann', { key: '00'.repeat(16), policy: 'ab'.repeat(32) }, CONSOLES.alice);
   for (const told of [{ standing: [other], lifted: [] }, { standing: [] }]) {
@@ -69,7 +69,7 @@ test('a new holder names a holder that tells of freezes of another key, or in no
   }
 });
 
-test("an operator's frozen share does not help to make holders that sign without it", async () => {
+test('a party that its operator has frozen refuses a resharing that would bypass the freeze', async () => {
   const holders = await shared.start({}, ALL);
   const key = printId(holders.sharing.keyId);
   const { context, keystore } = holders.at('bob');

@@ -1,4 +1,4 @@
-// For which keys all parties have a backup of their present shares, as each daemon learns it from its peers.
+// Tests how each daemon learns from its peers which parties have a backup of their current shares.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { createPublicKey } from 'node:crypto';
@@ -40,7 +40,7 @@ async function backUp(daemons: Daemons, self: PartyName): Promise<void> {
   daemon.keyChanged(keystore.list()[0]!.keyId);
 }
 
-/** Waits until the daemon of `self` knows that just these parties lack a backup. */
+/** Waits until the daemon of `self` reports that exactly these parties lack a backup. */
 const missingAt = (daemons: Daemons, self: PartyName, ...parties: readonly PartyName[]) =>
   until(
     () => {
@@ -51,7 +51,7 @@ const missingAt = (daemons: Daemons, self: PartyName, ...parties: readonly Party
     `${self} misses backups of ${parties.join() || 'nobody'}`,
   );
 
-test('each daemon learns of the backups of all, and that a refresh has made them worthless', async () => {
+test("each daemon learns of all parties' backups, and that a refresh has superseded them", async () => {
   using shared = new DaemonsWithKey(PARTIES, 2);
   const { daemons, sharing } = await shared.make();
   for (const self of PARTIES) await daemons.start(self);
@@ -61,7 +61,8 @@ test('each daemon learns of the backups of all, and that a refresh has made them
   for (const self of ['bob', 'charlie']) await backUp(daemons, self);
   for (const self of PARTIES) await missingAt(daemons, self);
 
-  // The backups of a party count while it is away. When it is back, it tells all of them again, and is told those of others.
+  // A party's backups still count while it is offline. When it reconnects, it and its peers exchange their
+  // full lists again.
   daemons.kill('bob');
   await missingAt(daemons, 'alice');
   await daemons.start('bob', { backup: { to, folder } });
@@ -94,7 +95,7 @@ test('`status` and the metrics of a daemon say whose backups are missing', async
   assert.match(metrics, /^ecdsa_mpc_keys_backed_up 1$/m);
 });
 
-/** What is listed of a key of these parties whose share has a backup. */
+/** Creates the listing of a key that these parties hold, with a backup of the local share. */
 function keyOf(parties: readonly PartyName[], keyId = randomBytes(16)): ListedKey {
   const shid = randomBytes(32);
   const backup = { label: '', epoch: 0, shid, file: '', recipient: '', madeAt: '' };
@@ -102,7 +103,7 @@ function keyOf(parties: readonly PartyName[], keyId = randomBytes(16)): ListedKe
   return { keyId, terms: DEFAULT_TERMS, sharings: [info], backups: [backup] } as unknown as ListedKey;
 }
 
-/** The coverage of `keys` at alice, and the messages that it posts. */
+/** Creates alice's `BackupCoverage` for `keys`, and records the messages that it sends. */
 function coverageOf(keys: readonly ListedKey[]) {
   const posted: [to: PartyName, body: ControlBody<'backed-up'>][] = [];
   const list = (ids?: readonly Uint8Array[]) => keys.filter(({ keyId }) => ids?.includes(keyId) ?? true);
@@ -114,7 +115,7 @@ function coverageOf(keys: readonly ListedKey[]) {
 const sharesOf = (...keys: readonly ListedKey[]) =>
   keys.map(({ keyId, sharings }) => ({ key: keyId, shid: sharings[0]!.sharing.shid }));
 
-test('a peer is told of the shares of the keys that it holds, too, in messages of limited length', () => {
+test('sends a peer only the backups of keys that the peer also holds, in messages of limited size', () => {
   const shared = Array.from({ length: MAX_BACKED_UP + 1 }, () => keyOf(['alice', 'bob']));
   const { coverage, posted } = coverageOf([...shared, keyOf(['alice', 'charlie'])]);
   coverage.linkUp('bob');
@@ -127,7 +128,7 @@ test('a peer is told of the shares of the keys that it holds, too, in messages o
   assert.deepEqual(posted, [['dave', { anew: true, folder: 'none', shares: [] }]]);
 });
 
-test('a claim counts only for a share of its sender that this party knows, until the sender tells anew', () => {
+test('accepts a claim only for a known share of its sender, and a new full list replaces earlier claims', () => {
   const [own, foreign] = [keyOf(['alice', 'bob']), keyOf(['alice', 'charlie'])];
   const { coverage } = coverageOf([own, foreign]);
   const missing = () => coverage.missing([own, foreign]).map(({ key, parties }) => [key, parties]);

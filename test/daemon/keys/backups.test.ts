@@ -1,4 +1,4 @@
-// Every daemon backs up its refreshed share, whichever party has asked for the refresh.
+// Tests that every daemon backs up its refreshed share, regardless of which party requested the refresh.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { createPublicKey } from 'node:crypto';
@@ -45,7 +45,7 @@ writeFileSync(to, publicKey.export({ type: 'spki', format: 'pem' }));
 const refresh = (daemons: Daemons, sharing: Sharing) =>
   daemons.at('alice').daemon.ask(refreshContent(sharing), nobody());
 
-test('the backup is made where the settings say, opens to the new share, and is told to the user', async () => {
+test('writes the backup of the new share to the configured folder, and reports it to the operator', async () => {
   const { daemons, sharing } = await shared.make();
   await daemons.start('alice');
   await daemons.start('charlie');
@@ -80,7 +80,7 @@ test('after a refresh that a peer asked for, status, event and audit log say who
   assert.deepEqual(['alice', 'bob', 'charlie'].map(epochs), [[], [0, 1], []]);
 });
 
-test('a backup that fails ends the refresh, and the old shares stay in force', async () => {
+test('a failed backup aborts the refresh, and the old shares stay in force', async () => {
   const { daemons, sharing } = await shared.make();
   await daemons.start('alice');
   await daemons.start('charlie');
@@ -117,7 +117,7 @@ test('a daemon does not start without its recovery key', async () => {
   });
 });
 
-test('without its folder a daemon reshares and signs, tells its peers, and catches up when the folder is back', async () => {
+test('a daemon with a missing backup folder still reshares and signs, notifies its peers, and catches up later', async () => {
   const { daemons, sharing } = await shared.make();
   const mount = join(folder, 'mount');
   const { daemon, context, keystore } = await daemons.start('alice', { backup: { to, folder: mount } });
@@ -140,7 +140,7 @@ test('without its folder a daemon reshares and signs, tells its peers, and catch
   await until(() => /no new backup would replace the valid one of alice/.test(whyNot() ?? ''), 'the report');
 });
 
-test('a folder that hangs is reported and not touched, and another folder can replace it', async () => {
+test('a hanging backup folder is reported and not accessed, and can be replaced with another folder', async () => {
   const { daemons, sharing } = await shared.make();
   const started = (await daemons.start('alice')).context;
   const [hanging, other] = [mkdtempSync(join(folder, 'a-')), mkdtempSync(join(folder, 'b-'))];
@@ -160,7 +160,7 @@ test('a folder that hangs is reported and not touched, and another folder can re
 });
 
 for (const restarts of [false, true])
-  test(`a party that is removed while its folder is away notes that when it is back${restarts ? ', after a restart' : ''}`, async () => {
+  test(`a party removed while its backup folder is missing updates the manifest later${restarts ? ', after a restart' : ''}`, async () => {
     const { daemons, sharing } = await shared.make();
     const mount = mkdtempSync(join(folder, 'mount-'));
     const settings = { backup: { to, folder: mount } };
@@ -184,7 +184,7 @@ for (const restarts of [false, true])
     assert.deepEqual(backups.problems(), []);
   });
 
-test('a folder that takes the place of another gets all backups, and the first is updated when it is back', async () => {
+test('a folder that replaces the backup folder gets all backups, and the original is updated when it returns', async () => {
   const { daemons, sharing } = await shared.make();
   const mount = mkdtempSync(join(folder, 'mount-'));
   const { daemon, context, keystore } = await daemons.start('alice', { backup: { to, folder: mount } });

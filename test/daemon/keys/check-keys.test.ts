@@ -1,4 +1,4 @@
-// A daemon tells of damaged keys soon after its start, and not only when they are needed.
+// Tests that a daemon reports damaged keys soon after startup, before they are needed.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { randomBytes, Secret } from '#src/core/bytes.js';
@@ -8,7 +8,7 @@ import { Keystore } from '#src/storage/keystore/keystore.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import { testKey } from '../../support/storage/stored-keys.js';
 
-test('damaged manifests are told at once, damaged shares as they are read, until the daemon ends', async () => {
+test('reports damaged manifests at once and damaged shares as they are read, until the daemon stops', async () => {
   const folder = folderInMemory();
   using fileKey = Secret.random(32);
   {

@@ -1,4 +1,5 @@
-// A daemon erases its share of a deleted key by itself only when the other holders agree that the days are over.
+// Tests that a daemon automatically erases its share of a deleted key only if the other holders agree that
+// the waiting period is over.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -14,14 +15,14 @@ const DAY = 24 * 3_600_000;
 const key = new HoldersOfKey();
 after(() => key[Symbol.dispose]());
 
-/** Holders of a key that is to be deleted in 30 days, with one clock. */
+/** Starts the holders of a key that will be deleted in 30 days. All holders use the same test clock. */
 async function deleted() {
   const clock = new TestClock();
   const warnings: string[] = [];
   const settings = { clock, warned: (reason: string) => warnings.push(reason) };
   const holders = await key.start(settings);
   await holders.order('bob', 'delete', {});
-  /** The days pass, and then the time for answers. */
+  /** Advances the clock by the waiting period, and then by the timeout for the peers' answers. */
   const wait = async (): Promise<void> => {
     for (const millis of [30 * DAY, 10_000]) {
       clock.pass(millis);
@@ -34,7 +35,7 @@ async function deleted() {
 const withShare = (holders: Holders, parties: readonly PartyName[]): PartyName[] =>
   parties.filter((self) => holders.key(self) !== undefined);
 
-test('one peer does not suffice; when the other is back and agrees, each party erases its share', async () => {
+test("one peer's agreement is not enough, and all parties erase their shares once the other peer agrees", async () => {
   const { holders, clock, settings, warnings, wait } = await deleted();
   clock.pass(30 * DAY - 1);
   await settled();
@@ -53,11 +54,11 @@ test('one peer does not suffice; when the other is back and agrees, each party e
   await assertAgreement(holders.daemons);
 });
 
-test('a start with a clock that is 31 days ahead erases nothing, though one peer agrees', async () => {
+test('a start with a clock that is 31 days ahead erases nothing, even if one peer agrees', async () => {
   const { holders, settings, warnings } = await deleted();
   const ahead = new TestClock();
   ahead.pass(31 * DAY);
-  // Charlie has nothing but his clock to go by.
+  // Erase charlie's share, so that charlie can answer only by its clock.
   holders.at('charlie').keystore.eraseKey(holders.sharing.keyId);
   for (const self of ['bob', 'alice']) await holders.daemons.restart(self, { ...settings, clock: ahead });
   await until(() => warnings.length > 1, 'the warnings of both');
@@ -69,7 +70,7 @@ for (const [what, terms, words] of [
   ['cancelled', { state: 'enabled', deletedAt: null }, /but charlie says that the key is not deleted/],
   ['put off', { deletedAt: '2200-01-01T00:00:00.000Z' }, /but charlie says that the period is not over/],
 ] as const)
-  test(`nobody erases a share while one party has ${what} the deletion`, async () => {
+  test(`no party erases its share while one party has ${what} the deletion`, async () => {
     const { holders, warnings, wait } = await deleted();
     holders
       .at('charlie')
@@ -79,7 +80,7 @@ for (const [what, terms, words] of [
     assert.match(warnings.join(), words);
   });
 
-test('peers that satisfy the policy suffice while another one is away', async () => {
+test('the agreement of peers that satisfy the signing policy is enough while another peer is offline', async () => {
   const clock = new TestClock();
   const all = [...HOLDERS, 'dave'];
   const holders = await key.start({ clock }, all);
@@ -93,7 +94,7 @@ test('peers that satisfy the policy suffice while another one is away', async ()
   assert.deepEqual(withShare(holders, [...HONEST, 'dave']), []);
 });
 
-test('a party that cannot read its key objects', async (context) => {
+test('a party with a damaged key objects to the erasure', async (context) => {
   const { holders, warnings, wait } = await deleted();
   const { keystore } = holders.at('charlie');
   keystore.eraseKey(holders.sharing.keyId);
@@ -103,7 +104,7 @@ test('a party that cannot read its key objects', async (context) => {
   assert.match(warnings.join(), /but charlie says that the key is not deleted: .*keys forget/);
 });
 
-test('only a holder can answer, and only the question that is open', async (context) => {
+test('ignores answers from a party that is not a holder, and answers to a different question', async (context) => {
   const { holders, clock, warnings } = await deleted();
   const { daemon, context: alice } = holders.at('alice');
   const { mock } = context.mock.method(alice, 'post', () => {});
@@ -120,7 +121,7 @@ test('only a holder can answer, and only the question that is open', async (cont
   assert.doesNotMatch(warnings.join(), /dave/);
 });
 
-test('a deletion date before 1970, which a recovery can bring, is put to the peers like any other', async () => {
+test('asks the peers as usual about a deletion date before 1970, which a recovery can produce', async () => {
   const { holders, settings, warnings } = await deleted();
   const terms = { ...holders.key('alice')!.terms, deletedAt: '1960-01-01T00:00:00.000Z' };
   holders.at('alice').keystore.changeTerms(holders.sharing.keyId, terms);

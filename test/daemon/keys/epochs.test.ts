@@ -1,4 +1,5 @@
-// A party whose state folder comes back from an old copy is named, passed over, and told so.
+// Tests a party whose state folder was restored from an old copy. All parties report its stale share,
+// including the party itself, and initiators avoid it.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -31,10 +32,10 @@ async function operate<N extends 'sign' | 'reshare'>(started: TestDaemon, name: 
   return await (await service.ask(name, order, { ...nobody(), authorise: (whole) => whole })).outcome;
 }
 
-/** Has this daemon choose a quorum, and sign. */
+/** Signs a message at this daemon, which chooses the quorum. */
 const sign = (started: TestDaemon) => operate(started, 'sign', { items: [{ message: 'aGk=' }] });
 
-test('a party with a share from before a refresh is named at all parties, and chosen last', async () => {
+test('all parties report a party whose share predates a refresh, and choose it last for a quorum', async () => {
   const [{ daemons, sharing }, old] = [await shared.make(), await shared.make()];
   await daemons.startAll();
   const [alice, charlie] = [daemons.at('alice'), daemons.at('charlie')];
@@ -66,7 +67,7 @@ test('a party with a share from before a refresh is named at all parties, and ch
   assert.equal((await sign(bob)).signatures?.length, 1);
 });
 
-test('one peer that claims a newer share stops no signature, and fills no memory', async () => {
+test('a single peer that claims newer shares cannot block signing or exhaust memory', async () => {
   const { daemons, sharing } = await shared.make();
   const alice = await daemons.start('alice');
   await daemons.start('charlie');

@@ -1,4 +1,5 @@
-// A record or confirmation of a peer changes nothing unless this party has recomputed it, or has stored the same.
+// Tests forged sharing records and confirmations. A record from a peer changes nothing unless this party has
+// recomputed its id, or has stored the same record.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
@@ -23,7 +24,7 @@ import { until } from '../../support/until.js';
 const key = new HoldersOfKey();
 after(() => key[Symbol.dispose]());
 
-/** `to` gets a confirmation from bob. */
+/** Delivers a confirmation from bob to the party `to`. */
 const show = (holders: Holders, to: PartyName, { sharing, confirmation }: ConfirmedSharing): Promise<void> =>
   holders
     .at(to)
@@ -33,14 +34,17 @@ const show = (holders: Holders, to: PartyName, { sharing, confirmation }: Confir
       encodeControl('certificate', { sharing, certificate: confirmation }),
     );
 
-/** The same, in answer to its question. */
+/** Like `show`, but `to` first asks bob for a confirmation. */
 async function answer(holders: Holders, to: PartyName, proved: ConfirmedSharing): Promise<void> {
   holders.keepConfirmations();
   holders.at(to).daemon.confirmations.linkUp('bob');
   await show(holders, to, proved);
 }
 
-/** The proofs that the parties of `sharing` would give, which has the shares of the first one. */
+/**
+ * Creates the confirmation that the parties of `sharing` would give. `sharing` must use the shares of the
+ * key's first sharing.
+ */
 function prove(holders: Holders, sharing: Sharing): ConfirmedSharing {
   const { curve, keyId, shid, parties, publicShares } = sharing;
   const sid = randomBytes(32);
@@ -58,7 +62,10 @@ function prove(holders: Holders, sharing: Sharing): ConfirmedSharing {
   return { sharing, confirmation: { sid, proofs } };
 }
 
-/** A record without history, with the shid of a real sharing: the proofs of alice and bob fit it. */
+/**
+ * Forges a record that leaves out charlie. It has no history and reuses the id of a real sharing, so the real
+ * proofs of alice and bob verify.
+ */
 function withoutCharlie({ sharing, confirmation }: ConfirmedSharing): ConfirmedSharing {
   const parties = ['alice', 'bob'];
   const policy = parsePolicy({ and: parties }, parties);
@@ -68,14 +75,14 @@ function withoutCharlie({ sharing, confirmation }: ConfirmedSharing): ConfirmedS
   return { sharing: forged, confirmation: { ...confirmation, proofs } };
 }
 
-/** A sound record of the first shares of alice and bob alone. */
+/** Creates a valid record of a sharing that has only the original shares of alice and bob. */
 function ofAliceAndBob({ sharing }: Holders, epoch: number): Sharing {
   const parties = ['alice', 'bob'];
   const policy: Policy = parsePolicy({ and: parties }, parties);
   return makeSharing({ ...sharing, policy, epoch }, { ...sharing.history!, sid: randomBytes(32) });
 }
 
-test('real proofs under a record without history erase nothing', async () => {
+test('real proofs for a forged record without history erase nothing', async () => {
   const holders = await key.start();
   const real = holders.at('bob').keystore.lastConfirmed(holders.sharing.keyId)!;
   holders.attempt(1);
@@ -86,7 +93,7 @@ test('real proofs under a record without history erase nothing', async () => {
   await holders.assertSigns();
 });
 
-test('a confirmation confirms a stored sharing only if it was asked for, and all of its proofs hold', async () => {
+test('accepts a confirmation only if it was requested and all its proofs are valid', async () => {
   const warnings: string[] = [];
   const holders = await key.start({ warned: (reason) => warnings.push(reason) });
   await settled();
@@ -101,7 +108,7 @@ test('a confirmation confirms a stored sharing only if it was asked for, and all
   assert.equal(holders.epochs('alice'), '1');
 });
 
-test('a party leaves a key for the very sharing that it has approved, and for no later one', async () => {
+test('a party erases its share only for the exact sharing that it approved, and not for a later one', async () => {
   const holders = await key.start();
   const approved = ofAliceAndBob(holders, 1);
   holders.at('charlie').keystore.addSuccessor(approved);
@@ -115,7 +122,7 @@ test('a party leaves a key for the very sharing that it has approved, and for no
   );
 });
 
-test('an operator forgets a key only for a recomputed record of a later epoch without the party', async () => {
+test('`keys forget` accepts only a verifiable record of a later epoch that excludes this party', async () => {
   const holders = await key.start({ clock: new TestClock() });
   const { daemon } = holders.at('charlie');
   const forget = (signal: AbortSignal) => daemon.confirmations.forget(holders.key('charlie')!, signal);
@@ -141,10 +148,11 @@ test('an operator forgets a key only for a recomputed record of a later epoch wi
   );
 });
 
-test('a party whose signing fails because a peer has got a confirmation asks for it', async () => {
+test('a party asks for a confirmation when signing fails because only a peer has it', async () => {
   const holders = await key.start();
   await settled();
-  // Bob lets only alice store so many attempts that her hello has no room for the one that charlie keeps.
+  // Simulate bob making alice store so many attempts that her hello message cannot list the sharing that
+  // charlie has confirmed.
   const proved = prove(holders, holders.attempt(1));
   for (let epoch = 2; epoch < 66; epoch += 1) holders.attempt(epoch, ['alice']);
   await answer(holders, 'charlie', proved);
@@ -153,7 +161,7 @@ test('a party whose signing fails because a peer has got a confirmation asks for
   await holders.assertSigns();
 });
 
-test('a party that bob alone has cut off gets the confirmation, though bob never ends his request', async () => {
+test('a party that bob has cut off gets the confirmation even though bob never ends his request', async () => {
   const holders = await key.start();
   await settled();
   holders.keepConfirmations();
@@ -162,7 +170,7 @@ test('a party that bob alone has cut off gets the confirmation, though bob never
   await until(() => holders.epochs('charlie') === '1', 'the confirmation at charlie', 10);
 });
 
-test('a party that has asked too early gets the confirmation when its peer has it', async () => {
+test('a party that asked too early gets the confirmation as soon as its peer has it', async () => {
   const holders = await key.start();
   await settled();
   const proved = prove(holders, holders.attempt(1));
@@ -172,7 +180,7 @@ test('a party that has asked too early gets the confirmation when its peer has i
   await until(() => holders.epochs('charlie') === '1', 'the confirmation at charlie', 10);
 });
 
-test('a party keeps its old share while the new one is damaged, and goes on serving', async () => {
+test('a party keeps its old share if the new one is damaged, and keeps running', async () => {
   const warnings: string[] = [];
   const holders = await key.start({ warned: (reason) => warnings.push(reason) });
   const { keyId, shid } = holders.attempt(1);
@@ -183,7 +191,7 @@ test('a party keeps its old share while the new one is damaged, and goes on serv
   assert.deepEqual(holders.at('alice').faults, []);
 });
 
-test('a question about a damaged key does not end the daemon', async (context) => {
+test("a peer's question about a damaged key does not stop the daemon", async (context) => {
   const holders = await key.start();
   const { keyId } = holders.sharing;
   const { keystore, daemon, faults } = holders.at('alice');
@@ -196,7 +204,10 @@ test('a question about a damaged key does not end the daemon', async (context) =
 
 type Reshare = Extract<Request, { operation: 'reshare' }>;
 
-/** Why alice refuses the request that bob makes of an honest one. */
+/**
+ * Applies `change` to an honest resharing request from bob, and returns alice's reason for refusing the
+ * result.
+ */
 function refusalOf(holders: Holders, change: (honest: Reshare) => Partial<Reshare>, order = {}): string {
   const honest = holders.request('bob', 'reshare', order) as Reshare;
   try {
@@ -207,7 +218,7 @@ function refusalOf(holders: Holders, change: (honest: Reshare) => Partial<Reshar
   }
 }
 
-test('a resharing of a record other than the stored one is refused, whatever its shid', async () => {
+test('refuses to reshare a record that differs from the stored one, even if the sharing id matches', async () => {
   const holders = await key.start();
   assert.equal(
     refusalOf(holders, () => ({})),
@@ -219,7 +230,7 @@ test('a resharing of a record other than the stored one is refused, whatever its
   }
 });
 
-test('a resharing whose parties do not fit together is refused', async () => {
+test('refuses a resharing whose lists of parties are inconsistent', async () => {
   const holders = await key.start({}, [...HOLDERS, 'dave']);
   const order = { policy: { and: ['alice', 'dave'] } };
   for (const change of [
@@ -240,7 +251,7 @@ test('a resharing whose parties do not fit together is refused', async () => {
   );
 });
 
-test('new holders get no terms that allow more than those of a present one', async () => {
+test('refuses to give new holders key attributes that allow more than those of a current holder', async () => {
   const holders = await key.start({}, [...HOLDERS, 'dave']);
   const { keyId } = holders.sharing;
   const order = { policy: { and: ['alice', 'dave'] } };
@@ -258,7 +269,7 @@ test('new holders get no terms that allow more than those of a present one', asy
   assert.match(withTerms({ state: 'disabled' }), other);
 });
 
-test('a key takes no name that another key has here, by a change of terms or by a resharing', async (context) => {
+test('refuses an attribute change or a resharing that gives a key the name of another key', async (context) => {
   const holders = await key.start();
   const alice = holders.at('alice');
   const asNewcomer = { lost: ['alice'] };
@@ -273,7 +284,7 @@ test('a key takes no name that another key has here, by a change of terms or by 
   );
 });
 
-test('a change of terms is refused that is older than the terms, or mixes kinds that can pass for each other', async () => {
+test('refuses an attribute change that is outdated, or that combines confusable message types', async () => {
   const holders = await key.start();
   const { keystore, context } = holders.at('alice');
   const honest = holders.request('bob', 'terms', { state: 'disabled' });
@@ -286,7 +297,7 @@ test('a change of terms is refused that is older than the terms, or mixes kinds 
   }
 });
 
-test('an approver reads that a party erases its share, also one that brings none', async () => {
+test('shows approvers that a leaving party erases its share, even if that party contributes none', async () => {
   const holders = await key.start();
   const honest = holders.request('bob', 'reshare', { policy: { and: ['alice', 'bob'] } }) as Reshare;
   const asked = { ...honest, holders: ['alice', 'bob'] };
@@ -295,10 +306,10 @@ test('an approver reads that a party erases its share, also one that brings none
   assert.deepEqual(names, ['leaves, and erases its share']);
 });
 
-test('a key of version 0.1.0 gets its confirmation handed on, and other holders', async () => {
+test('a key from version 0.1.0 has its confirmation relayed, and can be reshared', async () => {
   const holders = await key.start();
   const { keyId, shid } = holders.sharing;
-  // That version listed the parties in the order of the cluster file.
+  // Version 0.1.0 listed the parties in the order of the cluster file.
   const old = {
     ...holders.sharing,
     shid: randomBytes(32),

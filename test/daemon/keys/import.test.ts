@@ -1,5 +1,5 @@
-// A private key from elsewhere becomes a key of all parties: it signs as before, is marked for ever, and leaves its importer in
-// shares only. An import that was cut off is done again.
+// Tests the import of an existing private key. The key signs as before, is permanently marked as imported,
+// and leaves the importing party only as shares. An interrupted import can be repeated.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { afterEach, describe, test } from 'node:test';
@@ -47,7 +47,7 @@ async function start(settings: DaemonSettings = {}, homes = new Homes(PARTIES, k
   return daemons;
 }
 
-/** Has the daemon of `self` carry out an order as its user gives it. */
+/** Runs the `import` command at the daemon of `self`, as its operator would. */
 async function order(daemons: Daemons, self: PartyName, fields: object) {
   const { waiting: approvals, ...daemon } = daemons.at(self);
   const status = async () => ({}) as Status;
@@ -62,7 +62,7 @@ const newKey = () => {
   return { x, fields: { privateKey: toHex(bigintToBytes(x, 32)), curve: 'P-256' } };
 };
 
-test('a key of an Ethereum wallet signs under its old address, and nothing but shares leaves the importer', async () => {
+test('an imported Ethereum key signs under its old address, and only shares leave the importer', async () => {
   const sent: Uint8Array[] = [];
   const two = ['alice', 'bob'];
   const both = { ...kind, curve: curveByName('secp256k1'), policy: parsePolicy({ and: two }, two) };
@@ -88,7 +88,7 @@ test('a key of an Ethereum wallet signs under its old address, and nothing but s
   const { signatures } = await daemons.at('bob').daemon.ask(request, nobody());
   assert.equal(verifyMessage(text, `0x${toHex(signatures![0]!.ethereum)}`), wallet.address);
 
-  // The mark stays, and whoever holds the key does not import it again.
+  // The mark for imported keys survives a refresh, and a holder of the key refuses to import it again.
   const { sharing: refreshed } = await daemons.at('bob').daemon.ask(refreshContent(sharing), nobody());
   assert.equal(refreshed!.history!.onceWhole, true);
   const again = await failure(order(daemons, 'alice', { privateKey, curve: 'secp256k1' }));
@@ -101,7 +101,7 @@ test('a key of an Ethereum wallet signs under its old address, and nothing but s
   for (const output of [...sent, events]) assert.equal(new Searched(output).find(sought), undefined);
 });
 
-test('the approver reads in whole words what it means', async () => {
+test('shows approvers in plain words what an import means', async () => {
   const daemons = await start();
   const { x } = newKey();
   const { context } = daemons.at('alice');
@@ -115,12 +115,13 @@ test('the approver reads in whole words what it means', async () => {
   assert.equal(fields['held then by'], 'Threshold(2, Leaf(alice), Leaf(bob), Leaf(charlie))');
   assert.match(fields.careful!, /existed in one piece: whoever has a copy signs alone, whatever the policy/);
 
-  // bob asks in such a way that alice would be the importer. Her user has given her no key.
+  // bob submits a request that names alice as the importer, but alice's operator has not supplied a private
+  // key.
   const { message: refusal } = await failure(daemons.at('bob').daemon.ask(content as Request, nobody()));
   assert.match(refusal, /alice was not given the private key/);
 });
 
-test('an order that fails leaves no copy of the private key, whatever it fails for', async () => {
+test('a failed import leaves no copy of the private key in memory, whatever the cause', async () => {
   const rules = [{ name: 'new keys', operation: 'keygen', approvals: 0 }];
   const daemons = await start({ policy: JSON.stringify({ ...policyFile(), rules }) });
   const { fields } = newKey();
@@ -138,11 +139,11 @@ test('an order that fails leaves no copy of the private key, whatever it fails f
   for (const self of PARTIES) assert.deepEqual(daemons.at(self).keystore.list(), []);
 });
 
-describe('an import cut off is done again', () => {
+describe('an interrupted import can be repeated', () => {
   type ImportRequest = Extract<Request, { readonly operation: 'import' }>;
   const importKey = operationOf('import');
 
-  /** One attempt at the request by all parties. */
+  /** Runs one attempt at the request, with all parties. */
   const attempt = (homes: Homes, number: number, content: Request, x: bigint, options: CommandOptions = {}) =>
     homes.command(async ({ self, keys, work }: Home) => {
       using privateKey = self === 'alice' ? Secret.fromBigint(x, 32) : undefined;
@@ -150,7 +151,7 @@ describe('an import cut off is done again', () => {
       return (await importKey.run(context, content)).sharing!;
     }, options);
 
-  test('but a key that is complete gets no other chain code because a party denies its share', async () => {
+  test('but a completed key is not imported again just because one party claims to have no share', async () => {
     const homes = new Homes(PARTIES, kind);
     made.push({ [Symbol.dispose]: () => homes.dispose() });
     const { x } = newKey();

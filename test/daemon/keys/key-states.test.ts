@@ -1,4 +1,5 @@
-// Disabled, archived and deleted keys: each daemon obeys its own terms, and erases its share by itself.
+// Tests disabled, archived and deleted keys. Each daemon follows its own key attributes, and erases its own
+// share.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
@@ -33,14 +34,15 @@ import { until } from '../../support/until.js';
 const PARTIES = ['alice', 'bob', 'charlie'];
 const HOUR = 3_600_000;
 const shared = new DaemonsWithKey(PARTIES, 2);
-// A run of only those tests that need no key must not remove the folder while the key is made.
+// Wait until the key has been created. Otherwise, a run of only the tests that need no key could remove the
+// folder during key generation.
 before(() => shared.make());
 after(() => shared[Symbol.dispose]());
 
 const termsAt = (daemons: Daemons, self: PartyName, { keyId }: Sharing): KeyTerms | undefined =>
   daemons.at(self).keystore.key(keyId)?.terms;
 
-/** Alice has all parties carry out what `requestOf` makes, and waits until they have. */
+/** Submits the request that `requestOf` creates at alice, and waits until all parties have completed it. */
 async function change(daemons: Daemons, requestOf: (party: object) => Request): Promise<void> {
   const { daemon, context } = daemons.at('alice');
   await daemon.ask(requestOf(context), nobody());
@@ -53,7 +55,7 @@ const setState = (daemons: Daemons, state: 'enabled' | 'disabled' | 'archived'):
 const remove = (daemons: Daemons, days?: number): Promise<void> =>
   change(daemons, (party) => deletion.requestOf({ days }, party as never));
 
-test('a disabled key signs nothing and keeps no presignatures; it is refreshed as ever, and enabled again', async () => {
+test('a disabled key signs nothing and has no presignatures, but can be refreshed and enabled again', async () => {
   const { daemons, sharing } = await shared.make();
   await daemons.startAll({ presignatures: 2 });
   const { pool } = daemons.at('alice').context;
@@ -82,7 +84,7 @@ test('a disabled key signs nothing and keeps no presignatures; it is refreshed a
   await assertAgreement(daemons);
 });
 
-test('a party at which the key is disabled refuses requests of others, and makes no presignatures for them', async () => {
+test('a party at which the key is disabled refuses the requests of peers, and creates no presignatures for them', async () => {
   const { daemons, sharing } = await shared.make();
   await daemons.startAll();
   const { keys } = daemons.at('bob').context;
@@ -100,7 +102,7 @@ test('a party at which the key is disabled refuses requests of others, and makes
   await until(() => failures.some((reason) => /is disabled at bob/.test(reason)), 'the refusal of bob');
 });
 
-test('a deleted key waits; one clock erases nothing, and the operator does so when the days are over', async () => {
+test("one party's clock does not erase a deleted key, but the operator can erase it after the waiting period", async () => {
   const { daemons, sharing } = await shared.make();
   const clock = new TestClock();
   const warnings: string[] = [];
@@ -122,7 +124,7 @@ test('a deleted key waits; one clock erases nothing, and the operator does so wh
     warnings.join(),
     /by the clock of this machine, but \w+ says that the period is not over.*keys erase/,
   );
-  // Nothing is erased that an operation is using.
+  // The erasure waits while an operation is using the key.
   const using = context.locks.of(printId(sharing.keyId)).join();
   const erased = erase();
   await settled();
@@ -135,7 +137,7 @@ test('a deleted key waits; one clock erases nothing, and the operator does so wh
   await assertAgreement(daemons);
 });
 
-test('a deletion is cancelled by a change that enables the key, and by no other', async () => {
+test('only an attribute change that enables the key cancels a deletion', async () => {
   const { daemons, sharing } = await shared.make();
   const clock = new TestClock();
   await daemons.startAll({ clock });
@@ -154,7 +156,7 @@ test('a deletion is cancelled by a change that enables the key, and by no other'
   assert.equal((await daemons.at('alice').daemon.ask(content, nobody())).signatures?.length, 1);
 });
 
-test('a resharing has nobody erase a share', () => {
+test('a resharing request cannot mark the key for deletion', () => {
   const { request } = operationOf('reshare');
   const { reshare } = REQUESTS;
   const isSound = (change: Partial<KeyTerms>): boolean =>
@@ -177,7 +179,7 @@ test('no request can delete a key within a week', () => {
     assert.ok(!deletion.request.safeParse({ ...change, days }).success);
 });
 
-test('an approver reads what will be lost, and when', async () => {
+test('shows approvers what a deletion destroys, and when', async () => {
   const { daemons, sharing } = await shared.make();
   const { context } = await daemons.start('alice');
   const request = deletion.requestOf({ days: 60 }, context);

@@ -1,4 +1,5 @@
-// The Bitcoin network of a key is chosen once, by the command line, the socket or HTTPS, and nothing changes it afterwards.
+// Tests the Bitcoin network of a key. It is chosen once, through the command line, the control socket or
+// HTTPS, and can never be changed.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -39,7 +40,7 @@ before(async () => {
   await daemons.startAll();
 });
 
-/** What a command prints that ends well. */
+/** Runs a command, asserts that it succeeds, and returns its output. */
 async function run(self: string, ...args: string[]): Promise<string> {
   const { status, stdout, stderr } = await daemons.run(self, ...args);
   assert.equal(status, 0, stderr);
@@ -63,7 +64,7 @@ function fileWith(name: string, text: string): string {
   return name;
 }
 
-/** Nobody can change the network in the backup of a key on regtest. */
+/** Asserts that the backup of a regtest key becomes invalid if its network is changed. */
 function assertBound(file: string): void {
   const fields = decode(Buffer.from(backupIn(file).trim(), 'hex'), 2 ** 20) as Record<string, Plain>;
   const { network: _network, ...main } = fields.history as Record<string, Plain>;
@@ -80,7 +81,7 @@ function assertBound(file: string): void {
     });
 }
 
-test('a key keeps its network through new terms, a refresh, new holders and a recovery', async () => {
+test('a key keeps its network through an attribute change, a refresh, a resharing and a recovery', async () => {
   assert.match(
     await run('alice', 'keygen', '--name=trial', '--network=regtest', ...NEW_KEY),
     /Bitcoin's regtest/,
@@ -122,7 +123,7 @@ test('a key keeps its network through new terms, a refresh, new holders and a re
   await daemons.startAll();
 });
 
-test('a client names the network over HTTPS, and the package tells it', async () => {
+test('a client chooses the network over HTTPS, and the SDK reports it', async () => {
   const client = await daemons.order('alice', 'add-client', {
     name: 'wallets',
     keys: [],
@@ -176,7 +177,7 @@ test('a client names the network over HTTPS, and the package tells it', async ()
   const pubkey = secp256k1.recoverPublicKey(signature, digest, { prehash: false });
   assert.equal(payments.p2wpkh({ pubkey, network: networks.testnet }).address, facts.bitcoin);
 
-  // bob reads a payment of this key as one of test coins.
+  // bob decodes a payment with this key as a payment of test coins.
   const coin = new Transaction();
   coin.addInput(new Uint8Array(32).fill(1), 0);
   coin.addOutput(payments.p2wpkh({ pubkey }).output!, 5000n);
@@ -192,7 +193,7 @@ test('a client names the network over HTTPS, and the package tells it', async ()
   assert.match(JSON.stringify(daemons.records('bob')), new RegExp(`"asset":"tBTC".*${PAYEE}`));
 });
 
-test('an imported key is on the network of its file, and on one network only', async () => {
+test('an imported key gets the network of its key file, and cannot be imported for a second network', async () => {
   const seed = new Uint8Array(32).fill(5);
   const account = (network: networks.Network) =>
     HDKey.fromMasterSeed(seed, network.bip32).derive("m/84'/1'/0'");
@@ -210,15 +211,15 @@ test('an imported key is on the network of its file, and on one network only', a
     ['testnet', payments.p2wpkh({ pubkey, network: networks.testnet }).address],
   );
   await refused(/has the key \w+ already/, 'alice', 'import', xprv, '--name=old', ...NEW_KEY);
-  // Nobody is asked for the second import.
+  // The second import was refused before any peer was asked.
   const asked = daemons
     .records('bob')
     .flatMap((each) => (each.event === 'requested' && each.operation === 'import' ? each.id : []));
   assert.equal(new Set(asked).size, 1);
 });
 
-test('a key that was imported twice changes its network neither by a resharing nor by a recovery', async () => {
-  // bob and charlie import for the main network what alice holds for the test network.
+test('if a key was imported for two networks, neither a resharing nor a recovery changes its network', async () => {
+  // bob and charlie import for mainnet the same key that alice holds for testnet.
   const { keyId } = await shown('alice', 'old');
   await daemons.request('alice', 'refresh', { key: 'old' });
   await backUp('bob', 'old', 'old.backup');
@@ -245,7 +246,7 @@ test('a key that was imported twice changes its network neither by a resharing n
   );
 });
 
-test('parties without daemons make no key unless all name the same network', async () => {
+test('parties without daemons create a key only if all of them name the same network', async () => {
   await daemons.stopAll();
   const keygen = (self: string, ...more: string[]) =>
     daemons.command(self, 'keygen', '--name=split', ...NEW_KEY, ...more).ended;

@@ -1,4 +1,5 @@
-// What a recovering party takes from its peers, and what it tells them, one message at a time. The peers are stand-ins.
+// Tests, one message at a time, what a recovering party accepts from its peers and what it sends them. The
+// peers are simulated.
 import assert from 'node:assert/strict';
 import { mock, test } from 'node:test';
 import { Secret } from '#src/core/bytes.js';
@@ -32,7 +33,7 @@ const heldWith = (terms: Partial<KeyTerms>): Held => ({
   since: LOST_AT.toISOString(),
 });
 
-/** alice, `millis` after recovering one key into an empty state folder. */
+/** Creates alice's state at `millis` milliseconds after she recovered one key into an empty state folder. */
 function recovered(curve: CurveName = 'P-256', millis = 0, bounds?: Clock['bounds']) {
   const store = Keystore.inMemory('alice');
   using share = testKey(curve, POLICY).share(1);
@@ -64,7 +65,7 @@ function recovered(curve: CurveName = 'P-256', millis = 0, bounds?: Clock['bound
   return { store, sharing, keyId, recovery, posted, keys, spending, bothTell, unchecked };
 }
 
-test('a damaged key is skipped, and no other error is hidden', (t) => {
+test('skips a damaged key, but does not hide other errors', (t) => {
   const { store, bothTell } = recovered();
   let error: Error = new MpcError('FILE', 'damaged');
   t.mock.method(store, 'key', () => assert.fail(error));
@@ -73,7 +74,7 @@ test('a damaged key is skipped, and no other error is hidden', (t) => {
     assert.throws(() => bothTell('none'), /a bug/);
 });
 
-test('only a known peer is told spend totals', () => {
+test('sends spend totals only to a peer that shares a key', () => {
   const { recovery, posted } = recovered();
   recovery.asked('bob', { keys: [], folder: true });
   assert.deepEqual(posted, [{ sums: ['a total'] }]);
@@ -81,7 +82,7 @@ test('only a known peer is told spend totals', () => {
   assert.deepEqual(posted[1], { sums: [] }, 'a new party has spent nothing');
 });
 
-test('the spend totals of a peer are taken once, when asked for, and for a day at most', () => {
+test("accepts a peer's spend totals once, only on request, and for at most a day", () => {
   const { store, recovery } = recovered();
   const entry = { rule: 'pay', amount: '1', until: LOST_AT.getTime() };
   const tell = (...sums: (typeof entry)[]): void => recovery.remembered('bob', { sums });
@@ -100,7 +101,7 @@ test('spend totals are inherited only for a day after a loss', () => {
   assert.deepEqual(lostSumsOf(Keystore.inMemory('alice'), []), { entries: [], awaited: [] });
 });
 
-test('a clock that was ahead neither drops the inherited totals, nor blocks the limits for weeks', () => {
+test('a clock that was ahead neither drops the inherited spend totals nor blocks the limits for weeks', () => {
   const inDoubt = () => ({ agreed: 0, earliest: 0, latest: 0, settled: 0 });
   const early = recovered('P-256', 2 * SUMS_MILLIS, inDoubt);
   early.recovery.followClock();
@@ -110,7 +111,7 @@ test('a clock that was ahead neither drops the inherited totals, nor blocks the 
   assert.equal(spending.inherit.mock.calls.at(-1)!.arguments[1], LOST_AT.getTime() - 29 * SUMS_MILLIS);
 });
 
-test('only `bytes` that name a key on Ed25519 could be a payment', () => {
+test('treats only a `bytes` message that contains the Ed25519 public key as a possible payment', () => {
   const check = (curve: CurveName, kind: string): void => {
     const { store, sharing } = recovered(curve);
     checkNoPayment(store, sharing, [{ kind, path: [], message: sharing.publicKey.toUncompressed() }]);
@@ -120,14 +121,14 @@ test('only `bytes` that name a key on Ed25519 could be a payment', () => {
   check('P-256', 'bytes');
 });
 
-test('a peer that has told its spend totals is not asked again', () => {
+test('does not ask again a peer that has sent its spend totals', () => {
   const { store, recovery, posted } = recovered();
   lossesOf(store).heard('dave', []);
   recovery.linkUp('dave');
   assert.deepEqual(posted, []);
 });
 
-test('trust in a peer frees the limits only when that peer has told its spend totals', () => {
+test('trusting a peer unblocks the daily limits only after that peer has sent its spend totals', () => {
   const { store } = recovered();
   lossesOf(store).trust(['bob']);
   assert.deepEqual(lostSumsOf(store, store.keys()).awaited, ['bob', 'charlie']);
@@ -135,14 +136,14 @@ test('trust in a peer frees the limits only when that peer has told its spend to
   assert.deepEqual(lostSumsOf(store, store.keys()).awaited, []);
 });
 
-test('a peer that asks about an unknown key hears that there is no share', () => {
+test('answers a question about an unknown key with "no share"', () => {
   const { recovery, posted } = recovered();
   const key = new Uint8Array(16);
   recovery.asked('bob', { keys: [key], folder: false });
   assert.deepEqual(posted, [{ keys: [{ key, held: 'none' }] }]);
 });
 
-test('a report counts only after the greeting of its sender, and only until the key is released', () => {
+test('a report counts only after its sender has sent all statements, and only until the key is released', () => {
   const { store, sharing, keyId, recovery, bothTell } = recovered();
   bothTell(heldWith({ name: 'treasury' }), sharing, false);
   recovery.reconciled('bob');
@@ -152,14 +153,14 @@ test('a report counts only after the greeting of its sender, and only until the 
   assert.deepEqual([store.key(keyId)!.terms.name, lossesOf(store).keys], ['treasury', []]);
 });
 
-test('a key stays held while a peer tells of a freeze that cannot be checked', () => {
+test('a key stays blocked while a peer reports a freeze that cannot be verified', () => {
   const { store, keyId, bothTell, unchecked } = recovered();
   unchecked.add('bob');
   bothTell(heldWith({ name: 'treasury' }));
   assert.deepEqual(lossesOf(store).keys, [printId(keyId)]);
 });
 
-test('a key waits for a name that another key has, and two keys can swap the names of old manifests', () => {
+test('a key waits for a name that another key has, and two keys can swap their names from old manifests', () => {
   const { store, keyId, keys, recovery, bothTell } = recovered();
   using other = testKey('P-256', POLICY).share(0);
   store.addSharing(other, 'backup');
@@ -175,7 +176,7 @@ test('a key waits for a name that another key has, and two keys can swap the nam
   assert.deepEqual(lossesOf(store).keys, []);
 });
 
-test('a peer that does not hold a key hears nothing of it', () => {
+test('reveals nothing about a key to a peer that does not hold it', () => {
   const { recovery, keyId, posted } = recovered();
   recovery.linkUp('dave');
   recovery.asked('dave', { keys: [keyId], folder: false });
@@ -199,7 +200,7 @@ test('the share of an unfinished operation is offered only to a trusted peer, an
   assert.equal(reportFor('bob', store, store.key(keyId)).unverified, true);
 });
 
-test('a file of losses of version 1 or 2 opens whole, one of a later version is refused, and none is written that would be', () => {
+test('reads `losses` files of versions 1 and 2, refuses later versions, and never writes an unreadable file', () => {
   const store = Keystore.inMemory('alice');
   const open = (file: object): Losses => {
     store.writeOwn('losses', Secret.own(new TextEncoder().encode(JSON.stringify(file))));
@@ -224,7 +225,7 @@ test('a file of losses of version 1 or 2 opens whole, one of a later version is 
   );
 });
 
-test('a change of the state does not make the other attributes of an old manifest look current', () => {
+test("a change of the key's state does not make the other attributes from an old manifest look current", () => {
   const { store, keyId, keys } = recovered();
   keys.recoverTerms(keyId, { ...DEFAULT_TERMS, number: 1 });
   keys.changeState(keyId, { state: 'disabled', number: 5 });

@@ -1,4 +1,4 @@
-// What the reports of its other holders mean for a recovered key of alice.
+// Tests which recovery step alice takes for a key, given the reports of its other holders.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { systemClock as clock } from '#src/core/clock.js';
@@ -23,7 +23,7 @@ const [twoOfThree, allThree, twoOfFour, twoOfFive] = [stored(2, 3), stored(3, 3)
 const unconfirmed = (epoch: number, threshold = 2, size = 3): SharingInfo =>
   stored(threshold, size, epoch, { confirmed: false });
 
-/** A report, by how it differs from that of a healthy holder. */
+/** A report, described by how it differs from the report of a healthy holder. */
 type Says = Partial<KeyTerms> & Partial<Report>;
 const NONE: Says = { held: 'none', sharings: [] };
 const holding = (...all: SharingInfo[]): Says => ({ sharings: all.map(({ sharing }) => sharing.shid) });
@@ -56,7 +56,7 @@ const takes = (step: Step, changed: Partial<KeyTerms>, ...parties: string[]): vo
 const uses = (step: Step, { sharing }: SharingInfo): void =>
   assert.ok(step.do === 'use' && step.sharing === sharing, step.do);
 
-test('a key is released by all other holders, by holders that satisfy the policy, or by the trusted ones', () => {
+test('releases a key after reports from all other holders, from a quorum of them, or from the trusted ones', () => {
   waits(stepOf(twoOfThree, { bob: {} }), /no answer from charlie/);
   waits(stepOf(twoOfThree, { bob: {}, dave: {} }, { trusted: ['dave'] }), /no answer from charlie/);
   waits(stepOf(twoOfThree, { bob: {} }, { trusted: ['bob', 'charlie'] }), /no answer from charlie/);
@@ -67,13 +67,13 @@ test('a key is released by all other holders, by holders that satisfy the policy
   released(stepOf(twoOfThree, { bob: {} }, { trusted: ['bob'] }));
 });
 
-test('a key that cannot sign yet stays held, since the missing holders may bring news', () => {
+test('a key that cannot sign yet stays blocked, because the missing holders may report newer state', () => {
   waits(stepOf(twoOfThree, { bob: NONE, charlie: { held: 'removed' } }), /no other holder shares the key/);
   waits(stepOf(allThree, { bob: {}, charlie: NONE }), /too few holders have shares/);
   waits(stepOf(allThree, { bob: {} }, { trusted: ['bob'] }), /no answer from charlie/);
 });
 
-test('newer attributes come only from holders that satisfy the policy, or from the trusted ones', () => {
+test('accepts newer attributes only from holders that satisfy the signing policy, or from the trusted ones', () => {
   waits(
     stepOf(allThree, { bob: NEWER, charlie: NEWER }),
     /bob reports other attributes \(vault, signs text, enabled\)/,
@@ -91,13 +91,13 @@ test('newer attributes come only from holders that satisfy the policy, or from t
   waits(stepOf(twoOfFive, { bob: NEWER, charlie: NEWER, dave: other, erin: other }), /other attributes/);
 });
 
-test('without a confirmation, the holders must satisfy the policy of every recovered sharing', () => {
+test('without a confirmation, the holders must satisfy the signing policy of every recovered sharing', () => {
   const said = { bob: NEWER, charlie: NEWER };
   waits(stepOf([unconfirmed(2), unconfirmed(1, 3)], said), /other attributes/);
   assert.equal(stepOf([unconfirmed(2, 3), twoOfThree], said).do, 'take');
 });
 
-test('attributes that are no newer change nothing, and neither do any after this party has approved its own', () => {
+test('ignores attributes that are not newer, and all attributes once this party has approved its own', () => {
   const sameNumber = { name: 'vault' };
   released(stepOf(twoOfThree, { bob: sameNumber, charlie: sameNumber }));
   released(stepOf(twoOfThree, { bob: { number: 9 }, charlie: {} }));
@@ -108,7 +108,7 @@ test('attributes that are no newer change nothing, and neither do any after this
   released(stepOf(twoOfThree, { bob: terms, charlie: terms }, { terms }));
 });
 
-test('the lowest number and the latest date of a deletion count, and no number is ahead of the clock', () => {
+test('takes the lowest attribute number and the latest deletion date, and caps the number by the clock', () => {
   const deleted = { state: 'pending-deletion', deletedAt: '2031-01-01T00:00:00.000Z', number: 4 } as const;
   const hasty = { ...deleted, deletedAt: '2001-01-01T00:00:00.000Z', number: 99 };
   takes(stepOf(twoOfThree, { bob: hasty, charlie: deleted }), deleted, 'bob', 'charlie');
@@ -121,7 +121,7 @@ for (const [what, dave, reason] of [
   ['newer shares', { confirmed: 2 }, /dave reports newer shares/],
   ['the removal of this party', { held: 'removed' }, /dave reports that alice is not a holder/],
 ] as const)
-  test(`a report of ${what} holds the key, unless credible holders that are not recovering contradict it`, () => {
+  test(`a report of ${what} blocks the key, unless credible holders that are not recovering contradict it`, () => {
     released(stepOf(twoOfFour, { bob: { confirmed: 1 }, charlie: {}, dave }));
     released(stepOf(twoOfFour, { bob: {}, dave }, { trusted: ['bob'] }));
     waits(stepOf(twoOfFour, { bob: {}, dave }, { trusted: ['bob', 'dave'] }), reason);
@@ -134,7 +134,7 @@ for (const [what, dave, reason] of [
       waits(stepOf(twoOfFour, { bob: {}, charlie, dave }), reason);
   });
 
-test('without attributes only the key of a single backup signs, and only what its holders allow', () => {
+test('without attributes, only a key from a single backup file can sign, and only if its holders allow that', () => {
   const after = (stage: Stage, says: Says): Step =>
     stepOf(allThree, { bob: says, charlie: says }, { stage, terms: DEFAULT_TERMS });
   for (const stage of ['unknown', 'usable'] as const)
@@ -146,7 +146,7 @@ test('without attributes only the key of a single backup signs, and only what it
   waits(after('unverified', { kinds: ['bytes'] }), /other attributes/);
 });
 
-test('a quorum that trusts each other uses its newest common sharing, if no confirmed one serves it', () => {
+test('a quorum with mutual trust uses its newest common sharing if it cannot use a confirmed one', () => {
   const all = [unconfirmed(3), unconfirmed(2), unconfirmed(1)] as const;
   const [bob, trusted] = [holding(all[1], all[2]), ['bob']];
   uses(stepOf([...all], { bob }, { trusted }), all[1]);
@@ -164,7 +164,7 @@ test('a quorum that trusts each other uses its newest common sharing, if no conf
   waits(stepOf([twoOfThree, sibling], { dave: holding(sibling) }, { trusted: ['dave'] }), /no answer/);
 });
 
-test('the number of attributes that an old share has signed binds nobody, and a holder must know them', () => {
+test('distrusts the number of attributes signed with an old share, and needs a holder to confirm them', () => {
   const forged = { stage: 'outdated' as Stage, terms: { ...OWN, name: 'petty-cash', number: 99 } };
   takes(stepOf(twoOfThree, { bob: {}, charlie: {} }, forged), {}, 'bob', 'charlie');
   waits(stepOf(allThree, { bob: {}, charlie: {} }, forged), /bob reports other attributes/);
@@ -174,14 +174,14 @@ test('the number of attributes that an old share has signed binds nobody, and a 
   takes(stepOf(allThree, { bob: {}, charlie: lost }, right), {}, 'bob');
 });
 
-test('the attributes of an unconfirmed manifest do not outrank those of a healthy holder', () => {
+test('the attributes of an unconfirmed manifest do not override those of a healthy holder', () => {
   const terms = { ...OWN, name: 'petty-cash', number: 99 };
   waits(stepOf(unconfirmed(1), { bob: {}, charlie: {} }, { terms }), /bob reports other attributes/);
   const recovering = { unverified: true };
   released(stepOf(unconfirmed(1), { bob: recovering, charlie: recovering }, { terms }));
 });
 
-test('a trusted holder that has recovered an earlier sharing brings no attributes', () => {
+test('ignores the attributes of a trusted holder that has recovered an earlier sharing', () => {
   const proved = stored(2, 3, 1, { confirmation: { sid: new Uint8Array(32), proofs: [] } });
   const bob = { ...NEWER, unverified: true };
   released(stepOf(proved, { bob: { ...bob, confirmed: 0 } }, { trusted: ['bob'] }));

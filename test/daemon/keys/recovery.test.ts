@@ -1,4 +1,5 @@
-// A party that has lost its machine gets terms, sums, suspensions and freezes back, and nothing on the word of one peer that allows more.
+// Tests that a party which has lost its machine gets its key attributes, spend totals, suspensions and
+// freezes back. It never accepts from a single untrusted peer anything that would allow more.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -59,7 +60,7 @@ async function start(terms: KeyTerms = TREASURY, settings: DaemonSettings = {}, 
   return { daemons, sharing, key, replace, termsAt, isBack, order };
 }
 
-test('a recovered key gets all its terms and its age back, and the log says on whose word', async () => {
+test('a recovered key gets its attributes and its age back, and the audit log names the peers that sent them', async () => {
   const terms: KeyTerms = { ...TREASURY, state: 'disabled' };
   const { daemons, replace, termsAt, isBack } = await start(terms);
   await replace('alice');
@@ -78,7 +79,7 @@ test('a recovered key gets all its terms and its age back, and the log says on w
   await assertAgreement(daemons);
 });
 
-test('the word of one peer brings no terms, and the key neither signs nor goes to others meanwhile', async () => {
+test("one peer's report does not restore attributes, and meanwhile the key cannot sign or be reshared", async () => {
   const { daemons, sharing, key, replace, termsAt, isBack } = await start();
   await replace('alice');
   daemons.kill('charlie');
@@ -114,7 +115,7 @@ test('the operator can trust one peer', async () => {
   await until(() => trusting.termsAt('alice').name === 'treasury', 'the word of bob');
 });
 
-test('a key on Ed25519 that all holders have recovered from single backups signs bytes, and no payment before it has terms', async () => {
+test('an Ed25519 key that all holders recovered from single backups signs bytes, but no payment without attributes', async () => {
   using edwards = new DaemonsWithKey(PARTIES, 2, curveByName('Ed25519'));
   const { daemons, sharing, key, replace } = await start({ ...TREASURY, kinds: ['solana'] }, {}, edwards);
   for (const self of PARTIES) await replace(self, { from: 'single file' });
@@ -145,7 +146,7 @@ const policy = policyWith({
   approvals: 0,
 });
 
-test('a limit per day does not begin anew on a new machine, and counts as used up while a peer is silent', async () => {
+test('a new machine does not reset a daily limit, and treats it as used up while a peer has not answered', async () => {
   const { daemons, sharing, replace, isBack } = await start(TREASURY, { policy });
   const pay = (eth: string, peer: PartyName) => {
     const fields = { type: 'eip1559', chainId: 1, to: PAYEE, gas: 21_000n, maxFeePerGas: 1n } as const;
@@ -172,7 +173,7 @@ test('a limit per day does not begin anew on a new machine, and counts as used u
   assert.equal(daemons.at('alice').context.policyApprovals.spending.spent(file.policy!, 'small', later), '0');
 });
 
-test('the suspensions and freezes of the lost machine stand, and those of people reach it', async () => {
+test("the lost machine's suspensions and freezes stay in force, and approvers' freezes reach the new machine", async () => {
   const { daemons, key, replace } = await start(TREASURY, { policy });
   const [lost, bob] = [daemons.at('alice'), daemons.at('bob')];
   lost.context.statements.prohibitions.suspend('ann', true);
@@ -191,7 +192,7 @@ test('the suspensions and freezes of the lost machine stand, and those of people
   assert.doesNotMatch(recordsOf(daemons, 'bob', 'suspension').join(), /"suspended":false/);
 });
 
-test('a party that waits for the terms of a key gives the other holders no default terms, also after a deletion', async () => {
+test("a party that waits for a key's attributes never sends its defaults to the holders, even after a deletion", async () => {
   const { daemons, key, replace, termsAt, isBack } = await start({ ...TREASURY, number: 0 });
   await replace('alice');
   for (const self of ['bob', 'charlie']) daemons.at(self).daemon.recovery.asked = () => {};
@@ -211,7 +212,7 @@ test('a party that waits for the terms of a key gives the other holders no defau
   );
 });
 
-test('the trust in a peer holds for one recovery, and not for the next', async () => {
+test('trust in a peer applies to one recovery, and not to the next', async () => {
   const { daemons, sharing, replace, isBack } = await start();
   await replace('alice', { trust: ['bob'] });
   daemons.kill('charlie');
@@ -237,7 +238,7 @@ test('with manifests, a quorum signs under the same attributes when all machines
   assertSigned(sharing, await ask(daemons, 'alice', sharing, { quorum: ['alice', 'charlie'] }));
 });
 
-test('without manifests, a quorum that trusts each other sets the attributes, and reshares from its common sharing', async () => {
+test('without manifests, a quorum with mutual trust sets the attributes and reshares from its common sharing', async () => {
   const { daemons, sharing, replace, termsAt, isBack, order } = await start(BYTES);
   const { keystore } = daemons.at('alice');
   using share = keystore.loadShare(sharing.keyId, sharing.shid);
@@ -313,7 +314,7 @@ test('a holder that delays a recovery cannot prevent its removal', async () => {
   assertSigned(sharing, await ask(daemons, 'alice', sharing));
 });
 
-test('a made-up suspension hides no freeze from a recovered party', async () => {
+test('a malicious suspension does not hide a freeze from a recovered party', async () => {
   const { daemons, key, replace, isBack } = await start(TREASURY, { policy });
   const [bob, charlie] = [daemons.at('bob'), daemons.at('charlie')];
   bob.context.statements.received = () => true;
@@ -355,7 +356,7 @@ test('a new machine without backups gets its suspensions, freezes and spend tota
   await assert.rejects(order('alice', 'sign', { items, quorum: ['alice', 'charlie'] }), /in 24 hours/);
 });
 
-test('peers without shares delete no recovered key, and its operator can erase it', async () => {
+test('peers without shares do not cause a recovered key to be deleted, but its operator can erase it', async () => {
   const { daemons, sharing, key, replace, termsAt } = await start();
   for (const self of PARTIES) await replace(self, { from: self === 'alice' ? 'manifest' : 'nothing' });
   const alice = await daemons.start('alice');
@@ -370,7 +371,7 @@ test('peers without shares delete no recovered key, and its operator can erase i
   assert.deepEqual([alice.keystore.key(sharing.keyId), lossesOf(alice.keystore).keys], [undefined, []]);
 });
 
-test('a recovered deletion erases only on the word of holders that satisfy the policy', async () => {
+test('a recovered deletion erases the share only if the holders that agree satisfy the signing policy', async () => {
   using allThree = new DaemonsWithKey(PARTIES, 3, curveByName('Ed25519'));
   const due: KeyTerms = { ...BYTES, state: 'pending-deletion', deletedAt: '2021-01-01T00:00:00.000Z' };
   for (const keys of [shared, allThree]) {
@@ -388,7 +389,7 @@ test('a recovered deletion erases only on the word of holders that satisfy the p
   }
 });
 
-test('a quorum that trusts each other changes the attributes alone only while the other holders have no share', async () => {
+test('a quorum with mutual trust can change attributes on its own only while the other holders have no share', async () => {
   const { daemons, key, replace, termsAt, isBack, order } = await start(BYTES);
   for (const [self, peer] of [
     ['alice', 'bob'],

@@ -1,4 +1,4 @@
-// The setting `refreshEvery`, with daemons in memory and a clock that the test moves.
+// Tests the setting `refreshEvery`, with in-memory daemons and a test clock.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -69,12 +69,13 @@ async function start(scheduled: readonly PartyName[], approval: Approval = alway
   };
   for (const self of PARTIES) await begin(self);
   await settled();
-  /** Lets time pass, and then the turns of all parties. */
+  /** Advances the clock by `millis`, and then far enough for each party to take its turn. */
   const pass = async (millis: number): Promise<void> => {
     for (const step of [millis, 3_000, 3_000]) {
       time.pass(step);
       await settled();
-      // A turn is long enough for a request to arrive, however busy this machine is.
+      // In production a request arrives within one turn. Wait for it here, so that this also holds on a busy
+      // test machine.
       await until(
         () => state.open === 0 || daemons.at('bob').daemon.participant.list().length > 0,
         'the request',
@@ -96,7 +97,7 @@ async function start(scheduled: readonly PartyName[], approval: Approval = alway
   return { daemons, sharing, state, schedules, begin, pass, epochs };
 }
 
-test('three parties with the setting refresh once in each period, and the age outlives restarts and new names', async () => {
+test("three parties with the setting refresh once per period, and a share's age survives restarts and renaming", async () => {
   const { daemons, sharing, state, schedules, begin, pass, epochs } = await start(PARTIES);
   assert.match(state.warnings[0]!, /`refreshEvery` is set without `backup`/);
   await pass(29 * DAY);
@@ -117,7 +118,7 @@ test('three parties with the setting refresh once in each period, and the age ou
   assert.deepEqual([epochs(), state.asked], [[2, 2, 2], 2]);
 });
 
-test('nobody is asked while a holder is down, and the last party of the key asks when it is back', async () => {
+test('requests no refresh while a holder is down, and the last party in turn requests it once the holder is back', async () => {
   const { daemons, state, schedules, begin, pass, epochs } = await start(['charlie']);
   daemons.kill('bob');
   await pass(40 * DAY);
@@ -128,7 +129,7 @@ test('nobody is asked while a holder is down, and the last party of the key asks
   assert.deepEqual(epochs(), [1, 1, 1]);
 });
 
-test('after a rejection the pauses grow', async () => {
+test('the pauses between attempts grow after each rejection', async () => {
   const { state, schedules, pass, epochs } = await start(['alice'], async () => ({
     decision: 'rejected',
     by: 'user',
@@ -151,7 +152,7 @@ test('after a rejection the pauses grow', async () => {
   );
 });
 
-test('while one request waits for people no party makes another, and the key signs', async () => {
+test('while a refresh waits for approval, no party requests another one, and the key still signs', async () => {
   const { daemons, sharing, state, pass } = await start(PARTIES, (request, signal) =>
     (request.operation === 'sign' ? always : undecided)(request, signal),
   );
@@ -163,7 +164,7 @@ test('while one request waits for people no party makes another, and the key sig
   assert.equal(signatures?.length, 1);
 });
 
-test('shares that a wrong clock has dated in the future are refreshed, and a small step back changes nothing', async () => {
+test('refreshes shares that a wrong clock has dated in the future, but ignores a small backward clock step', async () => {
   const { state, pass, epochs } = await start(['alice']);
   state.jump = -HOUR;
   await pass(MINUTE);
@@ -174,7 +175,7 @@ test('shares that a wrong clock has dated in the future are refreshed, and a sma
   assert.deepEqual([epochs(), state.asked], [[1, 1, 1], 1]);
 });
 
-test('a party without a folder for backups does not make its valid backup void, and new settings count at once', async () => {
+test('a party without a backup folder does not supersede its valid backup, and new settings apply at once', async () => {
   const { daemons, sharing, state, schedules, pass } = await start(['alice']);
   const { keystore, context } = daemons.at('alice');
   const made = {

@@ -1,4 +1,5 @@
-// Whatever bob has done before, alice and charlie can remove him, keep no share that fits his, and use the key.
+// Tests that alice and charlie can remove a dishonest bob, whatever he did before. Afterwards they keep no
+// share that fits his, and can still use the key.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -15,7 +16,7 @@ import { HOLDERS, HONEST, type Holders, HoldersOfKey, WITHOUT_BOB } from '../../
 const key = new HoldersOfKey();
 after(() => key[Symbol.dispose]());
 
-/** Returns the epoch of the sharing without bob. */
+/** Removes bob by a resharing, and returns the epoch of the new sharing. */
 async function removeBob(holders: Holders, self = 'alice'): Promise<number> {
   await holders.loseBob();
   const { epoch } = (await holders.order(self, 'reshare', WITHOUT_BOB)).sharing!;
@@ -28,7 +29,7 @@ async function removeBob(holders: Holders, self = 'alice'): Promise<number> {
 
 const stateAt = (holders: Holders, self: string): string => holders.key(self)!.terms.state;
 
-/** Bob has alice store a change of the terms, and not charlie. */
+/** Runs an attribute change from bob, and interrupts it so that alice stores it and charlie does not. */
 const changeHalf = (holders: Holders, content: Request): Promise<void> =>
   holders.cutOff(
     content,
@@ -37,7 +38,7 @@ const changeHalf = (holders: Holders, content: Request): Promise<void> =>
   );
 
 for (const self of HONEST)
-  test(`after a change of terms that is half done, ${self} removes bob, and each party keeps its terms`, async () => {
+  test(`after a half-completed attribute change, ${self} removes bob, and each party keeps its own attributes`, async () => {
     const holders = await key.start();
     await changeHalf(holders, holders.request('bob', 'terms', { state: 'disabled', name: 'renamed' }));
     await removeBob(holders, self);
@@ -52,7 +53,7 @@ for (const self of HONEST)
     await assertAgreement(holders.daemons);
   });
 
-test('a party that is gone cannot keep the others from cancelling a deletion', async () => {
+test('a party that is gone cannot prevent the others from cancelling a deletion', async () => {
   const holders = await key.start({}, [...HOLDERS, 'dave']);
   await holders.order('bob', 'delete', {});
   const toDave = { lost: ['bob'], policy: { and: [...HONEST, 'dave'] } };
@@ -63,7 +64,7 @@ test('a party that is gone cannot keep the others from cancelling a deletion', a
   await holders.assertSigns();
 });
 
-test('the number of the terms, pushed to its limit at one party, holds nothing up for more than a second', async () => {
+test('an attribute number that was pushed to its limit at one party blocks changes for at most a second', async () => {
   const clock = new TestClock();
   const holders = await key.start({ clock });
   const withNumber = (number: number) => ({
@@ -72,7 +73,7 @@ test('the number of the terms, pushed to its limit at one party, holds nothing u
   });
   const { message } = await failure(holders.run('bob', withNumber(highestNumber(clock.now()) + 1)));
   assert.match(message, /of the key attributes is too early by the clock of /);
-  // After a failure the next request of bob has to wait.
+  // After a failed request, bob's next request is delayed, so advance the clock.
   clock.pass(1000);
   await changeHalf(holders, withNumber(highestNumber(clock.now())));
   await removeBob(holders);
@@ -81,7 +82,7 @@ test('the number of the terms, pushed to its limit at one party, holds nothing u
   await holders.assertSigns();
 });
 
-test('a resharing gives a new holder no number of the terms that nothing can follow', async () => {
+test('a resharing cannot give a new holder an attribute number so high that no change can follow', async () => {
   const clock = new TestClock();
   const holders = await key.start({ clock }, [...HOLDERS, 'dave']);
   const honest = holders.request('bob', 'reshare', { policy: { and: ['alice', 'dave'] } });
@@ -93,7 +94,7 @@ test('a resharing gives a new holder no number of the terms that nothing can fol
   assert.equal(stateAt(holders, 'alice'), 'disabled');
 });
 
-test('a sharing whose epoch bob has driven to the limit is erased with the others', async () => {
+test('a sharing whose epoch bob has pushed to the limit is erased with the other old sharings', async () => {
   const holders = await key.start();
   const { context, keystore } = holders.at('bob');
   const ahead = makeSharing({ ...holders.sharing, epoch: 1000 }, holders.sharing.history!);
@@ -111,7 +112,7 @@ test('a sharing whose epoch bob has driven to the limit is erased with the other
   await holders.assertSigns();
 });
 
-test('a party that leaves erases a sharing of the same epoch as the new one, too', async () => {
+test('a leaving party also erases a sharing that has the same epoch as the new one', async () => {
   const holders = await key.start();
   holders.attempt(1000);
   await holders.order('alice', 'reshare', { policy: { and: ['alice', 'bob'] } });
@@ -121,7 +122,7 @@ test('a party that leaves erases a sharing of the same epoch as the new one, too
   );
 });
 
-test('a refresh follows the resharings that were only noted, so that none of them can come back', async () => {
+test('a refresh uses a higher epoch than all unconfirmed resharings, so that none of them can take effect later', async () => {
   const holders = await key.start();
   const policy = parsePolicy({ and: ['alice', 'bob'] }, ['alice', 'bob']);
   const history = { ...holders.sharing.history!, sid: randomBytes(32) };
@@ -132,7 +133,7 @@ test('a refresh follows the resharings that were only noted, so that none of the
   assert.deepEqual([holders.epochs('charlie'), holders.key('charlie')!.successors], ['501', []]);
 });
 
-test('nobody forgets a newcomer that may have a share of a resharing which bob has cut off', async () => {
+test('the parties keep track of a new holder that may have a share from a resharing that bob interrupted', async () => {
   const holders = await key.start({}, [...HOLDERS, 'dave']);
   holders.keepConfirmations();
   const content = holders.request('bob', 'reshare', { policy: { threshold: 2, of: [...HOLDERS, 'dave'] } });
@@ -153,7 +154,7 @@ test('nobody forgets a newcomer that may have a share of a resharing which bob h
   assert.equal(holders.epochs('dave'), '');
 });
 
-test('a party that was away and gets a share again takes the terms that the holders have', async () => {
+test('a party that was offline and becomes a holder again takes the attributes of the current holders', async () => {
   const holders = await key.start({}, ['alice', 'bob']);
   await holders.order('alice', 'reshare', { policy: { and: ['alice', 'bob'] } });
   await holders.order('alice', 'terms', { name: 'treasury', kinds: ['text'], state: 'disabled' });
@@ -162,7 +163,7 @@ test('a party that was away and gets a share again takes the terms that the hold
   assert.deepEqual(holders.key('charlie')!.terms, holders.key('alice')!.terms);
 });
 
-test('a name that another key has at one holder does not keep the holders from removing bob', async (context) => {
+test('a name conflict with another key at one holder does not prevent the removal of bob', async (context) => {
   const holders = await key.start();
   const { keyId, terms, ...stored } = holders.key('alice')!;
   holders.at('alice').keystore.changeTerms(keyId, { ...terms, name: 'taken' });
@@ -171,7 +172,7 @@ test('a name that another key has at one holder does not keep the holders from r
   await removeBob(holders);
 });
 
-test('a number of the terms that a wrong clock has let in binds nothing', async () => {
+test('an attribute number that was accepted under a wrong clock does not block later changes', async () => {
   const holders = await key.start();
   const { keyId, terms } = holders.key('alice')!;
   holders.at('alice').keystore.changeTerms(keyId, { ...terms, state: 'disabled', number: 0xffffffff });
@@ -179,7 +180,7 @@ test('a number of the terms that a wrong clock has let in binds nothing', async 
   await holders.assertSigns();
 });
 
-test('no attempt builds on an attempt beyond the limit of the sharing in force', async () => {
+test('refuses to reshare from an unconfirmed sharing at the epoch limit of the sharing in force', async () => {
   const holders = await key.start();
   const attempt = holders.attempt(1000);
   holders.keepConfirmations();
@@ -189,7 +190,7 @@ test('no attempt builds on an attempt beyond the limit of the sharing in force',
   await removeBob(holders);
 });
 
-test('any number of refreshes that were cut off hides no confirmed sharing', async () => {
+test('many interrupted refreshes do not hide the confirmed sharing', async () => {
   const holders = await key.start({}, [...HOLDERS, 'dave']);
   for (let epoch = 1; epoch <= 20; epoch += 1) holders.attempt(epoch, HONEST);
   await holders.loseBob();
@@ -200,7 +201,7 @@ test('any number of refreshes that were cut off hides no confirmed sharing', asy
   );
 });
 
-test('a quorum that signs with a sharing does not confirm it; all parties do, by their proofs', async () => {
+test('signing with a sharing does not confirm it, but the proofs of all parties do', async () => {
   const holders = await key.start();
   const { keyId } = holders.attempt(1);
   await holders.assertSigns();
@@ -210,7 +211,7 @@ test('a quorum that signs with a sharing does not confirm it; all parties do, by
   assert.equal(holders.at('alice').keystore.lastConfirmed(keyId)?.confirmation.proofs.length, 3);
 });
 
-test('a party checks the attempts of which it has no room to tell', async () => {
+test('a party also checks the interrupted attempts that do not fit into its message', async () => {
   const holders = await key.start();
   const { keystore } = holders.at('charlie');
   const { publicShares, history } = holders.sharing;
@@ -227,7 +228,7 @@ test('a party checks the attempts of which it has no room to tell', async () => 
   assert.match(message, /dave, erin are not here, and could use their shares of epoch 1/);
 });
 
-test('refreshes that were cut off cannot fill the disk, and a resharing clears them away', async () => {
+test('interrupted refreshes cannot fill the disk, and a resharing removes their shares', async () => {
   const holders = await key.start();
   for (let epoch = 1; epoch <= MAX_CUT_OFF; epoch += 1) holders.attempt(epoch, ['alice']);
   const { message } = await failure(holders.order('bob', 'refresh', {}));

@@ -1,4 +1,5 @@
-// A key gets other holders while daemons run: other parties, another policy, a new machine for a lost one.
+// Tests resharing while the daemons run: different holders, a different signing policy, and a new machine
+// that replaces a lost one.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
@@ -46,7 +47,7 @@ after(() => {
   homes.dispose();
 });
 
-/** Daemons of a key that any 3 of alice, bob, charlie and dave can use. Only those of `running` run. */
+/** Starts the daemons in `running`, with a key that any 3 of alice, bob, charlie and dave can use. */
 async function start(
   running: readonly PartyName[] = ALL,
   settings: DaemonSettings = {},
@@ -68,14 +69,14 @@ async function reshare(daemons: Daemons, self: PartyName, order: OrderOf<'reshar
   return sharing!;
 }
 
-/** Which of the running parties have a share, with the epochs that they hold. */
+/** Returns the parties that have a share of the key, each with the epochs that it holds. */
 const held = (daemons: Daemons, { keyId }: Sharing, parties: readonly PartyName[] = ALL): string[] =>
   parties.flatMap((self) => {
     const key = daemons.at(self).keystore.key(keyId);
     return key === undefined ? [] : [`${self} ${key.sharings.map(({ sharing }) => sharing.epoch).join('+')}`];
   });
 
-test('3 of 4 become 2 of 3, with one old party dead and two new ones: the same key signs', async () => {
+test('reshares 3 of 4 to 2 of 3, with one old holder offline and two new holders, and the same key signs', async () => {
   const present = ALL.filter((name) => name !== 'dave');
   const { daemons, sharing } = await start(present);
   const then = await reshare(daemons, 'alice', { policy: NEW });
@@ -85,7 +86,7 @@ test('3 of 4 become 2 of 3, with one old party dead and two new ones: the same k
   assertSigned(sharing, await ask(daemons, 'erin', then, { quorum: ['erin', 'frank'] }));
   assertSigned(sharing, await ask(daemons, 'alice', then, { quorum: ['alice', 'frank'] }));
 
-  // The dead one comes back. It can do nothing with its share, and forgets it when its user says so.
+  // dave comes back online. His old share is useless, and he erases it when his operator runs `keys forget`.
   const dave = await daemons.start('dave');
   await failure(ask(daemons, 'dave', sharing, { quorum: ['alice', 'bob', 'dave'] }));
   const enabling = operationOf('terms').requestOf(
@@ -114,7 +115,7 @@ test('a party that has lost everything joins again, without a backup', async () 
   assertSigned(sharing, await ask(daemons, 'dave', then, { quorum: ['alice', 'charlie', 'dave'] }));
 });
 
-test('it is refused where those who are absent could use the key, unless they are said to be lost', async () => {
+test('refuses a resharing if the absent holders form a quorum, unless they are declared lost', async () => {
   const { daemons, sharing } = await start();
   const two = await reshare(daemons, 'alice', { policy: { threshold: 2, of: HOLDERS } });
   for (const self of ['charlie', 'dave']) daemons.kill(self);
@@ -128,7 +129,7 @@ test('it is refused where those who are absent could use the key, unless they ar
   assertSigned(sharing, await ask(daemons, 'alice', then, { quorum: ['alice', 'erin'] }));
 });
 
-test('too few holders, and new ones that cannot be reached', async () => {
+test('refuses a resharing if too few holders are online, or a new holder is unreachable', async () => {
   const { daemons } = await start(['alice', 'bob', 'erin']);
   assert.throws(() => contentOf(daemons, 'alice', { policy: NEW }), {
     code: 'UNREACHABLE',
@@ -141,7 +142,7 @@ test('too few holders, and new ones that cannot be reached', async () => {
   });
 });
 
-test('an approver reads who gets the key, by which certificate, and who keeps an old share', async () => {
+test('shows approvers who gets the key, with which certificate, and who keeps an old share', async () => {
   const shown: string[] = [];
   const { daemons } = await start(
     ALL.filter((name) => name !== 'dave'),
@@ -166,7 +167,7 @@ test('an approver reads who gets the key, by which certificate, and who keeps an
     assert.match(shown[0]!, words);
 });
 
-test('a newcomer that shows somebody another certificate is refused', async () => {
+test('refuses a new holder that presents a different certificate to one party', async () => {
   const { daemons } = await start();
   const { context } = daemons.at('bob');
   Object.assign(context, { fingerprintOf: () => 'ab'.repeat(32) });
@@ -174,10 +175,10 @@ test('a newcomer that shows somebody another certificate is refused', async () =
   assert.match(message, /erin shows bob a certificate other than the one named/);
 });
 
-/** Whether a party has seen a new sharing confirmed. */
+/** Whether this is a new sharing that the party has seen confirmed. */
 const isInForce = ({ confirmed, sharing }: SharingInfo): boolean => confirmed && sharing.epoch > 0;
 
-// Every party that there can be, cut off before each of its messages.
+// The rounds of a resharing. The tests kill a party just before it sends its message of one of these rounds.
 const ROUNDS = [
   ['reshare', 'known'],
   ['old share', 'confirm'],
@@ -188,11 +189,12 @@ const ROUNDS = [
   ['reshare', 'confirmed'],
 ] as const;
 
-describe('a party ends in the middle', () => {
+describe('a party crashes during a resharing', () => {
   const all = ['alice', 'bob', 'erin'].flatMap((victim) => ROUNDS.map((round) => [victim, round] as const));
-  // One who stays, one who leaves, one who is new. Each of the last three rounds, and each party.
+  // The victims are a holder that stays, one that leaves and a new one. Without `TORTURE`, three cases cover
+  // each victim and each of the last three rounds once.
   for (const [victim, [step, round]] of TORTURE ? all : [all[5]!, all[13]!, all[18]!])
-    test(`${victim}, before its message ${step}/${round}: the key gets its new holders all the same`, async () => {
+    test(`${victim}, before its message ${step}/${round}: the key still gets its new holders`, async () => {
       let isDone = false;
       const intercept: Intercept = (from, _to, bytes) => {
         const frame = decodeFrame(bytes);
@@ -209,7 +211,8 @@ describe('a party ends in the middle', () => {
       await daemons.start(victim);
       await first;
       const isFinished = () => held(daemons, sharing).every((each) => /^(alice|erin|frank) \d$/.test(each));
-      // Once somebody has the confirmation, the others get it. Before, the user has to ask again.
+      // Once any party has the confirmation, the others get it automatically. If no party has it, the
+      // operator must repeat the request.
       const isConfirmed = () =>
         NEW.of.some((self) => daemons.at(self).keystore.key(sharing.keyId)?.sharings.some(isInForce));
       if (!isConfirmed()) await reshare(daemons, 'charlie', { policy: NEW });

@@ -1,4 +1,5 @@
-// A daemon that was recovered with an old share's manifest, or with settings that name a replaced recovery key.
+// Tests a daemon that was recovered with the manifest of an old share, or with settings that name a replaced
+// recovery key.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, rmSync } from 'node:fs';
@@ -49,7 +50,10 @@ function knownAtAlice(holders: Holders, keyId = holders.sharing.keyId): Known {
   return { sharing, confirmation, shares: new Map([['alice', share.x.toBigint()]]) };
 }
 
-/** Alice loses her machine, recovers `folder` with the recovery key B, and starts with settings that name `to`. */
+/**
+ * Replaces alice's machine. She recovers `folder` with the recovery key B, and starts with settings that name
+ * the recovery key `to`.
+ */
 async function replaceAlice(holders: Holders, folder: string, to: string, configured = folderOf()) {
   const { daemons, sharing } = holders;
   const { cluster } = holders.at('alice').context;
@@ -70,7 +74,7 @@ async function replaceAlice(holders: Holders, folder: string, to: string, config
 }
 
 for (const [what, attributes] of Object.entries({ false: FORGED, right: REAL }))
-  test(`${what} attributes that an old share has signed give way to those of the holders`, async () => {
+  test(`${what} attributes that were signed with an old share are replaced by those of the holders`, async () => {
     const holders = await start();
     const old = knownAtAlice(holders);
     await holders.order('alice', 'refresh', {});
@@ -133,7 +137,7 @@ async function recoveredWith(to: string) {
   return { holders, ...(await replaceAlice(holders, folder, to)) };
 }
 
-test('a recovery key that may have been replaced gets no share until the operator has chosen it', async () => {
+test('backs up no share to a recovery key that may have been replaced, until the operator confirms that key', async () => {
   const { holders, alice, configured, recipients } = await recoveredWith('a');
   const status = () => describeBackupStatus(alice, alice.keystore.list());
   const folderAtBob = () => holders.at('bob').daemon.coverage.folderOf('alice');
@@ -173,7 +177,7 @@ test('a recovery key that may have been replaced gets no share until the operato
   await holders.order('bob', 'refresh', {});
 });
 
-test('settings that name the recovery key of the backups need no decision, and neither does a later change', async () => {
+test("needs no confirmation if the settings name the backups' recovery key, or if that key is changed later", async () => {
   const { holders, configured, recipients } = await recoveredWith('b');
   await until(() => recipients().length === 1, 'the backup');
   await holders.daemons.restart('alice', { backup: { to: join(keys, 'a'), folder: configured } });

@@ -1,4 +1,5 @@
-// The terms of a key change by a request of their own, and hold for every signature that begins later.
+// Tests changes of key attributes. Each change is a request of its own, and applies to every signing that
+// begins afterwards.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -41,7 +42,10 @@ const termsContent = ({ keyId }: Sharing, number: number, ...kinds: ('bytes' | '
   state: 'enabled',
 });
 
-/** `daemon` has approved a request of alice. The result begins it. */
+/**
+ * Sends `daemon` a request from alice, and waits for its approval. Returns a function that begins the
+ * request.
+ */
 async function approvedAt({ daemon }: TestDaemon, content: Request): Promise<() => void> {
   daemon.receive('alice', 'request', encodeControl('request', { content }));
   await until(() => daemon.participant.list()[0]?.isApproved === true, 'the approval');
@@ -54,7 +58,7 @@ async function approvedAt({ daemon }: TestDaemon, content: Request): Promise<() 
   };
 }
 
-test('all parties of a key change its terms together, and obey the new ones', async () => {
+test("all holders change a key's attributes together, and enforce the new ones", async () => {
   const { daemons, sharing } = await shared.make();
   await daemons.startAll();
   assertSigned(sharing, await ask(daemons, 'alice', sharing));
@@ -69,7 +73,7 @@ test('all parties of a key change its terms together, and obey the new ones', as
   await assertAgreement(daemons);
 });
 
-test('what was approved under former terms does not begin under others', async (context) => {
+test('a request that was approved under earlier attributes does not begin if the new ones forbid it', async (context) => {
   const { daemons, sharing } = await shared.make();
   await daemons.startAll();
   const bob = daemons.at('bob');
@@ -99,7 +103,7 @@ test('a change that was approved earlier does not undo a later one', async (cont
   assert.deepEqual(bob.keystore.key(sharing.keyId)!.terms.kinds, ['text']);
 });
 
-test('a name is taken by a key that is complete; a pending one of that name is completed', async () => {
+test('only a completed key reserves its name, so `keygen` can finish a pending key of the same name', async () => {
   const { daemons, sharing } = await shared.make();
   const { keystore, context } = await daemons.start('alice');
   using store = Keystore.inMemory('alice');

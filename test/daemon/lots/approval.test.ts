@@ -1,4 +1,5 @@
-// One approval serves all keys of a lot, and gives away no more than an approval of each key.
+// Tests the approval of batch operations. One approval covers all keys of a batch, and allows no more than
+// separate approvals of each key would.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -39,7 +40,10 @@ const ALL = [...HOLDERS, 'dave'];
 const CHANGES = { name: 'changes', operation: 'approvals', approvals: 2 };
 const TWO = { name: 'two', operation: 'refresh', approvals: 2, consoles: 2 };
 
-/** Alice, bob and charlie hold the keys `one` and `two`. Then all daemons start anew with these settings. */
+/**
+ * Creates the keys `one` and `two` at alice, bob and charlie, and then restarts all daemons with these
+ * settings.
+ */
 async function start(settings: DaemonSettings): Promise<Holders> {
   const holders = await shared.start({}, ALL);
   await holders.order('alice', 'terms', { name: 'one' });
@@ -49,7 +53,7 @@ async function start(settings: DaemonSettings): Promise<Holders> {
   return holders;
 }
 
-/** An operator who approves lots, and rejects all else. */
+/** Simulates an operator who approves batch operations and rejects all other requests. */
 function operator() {
   const seen: ApprovalRequest[] = [];
   const approval: Approval = async (request) => {
@@ -86,7 +90,7 @@ test('each operator decides once, and sees the keys with their holders before an
   assert.deepEqual([again.done, again.skipped, seen.length], [0, 2, 3]);
 });
 
-test('one lot has keys on several curves', async () => {
+test('one batch operation can contain keys on several curves', async () => {
   const holders = await start({});
   const alice = holders.at('alice');
   for (const curve of ['Ed25519', 'BIP-340'] as const)
@@ -102,7 +106,7 @@ test('one lot has keys on several curves', async () => {
   assert.deepEqual(await faultsOf(holders.daemons, ALL), []);
 });
 
-test('a lot serves no other key, no other holders, no key twice, and nothing after its end', async () => {
+test("a batch's approval covers no other key or holders, no key twice, and nothing after the batch ends", async () => {
   const holders = await start({ approval: operator().approval });
   const bob = holders.at('bob');
   const [one, two] = ['one', 'two'].map((key) => holders.request('bob', 'refresh', { key }));
@@ -125,7 +129,7 @@ test('a lot serves no other key, no other holders, no key twice, and nothing aft
   assert.deepEqual(epochsAt(holders.at('alice')), { one: 1, two: 0 });
 });
 
-test('a request must be what its lot has shown', async () => {
+test('refuses a request that differs from its entry in the batch operation', async () => {
   const holders = await start({ approval: operator().approval });
   const bob = holders.at('bob');
   const reshare = () => holders.request('bob', 'reshare', { key: 'one', replace: [['alice', 'dave']] });
@@ -146,7 +150,7 @@ test('a request must be what its lot has shown', async () => {
   assert.deepEqual(epochsAt(holders.at('dave')), {});
 });
 
-test('an operator who takes the approval back ends the requests that the lot has served', async () => {
+test('an operator who withdraws the approval of a batch also ends the requests that it covered', async () => {
   const holders = await start({ approval: operator().approval });
   const [alice, bob] = [holders.at('alice'), holders.at('bob')];
   const content = holders.request('bob', 'refresh', { key: 'one' });
@@ -163,7 +167,7 @@ test('an operator who takes the approval back ends the requests that the lot has
   await lot.end();
 });
 
-test('"auto" and programs that know no lots decide on each key, and gravity stays', async () => {
+test('"auto" and hooks without "lots" decide on each key, and a resharing still needs approveAlso', async () => {
   const manualApprovals = new ManualApprovals();
   const script = `const { operation, messages } = JSON.parse(require('fs').readFileSync(0));
     process.exit(operation === 'reshare' && messages[0].summary.includes('And') ? 1 : 0)`;
@@ -182,7 +186,7 @@ test('"auto" and programs that know no lots decide on each key, and gravity stay
   assert.deepEqual(epochsAt(alice), { one: 1, two: 1 });
 });
 
-test('a lot that no program has seen reserves nothing, and takes in no request for another operation', async () => {
+test('a batch that the hook has not seen cannot reserve a key, or cover a request for another operation', async () => {
   const manualApprovals = new ManualApprovals();
   const program = { program: 'false', args: [], folder: '/', timeoutMillis: 60_000 };
   const holders = await start({ approval: approvalOf({ by: 'command', ...program }, { manualApprovals }) });
@@ -198,7 +202,7 @@ test('a lot that no program has seen reserves nothing, and takes in no request f
   await lot.end();
 });
 
-test('a lot of a party without a share does not put off the refresh by schedule', async () => {
+test('a batch operation from a party without a share does not postpone the scheduled refresh', async () => {
   const holders = await start({ approval: operator().approval });
   const [alice, bob, dave] = [holders.at('alice'), holders.at('bob'), holders.at('dave')];
   const entry = entryOf(
@@ -226,7 +230,7 @@ test('a lot of a party without a share does not put off the refresh by schedule'
   assert.ok((asked[0] as { keys?: string[] }).keys?.includes(printId(entry.key)));
 });
 
-test('the approval policy allows a lot only if it allows every key', async () => {
+test('the approval policy allows a batch operation only if it allows every key', async () => {
   const holders = await start({
     policy: policyWith({ ...TWO, key: 'one', approvals: 0, consoles: undefined }, CHANGES),
   });
@@ -241,7 +245,7 @@ test('the approval policy allows a lot only if it allows every key', async () =>
   assert.deepEqual(epochsAt(alice), { one: 1, two: 0 });
 });
 
-test('people approve a lot once; the audit log and the history tie each key to them', async () => {
+test('approvers approve a batch once, and the audit log and the history link each key to those approvers', async () => {
   const free = { name: 'free', operation: 'refresh', key: 'one', approvals: 0 };
   const holders = await start({ policy: policyWith(free, TWO, CHANGES) });
   const [alice, bob] = [holders.at('alice'), holders.at('bob')];
@@ -274,7 +278,7 @@ test('people approve a lot once; the audit log and the history tie each key to t
 });
 
 for (const what of ['rejection', 'suspension', 'cancellation'])
-  test(`a ${what} ends what is left of a lot`, async () => {
+  test(`a ${what} stops the remaining keys of a batch operation`, async () => {
     const holders = await start({ policy: policyWith(TWO, CHANGES) });
     const [alice, bob] = [holders.at('alice'), holders.at('bob')];
     let id = '';
@@ -299,7 +303,7 @@ for (const what of ['rejection', 'suspension', 'cancellation'])
     assert.deepEqual(await faultsOf(holders.daemons, HOLDERS), []);
   });
 
-test('the gate stops a request whose batch is rejected, before anything else has ended it', async () => {
+test('the gate stops a request whose batch operation was rejected, even if nothing else has ended it', async () => {
   const holders = await start({ policy: policyWith(TWO, CHANGES) });
   const [alice, bob] = [holders.at('alice'), holders.at('bob')];
   const content = refresh.requestOf({ key: 'one' }, alice.context);
@@ -327,7 +331,7 @@ test('the gate stops a request whose batch is rejected, before anything else has
   await end();
 });
 
-test('a peer that is lost leaves the key without waiting, and the next run does the rest', async () => {
+test('if a peer disconnects, its key fails without waiting, and the next run processes the remaining keys', async () => {
   const { approval } = operator();
   const holders = await start({ approval });
   const alice = holders.at('alice');
@@ -347,7 +351,7 @@ test('a peer that is lost leaves the key without waiting, and the next run does 
   assert.equal((await orderLot(alice, 'refresh-all')).done, 2);
 });
 
-test('a lot carries freezes along, and other keys sign while it works on one', async () => {
+test('a batch operation passes freezes to new holders, and other keys can sign while it processes one key', async () => {
   const free = ['reshare', 'sign'].map((name) => ({ name, operation: name, approvals: 0 }));
   const holders = await start({ policy: policyWith({ ...free[0] }, { ...free[1], kind: 'bytes' }, CHANGES) });
   const alice = holders.at('alice');
@@ -368,7 +372,7 @@ test('a lot carries freezes along, and other keys sign while it works on one', a
   assert.deepEqual([epochsAt(holders.at('dave')), isFrozen(holders.at('dave'), two)], [{ two: 1 }, true]);
 });
 
-test('the largest lot fits into a message, and each of its requests has a proof', () => {
+test('the largest batch operation fits into one message, and each of its requests has an inclusion proof', () => {
   const content = REQUESTS['reshare-all'];
   const entries = Array.from({ length: MAX_LOT_KEYS }, () => ({
     ...content.entries[0]!,
@@ -385,7 +389,7 @@ test('the largest lot fits into a message, and each of its requests has a proof'
   assert.ok(!isInLot(hex(0), tree.proofOf(2), tree.item));
 });
 
-test('a batch operation that has begun does not go back to waiting: each key is judged by itself', async () => {
+test('a batch operation that has begun does not return to waiting, because each key is evaluated separately', async () => {
   const holders = await start({ policy: policyWith(TWO, CHANGES) });
   const [alice, bob] = [holders.at('alice'), holders.at('bob')];
   let id = '';

@@ -1,4 +1,5 @@
-// `refresh --all` and `reshare --all` as users run them: with daemons over TLS, and without daemons.
+// Tests the commands `refresh --all` and `reshare --all` end to end, both with daemons over TLS and without
+// daemons.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
@@ -13,7 +14,7 @@ import { either } from '../../support/torture.js';
 
 const ALL = ['alice', 'bob', 'charlie', 'dave'];
 const WITHOUT_DAVE = ALL.slice(0, 3);
-/** Keys of three of all four, beside `cold` and `small`. */
+/** The number of 3-of-4 keys that are created in addition to `cold` and `small`. */
 const MANY = either(1, 48);
 const makeFolder = clusterFolders();
 let daemons: DaemonProcesses;
@@ -36,14 +37,14 @@ after(() => daemons.stopAll());
 const epochsAt = async (self: PartyName): Promise<Record<string, number>> =>
   Object.fromEntries((await daemons.order(self, 'keys', {})).keys.map(({ name, epoch }) => [name, epoch]));
 
-/** Dave gets a new machine, with an empty state folder. */
+/** Gives dave a new machine with an empty state folder, and applies `settings` to all parties. */
 async function loseDave(settings: object): Promise<void> {
   rmSync(daemons.stateOf('dave'), { recursive: true });
   (await openKeystore(daemons.stateOf('dave'), { party: 'dave' }))[Symbol.dispose]();
   for (const self of ALL) daemons.configure(self, settings);
 }
 
-test('without daemons: keys of an absent party are left, and the next run does only those', async () => {
+test('without daemons, the keys of an absent party are not refreshed, and the next run processes only those', async () => {
   const first = await Promise.all(
     WITHOUT_DAVE.map((self) => daemons.run(self, 'refresh', '--all', '--connect-timeout=10s')),
   );
@@ -67,7 +68,7 @@ test('without daemons: keys of an absent party are left, and the next run does o
   assert.match((await daemons.run('alice', 'reshare', '--all')).stderr, /only daemons can/);
 });
 
-test('a new machine gets all its keys by one command, and one approval of each operator', async () => {
+test('a new machine gets all its keys with one command and one approval from each operator', async () => {
   await loseDave({ approval: 'manual' });
   await daemons.startAll();
   const running = daemons.run('alice', 'reshare', '--all', '--lost', 'dave');
@@ -97,7 +98,7 @@ test('a new machine gets all its keys by one command, and one approval of each o
   await daemons.stopAll();
 });
 
-test('under an approval policy two people approve once, and a key that fails stops no other', async () => {
+test('under an approval policy, two approvers approve once, and a failing key does not stop the others', async () => {
   await loseDave({ approval: 'policy' });
   const rules = ['reshare', 'refresh', 'approvals'].map((name) => ({
     name,

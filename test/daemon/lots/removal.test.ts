@@ -1,4 +1,5 @@
-// `reshare --all --remove dave` removes dave from every key, or fails and names the key.
+// Tests that `reshare --all --remove dave` either removes dave from every key, or fails and names the
+// remaining keys.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -45,7 +46,10 @@ async function resume({ daemons }: Holders, self: PartyName, settings?: DaemonSe
   await settled();
 }
 
-/** Runs a request in which dave withholds his share proof. He alone has the confirmation, and goes offline. */
+/**
+ * Runs a request in which dave withholds his share proof. As a result only dave has the confirmation. He then
+ * goes offline.
+ */
 async function withhold(holders: Holders, from: PartyName, content: Request): Promise<void> {
   holders.rule = (sender, _to, frame) =>
     sender === 'dave' &&
@@ -81,7 +85,7 @@ async function assertRemoved(holders: Holders): Promise<void> {
   for (const self of HOLDERS) assert.deepEqual(possibleHolders(holders.key(self)!), HOLDERS);
 }
 
-/** An approval that keeps requests for `operation` waiting until `open` is called. */
+/** Returns an approval function that keeps requests for `operation` waiting until `open` is called. */
 function gate(operation: string) {
   let open = (): void => {};
   const opened = new Promise<void>((resolve) => {
@@ -107,14 +111,14 @@ for (const [flag, order] of Object.entries(ORDERS))
     assert.equal((await remove(holders, order)).skipped, 1);
   });
 
-test('--remove for one key accepts a party of a sharing that is only noted', async () => {
+test('--remove for one key accepts a party that appears only in an unconfirmed successor sharing', async () => {
   const holders = await withInterrupted(WITHOUT_ALICE);
   await holders.order('alice', 'reshare', REMOVE);
   await assertRemoved(holders);
   assert.throws(() => holders.request('alice', 'reshare', REMOVE), /dave does not hold the key/);
 });
 
-test('a sharing that only peers know is superseded, and the key is left while they are offline', async () => {
+test('supersedes a sharing that only peers know, and reports the key as not processed while they are offline', async () => {
   const holders = await start();
   await stop(holders, 'alice');
   await withhold(holders, 'bob', holders.request('bob', 'reshare', WITHOUT_ALICE));
@@ -127,7 +131,7 @@ test('a sharing that only peers know is superseded, and the key is left while th
   await assertRemoved(holders);
 });
 
-test('a holder that does not answer in time vouches for nothing', async () => {
+test('reshares a key if one of its holders does not answer the survey in time', async () => {
   const clock = new TestClock();
   const holders = await start({ clock });
   const { holdings } = holders.at('bob').daemon;
@@ -150,7 +154,7 @@ test('the removal fails at a party that has missed the handover of the key to da
   assert.match((await failure(remove(holders))).message, /1 of 1 key is left/);
 });
 
-test('a confirmation that arrives during the batch fails it, and the next run removes dave', async () => {
+test('a confirmation that arrives during the batch makes it fail, and the next run removes dave', async () => {
   const holders = await withInterrupted();
   const { approval, open } = gate('reshare-all');
   await stop(holders, 'bob');
@@ -176,7 +180,7 @@ test('an approved resharing that dave stalls cannot add him afterwards', async (
   await assertRemoved(holders);
 });
 
-test('an approved resharing counts while only the audit log has it', async ({ mock }) => {
+test('takes an approved resharing into account even if it exists only in the audit log', async ({ mock }) => {
   const holders = await shared.start();
   await resume(holders, 'dave', { approval: undecided });
   void failure(holders.at('bob').daemon.ask(holders.request('bob', 'reshare', { add: ['dave'] }), nobody()));
@@ -209,7 +213,7 @@ test('dave is removed from a key that is to be deleted, since the deletion can b
   assert.equal((await remove(holders)).skipped, 1);
 });
 
-test('a key whose generation dave has interrupted is named', async () => {
+test('reports a key whose generation dave has interrupted', async () => {
   const holders = await start();
   await withhold(
     holders,
@@ -220,7 +224,7 @@ test('a key whose generation dave has interrupted is named', async () => {
   await remove(holders, { ...REMOVE, except: ['half'] });
 });
 
-test('a key that only peers hold with dave is named by half of its id', async () => {
+test('reports a key that only peers share with dave, by the first half of its id', async () => {
   const holders = await start();
   const { sharing } = await holders.order('bob', 'keygen', WITHOUT_ALICE);
   const prefix = printId(sharing!.keyId).slice(0, 16);
@@ -230,7 +234,7 @@ test('a key that only peers hold with dave is named by half of its id', async ()
   await remove(holders);
 });
 
-test('a key that dave gets while the batch waits is named', async () => {
+test('reports a key that dave gets while the batch waits for approval', async () => {
   const { approval, open } = gate('reshare-all');
   const holders = await start({ approval });
   await holders.order('alice', 'reshare', { add: ['dave'] });
@@ -243,7 +247,7 @@ test('a key that dave gets while the batch waits is named', async () => {
   assert.equal((await failed).message, '1 of 2 keys is left: late');
 });
 
-test('neither a rejection nor a made-up key lets dave block his removal, and a waiting signing with him fails', async () => {
+test('dave cannot block his removal with a rejection or an invented key, and a waiting signing with him fails', async () => {
   const { approval, open } = gate('sign');
   const holders = await shared.start({ presignatures: 2 });
   await resume(holders, 'dave', {

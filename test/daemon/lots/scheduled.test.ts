@@ -1,4 +1,5 @@
-// A key that cannot be refreshed, or that waits for approvers, does not hold up the scheduled refresh of other keys.
+// Tests that a key which cannot be refreshed, or which waits for approvers, does not delay the scheduled
+// refresh of other keys.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -21,7 +22,10 @@ const CHANGES = { name: 'changes', operation: 'approvals', approvals: 2 };
 const free = (...key: string[]) => ({ name: 'free', operation: 'refresh', key, approvals: 0 });
 const BATCH_HOOK = { approval: { by: 'command' }, approveAlso: ['lots'] };
 
-/** Alice refreshes the key `one` and the `others` every hour. The `deciders` have `settings`, and the rest approve everything. */
+/**
+ * Starts daemons at which alice refreshes the key `one` and the keys in `others` every hour. The parties in
+ * `deciders` use `settings`, and the remaining parties approve everything.
+ */
 async function start(deciders: readonly PartyName[], settings: DaemonSettings, others = ['two', 'three']) {
   const holders = await shared.start();
   await holders.order('alice', 'terms', { name: 'one' });
@@ -38,7 +42,7 @@ async function start(deciders: readonly PartyName[], settings: DaemonSettings, o
   const schedule = scheduleOf(service, (reason) => warnings.push(reason));
   await settled();
   schedule.start();
-  /** Lets a period pass, and returns the epochs of the keys. */
+  /** Advances the clock by one refresh period, and returns the epochs of the keys. */
   const period = async (): Promise<Record<string, number>> => {
     clock.pass(HOUR - 120_000);
     for (let minute = 0; minute < 4; minute += 1) {
@@ -54,7 +58,7 @@ async function start(deciders: readonly PartyName[], settings: DaemonSettings, o
 }
 
 for (const self of ['alice', 'bob'])
-  test(`a key that the rules of ${self} deny is left out and named, until a rule allows it`, async () => {
+  test(`skips and reports a key that the rules of ${self} deny, until a rule allows it`, async () => {
     const { holders, period, problems, warnings } = await start([self], {
       policy: policyWith(free('one', 'three'), CHANGES),
     });
@@ -65,7 +69,7 @@ for (const self of ['alice', 'bob'])
     assert.equal((await period()).two, 1);
   });
 
-test('a denied key does not take every turn from a key with other holders', async () => {
+test('a denied key does not starve a key that has other holders', async () => {
   const { holders, period } = await start([], {}, []);
   await holders.order('alice', 'keygen', { name: 'pair', policy: { and: ['alice', 'bob'] } });
   const { keystore, context } = holders.at('alice');
