@@ -1,4 +1,7 @@
-/** Everything in a daemon that fills up and then stops work, for the metrics. docs/operate/monitoring.md lists the resources. */
+/**
+ * Measures, for the metrics, each limited resource that stops a daemon's work when it is full.
+ * `docs/operate/monitoring.md` lists the resources.
+ */
 import { totalmem } from 'node:os';
 import { APPROVALS_FILE, MAX_POLICY_BYTES, MAX_RULES } from '../approvals/policy.js';
 import { MAX_BYTES as MAX_SPENDING_BYTES, SPENDING_FILE } from '../approvals/spending.js';

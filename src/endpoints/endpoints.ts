@@ -1,4 +1,15 @@
-/** The endpoints of a daemon: one for each field of the settings that names a place to listen. */
+/**
+ * Opens the endpoints of a daemon: one for each address or socket path in the settings.
+ *
+ * This folder runs the daemon and contains its interfaces to operators, applications and monitoring:
+ *
+ * - `serve.ts` starts, reloads and stops the daemon.
+ * - `control`, `http`, `console`, `pkcs11` and `ssh-agent.ts` (with `ssh`) accept calls and pass them to the
+ *   service layer.
+ * - `webhooks` and `notifications` report events to applications and chat services.
+ * - `metrics.ts`, `capacity.ts` and `expiries.ts` produce the metrics.
+ * - `keep-asking.ts` lets a client wait for a request across daemon restarts.
+ */
 
 import type { ConsoleAddress, MonitorAddress, Settings } from '../config/settings.js';
 import { needsRestart } from '../daemon/host.js';
@@ -18,7 +29,7 @@ import { readToken, type TokenHash } from './http/token.js';
 import type { Metrics } from './metrics.js';
 import { SshAgent } from './ssh-agent.js';
 
-/** What the endpoints may use. */
+/** The parts of the daemon that endpoints can use. */
 export interface EndpointContext {
   readonly service: Service;
   readonly version: string;
@@ -27,28 +38,32 @@ export interface EndpointContext {
   readonly identity: () => TlsIdentity;
   /** The sessions of the console. */
   readonly sessions: Sessions;
-  /** Only with `monitor` in the settings. */
+  /** Undefined unless the settings have a `monitor` field. */
   readonly metrics: Metrics | undefined;
   readonly status: () => Status;
   readonly isStopping: () => boolean;
 }
 
 export interface Endpoint {
-  /** Uses the party's new certificate. */
+  /** Switches to the party's new certificate. */
   renew?(): void;
-  /** Reads the endpoint's own files again, and returns a function that puts them in force and cannot fail. Throws `FILE`. */
+  /**
+   * Reads the endpoint's own files again, and returns a function that applies them. That function cannot
+   * fail. Throws `FILE` if a file cannot be used.
+   */
   reread?(): () => void;
-  /** Of the endpoint's own certificates that are in use. */
+  /** Returns the expiry times of the endpoint's own certificates that are in use. */
   expiries?(): Expiries;
   close(): Promise<void>;
 }
 
-/** In the order in which they open. */
+/** The endpoints, in the order in which they are opened. */
 const NAMES = ['control', 'monitor', 'sshAgent', 'pkcs11', 'api', 'console', 'formerConsole'] as const;
 type EndpointName = (typeof NAMES)[number];
 type Places = { readonly [N in EndpointName]: NonNullable<Settings[N]> };
 
-// The HTTP servers and the PKCS#11 token are loaded only by daemons that have one.
+// The HTTP servers and the PKCS#11 token are imported dynamically, so a daemon loads them only if they are
+// configured.
 const LISTEN: {
   readonly [N in EndpointName]: (place: Places[N], context: EndpointContext) => Promise<Endpoint>;
 } = {
@@ -143,7 +158,10 @@ async function listenConsole(
   };
 }
 
-/** Opens the endpoints that the settings name, one after the other. The caller closes each. Throws `PORT` or `FILE`. */
+/**
+ * Opens the endpoints that the settings configure, one at a time. The caller must close each endpoint. Throws
+ * `PORT` or `FILE`.
+ */
 export async function* openEndpoints(settings: Settings, context: EndpointContext): AsyncGenerator<Endpoint> {
   const listen = <N extends EndpointName>(name: N, place: Places[N]): Promise<Endpoint> =>
     LISTEN[name](place, context);
@@ -154,7 +172,9 @@ export async function* openEndpoints(settings: Settings, context: EndpointContex
   recordSocket(context.service.context.store.folder, settings.control);
 }
 
-/** Throws `CONFIG` if `next` opens, closes or moves an endpoint. */
+/**
+ * Throws `CONFIG` if the `next` settings add, remove or change an endpoint, because that requires a restart.
+ */
 export function checkSameEndpoints(present: Settings, next: Settings): void {
   const changed = NAMES.find((name) => JSON.stringify(present[name]) !== JSON.stringify(next[name]));
   if (changed !== undefined) throw needsRestart(`\`${changed}\` of the settings has changed`);
@@ -168,7 +188,7 @@ const noticeTo =
       'control',
     );
 
-/** Logs an error of this program at one of its endpoints. */
+/** Returns a function that logs an internal error of the given endpoint. */
 const failedAt =
   (endpoint: EndpointName, logger: TransportLogger) =>
   ({ message, stack }: Error): void =>
@@ -178,8 +198,9 @@ const tokenOf = ({ token }: MonitorAddress): TokenHash | undefined =>
   token === undefined ? undefined : readToken(token);
 
 /**
- * A daemon that can serve is healthy. Missing peers are named, but are no fault of the daemon: whether enough peers are
- * there depends on the policy and the request.
+ * Builds the `/healthz` response. A daemon is healthy if it can serve requests. Disconnected peers are listed
+ * but do not make it unhealthy, because the peers that are needed depend on the signing policy and the
+ * request.
  */
 function health(
   { party, version, links, certificateExpires }: Status,

@@ -1,4 +1,7 @@
-/** When certificates other than those of the parties expire, for the metrics. Times are milliseconds since 1970. */
+/**
+ * Collects, for the metrics, the expiry times of all certificates other than the parties' own. Times are in
+ * milliseconds since 1970.
+ */
 import { X509Certificate } from 'node:crypto';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import type { ClientRequest } from 'node:http';
@@ -10,14 +13,17 @@ import type { Receiver } from './notifications/receiver.js';
 import { readCertificates } from './pkcs11/certificates.js';
 import { CertificateFiles } from './ssh/certificates.js';
 
-/** By the label of the metric. An infinite time stands for none. */
+/** Expiry times by metric label. An infinite value means that there is no known expiry time. */
 export type Expiries = Record<string, number>;
 
 const RESPONSES = 'http.client.response.finish';
-/** A server that was not seen for so long may have renewed its certificate. */
+/**
+ * A server's certificate is ignored after this long without a response from the server, because it may have
+ * been renewed since.
+ */
 const SEEN_MILLIS = 86_400_000;
 
-/** The ends of all certificates in a PEM text. */
+/** Returns the expiry times of all certificates in a PEM text. */
 export const endsIn = (pem: string): number[] =>
   (pem.match(/-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g) ?? []).flatMap((block) =>
     orNone(() => [Date.parse(new X509Certificate(block).validTo)]),
@@ -31,7 +37,10 @@ function orNone<T>(read: () => T[]): T[] {
   }
 }
 
-/** Of the files of the ssh-agent and the PKCS#11 token. Only the newest certificate of a subject counts. */
+/**
+ * Returns the expiry times of the certificate files that the ssh-agent and the PKCS#11 token offer. If
+ * several PKCS#11 certificates have the same subject, only the newest counts.
+ */
 export function offeredExpiries({ sshAgent, pkcs11 }: Pick<Settings, 'sshAgent' | 'pkcs11'>): Expiries {
   const expiries: Expiries = {};
   for (const file of sshAgent?.certificates ?? [])
@@ -44,7 +53,10 @@ export function offeredExpiries({ sshAgent, pkcs11 }: Pick<Settings, 'sshAgent' 
   return expiries;
 }
 
-/** Notes the certificate chains that webhook receivers and Ethereum nodes show to this process. */
+/**
+ * Records when the certificate chains expire that HTTPS servers, such as webhook receivers and Ethereum
+ * nodes, present to this process.
+ */
 export class ServerCertificates implements Disposable {
   readonly #hosts = new Map<unknown, { readonly end: number; readonly seenAt: number }>();
   readonly #sockets = new WeakSet<TLSSocket>();
@@ -58,17 +70,21 @@ export class ServerCertificates implements Disposable {
     const [socket, host] = [request.socket, request.getHeader('host')];
     if (!(socket instanceof TLSSocket)) return;
     const chain = new Set<{ readonly valid_to: string }>();
-    // A resumed session shows no certificate, and a root is its own issuer.
+    // Walk up the chain. It is empty for a resumed TLS session. A root certificate is its own issuer, so stop
+    // at the first repeated certificate.
     let next = this.#sockets.has(socket) ? undefined : socket.getPeerCertificate(true);
     for (; next?.valid_to && !chain.has(next); next = next.issuerCertificate) chain.add(next);
     this.#sockets.add(socket);
-    // The connection has worked, so it does not depend on an expired certificate.
+    // Ignore expired certificates. The connection succeeded, so it cannot depend on them.
     const ends = [...chain].map(({ valid_to }) => Date.parse(valid_to)).filter((end) => end > Date.now());
     const end = ends.length > 0 ? Math.min(...ends) : this.#hosts.get(host)?.end;
     if (end !== undefined) this.#hosts.set(host, { end, seenAt: performance.now() });
   };
 
-  /** The labels name no host: the URL of a node may be secret. */
+  /**
+   * Returns the expiry times by metric label. The labels contain no host names, because a node's URL may be
+   * secret.
+   */
   expiries({ api }: Pick<Settings, 'api'>, clients: readonly Client[], chat?: Receiver): Expiries {
     const endAt = (url: string): number => {
       const seen = this.#hosts.get(new URL(url).host);

@@ -1,30 +1,40 @@
-/** Waits for the end of a request at a daemon that may restart. People take hours, and a lost answer must not end the waiting. */
+/**
+ * Polls a daemon until a request has ended. Approval can take hours and the daemon may restart meanwhile, so
+ * a lost response must not end the wait.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MpcError } from '../core/errors.js';
 
-/** How long a daemon may be away, unless the caller says otherwise. An upgrade takes less. */
+/** The default for how long a daemon may be unreachable. An upgrade takes less time than this. */
 export const AWAY_MILLIS = 5 * 60_000;
 
-/** The pauses after several failures in a row. The last one is repeated. */
+/**
+ * The pauses after the first, second and later consecutive failures. The last value applies to all further
+ * failures.
+ */
 const PAUSES_MILLIS = [250, 500, 1000, 2000];
-/** The least time between two questions. A daemon that is stopping answers at once that the request is open. */
+/**
+ * The minimum time between two polls. It prevents a busy loop while the daemon is stopping, because the
+ * daemon then responds immediately that the request is still open.
+ */
 const LEAST_MILLIS = 100;
 
 export interface Patience {
   readonly signal: AbortSignal | undefined;
-  /** How long the failures in a row may go on. */
+  /** How long consecutive failures may continue before the wait fails. */
   readonly awayMillis: number;
-  /** Whether an error says nothing about the request. */
+  /** Whether an error only means that the response was lost, and says nothing about the request. */
   readonly isLost: (error: MpcError) => boolean;
-  /** The hint of the error when the daemon stays away. */
+  /** The hint for the error that is thrown if the daemon stays unreachable. */
   readonly hint: string;
-  /** Called at the first of several failures in a row. */
+  /** Called at the first failure of each series of consecutive failures. */
   readonly away?: (() => void) | undefined;
 }
 
 /**
- * Calls `ask` until it returns the end of the request `id`. Throws the errors of `ask` that are not lost answers, the reason of
- * the signal, and `UNREACHABLE` when the daemon stays away.
+ * Calls `ask` repeatedly until it returns the final result of the request `id`. Errors that `isLost` accepts
+ * are retried, and other errors of `ask` are rethrown. Throws `UNREACHABLE` if the daemon is unreachable for
+ * too long, and the abort reason if the signal is aborted.
  */
 export async function keepAsking<T>(
   id: string,

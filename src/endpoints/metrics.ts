@@ -1,4 +1,4 @@
-/** Metrics of a daemon in the format of Prometheus. They hold no message and no signature. */
+/** A daemon's metrics in the Prometheus format. They never contain a message or a signature. */
 
 import { Counter, Gauge, Histogram, Registry } from 'prom-client';
 import { NO_BACKUPS } from '../daemon/keys/refresh-schedule.js';
@@ -25,10 +25,13 @@ export class Metrics implements Disposable {
   readonly #took: Histogram<'operation'>;
 
   readonly #measure: () => Measured | Promise<Measured>;
-  /** What the gauges are read from. */
+  /** The latest measurement, from which the gauges take their values. */
   #measured: Measured | undefined;
 
-  /** Gauges are read from what `measure` returns when they are asked for. Events are counted as they happen. */
+  /**
+   * `measure` is called at each scrape and supplies the values of the gauges. Counters are updated as events
+   * occur.
+   */
   constructor(measure: () => Measured | Promise<Measured>) {
     this.#measure = measure;
     const registers = [this.#registry];
@@ -128,7 +131,8 @@ export class Metrics implements Disposable {
           if (Number.isFinite(end) && !name.startsWith('ssh:')) set(end / 1000, { name });
       },
     );
-    // SSH certificates often live for hours, and need an alert of their own.
+    // SSH certificates have a separate metric. They are often valid for only hours, so they need their own
+    // alert.
     gauge(
       'ssh_certificate_expiry_timestamp_seconds',
       'When a certificate of the ssh-agent expires',
@@ -237,7 +241,7 @@ export class Metrics implements Disposable {
     gauge('audit_records', 'Records in the audit log', [], ({ audit }, set) => set(audit.n, {}));
   }
 
-  /** Counts what `event` tells. */
+  /** Updates the counter that corresponds to `event`, if there is one. */
   count(event: PartyEvent): void {
     if (event.event === 'request') this.#requests.inc({ operation: event.operation, asker: event.from });
     else if (event.event === 'decision' && event.peer === undefined)
@@ -269,7 +273,10 @@ export class Metrics implements Disposable {
   }
 }
 
-/** A status, and what it does not tell of thousands of keys. */
+/**
+ * The input of the gauges: the daemon's status, plus data that the status omits, such as the full list of
+ * possibly thousands of keys.
+ */
 export interface Measured extends Status {
   readonly allKeys: readonly (KeyState & { readonly ageSeconds: number })[];
   readonly capacity?: Capacity;
@@ -282,7 +289,7 @@ export interface Measured extends Status {
   readonly isDiskStalled: boolean;
 }
 
-/** Reads values, each with its labels. */
+/** Sets the values of one gauge from a measurement, by calling `set` with each value and its labels. */
 type Reader<L extends string> = (
   measured: Measured,
   set: (value: number, labels: Partial<Record<L, string>>) => void,

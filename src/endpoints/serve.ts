@@ -1,4 +1,7 @@
-/** `serve`: one party as a daemon with all its endpoints, from the opening of its audit log to its end. */
+/**
+ * Implements `ecdsa-mpc serve`: runs one party as a daemon with all its endpoints, from opening the audit log
+ * to shutdown.
+ */
 
 import { setImmediate } from 'node:timers/promises';
 import { consoleMismatch } from '../approvals/own-console.js';
@@ -42,7 +45,10 @@ import type { Receiver } from './notifications/receiver.js';
 import { postEnds } from './webhooks/post-ends.js';
 import type { Webhooks } from './webhooks/webhooks.js';
 
-/** What a daemon may take to end beyond the time that its settings give to running operations, milliseconds. */
+/**
+ * The extra time that a daemon may take to shut down, beyond the time that its settings allow for running
+ * operations.
+ */
 const CLOSING_MILLIS = 5_000;
 
 /** How long operations may take to end once they have been aborted, milliseconds. */
@@ -58,7 +64,7 @@ export interface ServeOptions extends Omit<PartyOptions, 'connectTimeoutMillis'>
   /** The party's open store. The caller closes it. */
   readonly store: Keystore;
   readonly version: string;
-  /** Reads the files again. */
+  /** Reads the cluster configuration and the settings again. */
   readonly read: () => ServeFiles;
   /** Called when the daemon is ready, with its reload and stop controls. */
   readonly becomeService: (service: ServiceControl) => void;
@@ -66,15 +72,18 @@ export interface ServeOptions extends Omit<PartyOptions, 'connectTimeoutMillis'>
 
 /** How the process controls its daemon. */
 export interface ServiceControl {
-  /** How long the daemon may take to end after an interruption. */
+  /** How long the daemon may take to shut down after an interrupt. */
   readonly stopMillis: number;
-  /** Has the daemon read its files again. If the files are not valid, the daemon keeps the old ones and tells its user. Never throws. */
+  /**
+   * Makes the daemon read its files again. If they are invalid, the daemon keeps its current configuration
+   * and reports the error. Never throws.
+   */
   readonly reload: () => void;
 }
 
 /**
- * Serves until `options.signal` is aborted. Running operations may then take as long as the settings allow.
- * Throws what makes it impossible to serve.
+ * Runs the daemon until `options.signal` is aborted. Running operations then get as much time to finish as
+ * the settings allow. Throws if the daemon cannot start or cannot continue.
  */
 export async function serve(options: ServeOptions): Promise<void> {
   const { cluster, store, self, version } = options;
@@ -104,7 +113,8 @@ export async function serve(options: ServeOptions): Promise<void> {
   });
   for (const ended of cutOff(self, audit.unfinished())) audit.append(ended);
   audit.sync();
-  // Aborted when nothing may go on: after a stop that took too long, or when something cannot be recorded.
+  // This controller aborts all remaining work. That happens when a graceful stop takes too long, or when a
+  // record cannot be written.
   const end = new AbortController();
   await withParty({ ...options, connectTimeoutMillis: 0, signal: end.signal }, async (party) => {
     const server = new Server(options, { audit, journal, party, end, clock }, metrics?.Metrics);
@@ -164,7 +174,10 @@ class Server implements ServiceControl {
     return this.#host.settings.stopTimeoutMillis + CLOSING_MILLIS;
   }
 
-  /** Serves until the user ends the daemon and all running operations have ended, or their time is over. */
+  /**
+   * Serves until the operator stops the daemon. Then waits until all running operations have finished or the
+   * stop timeout has passed.
+   */
   async run(receiver: Receiver | undefined): Promise<void> {
     const { self, settings, version, logger, signal, becomeService } = this.#options;
     const { daemon, context } = this.#host;
@@ -201,7 +214,7 @@ class Server implements ServiceControl {
     this.#schedule[Symbol.dispose]();
     daemon.stop();
     await daemon.settled(AbortSignal.timeout(this.#host.settings.stopTimeoutMillis)).catch(() => {});
-    // A failure to record in the meantime is an error of the whole daemon.
+    // If a record could not be written during the shutdown, the daemon must exit with that error.
     context.signal.throwIfAborted();
   }
 
@@ -209,7 +222,10 @@ class Server implements ServiceControl {
     void this.#reloadInTurn();
   }
 
-  /** One reload after the other, so that the newest files win. The daemon tells of a failure, so callers may ignore it. */
+  /**
+   * Queues a reload. Reloads run one at a time, so that the newest files win. A failure is reported as an
+   * event, so callers may ignore the returned promise.
+   */
   #reloadInTurn(): Promise<void> {
     const done = this.#reloaded.then(() => this.#reload());
     this.#reloaded = done.then(
@@ -219,12 +235,16 @@ class Server implements ServiceControl {
     return done;
   }
 
-  /** Ends the requests that are left, and has their ends recorded before the log is closed. */
+  /**
+   * Shuts the daemon down. First waits for the aborted requests to end, so that their results are recorded
+   * before the audit log is closed.
+   */
   async close(): Promise<void> {
     const { daemon, context, renewal } = this.#host;
     this.#schedule?.[Symbol.dispose]();
     await daemon.settled(AbortSignal.timeout(ABORTED_MILLIS)).catch(() => {});
-    // The last answers leave when their records are on the disk.
+    // Wait for the disk before closing the endpoints, because the last responses are sent only after their
+    // records are durable.
     await context.synced().catch(() => {});
     await setImmediate();
     renewal[Symbol.dispose]();
@@ -248,7 +268,8 @@ class Server implements ServiceControl {
       approvals: waiting,
       clients: this.#clients,
       status: async () => {
-        // A user who has just installed a certificate looks whether it is in use.
+        // Check for a new certificate first. An operator who has just installed one runs `status` to see
+        // whether it is in use.
         await renewal.look();
         return this.#status();
       },
@@ -264,7 +285,7 @@ class Server implements ServiceControl {
     };
   }
 
-  /** Uses all changes in the files, or none. */
+  /** Reloads the files. Applies either all changes or none. */
   async #reload(): Promise<void> {
     const { cluster, settings } = this.#options.read();
     checkClusterUnalterable(cluster, this.#options.self);
@@ -331,7 +352,7 @@ class Server implements ServiceControl {
   }
 }
 
-/** Resolves when `wanted` is aborted. Rejects with the reason of `forced`. */
+/** Resolves when `wanted` is aborted. If `forced` is aborted first, rejects with its abort reason. */
 const either = (wanted: AbortSignal, forced: AbortSignal): Promise<void> =>
   new Promise((resolve, reject) => {
     whenAborted(forced, reject);

@@ -1,6 +1,7 @@
 /**
- * An ssh-agent (draft-ietf-sshm-ssh-agent) for the keys that sign `ssh` or `ssh-certificate`. `ssh`, `git` and `ssh-keygen` find it
- * through SSH_AUTH_SOCK. Each signature is a request like any other. Who can open the socket can ask for one, and do nothing else.
+ * An ssh-agent (draft-ietf-sshm-ssh-agent) for the keys with the message type `ssh` or `ssh-certificate`.
+ * `ssh`, `git` and `ssh-keygen` find it through `SSH_AUTH_SOCK`. Each signature is an ordinary signing
+ * request. Anyone who can open the socket can request signatures, but cannot change anything.
  */
 
 import { createServer, type Server, type Socket } from 'node:net';
@@ -38,17 +39,23 @@ const EXTENSION = 27;
 const EXTENSION_RESPONSE = 29;
 
 const QUERY = 'query';
-/** The flags of a request that the protocol defines. Both choose a hash for RSA, and mean nothing for other keys. */
+/**
+ * The two flags that the protocol defines for a sign request. Both select a hash for RSA, and have no meaning
+ * for other keys.
+ */
 const KNOWN_FLAGS = 0b110n;
 
-/** Longest message, as in OpenSSH. */
+/** The maximum size of a message, the same as in OpenSSH. */
 const MAX_BYTES = 256 * 1024;
-/** Most bytes of all that waits to be signed. A login has some hundreds. */
+/** The maximum total size of the data that waits to be signed. A login takes a few hundred bytes. */
 const MAX_SIGNING_BYTES = 16 * 1024 * 1024;
-/** Clients read answers of at most {@link MAX_BYTES}. A key takes up to 152 bytes. */
+/**
+ * The maximum number of keys that are listed. A key takes up to 152 bytes, and clients accept responses of at
+ * most {@link MAX_BYTES}.
+ */
 const MAX_IDENTITIES = 1024;
 
-/** A program that is connected. */
+/** A connected client, such as an `ssh` process. */
 interface Client {
   readonly socket: Socket;
   readonly binding: Binding;
@@ -69,27 +76,30 @@ export class SshAgent {
     this.#notice = notice;
     this.#connections = new Connections(service.context.clock);
     this.#server = createServer((socket) => {
-      socket.on('error', () => {}); // 'close' follows.
+      socket.on('error', () => {}); // A 'close' event always follows.
       if (this.#connections.admit(socket)) void this.#serve(socket);
       else notice('ssh-agent: too many clients are active');
     });
   }
 
-  /** Listens on a socket. Throws `FILE` when somebody else listens there, or others than the named group could reach it. */
+  /**
+   * Listens on the socket. Throws `FILE` if another process is listening there, or if other users outside the
+   * configured group could access the socket.
+   */
   static async listen(place: SshAgentPlace, service: Service, notice: Notice): Promise<SshAgent> {
     const agent = new SshAgent(place, service, notice);
     await listenAlone(agent.#server, place.socket, place.group);
     return agent;
   }
 
-  /** Ends at once. Requests that wait for approval are given up. */
+  /** Closes the agent immediately. Requests that wait for approval are withdrawn. */
   async close(): Promise<void> {
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
     this.#connections.closeAll();
     await closed;
   }
 
-  /** Answers the messages of a client one after another, as the protocol has it. */
+  /** Answers a client's messages one at a time, as the protocol requires. */
   async #serve(socket: Socket): Promise<void> {
     const gone = new AbortController();
     socket.once('close', () => gone.abort(new MpcError('INTERRUPTED', 'the ssh client has gone')));
@@ -98,17 +108,17 @@ export class SshAgent {
       for await (const message of messagesOf(socket, (bytes) => this.#connections.hold(socket, bytes))) {
         this.#connections.note(socket);
         if (socket.write(string(await this.#answer(message, client)))) continue;
-        // A client that does not read must not fill the memory.
+        // Wait for the socket to drain, so that a client that does not read cannot fill the memory.
         this.#connections.hold(socket, message.length + socket.writableLength + socket.readableLength);
         await drained(socket);
       }
     } catch {
-      // The client has gone, or does not speak this protocol.
+      // The client has disconnected, or has sent something that is not the agent protocol.
       socket.destroy();
     }
   }
 
-  /** Throws for a message that lacks its fields. */
+  /** Returns the response to one message. Throws if the message is truncated. */
   async #answer(message: Uint8Array, client: Client): Promise<Uint8Array> {
     const body = message.subarray(1);
     switch (message[0]) {
@@ -123,7 +133,7 @@ export class SshAgent {
     }
   }
 
-  /** The keys, and then their certificates, as far as the answer has room. */
+  /** Lists the keys, followed by as many of their certificates as fit into the response. */
   #answerIdentities(): Uint8Array {
     const entries = this.#keys().map((key) => identityOf(blobOf(key), key));
     let room = MAX_BYTES - entries.reduce((sum, { length }) => sum + length, 5);
@@ -140,7 +150,7 @@ export class SshAgent {
 
   #answerExtension(fields: Fields, { binding }: Client): Uint8Array {
     const name = Buffer.from(fields.string()).toString();
-    // The answer repeats the name of the extension, and then lists the others.
+    // The response to `query` starts with the name `query` itself, and then lists the supported extensions.
     if (name === QUERY) return answerOf(EXTENSION_RESPONSE, ...[QUERY, SESSION_BIND].map(string));
     if (name !== SESSION_BIND) return answerOf(FAILURE);
     const objection = binding.bind(fields);
@@ -171,7 +181,10 @@ export class SshAgent {
     }
   }
 
-  /** Clients show no reason for a refusal, so it stands in the log. */
+  /**
+   * Returns a failure response and logs the reason. Clients cannot show the reason, so the log is the only
+   * place for it.
+   */
   #refuse(reason: string): Uint8Array {
     this.#notice(`ssh-agent: ${reason}`);
     return answerOf(FAILURE);
@@ -181,7 +194,10 @@ export class SshAgent {
     return this.#service.context.store;
   }
 
-  /** Authorities come last: some clients try the keys in turn, and give up at the first refusal. */
+  /**
+   * Returns the keys to offer. Keys that only sign certificates come last, because some clients try the keys
+   * in order and give up at the first refusal.
+   */
   #keys(): readonly StoredKey[] {
     const rank = ({ terms }: ListedKey): number => Number(!terms.kinds.includes('ssh'));
     return this.#store
@@ -192,10 +208,10 @@ export class SshAgent {
       .map(({ keyId }) => this.#store.key(keyId)!);
   }
 
-  /** The key with that public key or certificate, if it signs for SSH. */
+  /** Returns the stored key for a public key or certificate blob, if that key can sign for SSH. */
   #keyOf(identity: Uint8Array): StoredKey | undefined {
     const blob = issuedCertificate(identity)?.holder.blob ?? identity;
-    // At the end of the blob stands the point.
+    // The curve point is at the end of the blob.
     const isEdwards = blob.length === ED25519_BLOB_BYTES;
     const curve = curveByName(isEdwards ? 'Ed25519' : 'P-256');
     const point = curve.point(compressed(blob.subarray(isEdwards ? -32 : -65)));
@@ -206,7 +222,8 @@ export class SshAgent {
   async #sign(key: StoredKey, data: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     const kind = certificateTypeOf(data) === undefined ? 'ssh' : 'ssh-certificate';
     const items = [{ kind, message: Buffer.from(data).toString('base64') }];
-    // Whoever reaches the socket may have these kinds signed, and the agent makes the order itself.
+    // No permission check is needed. Anyone who can open the socket may request these message types, and the
+    // agent builds the call's parameters itself.
     const asker: Asker = { emit: () => {}, signal, client: SSH_AGENT, authorise: (order) => order };
     const { outcome } = await this.#service.ask('sign', { key: printId(key.keyId), items }, asker);
     const { signatures = [] } = await outcome;
@@ -217,7 +234,10 @@ export class SshAgent {
 
 const ED25519_BLOB_BYTES = 51;
 
-/** Only keys on P-256 and Ed25519 can have these kinds. */
+/**
+ * Whether the agent offers a key. The curve needs no check, because only P-256 and Ed25519 keys can have
+ * these message types.
+ */
 const signsSsh = ({ terms }: ListedKey): boolean =>
   terms.state === 'enabled' && (terms.kinds.includes('ssh') || terms.kinds.includes('ssh-certificate'));
 
@@ -226,14 +246,17 @@ const blobOf = (key: StoredKey): Uint8Array => keyBlob(inForce(key).sharing.publ
 const identityOf = (blob: Uint8Array, key: StoredKey): Uint8Array =>
   concatBytes(string(blob), string(nameOf(key)));
 
-/** Judges the end of a request to sign. A request that ends before its flags has none. */
+/**
+ * Whether `end`, the bytes after the data of a sign request, contains only known flags. A request that omits
+ * the flags field counts as having no flags.
+ */
 const areKnownFlags = (end: Uint8Array): boolean =>
   end.length === 0 || (end.length === 4 && (bytesToBigint(end) & ~KNOWN_FLAGS) === 0n);
 
 const answerOf = (type: number, ...parts: readonly Uint8Array[]): Uint8Array =>
   concatBytes(Uint8Array.of(type), ...parts);
 
-/** Returns when there is room for the next answer. */
+/** Resolves when the socket can take the next response, or when it has closed. */
 async function drained(socket: Socket): Promise<void> {
   if (socket.destroyed) return;
   await new Promise<void>((resolve) => {
@@ -246,12 +269,15 @@ async function drained(socket: Socket): Promise<void> {
 }
 
 /**
- * Type and fields of each message. `hold` hears how many bytes wait for the rest of their message. Throws
- * {@link UndecodableError} for a message that is empty or too long.
+ * Yields each message from the socket, without its length prefix. Reports to `hold` how many bytes of an
+ * incomplete message are buffered. Throws {@link UndecodableError} if a message is empty or too long.
  */
 async function* messagesOf(socket: Socket, hold: (bytes: number) => void): AsyncGenerator<Uint8Array> {
   const parts = new CollectedBytes();
-  /** Bytes up to the end of the next length, and then of the message after it. */
+  /**
+   * The number of bytes needed for the next step: first the 4 bytes of the length prefix, then the prefix
+   * plus the message.
+   */
   let needed = 4;
   for await (const part of socket as AsyncIterable<Buffer>) {
     parts.add(part);

@@ -1,4 +1,7 @@
-/** A program of the daemon's user that uses its control socket; see server.ts. */
+/**
+ * The client side of the control socket, for processes that run as the daemon's user. `server.ts` describes
+ * the protocol.
+ */
 import { connect, type Socket } from 'node:net';
 import { z } from 'zod';
 import { whenAborted } from '../../core/abort-signal.js';
@@ -10,28 +13,36 @@ import { displayPath } from '../../storage/files/files.js';
 import { Lines } from './lines.js';
 import { isAnswered, judgeConnect, MAX_REQUEST_BYTES, socketOf } from './socket.js';
 
-/** Longest event that is read. */
+/** The maximum size of one event from the daemon. */
 const MAX_EVENT_BYTES = 64 * 1024 * 1024;
 
 export interface ClientOptions {
   /** Path of the control socket. */
   readonly socket: string;
-  /** Hears of the progress. */
+  /** Receives the progress events. */
   readonly emit?: EventSink | undefined;
-  /** Aborting the signal tells the daemon that nobody waits any more. */
+  /**
+   * Aborting this signal closes the connection, which shows the daemon that the client has stopped waiting.
+   */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Whether a daemon answers at `path`. Throws `FILE` when something else stands there, or it is another user's. */
+/**
+ * Whether a daemon accepts connections at `path`. Throws `FILE` if the file at `path` is not a socket, or if
+ * another user could have created it.
+ */
 export const isDaemonUp = async (path: string): Promise<boolean> =>
   socketOf(path) !== undefined && (await isAnswered(path));
 
 /**
- * Has the daemon carry out a command, and returns its result.
+ * Sends a command to the daemon and returns the result.
  *
- * Throws the error that the daemon answers with, of the same code; `UNREACHABLE` when no daemon answers, or when it goes
- * before its answer is complete, and nothing is known of the rest; `USAGE` when the order is faulty or too long; and the reason of
- * `signal`.
+ * If the daemon responds with an error, throws that error with the same code. Also throws:
+ *
+ * - `UNREACHABLE` if no daemon responds, or if the daemon disconnects before its response is complete. After
+ *   such a disconnect, the outcome of the command is unknown.
+ * - `USAGE` if the command is invalid or too long.
+ * - The abort reason, if `signal` is aborted.
  */
 export async function runCommand<N extends CommandName>(
   options: ClientOptions,
@@ -42,7 +53,10 @@ export async function runCommand<N extends CommandName>(
   return await ask(options, { do: name, ...order }, result as z.ZodType<CommandResult<N>>);
 }
 
-/** Sends a request, and returns the last event that fits the schema `result`. Throws like {@link runCommand}. */
+/**
+ * Sends a request and returns the last event that matches the schema `result`. Throws the same errors as
+ * {@link runCommand}.
+ */
 export async function ask<T>(
   { socket: path, emit = () => {}, signal }: ClientOptions,
   request: object,
@@ -63,7 +77,7 @@ export async function ask<T>(
       socket,
       line,
       (event) => {
-        // The result is the last event.
+        // An event that matches the schema is the result. All other events report progress.
         const { data } = result.safeParse(event);
         if (data === undefined) emit(event);
         else last = data;
@@ -91,7 +105,7 @@ function connected(path: string, socket: Socket, signal: AbortSignal | undefined
     .finally(() => listening());
 }
 
-/** Sends the request and reads until the last line of the answer. */
+/** Sends the request and reads the response up to its last line. */
 function answer(
   socket: Socket,
   request: Uint8Array,
@@ -135,7 +149,9 @@ const errorSchema = z.strictObject({
   request: z.string().optional(),
 });
 
-/** The event of a line; throws the error that it tells. */
+/**
+ * Parses one line of the response as an event. If it is an `error` event, throws the error that it describes.
+ */
 function parseEvent(line: string): PartyEvent | { readonly event: 'end' } {
   const event = parseObject(line);
   if (event.event !== 'error') return event;
@@ -144,7 +160,7 @@ function parseEvent(line: string): PartyEvent | { readonly event: 'end' } {
   throw errorOf(data);
 }
 
-/** The error that a daemon has described. */
+/** Converts an error description from the daemon to an `MpcError`. */
 export const errorOf = ({
   code,
   message,

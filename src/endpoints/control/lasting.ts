@@ -1,4 +1,4 @@
-/** Waits at the control socket for the end of a lasting request, also while the daemon restarts. */
+/** Waits on the control socket until a durable request has ended, even if the daemon restarts meanwhile. */
 
 import { signResult } from '../../party/operations/sign-schemas.js';
 import type { OperationName } from '../../party/operations/table.js';
@@ -8,22 +8,26 @@ import { type ClientOptions, errorOf, runCommand, strangeAnswer } from './client
 
 export type RequestFacts = CommandResult<'request-state'>;
 
-/** How long the daemon holds back one answer. */
+/** How long one poll asks the daemon to wait for the request to end. */
 const WAIT_MILLIS = 10 * 60_000;
 
 export interface WaitOptions extends ClientOptions, Pick<Patience, 'hint' | 'away'> {
-  /** How long the daemon may be away. Default: five minutes. */
+  /** How long the daemon may be unreachable before the wait fails. Default: five minutes. */
   readonly awayMillis?: number | undefined;
 }
 
-/** Returns the request once it has ended. Throws `USAGE` for an unknown id, `UNREACHABLE`, and the reason of the signal. */
+/**
+ * Waits until the request has ended, and returns its final state. Throws `USAGE` for an unknown id,
+ * `UNREACHABLE` if the daemon is unreachable for too long, and the abort reason if the signal is aborted.
+ */
 export function waitForEnd(options: WaitOptions, id: string): Promise<RequestFacts> {
   const { signal, hint, away, awayMillis = AWAY_MILLIS } = options;
   const ask = async (): Promise<RequestFacts | undefined> => {
     const found = await runCommand(options, 'request-state', { id, wait: WAIT_MILLIS });
     return found.ended === undefined ? undefined : found;
   };
-  // The error of a request stands in the answer. So an error of the command is about the daemon.
+  // If the request has failed, its error is part of the command's result and is not thrown. So a thrown
+  // `UNREACHABLE` always means that the daemon cannot be reached.
   return keepAsking(id, ask, {
     signal,
     hint,
@@ -33,7 +37,9 @@ export function waitForEnd(options: WaitOptions, id: string): Promise<RequestFac
   });
 }
 
-/** The result of an ended request for the operation `N`. Throws the error that the request has ended with. */
+/**
+ * Returns the result of a finished request for the operation `N`. If the request failed, throws its error.
+ */
 export async function resultOfEnded<N extends OperationName>({
   result,
   error,
@@ -41,7 +47,7 @@ export async function resultOfEnded<N extends OperationName>({
   if (error !== undefined) throw errorOf(error);
   const signed = signResult.safeParse(result);
   if (signed.success) return signed.data as OperationResult<N>;
-  // The schemas of other results load all protocols.
+  // Import the other result schemas only when needed, because they load all protocol modules.
   const { operationResult } = await import('../../service/operation-result.js');
   const parsed = operationResult.safeParse(result);
   if (!parsed.success) throw strangeAnswer(parsed.error);

@@ -8,7 +8,7 @@ export class Lines {
   readonly #maxBytes: number;
   readonly #line = new CollectedBytes();
 
-  /** A line has at most `maxBytes` bytes. */
+  /** `maxBytes` is the maximum length of a line. */
   constructor(maxBytes: number) {
     this.#maxBytes = maxBytes;
   }
@@ -18,7 +18,10 @@ export class Lines {
     return this.#line.length > 0;
   }
 
-  /** The lines that end in `chunk`, without their newlines. Throws `RangeError` if one is too long or not UTF-8. */
+  /**
+   * Returns the lines that `chunk` completes, without their newlines. Throws `RangeError` if a line is too
+   * long or is not UTF-8.
+   */
   push(chunk: Uint8Array): string[] {
     const lines: string[] = [];
     let start = 0;

@@ -1,4 +1,4 @@
-/** Asks a daemon for operations on keys. */
+/** Client functions that request key operations, such as signing, over the control socket. */
 import { z } from 'zod';
 import { KIND_NAMES } from '../../content/kind-names.js';
 import { MpcError } from '../../core/errors.js';
@@ -9,16 +9,19 @@ import { type Detached, detachedSchema } from '../../service/lasting-schemas.js'
 import type { OperationResult } from '../../service/schemas.js';
 import { ask, type ClientOptions } from './client.js';
 
-/** The fields that may stand beside the order of any operation. */
+/** Optional fields that any operation accepts in addition to its own parameters. */
 export interface Asking {
-  /** The daemon withdraws the request when one of these limits is over, in milliseconds. */
+  /** Time limits in milliseconds. The daemon withdraws the request when either limit is exceeded. */
   readonly timeout?: number | undefined;
   readonly connectTimeout?: number | undefined;
   readonly note?: string | undefined;
   readonly idempotencyKey?: string | undefined;
 }
 
-/** The schemas of an operation. Signing is frequent, so it avoids the table of operations, which loads all protocols. */
+/**
+ * Returns the schemas of an operation's parameters and result. Signing is frequent, so its schemas are
+ * returned without importing the operation table, which loads all protocol modules.
+ */
 export async function schemasOf(name: OperationName): Promise<Record<'order' | 'result', z.ZodType>> {
   if (name === 'sign') return { order: signOrder, result: signResult };
   const { operationOf } = await import('../../party/operations/table.js');
@@ -26,7 +29,7 @@ export async function schemasOf(name: OperationName): Promise<Record<'order' | '
   return { order: operationOf(name).order, result: resultSchemaOf(name) };
 }
 
-/** Asks for an operation on keys, and waits for its result. */
+/** Requests a key operation and waits for its result. */
 export async function requestOperation<N extends OperationName>(
   options: ClientOptions,
   name: N,
@@ -37,7 +40,10 @@ export async function requestOperation<N extends OperationName>(
   return await ask(options, { ...(await lineOf(name, order)), ...asking }, result);
 }
 
-/** Makes a lasting request for an operation on keys, and returns once the request is on the daemon's disk. */
+/**
+ * Creates a durable request for a key operation. Returns as soon as the daemon has stored the request on
+ * disk.
+ */
 export async function detachOperation<N extends OperationName>(
   options: ClientOptions,
   name: N,

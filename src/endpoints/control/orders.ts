@@ -1,6 +1,9 @@
 /**
- * Carries out the orders of the control socket, and adds the short fields of party/one-message.ts. Clients do not come this way:
- * their rights are checked on `items`, and their lists have no whole messages.
+ * Executes the commands that arrive on the control socket, and adds the single-message fields of
+ * `party/one-message.ts`.
+ *
+ * API clients do not use this module. Their permissions are checked against `items`, and the request lists
+ * that they get do not contain whole messages.
  */
 
 import { quoted } from '../../core/untrusted.js';
@@ -21,7 +24,7 @@ type Order = Readonly<Record<string, unknown>>;
 
 const fieldsOf = (line: unknown): Order => (typeof line === 'object' ? { ...line } : {});
 
-/** Whether the answer to `line` may wait until other parties have approved something. */
+/** Whether the response to the command `line` may have to wait for approval by other parties. */
 export function mayWait(line: unknown): boolean {
   const { do: name, wait } = fieldsOf(line);
   return name === 'request-state' ? Boolean(wait) : typeof name === 'string' && isOperation(name);
@@ -30,7 +33,10 @@ export function mayWait(line: unknown): boolean {
 export const isEmergency = (line: unknown): boolean =>
   ['freeze', 'suspend'].some((name) => fieldsOf(line).do === name);
 
-/** Carries out `{ do: NAME, ...order }`. Throws `USAGE` for an unknown command or a faulty order, and what the command throws. */
+/**
+ * Executes a command of the form `{ do: NAME, ...order }`. Throws `USAGE` if the command is unknown or
+ * invalid. Errors of the command itself are passed on.
+ */
 export async function handleOrder(service: Service, line: unknown, user: User): Promise<object> {
   const { do: name, ...order } = fieldsOf(line);
   if (name === 'sign' && order.message !== undefined && order.items === undefined)
@@ -47,11 +53,13 @@ async function operate<N extends OperationName>(
   order: Order,
   user: User,
 ): Promise<OperationResult<N> | Detached> {
-  // Only the operator can open the control socket, and may order everything.
+  // No permission check is needed: only the operator can open the control socket, and the operator may run
+  // every operation.
   const asked = await service.ask(name, order, { ...user, authorise: (whole) => whole });
   const { id } = asked;
   if (order.detach === true) return await service.detached(id);
-  // A repeated order has no other event that names its request.
+  // A retry with the same idempotency key gets no other event that contains the request id, so send the id
+  // here.
   if (order.idempotencyKey !== undefined) user.emit({ event: 'lasting', party: service.context.self, id });
   return await asked.outcome;
 }
@@ -59,7 +67,8 @@ async function operate<N extends OperationName>(
 async function run(service: Service, name: CommandName, order: Order, user: User): Promise<object> {
   if (name === 'reject') return { ...(await service.run(name, order, user)), id: order.id };
   if (name !== 'requests' && name !== 'request') return await service.run(name, order, user);
-  // The answer waits for the disk, and a listed request may end in that time.
+  // Collect the open requests first. The command waits for the disk before it returns, and a request in its
+  // result may end during that wait.
   const open = openRequests(service, order.id);
   if (name === 'requests') {
     const result = await service.run(name, order, user);
@@ -69,7 +78,10 @@ async function run(service: Service, name: CommandName, order: Order, user: User
   return { ...result, request: withMessages(open, [result.request])[0] };
 }
 
-/** Only an order with `message` is answered with the event and the field `signature`. */
+/**
+ * Handles a `sign` command that has a single `message` instead of `items`. Only this form gets the
+ * `signature` event and the `signature` field in its result.
+ */
 async function signMessage(
   service: Service,
   { message, ...order }: Order,
@@ -85,7 +97,7 @@ async function signMessage(
   return another === undefined ? { ...result, signature: only && usualHex(only) } : result;
 }
 
-/** The open requests by their ids: all of them, or only the request `id`. */
+/** Returns open requests by id: only the request `id` if that is a string, otherwise all of them. */
 function openRequests({ daemon, context }: Service, id: unknown): ReadonlyMap<string, AnyRequest> {
   const listed =
     typeof id === 'string'
@@ -94,7 +106,11 @@ function openRequests({ daemon, context }: Service, id: unknown): ReadonlyMap<st
   return new Map(listed.map(({ request }) => [request.id, request]));
 }
 
-/** A list must not grow with the messages that peers send: it has room for those of the largest request. */
+/**
+ * Adds the messages to the descriptions of signing requests. The total size is limited to that of the largest
+ * possible request, so that peers cannot make the list arbitrarily large. A request whose messages do not fit
+ * is marked `shortened`.
+ */
 function withMessages(
   open: ReadonlyMap<string, AnyRequest>,
   requests: readonly RequestDescription[],

@@ -1,12 +1,18 @@
 /**
- * The control socket of a daemon: a Unix socket through which its user, and nobody else, gives it commands.
+ * The server side of the control socket: a Unix socket on which a daemon accepts commands from its own system
+ * user only.
  *
- * A client sends one line of JSON, the command. The daemon answers with lines of JSON: events of its progress, the
- * result, and `{"event":"end"}`. An `error` event ends the answer if the command fails. An answer without one of these
- * two ends means that the daemon has gone. Empty lines mean nothing.
+ * This folder contains both sides of that socket. `orders.ts` executes the commands. `client.ts`,
+ * `operations.ts` and `lasting.ts` are the client side. `socket.ts` and `location.ts` create, check and find
+ * the socket file.
  *
- * A client that ends its side of the connection after the command, as `socat` does, still gets its answer. Only a write
- * shows whether such a client has gone, so it is sent an empty line now and then.
+ * A client sends its command as one line of JSON. The daemon responds with lines of JSON: progress events,
+ * the result, and `{"event":"end"}`. If the command fails, the response ends with an `error` event instead.
+ * If a response ends in neither way, the daemon has exited. Clients must ignore empty lines.
+ *
+ * A client that half-closes the connection after the command, as `socat` does, still gets its response. The
+ * daemon can only detect by writing that such a client has disconnected, so it sends the client an empty line
+ * periodically.
  */
 
 import { createServer, type Server, type Socket } from 'node:net';
@@ -20,21 +26,30 @@ import { Lines } from './lines.js';
 import { listenAlone, MAX_REQUEST_BYTES } from './socket.js';
 
 export interface ControlLimits {
-  /** Bytes of a request. */
+  /** The maximum size of a request. */
   readonly requestBytes: number;
-  /** Time for a client to send its request. */
+  /** How long a client may take to send its request. */
   readonly requestMillis: number;
-  /** Clients at a time. As many more are told that there are too many. */
+  /**
+   * The maximum number of clients served at once. The same number of additional clients can connect, and get
+   * a "too many clients" error.
+   */
   readonly connections: number;
-  /** Clients whose requests wait for people. They are counted apart, so that they never lock out the operator. */
+  /**
+   * The maximum number of clients whose requests may wait for approval. They are counted separately from
+   * `connections`, so that they can never lock out the operator.
+   */
   readonly waiting: number;
-  /** Bytes of these requests together. */
+  /** The maximum total size of the requests that may wait for approval. */
   readonly waitingBytes: number;
-  /** A client with more unread bytes than this is dropped. */
+  /** A client is disconnected if more than this many bytes of its response are waiting to be read. */
   readonly unreadBytes: number;
-  /** How often a client that has ended its side is probed. */
+  /** How often the daemon checks whether a client that has half-closed its connection is still there. */
   readonly probeMillis: number;
-  /** Time for a client to read the rest of its answer, and for a request to end when the daemon stops. */
+  /**
+   * How long a client may take to read the rest of its response. Also how long requests may take to end when
+   * the daemon stops.
+   */
   readonly lingerMillis: number;
 }
 
@@ -49,47 +64,60 @@ export const DEFAULT_LIMITS: ControlLimits = {
   lingerMillis: 5_000,
 };
 
-/** The most requests that begin in one turn of the event loop. Peers start on a burst while its rest is read here. */
+/**
+ * The maximum number of requests that start in one turn of the event loop. During a burst, this lets peers
+ * begin work on the first requests while this daemon is still reading the others.
+ */
 const REQUESTS_PER_TURN = 8;
 
-/** The client of a request. */
+/** The connection to the client that sent a request. */
 export interface ControlConnection {
-  /** Sends an event other than `end` and `error`, which end an answer. Does nothing once the client has gone. */
+  /**
+   * Sends an event to the client. It must not be `end` or `error`, because those end the response. Does
+   * nothing after the client has disconnected.
+   */
   emit(event: object): void;
-  /** Aborted when the client has gone before its answer was complete, and when the daemon stops. */
+  /** Aborted if the client disconnects before its response is complete, or if the daemon stops. */
   readonly signal: AbortSignal;
 }
 
-/** Whether a request may have to wait for people. */
+/** Whether a request may have to wait for approval. */
 export type WaitingJudge = (request: unknown) => boolean;
 
-/** Carries out a request. Returns the last event of the answer; what it throws is sent as an `error` event. */
+/**
+ * Executes a request and returns the result event. If the handler throws, the client gets an `error` event.
+ */
 export type ControlHandler = (request: unknown, connection: ControlConnection) => Promise<object>;
 
-/** Receives what may be worth a line in the log. Holds texts of this program only, never a client's. */
+/**
+ * Reports a problem for the daemon's log. `what` is always text written by ecdsa-mpc, never text from a
+ * client.
+ */
 export type Notice = (what: string, error?: unknown) => void;
 
 export interface ControlOptions {
   readonly path: string;
-  /** The party of the daemon, named in its errors. */
+  /** The name of the daemon's party, which `error` events include. */
   readonly party: PartyName;
   readonly handle: ControlHandler;
-  /** Default: none does. */
+  /** Whether a request may have to wait for approval. Default: false for all requests. */
   readonly mayWait?: WaitingJudge | undefined;
-  /** Whether a request is served beyond the limit of clients. Default: none is. */
+  /**
+   * Whether a request is served even when the limit on clients is reached. Default: false for all requests.
+   */
   readonly isEmergency?: (request: unknown) => boolean;
   readonly notice?: Notice;
   readonly limits?: Partial<ControlLimits>;
 }
 
-/** What all connections of a server share. */
+/** The state and options that all connections of a server share. */
 interface Context extends Pick<ControlOptions, 'isEmergency'> {
   readonly party: PartyName;
   readonly handle: ControlHandler;
   readonly mayWait: WaitingJudge;
   readonly notice: Notice;
   readonly limits: ControlLimits;
-  /** How many clients are served: those whose requests may wait for people, and all others. */
+  /** The current usage of the limits with the same names in {@link ControlLimits}. */
   readonly served: { waiting: number; waitingBytes: number; connections: number };
   readonly turn: Semaphore;
 }
@@ -107,9 +135,9 @@ export class ControlServer {
   }
 
   /**
-   * Listens at `path`. The caller holds the lock of the party's state folder, so that no two daemons start at once.
-   * Throws `FILE` when a daemon answers there already, when anything but a socket stands there, or when other users could
-   * reach it.
+   * Listens at `path`. The caller must hold the lock on the party's state folder, so that two daemons cannot
+   * start at once. Throws `FILE` if a daemon is already listening there, if the path exists and is not a
+   * socket, or if other users could access the socket.
    */
   static async listen({
     path,
@@ -132,8 +160,8 @@ export class ControlServer {
   }
 
   /**
-   * Removes the socket, aborts the requests and tells their clients. Returns when all have ended, after `lingerMillis` at
-   * the latest.
+   * Removes the socket, aborts all requests and notifies their clients. Resolves when all connections are
+   * closed, after `lingerMillis` at the latest.
    */
   close(): Promise<void> {
     this.#closing ??= this.#close();
@@ -164,7 +192,7 @@ const tooMany = (): MpcError =>
 const badRequest = (what: string): MpcError =>
   new MpcError('USAGE', `the request ${what}`, { hint: 'send one object of JSON in one line' });
 
-/** The value of a client's line, and the length of the line. */
+/** A client's parsed request line, and the length of that line. */
 interface Request {
   readonly value: unknown;
   readonly bytes: number;
@@ -176,13 +204,13 @@ class Caller {
   readonly #context: Context;
   readonly #ending = new AbortController();
   #probe: NodeJS.Timeout | undefined;
-  /** Whether the last line has been sent, or the client has gone. */
+  /** Whether the last line has been sent, or the client has disconnected. */
   #over = false;
 
   constructor(socket: Socket, context: Context) {
     this.#socket = socket;
     this.#context = context;
-    socket.on('error', () => {}); // 'close' follows.
+    socket.on('error', () => {}); // A 'close' event always follows.
     socket.once('close', () => this.#gone());
   }
 
@@ -204,7 +232,10 @@ class Caller {
     }
   }
 
-  /** Takes so much room of this kind until the client has gone. Throws `UNREACHABLE` when there is less. */
+  /**
+   * Reserves `size` units of the given limit until the connection closes. Throws `UNREACHABLE` if that would
+   * exceed the limit.
+   */
   #enter(place: keyof Context['served'], size: number): void {
     const { served, limits } = this.#context;
     if (served[place] + size > limits[place]) throw tooMany();
@@ -214,13 +245,13 @@ class Caller {
     });
   }
 
-  /** Answers with an error. */
+  /** Ends the response with an `error` event. */
   refuse(error: MpcError): void {
     this.#socket.resume();
     this.#finish({ event: 'error', party: this.#context.party, ...describeError(error) });
   }
 
-  /** The daemon stops. */
+  /** Aborts the request because the daemon is stopping. */
   stop(): void {
     if (this.#over) return;
     this.#ending.abort(
@@ -235,14 +266,19 @@ class Caller {
     this.#gone();
   }
 
-  /** The error for the client. Details of a fault in the daemon itself go to its log only. */
+  /**
+   * Returns the error to send to the client. The details of an internal error go only to the daemon's log.
+   */
   #judge(cause: unknown): MpcError {
     if (cause instanceof MpcError) return cause;
     this.#context.notice('a request has failed', cause);
     return new MpcError('BUG', 'the daemon has failed at this request', { hint: "look at the daemon's log" });
   }
 
-  /** The request, or `undefined` if the client sends none. */
+  /**
+   * Reads the request line. Resolves to undefined if the client closes the connection without sending
+   * anything.
+   */
   #read(): Promise<Request | undefined> {
     const { requestBytes, requestMillis } = this.#context.limits;
     const lines = new Lines(requestBytes);
@@ -270,7 +306,10 @@ class Caller {
 
   #release: () => void = () => {};
 
-  /** Probes whether the client is still there after it has ended its side. */
+  /**
+   * Once the client has half-closed the connection, writes empty lines periodically to detect when it
+   * disconnects.
+   */
   #watch(): void {
     const probe = () => {
       if (this.#over) return;
@@ -311,7 +350,7 @@ class Caller {
   }
 }
 
-/** The value of a line; throws `USAGE` when it is not JSON, or has a field twice. */
+/** Parses a request line. Throws `USAGE` if it is not JSON or has a duplicate field. */
 function parse(line: string): unknown {
   const value = jsonOf(line, 'the request', 'USAGE');
   if (value === undefined) throw badRequest('is not JSON');

@@ -1,8 +1,9 @@
 /**
- * The path of a daemon's control socket, and whether a daemon answers there.
+ * Creates and checks the Unix sockets of a daemon, and detects whether a daemon is listening on one.
  *
- * Everybody who can connect to the socket can command the daemon. So it stands in a folder that only its user may enter,
- * and is closed to others from the moment when it is made. The socket of the ssh-agent may be open to a group.
+ * Anyone who can connect to the control socket can send commands to the daemon. So the socket is in a folder
+ * that only the daemon's user can enter, and other users have no permissions on it from the moment it is
+ * created. Other sockets, such as that of the ssh-agent, can be shared with a group.
  */
 import { connect, type Server } from 'node:net';
 import { dirname } from 'node:path';
@@ -17,10 +18,15 @@ import {
   socketAt,
 } from '../../storage/files/private.js';
 
-/** Largest request, bytes: a message to sign in base64, and some fields. */
+/**
+ * The maximum size of a request. It is large enough for a message to sign, in base64, plus the other fields.
+ */
 export const MAX_REQUEST_BYTES = 3 * 1024 * 1024;
 
-/** Longest path of a socket, bytes: sockaddr_un has 108 on Linux and 104 elsewhere, with a zero at the end. */
+/**
+ * The maximum length of a socket path. `sockaddr_un` holds 108 bytes on Linux and 104 elsewhere, including
+ * the terminating zero.
+ */
 export const MAX_PATH_BYTES = process.platform === 'linux' ? 107 : 103;
 
 export const OTHER_PATH_HINT = 'name another path in the settings';
@@ -28,7 +34,10 @@ export const OTHER_PATH_HINT = 'name another path in the settings';
 /** Whether the path is short enough for a socket. */
 const fits = (path: string): boolean => Buffer.byteLength(path) <= MAX_PATH_BYTES;
 
-/** Throws `FILE` unless a socket at `path` could be reached by this user and the members of `group`, and by nobody else. */
+/**
+ * Checks that `path` is a safe location for a socket. Throws `FILE` if the path is too long, or if its folder
+ * would not restrict the socket to this user and the members of `group`.
+ */
 export function checkPlace(path: string, group?: string): void {
   if (!fits(path))
     throw new MpcError(
@@ -45,8 +54,8 @@ export function checkPlace(path: string, group?: string): void {
 }
 
 /**
- * The socket at `path`, or `undefined` when nothing is there. Throws `FILE` if it is something else, or if another user
- * could have put it there.
+ * Returns the socket file at `path`, or undefined if no file exists there. Throws `FILE` if the file is not a
+ * socket, or if another user could have created it.
  */
 export function socketOf(path: string, group?: string): SocketFile | undefined {
   if (!fits(path) || !exists(dirname(path))) return undefined;
@@ -55,10 +64,13 @@ export function socketOf(path: string, group?: string): SocketFile | undefined {
   return socket;
 }
 
-/** Why connecting to a socket failed: its daemon has ended, or has too many clients. */
+/**
+ * Classifies a failure to connect to a socket. `left behind` means that the daemon has exited, and `busy`
+ * that it has too many clients. Throws `FILE` for any other failure.
+ */
 export function judgeConnect(path: string, { code }: NodeJS.ErrnoException): 'left behind' | 'busy' {
   switch (code) {
-    // A daemon that ends resets the connections that it has not accepted yet.
+    // When a daemon exits, the connections that it has not yet accepted are reset.
     case 'ECONNRESET':
     case 'ECONNREFUSED':
     case 'ENOENT':
@@ -76,9 +88,10 @@ export function judgeConnect(path: string, { code }: NodeJS.ErrnoException): 'le
 }
 
 /**
- * Has `server` listen at `path`, where a daemon may have left a socket behind. The caller holds the lock of the party's state
- * folder, so that no two daemons start at once. Throws `FILE` when a daemon answers there, when anything but a socket stands
- * there, or when users could reach it who are not members of `group`.
+ * Makes `server` listen at `path`, after removing any stale socket of an earlier daemon. The caller must hold
+ * the lock on the party's state folder, so that two daemons cannot start at once. Throws `FILE` if a daemon
+ * is already listening there, if the path exists and is not a socket, or if other users outside `group` could
+ * access the socket.
  */
 export async function listenAlone(server: Server, path: string, group?: string): Promise<void> {
   checkPlace(path, group);
@@ -90,7 +103,8 @@ export async function listenAlone(server: Server, path: string, group?: string):
   try {
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject);
-      // Node.js makes the socket within this call, so it is never open to others.
+      // Node.js creates the socket file synchronously in `listen`, so with this umask other users never have
+      // access to it.
       const umask = process.umask(0o177);
       try {
         server.listen({ path }, resolve);
@@ -117,7 +131,10 @@ const runningAlready = (path: string): MpcError =>
     hint: `use that daemon, or end it first; or ${OTHER_PATH_HINT}`,
   });
 
-/** Whether a daemon answers at the socket at `path`. Throws `FILE` when it cannot be a daemon's. */
+/**
+ * Whether a daemon is listening on the socket at `path`. Throws `FILE` if the socket is not accessible or has
+ * the wrong type.
+ */
 export async function isAnswered(path: string): Promise<boolean> {
   const error = await connectError(path);
   return error === undefined || judgeConnect(path, error) === 'busy';

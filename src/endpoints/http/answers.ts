@@ -1,4 +1,4 @@
-/** The answers to applications about their requests, and the HTTP status of each error. */
+/** Builds the REST API's responses about requests, and maps each error to an HTTP status. */
 
 import { asMpcError, type ErrorCode } from '../../core/errors.js';
 import { isEnd } from '../../daemon/requests/states.js';
@@ -10,7 +10,10 @@ import { type Call, type Ended, fail } from './call.js';
 export const requestOf = (call: Call, id: string): ClientRequest =>
   call.get('session').request(id) ?? fail(404, 'no open or recent request of this client has that id');
 
-/** 200 with the result, 202 while the request is open, or the error that has ended it. */
+/**
+ * Responds with 200 and the result, or with 202 if the request is still open. If the request has failed,
+ * throws its error.
+ */
 export async function answer(call: Call, request: ClientRequest, millis?: number): Promise<Response> {
   try {
     const result = await call.get('session').answerOrKeep(request, millis);
@@ -19,14 +22,15 @@ export async function answer(call: Call, request: ClientRequest, millis?: number
     return call.json(transaction === undefined ? result : { ...result, transaction });
   } catch (error) {
     const { state } = request;
-    // Any other error tells nothing of the request.
+    // Add the request's id and state to the error response only if this error is the request's final result.
+    // Other errors say nothing about the request.
     if (state !== undefined && isEnd(state) && state !== 'done' && asMpcError(error).requestId === undefined)
       call.set('ended', { request: request.id, state });
     throw error;
   }
 }
 
-/** 202 with the id by which the client can ask again. */
+/** Responds with 202 and the request id, which the client can use to poll for the result. */
 export const accepted = (call: Call, { id, state }: ClientRequest): Response =>
   call.json({ request: id, state }, 202);
 
@@ -62,7 +66,8 @@ export function describeHttpError(
   const error = asMpcError(cause);
   const { code, message, hint, culprits, requestId: request } = error;
   if (code === 'BUG') return { status: 500, body: { code, message: INTERNAL, ...ended } };
-  // Status 503 would tell the client to ask again for what it has withdrawn.
+  // A cancelled request gets 409. The usual status for `INTERRUPTED`, 503, would tell the client to retry a
+  // request that it has cancelled.
   const isWithdrawn = ended?.state === 'cancelled' && code === 'INTERRUPTED';
   const status = error instanceof AuthenticationError ? 401 : isWithdrawn ? 409 : (STATUSES[code] ?? 500);
   return { status, body: { code, message, hint, culprits, request, ...ended } };

@@ -1,7 +1,7 @@
 /**
- * Who sends a request over HTTP. A client proves itself by its secret in a bearer token, or by a signature with it: AWS
- * Signature Version 4, as all clients of AWS make it. The signature covers the body and the time, and tells nobody the secret,
- * so it is the only way where there is no TLS.
+ * Authenticates the client of an HTTP request. A client either sends its secret as a bearer token, or signs
+ * the request with the secret using AWS Signature Version 4, as all AWS clients do. A signature covers the
+ * body and the time and does not reveal the secret, so it is the only method that is accepted without TLS.
  */
 import { createHash, createHmac } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
@@ -10,10 +10,10 @@ import { MpcError } from '../../core/errors.js';
 import { type Client, type Clients, secretText } from '../../service/clients/clients.js';
 import { bearerToken } from './token.js';
 
-/** How far the clock of a client may differ. Older signatures are not accepted. */
+/** The maximum difference between a signature's timestamp and the daemon's clock. */
 export const MAX_SKEW_MILLIS = 5 * 60_000;
 
-/** Why a client was not recognised. `type` is what clients of AWS know it as. */
+/** A failure to authenticate a client. `type` is the name that AWS clients use for the error. */
 export class AuthenticationError extends MpcError {
   constructor(
     readonly type:
@@ -30,24 +30,25 @@ export class AuthenticationError extends MpcError {
 
 export interface HttpRequest {
   readonly method: string;
-  /** Path and query, as they came. */
+  /** The path and query, exactly as received. */
   readonly url: string;
   readonly headers: IncomingHttpHeaders;
   readonly body: Uint8Array;
 }
 
-/** A signature that was checked, and when the client made it. */
+/** A verified request signature and its timestamp. */
 export interface Signed {
   readonly signature: string;
   readonly time: Date;
 }
 
-/** Whether a request with these headers proves who sends it by a secret, and not by a signature. */
+/** Whether a request with these headers authenticates with a bearer token rather than a signature. */
 export const isBearer = (headers: IncomingHttpHeaders): boolean => bearerToken(headers) !== undefined;
 
 /**
- * The client that sends a request with these headers, of which a bearer token is proof. A signature has yet to be checked,
- * since it covers the body. `isSecure` says whether the request came over TLS. Throws {@link AuthenticationError}.
+ * Returns the client that the request's headers name. A bearer token is verified here. A signature is not,
+ * because it covers the body, so the caller must also call {@link checkSignature}. `isSecure` says whether
+ * the request came over TLS. Throws {@link AuthenticationError}.
  */
 export function clientOf(headers: IncomingHttpHeaders, clients: Clients, isSecure: boolean): Client {
   const { authorization = '' } = headers;
@@ -70,8 +71,9 @@ export function clientOf(headers: IncomingHttpHeaders, clients: Clients, isSecur
 }
 
 /**
- * The client that shows its secret as Ethereum's tools can: as a bearer token, or as the password of Basic (RFC 7617) with any user.
- * The access key id and a point may stand before the secret. Throws {@link AuthenticationError}.
+ * Authenticates a client in the ways that Ethereum tools support. The secret is either a bearer token, or the
+ * password of HTTP Basic authentication (RFC 7617) with any user name. It may be prefixed with the access key
+ * id and a dot. Throws {@link AuthenticationError}.
  */
 export function clientBySecret(headers: IncomingHttpHeaders, clients: Clients, isSecure: boolean): Client {
   const basic = /^basic +(.*)$/i.exec(headers.authorization ?? '')?.[1];
@@ -100,7 +102,7 @@ export function clientBySecret(headers: IncomingHttpHeaders, clients: Clients, i
 
 /** Whether a bearer token ends with the client's secret. */
 function isSecretOf(client: Client, token: string): boolean {
-  // Hashes of the same length are compared, so that the time tells nothing of the secret.
+  // Compare hashes, which always have the same length, so that the timing reveals nothing about the secret.
   const sha256 = (text: string) => createHash('sha256').update(text).digest();
   return equalBytes(sha256(token.slice(token.indexOf('.') + 1)), sha256(secretText(client)));
 }
@@ -117,7 +119,10 @@ const invalid = (message: string, hint: string): AuthenticationError =>
 
 export const IDEMPOTENCY_HEADER = 'idempotency-key';
 
-/** Credential=ID/DATE/REGION/SERVICE/aws4_request, SignedHeaders=A;B, Signature=HEX; with or without spaces. */
+/**
+ * Matches the `Authorization` header of a signed request: `Credential=ID/DATE/REGION/SERVICE/aws4_request,
+ * SignedHeaders=A;B, Signature=HEX`. The spaces around the commas are optional.
+ */
 const SIGNED =
   /^AWS4-HMAC-SHA256 +Credential=([^/, ]+)\/(\d{8})\/([^/, ]+)\/([^/, ]+)\/aws4_request *, *SignedHeaders=([^, ]+) *, *Signature=([0-9a-f]{64})$/;
 
@@ -133,7 +138,8 @@ export async function checkSignature(
   const dated = signed.has('x-amz-date') ? 'x-amz-date' : 'date';
   const told = once(String(headers[dated]));
   const signingDate = timeOf(told);
-  // Without TLS, somebody on the way could make another command of a signed one.
+  // The signature must cover `x-amz-target`, which names the KMS command. Otherwise, without TLS, an attacker
+  // on the network could turn a signed command into a different one.
   const needed = ['host', dated, ...Object.keys(headers).filter((name) => name === 'x-amz-target')];
   if (signature === '' || signingDate === undefined || !needed.every((name) => signed.has(name)))
     throw new AuthenticationError(
@@ -141,7 +147,8 @@ export async function checkSignature(
       'the signature does not have the form of AWS Signature Version 4 with host, x-amz-date or date, and x-amz-target',
       'use a client of AWS',
     );
-  // With another key, a captured request would be a new one.
+  // If the idempotency key were not signed, an attacker could replay a captured request with a different key,
+  // and it would count as a new request.
   if (IDEMPOTENCY_HEADER in headers && !signed.has(IDEMPOTENCY_HEADER))
     throw new AuthenticationError(
       'IncompleteSignatureException',
@@ -149,7 +156,8 @@ export async function checkSignature(
       'sign that header, too, or give the field idempotencyKey in the body',
     );
   const difference = signingDate.getTime() - now.getTime();
-  // Clients of AWS know these words: they correct their clock by the answer's, and ask again.
+  // Keep the wording of these messages. AWS clients recognise it, adjust their clock to the time of the
+  // response, and retry.
   if (Math.abs(difference) > MAX_SKEW_MILLIS)
     throw invalid(
       difference < 0
@@ -187,16 +195,21 @@ export async function checkSignature(
   );
 }
 
-/** The value of a header that may have come twice. curl 7 repeats a date that its user gives, and signs it once. */
+/**
+ * Removes the repetition from a header value that was sent twice. curl 7 sends a date header from its user
+ * twice, but signs only one copy.
+ */
 function once(value: string): string {
   const half = value.slice(0, value.length / 2 - 1);
   return value === `${half}, ${half}` ? half : value;
 }
 
-/** `Thu, 17 Dec 2026 21:36:59 GMT`. boto3 writes the zone as `-0000`. */
+/** Matches an HTTP date such as `Thu, 17 Dec 2026 21:36:59 GMT`. boto3 writes the time zone as `-0000`. */
 const HTTP_DATE = /^[A-Z][a-z]{2}, \d\d? [A-Z][a-z]{2} \d{4} \d\d:\d\d:\d\d (GMT|UTC|[+-]\d{4})$/;
 
-/** `20261217T213659Z`, or a date of HTTP, as a time. */
+/**
+ * Parses a timestamp such as `20261217T213659Z`, or an HTTP date. Returns undefined if the text is neither.
+ */
 function timeOf(text: string): Date | undefined {
   const iso = text.replace(/^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z$/, '$1-$2-$3T$4:$5:$6Z');
   if (iso === text && !HTTP_DATE.test(text)) return undefined;
@@ -207,11 +220,13 @@ function timeOf(text: string): Date | undefined {
 const escaped = (text: string): string =>
   encodeURIComponent(text).replace(/[!'()*]/g, (mark) => `%${mark.charCodeAt(0).toString(16).toUpperCase()}`);
 
-/** Path and query in the canonical form of Signature Version 4. */
+/** Returns the path and query in the canonical form of Signature Version 4. */
 function canonicalUrl(url: string): readonly [path: string, query: string] {
-  // Also what begins with `//` is a path.
+  // Prepend a host instead of using a base URL, so that a target that begins with `//` is also parsed as a
+  // path.
   const { pathname, searchParams } = new URL(url.startsWith('/') ? `http://localhost${url}` : url);
-  // A space sorts before every character of a name.
+  // Join each name and value with a space for sorting. A space sorts before every character of an escaped
+  // name, so the pairs are ordered by name first.
   const pairs = Array.from(searchParams, (pair) => pair.map(escaped).join(' ')).sort();
   return [pathname.split(/\/+/).map(escaped).join('/'), pairs.join('&').replaceAll(' ', '=')];
 }

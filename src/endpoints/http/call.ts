@@ -1,4 +1,7 @@
-/** One call of an application over HTTPS: what hono keeps of it, and how its body, query and headers are read. */
+/**
+ * Defines the state that Hono keeps for one HTTP call from an application, and parses the call's body, query
+ * and headers.
+ */
 
 import { isUtf8 } from 'node:buffer';
 import type { IncomingMessage } from 'node:http';
@@ -19,13 +22,22 @@ import type { ClientSession } from '../../service/clients/session.js';
 import { parse } from '../../service/parse.js';
 import type { Signed } from './authenticate.js';
 
-/** Most fields and list entries of an order, and most levels. With more, it would keep the daemon busy for seconds. */
+/**
+ * The maximum number of JSON structure characters in a body. This limits fields, array entries and nesting
+ * levels. A body with many more could keep the daemon busy for seconds.
+ */
 const MAX_MARKS = 2_000;
 
-/** What hono keeps of a request: the server's own view of it, and its client. */
+/**
+ * The Hono environment of a call: the Node.js request and response objects, and the variables that handlers
+ * set.
+ */
 export interface Env {
   Bindings: HttpBindings;
-  /** What the client of a request can have done, what it has sent, and its signature, if it has signed that. */
+  /**
+   * `session` executes commands for the authenticated client. `signed` is the request's AWS signature, if it
+   * has one. `ended` is set if the error in the response is the final result of a request.
+   */
   Variables: {
     session: ClientSession;
     body: Uint8Array;
@@ -34,7 +46,7 @@ export interface Env {
   };
 }
 
-/** The request that the error of an answer has ended. */
+/** The id and final state of a request that ended with the error in the response. */
 export interface Ended {
   readonly request: string;
   readonly state: EndState;
@@ -46,14 +58,20 @@ export const fail = (status: 400 | 404 | 405 | 413, message: string): never => {
   throw new HTTPException(status, { message });
 };
 
-/** `[`, `{`, `:` and `,` stand before each entry, level and field of JSON. Messages are base64, which has none of them. */
+/**
+ * The bytes `[`, `{`, `:` and `,`. One of them precedes each entry, nesting level and field of a JSON text.
+ * Messages do not add to the count, because base64 has none of these characters.
+ */
 const MARKS = new Set([0x5b, 0x7b, 0x3a, 0x2c]);
 
-/** Throws an `HTTPException` for a body that is too long or does not come, and `UNREACHABLE` when `place` cannot hold it. */
+/**
+ * Reads a request body of at most `max` bytes, and counts its size against the quota slot `place`. Throws an
+ * `HTTPException` if the body is too long or incomplete, and `UNREACHABLE` if the quota is exceeded.
+ */
 export async function bodyOf(incoming: IncomingMessage, max: number, place?: Place): Promise<Uint8Array> {
   const body = new CollectedBytes();
   try {
-    // The connection stays open, for the answer.
+    // Do not destroy the connection if the loop exits early, because the error response still has to be sent.
     for await (const chunk of incoming.iterator({ destroyOnReturn: false })) {
       if (body.length + chunk.length > max) fail(413, `the body has more than ${max} bytes`);
       place?.grow(chunk.length);
@@ -76,12 +94,16 @@ export function orderIn(call: Call): Order {
   const value = isUtf8(body) ? jsonOf(decoder.decode(body), 'the body', 'USAGE') : undefined;
   if (value === undefined)
     throw new MpcError('USAGE', 'the body is not JSON', { hint: 'see docs/develop/rest-api.md' });
-  // The path names the command, also where the body is a line of the control socket.
+  // Ignore `do`, because the URL path names the command. The field is present if the body was written for the
+  // control socket.
   const { do: _, ...order } = parse(orderSchema, value);
   return order;
 }
 
-/** The values of the query's fields `names`. Refuses any other field, and a second value: neither would have an effect. */
+/**
+ * Returns the values of the query parameters `names`. Rejects unknown and repeated parameters, because they
+ * would otherwise be silently ignored.
+ */
 export function queryOf(call: Call, names: readonly string[]): (string | undefined)[] {
   const query = call.req.queries();
   for (const [name, values] of Object.entries(query)) {
@@ -92,11 +114,14 @@ export function queryOf(call: Call, names: readonly string[]): (string | undefin
       );
     if (values.length > 1) fail(400, `the query has ${name} twice`);
   }
-  // A form sends an empty value for a field that is not filled in.
+  // Treat an empty value as missing, because forms send empty values for fields that are not filled in.
   return names.map((name) => query[name]?.[0] || undefined);
 }
 
-/** The one field of a route that ignores others, such as cache busters. Refuses a misspelling of it, and two different values. */
+/**
+ * Returns the value of one query parameter, for a route that ignores unknown parameters such as cache
+ * busters. Still rejects a likely misspelling of `name`, and two different values for it.
+ */
 export function queryValue(call: Call, name: string): string | undefined {
   const { [name]: values = [], ...others } = call.req.queries();
   const misspelt = Object.keys(others).find((other) => similarNames(other, [name]).length > 0);
@@ -105,16 +130,22 @@ export function queryValue(call: Call, name: string): string | undefined {
   return values[0];
 }
 
-/** The milliseconds of `?wait=`: seconds, or a duration. */
+/**
+ * Parses the `wait` query parameter, which is a number of seconds or a duration, and returns milliseconds.
+ */
 export function waitOf(call: Call): number {
   const text = queryValue(call, 'wait')?.trim() ?? '';
-  // Released programs may poll with `undefined` or a negative time, and could take an error for the end of their request.
+  // Treat values such as `undefined` or a negative time as zero. Existing applications may poll with such
+  // values, and could mistake an error response for the final result of their request.
   if (text.startsWith('-') || !/[1-9]/.test(text)) return 0;
   if (/^\d*\.?\d+ ?(?:s|secs?|seconds?)?$/i.test(text)) return Math.round(1000 * Number.parseFloat(text));
   return parsePeriod(text) ?? fail(400, `wait cannot be ${quoted(text, 40)}: write 30, 30s, 500ms or 1m`);
 }
 
-/** The query of a command is ignored. An option there would let the client rely on a safe retry, or on a derived key. */
+/**
+ * Rejects command options in the query string, which commands ignore. If such an option were silently
+ * ignored, the client would wrongly believe that its retry is safe, or that a derived key is used.
+ */
 export function checkNoOptionInQuery(call: Call): void {
   for (const name of Object.keys(call.req.query())) {
     const meant = name === 'path' ? name : optionMeantBy(name);
@@ -123,7 +154,10 @@ export function checkNoOptionInQuery(call: Call): void {
   }
 }
 
-/** The order with the key of the header, which may stand in quotes, as the IETF's draft has it. */
+/**
+ * Adds the value of the `Idempotency-Key` header to the call's parameters. The value may be in double quotes,
+ * as the IETF draft specifies.
+ */
 export function withIdempotencyKey(order: Order, header: string | undefined): Order {
   if (header === undefined) return order;
   const idempotencyKey = /^"([^"\\]*)"$/.exec(header)?.[1] ?? header;

@@ -1,4 +1,7 @@
-/** The endpoint for Ethereum's tools: JSON-RPC at `POST /v1/ethereum/CHAIN`. A call that waits for people is held open. */
+/**
+ * The JSON-RPC endpoint for Ethereum tools, at `POST /v1/ethereum/CHAIN`. While a call waits for approval,
+ * its HTTP request stays open.
+ */
 
 import { setImmediate } from 'node:timers/promises';
 import type { HttpBindings } from '@hono/node-server';
@@ -19,30 +22,31 @@ import { resultOf, type Scene } from './ethereum/methods.js';
 import { HttpNode } from './ethereum/node.js';
 
 /**
- * Foundry hangs up after 45 seconds, and cast does not call again then. But both cast and forge repeat a call eight times if they are
- * told to come back, after a pause that the answer names.
+ * How long a call from Foundry is held open before it gets a "retry" error. Foundry disconnects after 45
+ * seconds, and cast does not retry after a disconnect. But cast and forge both retry up to eight times after
+ * a "retry" error, and pause for as long as the error specifies.
  */
 export const FOUNDRY_MILLIS = 40_000;
 const MAX_PAUSE_SECONDS = 300;
 
-/** For the answers of nodes to all clients. */
+/** The memory quota for node responses, shared by all clients. */
 const ANSWERS: QuotaLimits = { count: Number.POSITIVE_INFINITY, bytes: 128 * 1024 * 1024 };
 
 export interface EthereumOptions {
   readonly context: ClientsContext;
   readonly nodes: readonly NodeAddress[];
-  /** Most open transactions of one client for one account. */
+  /** The maximum number of open transactions that one client may have for one account. */
   readonly most: number;
-  /** Called with an error of this program. */
+  /** Called with an internal error (a bug). */
   readonly failed: (error: Error) => void;
-  /** Called when a signed transaction does not reach its node. */
+  /** Called when a signed transaction cannot be delivered to its node. */
   readonly warn: (error: MpcError) => void;
 }
 
-/** One request of HTTP, from a client that has proved itself. */
+/** An HTTP request from an authenticated client. */
 export interface Posted extends HttpBindings {
   readonly session: ClientSession;
-  /** The end of the path, and the query. */
+  /** The last segment of the URL path, which should be the chain id. */
   readonly chain: string;
   readonly query: Readonly<Record<string, readonly string[]>>;
   readonly body: Uint8Array;
@@ -67,7 +71,10 @@ export class EthereumEndpoint {
     });
   }
 
-  /** The body of the answer; empty if all calls are notifications. Throws `USAGE` for a faulty URL or header. */
+  /**
+   * Executes the JSON-RPC calls and returns the response body, which is empty if all calls are notifications.
+   * Throws `USAGE` for an invalid URL or header.
+   */
   async answer(posted: Posted): Promise<string> {
     const { context } = this.#options;
     const { session, incoming } = posted;
@@ -78,7 +85,8 @@ export class EthereumEndpoint {
 
     const place = this.#answers.take(session.client.accessKeyId, 0);
     using present = anyOf(context.service.context.signal);
-    // An answer stays in memory until its client has read it.
+    // Release the quota slot only when the response closes, because the response stays in memory until the
+    // client has read it.
     whenClosed(posted, () => {
       present.abort(new MpcError('INTERRUPTED', 'the client has hung up'));
       place[Symbol.dispose]();
@@ -88,7 +96,7 @@ export class EthereumEndpoint {
       millis === undefined
         ? undefined
         : session.clock.after(millis, () => patient.abort(new MpcError('TIMEOUT', 'the waiting is over')));
-    // The server closes a connection that is silent for long.
+    // Turn off the server's idle timeout, which would close the connection while the call waits for approval.
     const { timeout = 0 } = socket;
     socket.setTimeout(0).setKeepAlive(true, 30_000);
 
@@ -108,13 +116,17 @@ export class EthereumEndpoint {
       (each) => each ?? [],
     );
     socket.setTimeout(timeout);
-    // A busy daemon can read a call whose caller has already hung up. It sees that only when it has polled the socket again.
+    // A busy daemon can read a call whose client has already disconnected, and notices this only when it
+    // polls the socket again. So let the event loop run before treating the response as delivered.
     if (whenTold.length > 0) for (const _ of [1, 2]) await setImmediate();
     if (!present.signal.aborted && socket.writable) for (const act of whenTold) act();
     return isBatch && answers.length > 0 ? `[${answers.join(',')}]` : (answers[0] ?? '');
   }
 
-  /** A notification is not carried out: nobody would learn its end. */
+  /**
+   * Executes one call and returns its JSON response. A notification (a call without an id) is not executed,
+   * because nobody would learn its result.
+   */
   async #answerTo(call: Call, scene: Scene): Promise<string | undefined> {
     if ('fault' in call) return errorAnswer(call.id, call.fault);
     if (call.id === undefined) return undefined;
@@ -131,7 +143,10 @@ export class EthereumEndpoint {
     }
   }
 
-  /** The pause grows with the age of the request, so that few repetitions last long. */
+  /**
+   * Returns how many seconds the tool should pause before it retries. The pause grows with the age of the
+   * request, so that the tool's few retries cover a long wait.
+   */
   #pauseFor(request: string): number {
     const { daemon, context } = this.#options.context.service;
     const now = context.clock.now().getTime();
@@ -140,7 +155,7 @@ export class EthereumEndpoint {
   }
 }
 
-/** Calls `act` once: when the answer has left, or the client has gone. */
+/** Calls `act` once, as soon as the response has been sent or the client has disconnected. */
 function whenClosed({ incoming: { socket }, outgoing }: HttpBindings, act: () => void): void {
   let isOpen = true;
   const close = (): void => {
@@ -149,14 +164,18 @@ function whenClosed({ incoming: { socket }, outgoing }: HttpBindings, act: () =>
     isOpen = false;
   };
   outgoing.once('close', close);
-  // An answer that waits behind another one on its connection is never closed itself.
+  // Also watch the socket. A response that is queued behind another response on the same connection gets no
+  // `close` event of its own when the client disconnects.
   if (socket.destroyed) close();
   else socket.setMaxListeners(0).once('close', close);
 }
 
 const faulty = (what: string, hint: string): MpcError => new MpcError('USAGE', what, { hint });
 
-/** `millis` is how long a call is held; `undefined` for as long as its caller stays. */
+/**
+ * Parses the chain id and the query parameters. In the result, `millis` is how long a call may be held open.
+ * If it is undefined, the call is held until the client disconnects.
+ */
 function readUrl({ chain, query, incoming: { headers } }: Posted): {
   readonly chain: number;
   readonly choice: Choice;
@@ -176,7 +195,8 @@ function readUrl({ chain, query, incoming: { headers } }: Posted): {
       `the query cannot have ${quoted(unknown, 40)}`,
       'this route takes key, path, wait and signed',
     );
-  // The client would believe that a second try is safe.
+  // This endpoint does not support idempotency keys. If it ignored the header, the client would wrongly
+  // believe that a retry is safe.
   if (IDEMPOTENCY_HEADER in headers)
     throw faulty(
       'this route takes no Idempotency-Key',

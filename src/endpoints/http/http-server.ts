@@ -1,4 +1,4 @@
-/** Serves HTTP or HTTPS, with limits on what clients can cost. */
+/** An HTTP or HTTPS server that limits the connections, time and header size that clients can use. */
 import { createServer as createHttpServer, type Server } from 'node:http';
 import { createServer as createHttpsServer, type Server as HttpsServer } from 'node:https';
 import type { AddressInfo, Socket } from 'node:net';
@@ -10,7 +10,7 @@ import type { Strangers } from '../../network/strangers.js';
 
 const MAX_CONNECTIONS = 2_560;
 
-/** A certificate and its private key, PEM. */
+/** A certificate and its private key, both in PEM format. */
 export interface TlsIdentity {
   readonly cert: string;
   readonly key: string;
@@ -21,17 +21,20 @@ export interface HttpOptions<E extends Env> {
   /** Without an identity, the server speaks plain HTTP. */
   readonly identity?: TlsIdentity | undefined;
   readonly app: Hono<E, BlankSchema>;
-  /** The field of the settings that names the address. */
+  /** The name of the settings field that contains the address, for error messages. */
   readonly setting: string;
-  /** Gets each new connection. `app` tells it whose they are. */
+  /**
+   * Tracks unauthenticated connections. The server adds each new connection, and `app` must report when it
+   * has authenticated one.
+   */
   readonly strangers?: Strangers | undefined;
-  /** How long a connection stays open for a further request. Default: five seconds. */
+  /** How long an idle connection stays open for another request. Default: five seconds. */
   readonly keepAliveMillis?: number | undefined;
 }
 
 export class HttpServer {
   readonly #server: Server | HttpsServer;
-  /** All connections, also those that are still without TLS. */
+  /** All open connections, including those that have not completed the TLS handshake. */
   readonly #sockets = new Set<Socket>();
 
   private constructor(server: Server | HttpsServer, strangers: Strangers | undefined) {
@@ -66,7 +69,8 @@ export class HttpServer {
         : createHttpsServer({ ...limits, ...identity, minVersion: 'TLSv1.3' }, listener);
     const http = new HttpServer(server, strangers);
     server.maxConnections = MAX_CONNECTIONS;
-    // For clients that do not read. An answer may take a minute to come.
+    // Disconnect clients that do not read their response. The timeout must exceed one minute, because a call
+    // may wait that long for its response.
     server.timeout = 90_000;
     try {
       await new Promise<void>((resolve, reject) => {
@@ -89,13 +93,13 @@ export class HttpServer {
     return (this.#server.address() as AddressInfo).port;
   }
 
-  /** Uses another certificate for new connections. */
+  /** Switches to another certificate for new connections. */
   renew(identity: TlsIdentity): void {
     if ('setSecureContext' in this.#server)
       this.#server.setSecureContext({ ...identity, minVersion: 'TLSv1.3' });
   }
 
-  /** Ends at once, also during a request. */
+  /** Closes the server and all connections immediately, even if requests are in progress. */
   async close(): Promise<void> {
     await new Promise<void>((resolve) => {
       this.#server.close(() => resolve());

@@ -1,4 +1,7 @@
-/** `GET /v1/keys/NAME/jwks`: a key as a JSON Web Key Set (RFC 7517 §5), from which receivers of tokens take it. */
+/**
+ * Implements `GET /v1/keys/NAME/jwks`, which returns a public key as a JSON Web Key Set (RFC 7517 §5) for
+ * applications that verify JWTs.
+ */
 import { type Jwk, jwkOf } from '../../content/jwk.js';
 import { fromHex } from '../../core/bytes.js';
 import type { CurveName } from '../../crypto/curve/curve.js';
@@ -10,13 +13,16 @@ export interface Jwks {
   readonly keys: readonly Jwk[];
 }
 
-/** The set for what the command `public-key` has answered. */
+/** Converts the result of the `public-key` command to a key set. */
 export function jwksOf(answer: object): Jwks {
   const { curve, publicKey } = COMMANDS['public-key'].result.parse(answer);
   return { keys: [jwkOf(curve as CurveName, fromHex(publicKey)!)] };
 }
 
-/** The set that anybody may fetch, if `name` is among the `published` names and a complete key has it. */
+/**
+ * Returns the key set that can be fetched without authentication. Returns undefined unless `name` is in
+ * `published` and is the name of a complete key.
+ */
 export function publishedJwks(
   store: PublicStore,
   published: readonly string[],

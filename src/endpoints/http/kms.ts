@@ -1,6 +1,6 @@
 /**
- * The commands of AWS's Key Management Service for signing keys, in its JSON protocol. So programs that know that service use
- * the keys of this daemon unchanged. Region and account mean nothing here.
+ * Implements the signing-key commands of AWS Key Management Service (KMS) in its JSON protocol, so that
+ * applications written for KMS can use this daemon's keys unchanged. The AWS region and account are ignored.
  *
  * https://docs.aws.amazon.com/kms/latest/APIReference/
  */
@@ -30,7 +30,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
   Verify,
 };
 
-/** An attempt that no signature proves, and that repeats no other. */
+/** The default attempt. It has no request signature that needs replay protection, and it is not a retry. */
 const SINGLE: Attempt = {
   invocation: undefined,
   isGone: () => false,
@@ -39,7 +39,10 @@ const SINGLE: Attempt = {
   once: (ask) => ask(),
 };
 
-/** Carries out the command that the header names. `describeKmsError` answers what it throws. */
+/**
+ * Executes the command that `target`, the `X-Amz-Target` header, names. Use `describeKmsError` to convert a
+ * thrown error to a response.
+ */
 export async function answerKms(
   session: ClientSession,
   target: string,

@@ -1,9 +1,10 @@
 /**
- * `GET /healthz` and `GET /metrics` for a monitor such as Prometheus, and nothing else.
+ * The monitoring endpoint, for tools such as Prometheus. It serves only `GET /healthz` and `GET /metrics`.
  *
- * With a token it speaks TLS, and every request has to show the token (RFC 6750). Without one it listens on a loopback
- * address, where everybody on the machine may read. Then it checks the Host header: a web page whose own name resolves to
- * 127.0.0.1 (DNS rebinding) could otherwise read it through a browser on this machine.
+ * If a token is configured, the endpoint uses TLS and every request must include the token (RFC 6750).
+ * Otherwise it listens on a loopback address, where every user of the machine can read it. In that case it
+ * checks the Host header. Without this check, a web page whose domain resolves to 127.0.0.1 (DNS rebinding)
+ * could read the endpoint through a browser on this machine.
  */
 import type { HttpBindings } from '@hono/node-server';
 import { Hono } from 'hono';
@@ -12,11 +13,14 @@ import { connectionName, Strangers } from '../../network/strangers.js';
 import { HttpServer, type TlsIdentity } from './http-server.js';
 import { hasToken, type TokenHash } from './token.js';
 
-/** Connections on which nothing is answered. Further ones push out older ones: see network/strangers.ts. */
+/**
+ * The maximum number of connections without an authorised request in progress. Beyond it, new connections
+ * evict older ones: see `network/strangers.ts`.
+ */
 const MAX_STRANGERS = 64;
 const STRANGER_MILLIS = 30_000;
 
-/** Any port, because tunnels use other ones. */
+/** Accepts any port, because a client that connects through a tunnel uses a different port. */
 const LOOPBACK_HOST = /^(localhost|127\.0\.0\.1|\[::1\])(:\d{1,5})?$/i;
 
 export interface Page {
@@ -27,13 +31,16 @@ export interface Page {
 
 export interface MonitorOptions {
   readonly address: MonitorAddress;
-  /** Where there is a token. */
+  /** The TLS identity. It is set only if a token is configured. */
   readonly identity?: TlsIdentity | undefined;
-  /** The token that requests have to show now, if any. */
+  /**
+   * Returns the hash of the token that requests currently must include, or undefined if no token is
+   * configured.
+   */
   readonly token: () => TokenHash | undefined;
-  /** By path. */
+  /** The page handlers, by URL path. */
   readonly pages: Readonly<Record<string, () => Page | Promise<Page>>>;
-  /** Called with an error of this program. */
+  /** Called with an internal error (a bug). */
   readonly failed: (error: Error) => void;
 }
 

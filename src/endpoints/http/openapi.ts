@@ -1,4 +1,4 @@
-/** The description of the HTTPS endpoint for programs (OpenAPI 3.1), made from the schemas of its commands. */
+/** The OpenAPI 3.1 description of the REST API, generated from the schemas of its commands. */
 
 import { z } from 'zod';
 import { REQUEST_STATES } from '../../daemon/requests/states.js';
@@ -13,14 +13,20 @@ import { transactionField } from '../../storage/audit/fields.js';
 import { MAX_BATCH } from './ethereum/calls.js';
 import { OWN_METHODS, READING_METHODS } from './ethereum/methods.js';
 
-/** `POST /v1/NAME`. Operations wait for approval and may be answered with 202. Their names are their operation ids. */
+/**
+ * The summaries of the key operations at `POST /v1/NAME`. These wait for approval, so they may respond with
+ * 202. Each name is also the OpenAPI operation id.
+ */
 const OPERATIONS = {
   sign: 'Sign up to 64 messages with one key',
   keygen: 'Generate a key',
   refresh: 'Rotate the shares of a key at all parties',
 } as const;
 
-/** Generated clients name their methods by the operation ids, so an id never changes. */
+/**
+ * The other commands at `POST /v1/NAME`. Never change an operation id, because generated clients use the ids
+ * as method names.
+ */
 const POSTED = {
   backup: ['createBackup', "Back up this party's share to the configured backup folder"],
   status: ['getStatus', "Get the status of the daemon and of this client's keys"],
@@ -34,13 +40,13 @@ const POSTED = {
   reject: ['rejectRequest', 'Reject a request on behalf of this party'],
 } as const satisfies Partial<Record<CommandName, readonly [operationId: string, summary: string]>>;
 
-/** Orders in which a client chooses less than the user of the daemon does. */
+/** The schemas of the commands for which an API client has fewer options than the operator. */
 const ORDERS: Readonly<Record<string, z.ZodType>> = {
   backup: clientBackupOrder,
   refresh: z.strictObject({ key: keyField, backup: clientBackupField }),
 };
 
-/** What `POST /v1/messages` takes. */
+/** The schema of the body of `POST /v1/messages`. */
 export const announcement = itemOrder.extend({ key: z.string().max(80).optional() });
 
 const jwks = z.strictObject({
@@ -63,7 +69,7 @@ const schemaOf = (schema: z.ZodType, io: 'input' | 'output' = 'output'): object 
 };
 
 const json = (schema: object) => ({ content: { 'application/json': { schema } } });
-/** Also an order without fields has a body: `{}`. */
+/** A body is always required. A command without parameters takes `{}`. */
 const body = (schema: object) => ({ required: true, ...json(schema) });
 const answer = (schema: object) => ({ description: 'the result', ...json(schema) });
 const parameter = (

@@ -1,10 +1,13 @@
 /**
- * Signed requests that change or sign something are carried out once. A signature of a request is valid for some minutes, and
- * without TLS somebody on the way could send the request again.
+ * Replay protection: a signed HTTP request that changes or signs something is executed only once. This is
+ * needed because a request signature is valid for several minutes, and without TLS an attacker on the network
+ * could send the request again.
  *
- * The signatures are kept in memory, by client and by the second in which they were made. The journal knows only these seconds,
- * so a client costs one write a second. A second that is in the journal and not in memory was forgotten, at a restart or for lack
- * of room, and all of its signatures are refused. An honest client then signs its request anew, with a later time.
+ * Used signatures are kept in memory, grouped by client and by the second of their timestamp. The journal
+ * stores only these seconds, so each client causes one write per second of timestamps. If a second is in the
+ * journal but not in memory, its signatures were forgotten, either at a restart or because the memory limit
+ * was reached. All signatures with that timestamp are then rejected. An honest client recovers by signing its
+ * request again with a later timestamp.
  */
 import { z } from 'zod';
 import type { PublicContext } from '../../daemon/context.js';
@@ -13,24 +16,30 @@ import type { ClientSession } from '../../service/clients/session.js';
 import type { Table } from '../../storage/journal/journal.js';
 import { AuthenticationError, MAX_SKEW_MILLIS, type Signed } from './authenticate.js';
 
-/** Most signatures that are remembered, of all clients together. */
+/** The maximum number of signatures kept in memory, for all clients together. */
 const MAX_REMEMBERED = 100_000;
 
-/** How long after its time a signature is known: while it is valid, and as long again for a clock that is set back. */
+/**
+ * How long after a timestamp the journal keeps it. This is twice as long as a signature is valid, in case the
+ * daemon's clock is set back.
+ */
 const KNOWN_MILLIS = 2 * MAX_SKEW_MILLIS;
 
-/** The signatures that one client has made in one second. */
+/** The used signatures of one client that have the same timestamp, in whole seconds. */
 interface Second {
-  /** By signature: the id of the request that it has asked for, if it has. The promise stands there until that is known. */
+  /**
+   * Maps each signature to the id of the request that it created, or to undefined if it created none. While
+   * the request is being created, the value is a promise.
+   */
   readonly uses: Map<string, Promise<void> | string | undefined>;
-  /** Resolves when the journal on the disk has the second. */
+  /** Resolves when the journal entry for this second is on disk. */
   readonly stored: Promise<void>;
   readonly forget: () => void;
 }
 
-/** What is remembered of one client. */
+/** The used signatures of one client. */
 interface Remembered {
-  /** By their times, in the order in which they were first seen. */
+  /** The groups of signatures by timestamp, in the order in which they were first seen. */
   readonly seconds: Map<number, Second>;
   count: number;
 }
@@ -39,11 +48,14 @@ interface Asked {
   readonly id: string;
 }
 
-/** The guard, for one request of a client. A request with a bearer token needs none: its sender knows the secret. */
+/**
+ * The replay guard, bound to one HTTP request. For a request with a bearer token it checks nothing, because
+ * the sender knows the secret anyway.
+ */
 export interface Guard {
-  /** As {@link ReplayGuard.use}. */
+  /** See {@link ReplayGuard.use}. */
   readonly use: () => void;
-  /** As {@link ReplayGuard.once}. */
+  /** See {@link ReplayGuard.once}. */
   readonly once: (ask: () => Promise<ClientRequest>) => Promise<ClientRequest>;
 }
 
@@ -52,7 +64,10 @@ type Context = Pick<PublicContext, 'clock' | 'journal' | 'synced'>;
 export class ReplayGuard {
   readonly #context: Context;
   readonly #most: number;
-  /** When this daemon began, by the monotonic clock: the time of day may have been wrong then. */
+  /**
+   * When this daemon started. It uses the monotonic clock, because the wall clock may have been wrong at that
+   * time.
+   */
   readonly #began: number;
   readonly #seconds: Table<null>;
   readonly #clients = new Map<string, Remembered>();
@@ -74,11 +89,15 @@ export class ReplayGuard {
     };
   }
 
-  /** Throws {@link AuthenticationError} for a command that may have been carried out before. */
+  /**
+   * Records a signature as used. Throws {@link AuthenticationError} if the signed command may have been
+   * executed before.
+   */
   use(client: string, signed: Signed): void {
     const { clock } = this.#context;
     const since = clock.now().getTime() - (clock.millis() - this.#began);
-    // The last daemon may have been of a version without a journal. A signature tells its time in whole seconds.
+    // Reject signatures from before this daemon started, because the previous daemon may have been a version
+    // without a journal. Round the start time down, because timestamps have whole seconds.
     if (signed.time.getTime() < Math.floor(since / 1000) * 1000) throw carriedOut();
     const [second, name] = [this.#secondOf(client, signed), nameOf(signed)];
     if (second.uses.has(name)) throw carriedOut();
@@ -86,8 +105,10 @@ export class ReplayGuard {
   }
 
   /**
-   * The request that `signed` asks for. `ask` makes it, and `find` finds it for a repetition: some clients give equal calls within
-   * one second the same signature. Rejects with {@link AuthenticationError} when the first request is not known any more.
+   * Returns the request that belongs to the signature. On first use, `ask` creates the request. If the
+   * signature is repeated, `find` looks the request up, because some clients give identical calls within one
+   * second the same signature. Rejects with {@link AuthenticationError} if the first request can no longer be
+   * found.
    */
   async once<R extends Asked>(
     client: string,
@@ -107,7 +128,10 @@ export class ReplayGuard {
     return request;
   }
 
-  /** An order that is refused before any party is asked gets no id. So it is judged again when it is repeated. */
+  /**
+   * Creates the request and records its id. A call that is rejected before any party is asked gets no id, so
+   * it is evaluated again if it is repeated.
+   */
   #ask<R extends Asked>(client: string, second: Second, name: string, ask: () => Promise<R>): Promise<R> {
     const asked = ask();
     const note = (request?: R): void => void second.uses.set(name, request?.id);
@@ -120,7 +144,10 @@ export class ReplayGuard {
     return asked;
   }
 
-  /** Throws {@link AuthenticationError} for a second that was forgotten. */
+  /**
+   * Finds or creates the group for the signature's timestamp. Throws {@link AuthenticationError} if that
+   * group existed earlier and was forgotten.
+   */
   #secondOf(client: string, signed: Signed): Second {
     const time = signed.time.getTime();
     const own = this.#clients.get(client) ?? { seconds: new Map<number, Second>(), count: 0 };
@@ -141,14 +168,17 @@ export class ReplayGuard {
         if (own.seconds.size === 0) this.#clients.delete(client);
       },
     };
-    // A signature is still valid at the very end of its time.
+    // Add one millisecond, because a signature is still valid exactly `MAX_SKEW_MILLIS` after its timestamp.
     const timer = clock.after(time + MAX_SKEW_MILLIS + 1 - clock.now().getTime(), second.forget);
     own.seconds.set(time, second);
     this.#clients.set(client, own);
     return second;
   }
 
-  /** Notes a use. Without room, the client with the most signatures loses its oldest second. */
+  /**
+   * Records the use of a signature. If the memory limit is exceeded, forgets the oldest second of the client
+   * that has the most signatures.
+   */
   #add(client: string, { uses }: Second, name: string, id: Promise<void> | undefined): void {
     const isNew = !uses.has(name);
     uses.set(name, id);
@@ -165,7 +195,10 @@ export class ReplayGuard {
   }
 }
 
-/** A new text: a part of the header would keep the whole header in memory. */
+/**
+ * Returns the map key for a signature. It is a new string, because a substring of the header would keep the
+ * whole header in memory.
+ */
 const nameOf = ({ signature }: Signed): string => Buffer.from(signature, 'hex').toString('base64');
 
 const carriedOut = (): AuthenticationError =>

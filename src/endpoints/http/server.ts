@@ -1,7 +1,11 @@
 /**
- * The endpoint for applications: HTTPS with commands in JSON, the protocol of AWS's Key Management Service at `/` (kms.ts), and
- * Ethereum's JSON-RPC (ethereum.ts).
- * Every client proves who it is (authenticate.ts), and does what it was given the right to do (service/clients).
+ * The HTTPS endpoint for applications. It serves the REST API, the AWS KMS protocol at `/` (`kms.ts`), and
+ * Ethereum JSON-RPC (`ethereum.ts`). Every client is authenticated (`authenticate.ts`) and limited to its
+ * permissions (`service/clients`).
+ *
+ * This folder contains that endpoint and the monitoring endpoint (`monitor.ts`), which both use
+ * `http-server.ts`. For the REST API, `call.ts` parses calls, `answers.ts` builds responses, `replay.ts`
+ * rejects replayed calls, `jwks.ts` serves key sets, and `openapi.ts` describes the API.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -37,23 +41,30 @@ import { answerKms, attemptOf, describeKmsError, TARGET_HEADER } from './kms.js'
 import { openApi } from './openapi.js';
 import { ReplayGuard } from './replay.js';
 
-/** A message of 1 MiB in base64, and what stands around it. */
+/** The maximum body size. It is enough for a 1 MiB message in base64, plus the other fields. */
 const MAX_BODY_BYTES = 1_500_000;
-/** The limit of a body whose signature proves who sends it: all of it must be read first. AWS's service takes 4 KiB. */
+/**
+ * The maximum body size of a signed request. It is lower, because the whole body must be read before the
+ * sender can be authenticated. For comparison, AWS KMS accepts messages of 4 KiB.
+ */
 const MAX_SIGNED_BYTES = 128 * 1024;
 
 /**
- * How long a connection stays open for a further request. A load balancer must be the one that closes it, or it may send a
- * request at that very moment. Those of AWS keep a connection for 60 seconds, of Azure for 240, and of Google for 600.
+ * How long an idle connection stays open for another request. This must exceed the idle timeout of load
+ * balancers. Otherwise a load balancer could send a request just as the daemon closes the connection. Their
+ * timeouts are 60 seconds at AWS, 240 at Azure and 600 at Google.
  */
 const KEEP_ALIVE_MILLIS = 620_000;
-/** Clients are told {@link KEEP_ALIVE_MILLIS}; a request that they send at the last moment still has time to arrive. */
+/**
+ * When an idle connection is actually dropped. This is later than {@link KEEP_ALIVE_MILLIS}, which is
+ * announced to clients, so that a request sent at the last moment has time to arrive.
+ */
 const IDLE_MILLIS = KEEP_ALIVE_MILLIS + 10_000;
 
 const JWKS = '/v1/keys/:key/jwks';
 const ETHEREUM = '/v1/ethereum/';
 
-/** Commands that change nothing. A repeated request does no harm. */
+/** Read-only commands. They need no replay protection, because repeating them does no harm. */
 const REPEATABLE: readonly string[] = [
   'status',
   'requests',
@@ -64,18 +75,24 @@ const REPEATABLE: readonly string[] = [
 
 export interface ApiLimits {
   /**
-   * Connections that are new, or whose last request was of no client. Further ones push out older ones: see
-   * network/strangers.ts. As many idle connections of clients are kept apart, where strangers cannot push them out.
+   * The maximum number of connections that are new, or whose last request was not authenticated. Beyond it,
+   * new connections evict older ones: see `network/strangers.ts`. Idle connections of authenticated clients
+   * have a separate pool of the same size, so unauthenticated connections cannot evict them.
    */
   readonly strangers: number;
-  /** How long a new connection may take until its first request is answered, or known to be a client's. */
+  /** How long a new connection may stay open before its first request is answered or authenticated. */
   readonly strangerMillis: number;
-  /** Requests of one client that are answered at a time, so that it keeps nobody else waiting. */
+  /**
+   * The maximum number of concurrent requests per client, so that one client cannot keep the others waiting.
+   */
   readonly ofClient: number;
-  /** Requests of all clients that are read or answered at a time, and the bytes of their bodies: see clients/quota.ts. */
+  /**
+   * The maximum number of concurrent requests of all clients. `bytes` limits the total size of their bodies.
+   * See `service/clients/quota.ts`.
+   */
   readonly count: number;
   readonly bytes: number;
-  /** Open transactions of JSON-RPC that one client may have for one account. */
+  /** The maximum number of open JSON-RPC transactions that one client may have for one account. */
   readonly transactions: number;
 }
 
@@ -88,7 +105,7 @@ const DEFAULT_LIMITS: ApiLimits = {
   transactions: 1_000,
 };
 
-/** One answered request, for the log: nothing of its content. */
+/** An access log entry for one HTTP request. It contains nothing from the body. */
 export interface Access {
   readonly client: string | undefined;
   readonly method: string;
@@ -99,15 +116,15 @@ export interface Access {
 
 export interface ApiOptions {
   readonly address: ApiAddress;
-  /** Unless the settings turn TLS off. */
+  /** The TLS identity. Undefined if the settings turn TLS off. */
   readonly identity?: TlsIdentity | undefined;
   readonly context: ClientsContext;
-  /** The version of this program. */
+  /** The version of ecdsa-mpc. */
   readonly version: string;
   readonly log: (access: Access) => void;
-  /** Called with an error of this program. */
+  /** Called with an internal error (a bug). */
   readonly failed: (error: Error) => void;
-  /** Called when a transaction of JSON-RPC has trouble with its node. */
+  /** Called when a JSON-RPC transaction cannot be delivered to its node. */
   readonly warn?: (error: MpcError) => void;
   readonly limits?: Partial<ApiLimits>;
 }
@@ -171,7 +188,7 @@ function appOf(
   app.get('/v1/openapi.json', (call) => call.json(openApi(version)));
   app.all('/v1/openapi.json', only(READS));
   app.get(JWKS, (call, next) => {
-    // Derived keys are for clients only.
+    // Derived keys are never public. A request with `path` continues to the authenticated route below.
     const published = queryValue(call, 'path') === undefined ? (address.publicJwks ?? []) : [];
     const jwks = publishedJwks(store, published, call.req.param('key'));
     return jwks === undefined ? next() : call.json(jwks);
@@ -179,10 +196,11 @@ function appOf(
   app.use(async (call, next) => {
     const { incoming } = call.env;
     const { url = '', headers } = incoming;
-    // Before the body is read: strangers cannot fill the memory.
+    // Identify the client before reading the body, so that unknown senders cannot fill the memory.
     const isEthereum = call.req.path.startsWith(ETHEREUM);
     const client = (isEthereum ? clientBySecret : clientOf)(headers, clients, isSecure);
-    // Anybody could name a client: a signed request takes none of the client's room before it is checked.
+    // A signed request counts against the client's quota only after its signature is verified. Otherwise
+    // anyone could use up the quota just by naming the client.
     const isProved = isEthereum || isBearer(headers);
     using proved = isProved ? answered.take(client.accessKeyId, 0) : undefined;
     const body = await bodyOf(incoming, isProved ? MAX_BODY_BYTES : MAX_SIGNED_BYTES, proved);
@@ -270,7 +288,7 @@ function appOf(
   return app;
 }
 
-/** Whether a request is one for AWS's service, also a faulty one. */
+/** Whether a request is meant for the KMS protocol, even if it is invalid. */
 const isKms = ({ req }: Call): boolean =>
   req.header(TARGET_HEADER) !== undefined || (req.method === 'POST' && req.path === '/');
 
@@ -282,7 +300,9 @@ const hintOf = ({ status }: HTTPException): string | undefined =>
 
 const READS = 'GET, HEAD';
 
-/** Refuses a request to a path that takes these methods only (RFC 9110 §15.5.6). */
+/**
+ * Creates a handler that responds with 405 and lists the `methods` that the path allows (RFC 9110 §15.5.6).
+ */
 const only =
   (methods: string) =>
   (call: Call): never => {
@@ -290,7 +310,10 @@ const only =
     return fail(405, `this path takes ${methods}, not ${call.req.method}`);
   };
 
-/** How a client can prove who it is (RFC 9110 §11.6.1, RFC 6750 §3). Without TLS, no client is asked for its secret. */
+/**
+ * Returns the `WWW-Authenticate` header, which says how to authenticate (RFC 9110 §11.6.1, RFC 6750 §3).
+ * Without TLS it asks for a signature, so that clients do not send their secret.
+ */
 function challenge(call: Call, isSecure: boolean): string {
   if (!isSecure) return 'AWS4-HMAC-SHA256 realm="ecdsa-mpc"';
   return `Bearer realm="ecdsa-mpc"${isBearer(call.env.incoming.headers) ? ', error="invalid_token"' : ''}`;

@@ -1,4 +1,7 @@
-/** The bearer token (RFC 6750) that a monitor shows. A file holds it; the daemon keeps only a hash. */
+/**
+ * The bearer token (RFC 6750) that protects the monitoring endpoint. The token is read from a file, and the
+ * daemon keeps only its hash.
+ */
 import { createHash } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
 import { equalBytes } from '../../core/bytes.js';
@@ -11,11 +14,16 @@ export type TokenHash = Uint8Array;
 
 const hashOf = (token: string): TokenHash => createHash('sha256').update(token).digest();
 
-/** The bearer token of a request. The name of a scheme may be written in any case (RFC 9110 §11.1). */
+/**
+ * Returns the bearer token of a request, if it has one. The scheme name is case-insensitive (RFC 9110 §11.1).
+ */
 export const bearerToken = ({ authorization = '' }: IncomingHttpHeaders): string | undefined =>
   /^bearer +(.*)$/i.exec(authorization)?.[1];
 
-/** That of the token in the file at `path`. Throws `FILE` when there is none, or others can read it. */
+/**
+ * Reads the token from the file at `path` and returns its hash. Throws `FILE` if the file has no valid token,
+ * or if other users can read it.
+ */
 export function readToken(path: string): TokenHash {
   const shown = displayPath(path);
   const hint = `create a token: (umask 077; openssl rand -hex 32 > ${shown})`;
@@ -28,6 +36,9 @@ export function readToken(path: string): TokenHash {
   });
 }
 
-/** Whether a request shows the token. Hashes are compared, so that the time tells nothing of it. */
+/**
+ * Whether a request includes the token. The function compares hashes, so that the timing reveals nothing
+ * about the token.
+ */
 export const hasToken = (headers: IncomingHttpHeaders, token: TokenHash): boolean =>
   equalBytes(hashOf(bearerToken(headers) ?? ''), token);

@@ -1,4 +1,7 @@
-/** Finds the events of a daemon that people should hear of. Both the webhook and the `notify` script get them from here. */
+/**
+ * Derives the events that approvers and operators should be notified of. The chat webhook and the `notify`
+ * script both get their events from this module.
+ */
 import type { NotificationEvent } from '../../config/notification-settings.js';
 import type { Settings } from '../../config/settings.js';
 import { type ApprovalRequest, graveIn } from '../../daemon/approvals/approval-request.js';
@@ -39,7 +42,10 @@ export function notificationOf({ context, settings }: Source, details: Details, 
   };
 }
 
-/** The request may have left memory, or the audit log may not have it yet. */
+/**
+ * Collects the details of a request from both the daemon's memory and the audit log. Either can be missing,
+ * because the request may already be gone from memory, or may not be in the audit log yet.
+ */
 function aboutRequest({ context, daemon }: Source, id: string): Omit<Details, 'event'> {
   const open = findRequest(daemon, context.self, id);
   const { from, client, operation, key, keyName } = context.audit.unfinished().get(id)?.request ?? {};
@@ -57,7 +63,10 @@ export function waitingEvent(source: Source, request: ApprovalRequest): Details 
     : { ...details, approvers: [], operator: self };
 }
 
-/** The event of a record that is about to be written. One rejection may cause several records. */
+/**
+ * Returns the notification event, if any, for an audit record that is about to be written. One rejection can
+ * cause several records, so the caller must remove duplicates.
+ */
 export function eventOf(source: Source, record: AuditEvent): Details | undefined {
   const { self } = source.context;
   switch (record.event) {
@@ -84,7 +93,8 @@ export function eventOf(source: Source, record: AuditEvent): Details | undefined
         reason: record.reason,
       };
     case 'decided': {
-      // A failed check, as at a party without a share, is nobody's decision.
+      // A rejection `by: 'rule'` is a failed check, for example at a party without a share. Nobody made a
+      // decision, so nothing is reported.
       if (record.decision === 'approved' || record.by === 'rule') return undefined;
       const details = { ...aboutRequest(source, record.id), reason: record.reason };
       return record.by === 'user'

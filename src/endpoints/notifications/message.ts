@@ -3,7 +3,10 @@ import type { NotificationEvent } from '../../config/notification-settings.js';
 import type { PartyName } from '../../core/errors.js';
 import { isolated, legible } from '../../core/untrusted.js';
 
-/** No field may have a name that a chat server obeys, such as `channel`, `type`, `username` or `attachments`. */
+/**
+ * The fields that are posted to the chat webhook. No field may have a name that chat servers interpret, such
+ * as `channel`, `type`, `username` or `attachments`.
+ */
 export interface Notification {
   readonly event: NotificationEvent | 'test';
   readonly party: PartyName;
@@ -17,28 +20,33 @@ export interface Notification {
   readonly note?: string | undefined;
   readonly key?: string | undefined;
   readonly keyName?: string | undefined;
-  /** Who can approve a waiting request. */
+  /** The approvers who can approve a waiting request. */
   readonly approvers?: readonly string[] | undefined;
-  /** Who has rejected or frozen, or is suspended. */
+  /** The approver who rejected the request, froze the key, or was suspended. */
   readonly approver?: string | undefined;
   /** The party whose operator has acted, or must decide. */
   readonly operator?: PartyName | undefined;
   readonly reason?: string | undefined;
-  /** In place of the details: so many events did not fit into the queue. */
+  /** In a summary, which has no details: the number of events that did not fit into the queue. */
   readonly omitted?: number | undefined;
-  /** From the configuration only. */
+  /** A link to the console. Its origin always comes from the configuration, never from a request. */
   readonly link?: string | undefined;
 }
 
-/** The characters of mentions, channels, entities, links, URL schemes and code. A colon between digits is part of a time. */
+/**
+ * Matches the characters that form mentions, channel references, entities, links, URL schemes and code. A
+ * colon is not matched before a space, or between digits as in a time of day.
+ */
 const MARKUP = /[<>&@#~[\]`]|(?<!\d):(?! )|:(?![ \d])/g;
 /** A dot inside a word, in any of the forms that domain names accept. */
 const INNER_DOT = /[.\u3002\uff0e\uff61](?=[^\s.,;)("'])/gu;
 const DECIMAL = /^[("']?[\d,]+\.\d+%?[.,:;)"']*$/;
 
 /**
- * `text` as a code span, in which neither server formats anything. That is not enough: both expand `<!here>` inside code, and
- * Slack links domains there. So markup characters become their full-width forms, and `example.com` becomes `example[.]com`.
+ * Formats untrusted text so that Slack and Mattermost show it literally. The text is put in a code span,
+ * which turns off formatting. That alone is not enough, because both servers expand `<!here>` inside code,
+ * and Slack turns domains into links there. So markup characters are also replaced with their full-width
+ * forms, and `example.com` becomes `example[.]com`.
  */
 export function literal(text: string): string {
   const safe = legible(text, 500)

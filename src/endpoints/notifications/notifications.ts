@@ -1,4 +1,10 @@
-/** Hands the events of a daemon to the webhook and to the `notify` script. Nothing waits for either, and their failures are only reported. */
+/**
+ * Sends a daemon's events to the chat webhook and to the `notify` script. The daemon never waits for either
+ * of them, and their failures are only reported.
+ *
+ * This folder implements notifications for approvers and operators. `events.ts` derives the events,
+ * `message.ts` formats them, `queue.ts` retries undelivered messages, and `receiver.ts` posts them.
+ */
 import { randomUUID } from 'node:crypto';
 import { z } from 'zod';
 import { EVENTS, type NotificationEvent } from '../../config/notification-settings.js';
@@ -15,12 +21,20 @@ import { bodyOf, chatText, type Notification } from './message.js';
 import { GIVE_UP_MILLIS, Queue, type Queued } from './queue.js';
 import type { Receiver } from './receiver.js';
 
-/** Backups count as failing, or as working again, after two checks in a row: a busy daemon may take its folder for hanging. */
+/**
+ * The interval between checks of the backups. Backups count as failing, or as working again, only after two
+ * consecutive checks agree, because a busy daemon can wrongly conclude that the backup folder is hanging.
+ */
 const CHECK_MILLIS = 2_000;
-/** The rejections of so many requests are remembered. */
+/**
+ * The maximum number of rejected requests that are remembered, so that each rejection is reported only once.
+ */
 const MAX_REJECTED = 10_000;
 
-/** An undelivered message by its id, or `null` under the name of something that was announced. */
+/**
+ * A journal entry. It is either an undelivered message, stored under its id, or `null` as a marker that the
+ * thing named by the key has already been reported.
+ */
 export const storedNotification = z
   .strictObject({ event: z.enum(EVENTS), at: z.number(), body: z.string() })
   .nullable();
@@ -58,16 +72,19 @@ export class Notifications implements Disposable {
     }
     statements.prohibitions.frozenByPeer = (key, operator) =>
       this.#guarded(() => this.#announce({ event: 'frozen', key, operator }));
-    // It rejects when the daemon ends.
+    // The promise rejects when the daemon stops, which is not an error.
     this.#watchBackups().catch(() => {});
   }
 
-  /** Throws `CONFIG` or `FILE`. Daemons without a webhook load no HTTP client. */
+  /**
+   * Reads the chat webhook that the settings configure, if any. The import is dynamic, so that a daemon
+   * without a webhook does not load an HTTP client. Throws `CONFIG` or `FILE`.
+   */
   static async receiverOf({ notifications }: Settings): Promise<Receiver | undefined> {
     return notifications && (await import('./receiver.js')).Receiver.read(notifications);
   }
 
-  /** Follows the settings in force, and tries all undelivered messages again. */
+  /** Applies the current settings with the given webhook, and retries all undelivered messages. */
   use(receiver: Receiver | undefined): void {
     const { notify, notifyEvents = ['waiting'] } = this.#source.settings;
     this.#receiver?.[Symbol.dispose]();
@@ -78,7 +95,11 @@ export class Notifications implements Disposable {
     for (const queue of this.#queues.values()) queue.retry();
   }
 
-  /** A request has begun to wait. The webhook hears of it again only after it was approved here, or when others decide on it. */
+  /**
+   * Reports that a request has started to wait for approval. The webhook is notified once per request. It is
+   * notified again only if the request waits again after this party approved it, or if the decision moves
+   * between the approvers and the operator.
+   */
   waits(request: ApprovalRequest, over: Pick<AbortController, 'signal'>): void {
     this.#guarded(() => {
       const { context, settings } = this.#source;
@@ -98,7 +119,10 @@ export class Notifications implements Disposable {
     });
   }
 
-  /** Takes a record before the audit log does. */
+  /**
+   * Sends the notification, if any, for an audit record. Called before the record is written to the audit
+   * log.
+   */
   recording(record: AuditEvent): void {
     if (this.#receiver === undefined && this.#source.settings.notifyEvents === undefined) return;
     this.#guarded(() => {
@@ -159,7 +183,7 @@ export class Notifications implements Disposable {
     const receiver = this.#receiver;
     const attempt = async (): Promise<string | undefined> =>
       await receiver?.post({ id, body: body() }, clock, signal);
-    // The message of an unexpected error could quote the URL.
+    // Report only the code of an unexpected error, because its message could contain the secret URL.
     const failure = await attempt().catch((error: unknown) => `error ${asMpcError(error).code}`);
     if (signal.aborted || receiver !== this.#receiver) return failure === undefined;
     const problem = failure && `the last notification was not delivered: ${failure}`;
@@ -169,7 +193,7 @@ export class Notifications implements Disposable {
     return failure === undefined;
   }
 
-  /** Announces failing backups once a day, however often they are retried. */
+  /** Watches the backups. While they are failing, reports that once a day, however often they are retried. */
   async #watchBackups(): Promise<void> {
     const { context, daemon } = this.#source;
     const event = 'backup-failed';
@@ -193,7 +217,10 @@ export class Notifications implements Disposable {
     this.#guarded(() => this.#stored.has(key) && this.#stored.delete(key));
   }
 
-  /** A notification must never fail the request or the freeze that it is about. */
+  /**
+   * Runs `act` and only logs its errors. A failed notification must never cause the request or freeze that it
+   * reports to fail.
+   */
   #guarded(act: () => void): void {
     try {
       act();
@@ -203,7 +230,10 @@ export class Notifications implements Disposable {
   }
 }
 
-/** For scripts, `text` has always been the text to sign. */
+/**
+ * Returns the input of the `notify` script. The chat message is in `chatText`, because for scripts the field
+ * `text` holds the text to sign.
+ */
 const scriptFields = (notification: Notification): object => ({
   ...notification,
   chatText: chatText(notification),

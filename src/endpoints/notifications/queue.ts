@@ -1,10 +1,13 @@
-/** The undelivered notifications of one event. Each event has its own queue, so that a burst of requests cannot delay a freeze. */
+/**
+ * The queue of undelivered notifications for one event type. Each type has its own queue, so that a burst of
+ * requests cannot delay the notification of a freeze.
+ */
 import { type Clock, pause } from '../../core/clock.js';
 import { Backlog } from '../webhooks/backlog.js';
 
 export const MAX_QUEUED = 50;
 export const GIVE_UP_MILLIS = 24 * 3_600_000;
-/** Slack accepts about one message a second. */
+/** The pause between posts. Slack accepts about one message a second. */
 const PAUSE_MILLIS = 1_000;
 
 export interface Queued {
@@ -12,16 +15,16 @@ export interface Queued {
   /** When the event occurred, milliseconds since 1970. */
   readonly at: number;
   readonly body: () => string;
-  /** Called when the message is delivered, given up, or left to a summary. */
+  /** Called when the message has been delivered, abandoned, or dropped and counted for a summary. */
   readonly done: () => void;
 }
 
 export interface QueueOptions {
   readonly clock: Clock;
   readonly signal: AbortSignal;
-  /** Resolves with whether the message needs no further attempt. Never rejects. */
+  /** Posts a message. Resolves to true if no further attempt is needed. Never rejects. */
   readonly send: (message: Queued) => Promise<boolean>;
-  /** The message that stands for so many others. */
+  /** Creates the summary message that replaces `omitted` dropped messages. */
   readonly summary: (omitted: number) => Queued;
 }
 
@@ -42,7 +45,10 @@ export class Queue {
     return this.#messages.size;
   }
 
-  /** After an overflow, messages are only counted until those before them have had their turn. Returns whether this one is queued. */
+  /**
+   * Adds a message and returns whether it was queued. Once the queue has overflowed, new messages are only
+   * counted for a summary, until the earlier messages have been attempted and the summary is queued.
+   */
   add(message: Queued): boolean {
     if (this.size >= MAX_QUEUED || this.#omitted > 0) {
       this.#omitted += 1;
@@ -59,13 +65,13 @@ export class Queue {
     if (this.#messages.delete(id)) this.retry([]);
   }
 
-  /** Makes messages due at once. */
+  /** Makes the given messages (default: all) due immediately, and starts sending. */
   retry(ids: Iterable<string> = this.#messages.keys()): void {
     for (const id of ids) {
       this.#backlog.delete(id);
       this.#backlog.add(id);
     }
-    // It rejects when the daemon ends.
+    // The promise rejects when the daemon stops, which is not an error.
     if (!this.#isRunning) this.#run().catch(() => {});
   }
 
@@ -73,7 +79,7 @@ export class Queue {
     const { clock, signal, send } = this.#options;
     this.#isRunning = true;
     this.#timer?.[Symbol.dispose]();
-    // The caller is in the middle of a change.
+    // Yield first, because the caller may be in the middle of a state change.
     await pause(clock, 0, signal);
     for (let message = this.#next(); message !== undefined; message = this.#next()) {
       const isDone = await send(message);

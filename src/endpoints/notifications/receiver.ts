@@ -1,4 +1,7 @@
-/** The chat webhook that gets notifications. Nothing here reveals a part of its URL. */
+/**
+ * The chat webhook that receives notifications. Its URL is secret, so no error from this module contains any
+ * part of it.
+ */
 import type { NotificationSettings } from '../../config/notification-settings.js';
 import { Secret } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
@@ -12,11 +15,13 @@ export class Receiver implements Disposable {
   readonly url: Secret;
   readonly ca: string | null;
 
-  /** `source` names where `text` is from. Throws `CONFIG` or `FILE`. */
+  /**
+   * `text` contains the URL. `source` says where it came from, for error messages. Throws `CONFIG` or `FILE`.
+   */
   constructor(text: string, source: string, caFile?: string) {
     try {
       this.ca = caFile === undefined ? null : certificatesIn(readPem(caFile));
-      // The parser of URLs would join several lines.
+      // Reject whitespace inside the URL, because the URL parser would silently join several lines into one.
       this.url = Secret.own(new TextEncoder().encode(checkedUrl(/^\s*(\S+)\s*$/.exec(text)?.[1] ?? '').href));
     } catch (error) {
       const { code, message } = asMpcError(error);
@@ -32,7 +37,7 @@ export class Receiver implements Disposable {
     return new Receiver(readText(urlFile), displayPath(urlFile), ca);
   }
 
-  /** Resolves with the reason of a failure, if there is one. */
+  /** Posts a message. Resolves to undefined on success, and otherwise to the reason for the failure. */
   async post(message: Message, clock: Clock, signal: AbortSignal): Promise<string | undefined> {
     const url = new TextDecoder().decode(this.url.bytes);
     const outcome = await post({ url, ca: this.ca }, message, clock, signal);

@@ -1,4 +1,7 @@
-/** One connected program, which PKCS#11 calls an application: its sessions, and what it searches and signs in them. */
+/**
+ * The state of one connected PKCS#11 application: its sessions, and the search, signing and verification
+ * operations in each session.
+ */
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import { readTemplate, valuesOf } from './attributes.js';
 import { CallError, CKF, CKR } from './constants.js';
@@ -7,23 +10,26 @@ import type { Token } from './token.js';
 import { Verifying } from './verifying.js';
 import { byteArray, type Field, type Fields, lengthOnly, NULL, ulong, ulongs } from './wire.js';
 
-/** Most sessions of one program. */
+/** The maximum number of sessions per application. */
 export const MAX_SESSIONS = 128;
 /** The id of the only slot. */
 export const SLOT = 1;
 
 interface Session {
   readonly isReadWrite: boolean;
-  /** The handles that a search has found, and not yet given out. */
+  /** The handles that the current search has found but not yet returned. */
   found?: number[] | undefined;
   signing?: Signing | undefined;
   verifying?: Verifying | undefined;
 }
 
-/** The fields of an answer. Only a signature takes time. */
+/** The fields of a response. Only a call that waits for a signature returns a promise. */
 export type Answer = readonly Field[] | Promise<readonly Field[]>;
 
-/** Each public method with `fields` reads the fields of its call, and throws {@link CallError} for the call's failure. */
+/**
+ * Implements the PKCS#11 calls of one application. A method with a `fields` parameter reads the call's
+ * arguments from it. A failed call throws {@link CallError}.
+ */
 export class Application {
   readonly token: Token;
   readonly #requests: Requests;
@@ -36,7 +42,10 @@ export class Application {
     this.#requests = requests;
   }
 
-  /** How many bytes the sessions keep, apart from what waits to be signed. */
+  /**
+   * The number of bytes that the sessions hold, excluding messages that have already been submitted for
+   * signing.
+   */
   get held(): number {
     let bytes = 0;
     for (const { found, signing } of this.#sessions.values())
@@ -48,7 +57,8 @@ export class Application {
     if (this.#sessions.size >= MAX_SESSIONS)
       throw new CallError(CKR.SESSION_COUNT, `an application wants more than ${MAX_SESSIONS} sessions`);
     this.#lastHandle += 1;
-    // Some libraries open every session for writing. Nothing can be written all the same.
+    // Accept read-write sessions, because some libraries open every session that way. The token is still
+    // read-only.
     this.#sessions.set(this.#lastHandle, { isReadWrite: (flags & CKF.RW_SESSION) !== 0 });
     return [ulong(this.#lastHandle)];
   }
@@ -60,7 +70,7 @@ export class Application {
     return [];
   }
 
-  /** Withdraws all requests of the program. */
+  /** Closes all sessions, which withdraws all of the application's requests. */
   closeAll(): Answer {
     for (const handle of this.#sessions.keys()) this.closeSession(handle);
     return [];
@@ -68,12 +78,15 @@ export class Application {
 
   sessionInfo(handle: number): Answer {
     const { isReadWrite } = this.#session(handle);
-    // From CKS_RO_PUBLIC_SESSION to CKS_RW_USER_FUNCTIONS.
+    // The session state, from `CKS_RO_PUBLIC_SESSION` (0) to `CKS_RW_USER_FUNCTIONS` (3).
     const state = 2 * Number(isReadWrite) + Number(this.#isLoggedIn);
     return [SLOT, state, CKF.SERIAL_SESSION | (isReadWrite ? CKF.RW_SESSION : 0), 0].map(ulong);
   }
 
-  /** A login gives no right, and so any PIN will do: the socket's permissions decide who may ask. */
+  /**
+   * Implements `C_Login` and `C_Logout`. Any PIN is accepted, because a login grants no permissions. Access
+   * is controlled by the socket's file permissions.
+   */
   setLoggedIn(handle: number, isLoggedIn: boolean): Answer {
     this.#session(handle);
     this.#isLoggedIn = isLoggedIn;
@@ -121,7 +134,7 @@ export class Application {
     return [];
   }
 
-  /** `C_Sign`. */
+  /** Implements `C_Sign`. */
   signWhole(fields: Fields): Answer {
     return this.#step(fields, (session, signing) => {
       const [data, room] = [fields.bytes(), fields.room()];
@@ -133,7 +146,7 @@ export class Application {
     });
   }
 
-  /** `C_SignUpdate`. */
+  /** Implements `C_SignUpdate`. */
   addPart(fields: Fields): Answer {
     return this.#step(fields, (_session, signing) => {
       signing.add(fields.bytes());
@@ -143,13 +156,14 @@ export class Application {
     });
   }
 
-  /** `C_SignFinal`. */
+  /** Implements `C_SignFinal`. */
   signParts(fields: Fields): Answer {
     return this.#step(fields, (session, signing) => {
       const room = fields.room();
       fields.end();
       if (room < SIGNATURE_BYTES) return [lengthOnly(SIGNATURE_BYTES)];
-      // Java gives an unused operation up in this way, and expects this code. Nobody is to be asked for an empty message.
+      // Java cancels an unused operation by calling `C_SignFinal` without data, and expects this error code.
+      // Approvers must not be asked to sign an empty message for that.
       if (signing.state === 'begun') throw new CallError(CKR.OPERATION_NOT_INITIALIZED);
       return this.#finish(session, signing);
     });
@@ -164,7 +178,10 @@ export class Application {
     return [];
   }
 
-  /** `C_Verify`, `C_VerifyUpdate` or `C_VerifyFinal`. Only a part that was added lets the operation go on. */
+  /**
+   * Implements `C_Verify`, `C_VerifyUpdate` and `C_VerifyFinal`. The operation stays active only after a
+   * successful `C_VerifyUpdate`.
+   */
   verify(fields: Fields, call: 'whole' | 'part' | 'final'): Answer {
     const session = this.#session(fields.ulong());
     const { verifying } = session;
@@ -176,7 +193,10 @@ export class Application {
     return [];
   }
 
-  /** Carries out a call of a signing operation. A failure ends the operation, so no message is signed without one of its parts. */
+  /**
+   * Executes one call of a signing operation. Any failure ends the operation, so that a message with a
+   * missing part is never signed.
+   */
   #step(fields: Fields, act: (session: Session, signing: Signing) => Answer): Answer {
     const session = this.#session(fields.ulong());
     const { signing } = session;
@@ -214,7 +234,11 @@ export class Application {
   }
 }
 
-/** Releases of p11-kit write "no parameters" as nothing, or as a null pointer. The key is the last field. */
+/**
+ * Reads a mechanism, its parameters and a key handle. Depending on its release, p11-kit encodes "no
+ * parameters" as zero bytes or as a null pointer. So the parameters are taken to be everything before the key
+ * handle, which is the last field.
+ */
 function mechanismAndKey(fields: Fields): { mechanism: number; parameters: Uint8Array; handle: number } {
   return { mechanism: fields.uint32(), parameters: fields.take(fields.left - 8), handle: fields.ulong() };
 }

@@ -1,21 +1,27 @@
-/** The attributes of the token's objects, and the templates by which programs search for objects and ask for values. */
+/**
+ * The attributes of the token's objects, and the templates that applications use to search for objects and to
+ * read attribute values.
+ */
 import { equalBytes } from '../../core/bytes.js';
 import { element, sequenceOf } from '../../core/der.js';
 import type { Certificate } from './certificates.js';
 import { CallError, CKA, CKO, CKR } from './constants.js';
 import { attributeArray, type Field, type Fields, malformed, sizeOf, ulong, type Value } from './wire.js';
 
-/** Most attributes in one call. */
+/** The maximum number of attributes in one call. */
 export const MAX_ATTRIBUTES = 64;
 
 type Name = keyof typeof CKA;
 export type Attributes = { readonly [N in Name]?: Value };
-/** The values that a search asks for. */
+/** The attribute values that an object must have to match a search. */
 export type Template = readonly (readonly [Name, Value])[];
 
 const NAMES = new Map<number, Name>(Object.entries(CKA).map(([name, type]) => [type, name as Name]));
 
-/** The wire does not tell the form of a value, so each side has a table. Attributes that are in neither list are flags. */
+/**
+ * The attributes whose values are numbers. The wire format does not encode the type of a value, so both sides
+ * need such a table. Attributes that are in neither `NUMBERS` nor `BYTES` are booleans.
+ */
 const NUMBERS: readonly Name[] = ['CLASS', 'CERTIFICATE_TYPE', 'CERTIFICATE_CATEGORY', 'KEY_TYPE'];
 const BYTES: readonly Name[] = [
   'LABEL',
@@ -28,12 +34,18 @@ const BYTES: readonly Name[] = [
   'EC_PARAMS',
   'EC_POINT',
 ];
-/** The attributes whose values are templates. Releases of p11-kit differ in how they ask for those. */
+/**
+ * The attributes whose values are themselves templates. Releases of p11-kit differ in how they encode a
+ * request for these attributes.
+ */
 const NESTED = [0x40000211, 0x40000212, 0x40000213];
 
 const [CKK_EC, CKC_X_509, OCTET_STRING] = [3, 0, 0x04];
 
-/** What ties the objects of one key together. Both are empty for a certificate of another key. */
+/**
+ * The label and id that all objects of one key share. Both are empty for a certificate that belongs to none
+ * of the token's keys.
+ */
 export interface Naming {
   readonly label: string;
   readonly id: Uint8Array;
@@ -57,7 +69,8 @@ function ofKey(naming: Naming, certificate: Certificate): Attributes {
     EC_PARAMS: sequenceOf(algorithm!.whole)![1]!.whole,
     EC_POINT: element(OCTET_STRING, point!.content.subarray(1)),
     DERIVE: false,
-    // A key may have been imported or recovered from backups, so the token claims nothing about its past.
+    // The token does not claim that the key was generated locally, because it may have been imported or
+    // recovered from backups.
     LOCAL: false,
   };
 }
@@ -65,7 +78,8 @@ function ofKey(naming: Naming, certificate: Certificate): Attributes {
 export const ofPrivateKey = (naming: Naming, certificate: Certificate): Attributes => ({
   ...ofKey(naming, certificate),
   CLASS: CKO.PRIVATE_KEY,
-  // step-ca searches for this after a login. The key is visible without one, too.
+  // step-ca searches for this attribute after logging in. Despite the attribute, the key is also visible
+  // without a login.
   PRIVATE: true,
   SIGN: true,
   SIGN_RECOVER: false,
@@ -105,13 +119,13 @@ function countIn(fields: Fields): number {
   return count;
 }
 
-/** Reads the template of a search. `undefined` when it asks for an attribute that no object has. */
+/** Reads a search template. Returns undefined if the template requires an attribute that no object has. */
 export function readTemplate(fields: Fields): Template | undefined {
   const template: [Name, Value][] = [];
   for (let count = countIn(fields); count > 0; count -= 1) {
     const name = NAMES.get(fields.uint32());
     if (name === undefined || fields.byte() === 0) return undefined;
-    fields.uint32(); // The size in the client's memory.
+    fields.uint32(); // Skip the size of the value in the client's memory.
     if (NUMBERS.includes(name)) template.push([name, fields.ulong()]);
     else template.push([name, BYTES.includes(name) ? fields.sized() : fields.byte() !== 0]);
   }
@@ -127,7 +141,10 @@ export const fits = (attributes: Attributes, template: Template): boolean =>
       : value === wanted;
   });
 
-/** The answer of `C_GetAttributeValue` to the attributes that `fields` asks for: all values that can be given, and a return value. */
+/**
+ * Builds the `C_GetAttributeValue` response for the attributes that `fields` requests. It contains all values
+ * that can be returned, followed by a PKCS#11 return code.
+ */
 export function valuesOf(attributes: Attributes, fields: Fields): readonly Field[] {
   let code: number = CKR.OK;
   const values = Array.from({ length: countIn(fields) }, (): [number, Value | undefined] => {

@@ -1,4 +1,7 @@
-/** The functions of PKCS#11 that the endpoint has, by their numbers in p11-kit's protocol. Every other function is refused. */
+/**
+ * Dispatches the supported PKCS#11 functions by their numbers in p11-kit's protocol. All other functions are
+ * rejected.
+ */
 import { asMpcError } from '../../core/errors.js';
 import { type Answer, type Application, MAX_SESSIONS, SLOT } from './application.js';
 import { CallError, CKF, CKM, CKR } from './constants.js';
@@ -21,23 +24,23 @@ const HANDSHAKE = 'PRIVATE-GNOME-KEYRING-PKCS11-PROTOCOL-V-1';
 const INFO = [version(2, 40), MAKER, ulong(0), padded('threshold keys', 32), version(1, 0)];
 const SLOT_INFO = [padded('ecdsa-mpc', 64), MAKER, ulong(CKF.TOKEN_PRESENT), ...VERSIONS];
 const TOKEN_INFO = [
-  // Label, maker, model and serial number.
+  // Label, manufacturer, model and serial number.
   ...[padded('mpc', 32), MAKER, padded('daemon', 16), padded('1', 16)],
   ulong(CKF.TOKEN_INITIALIZED | CKF.USER_PIN_INITIALIZED | CKF.WRITE_PROTECTED),
-  // Most sessions and open sessions: all, and those for writing.
+  // The maximum and current number of sessions, then the same two values for read-write sessions.
   ...[ulong(MAX_SESSIONS), UNAVAILABLE, ulong(MAX_SESSIONS), UNAVAILABLE],
-  // Longest and shortest PIN, and four figures of memory.
+  // The maximum and minimum PIN length, then the four memory sizes.
   ...[ulong(255), ulong(0), UNAVAILABLE, UNAVAILABLE, UNAVAILABLE, UNAVAILABLE],
   ...VERSIONS,
   padded('', 16),
 ];
 const EC_FLAGS = CKF.EC_F_P | CKF.EC_NAMEDCURVE | CKF.EC_UNCOMPRESS;
-/** Smallest and largest key in bits, and flags. */
+/** The minimum and maximum key size in bits, then the flags. */
 const MECHANISM_INFO = [256, 256, CKF.HW | CKF.SIGN | CKF.VERIFY | EC_FLAGS].map(ulong);
 
 type Act = (application: Application, fields: Fields) => Answer;
 
-/** A function whose first field is a slot. */
+/** Wraps a handler whose first argument is a slot id, and checks that id. */
 const atSlot =
   (act: Act): Act =>
   (application, fields) => {
@@ -52,11 +55,14 @@ function initialize({ token }: Application, fields: Fields): Answer {
 }
 
 function slotList(_application: Application, fields: Fields): Answer {
-  fields.byte(); // Whether only slots with a token are wanted.
+  fields.byte(); // Skip the flag that asks only for slots with a token. The only slot always has one.
   return [ulongs([SLOT], fields.uint32())];
 }
 
-/** Programs that take the first mechanism send the whole message. */
+/**
+ * Lists `CKM_ECDSA_SHA256` first, so that applications that pick the first mechanism send the whole message
+ * rather than a digest.
+ */
 const mechanismList: Act = ({ token }, fields) => [
   ulongs(token.hasKeyForDigests ? [CKM.ECDSA_SHA256, CKM.ECDSA] : [CKM.ECDSA_SHA256], fields.uint32()),
 ];
@@ -67,7 +73,10 @@ function mechanismInfo(_application: Application, fields: Fields): Answer {
   return MECHANISM_INFO;
 }
 
-/** `types` names the types of the call's fields, as the call itself does. */
+/**
+ * The supported functions by number. `types` is p11-kit's type string for the arguments. Each call includes
+ * this string, and it must match.
+ */
 const CALLS: Readonly<Record<number, readonly [name: string, types: string, act: Act]>> = {
   1: ['C_Initialize', 'ayyay', initialize],
   2: ['C_Finalize', '', (application) => application.closeAll()],
@@ -97,7 +106,7 @@ const CALLS: Readonly<Record<number, readonly [name: string, types: string, act:
   51: ['C_VerifyFinal', 'uay', (application, fields) => application.verify(fields, 'final')],
 };
 
-/** The functions that would change the token, or take a key out. */
+/** The functions that would modify the token or export a key. */
 const CHANGES: Readonly<Record<number, string>> = {
   9: 'C_InitToken',
   14: 'C_InitPIN',
@@ -113,7 +122,10 @@ const CHANGES: Readonly<Record<number, string>> = {
   62: 'C_DeriveKey',
 };
 
-/** Programs try other functions and do without them, so those are refused without a word. */
+/**
+ * Returns the error for an unsupported function. Only the functions in `CHANGES` get a reason for the log.
+ * Applications routinely try the others and carry on without them.
+ */
 const refusalOf = (call: number): CallError =>
   CHANGES[call] === undefined
     ? new CallError(CKR.FUNCTION_NOT_SUPPORTED)
@@ -122,10 +134,16 @@ const refusalOf = (call: number): CallError =>
         `${CHANGES[call]} is refused: an application can only ask for signatures; see docs/integrations/pkcs11.md`,
       );
 
-/** Hears why a call has failed. `cause` is an error that no program's input explains. */
+/**
+ * Logs why a call failed. `cause` is given for an internal error, which the application's input does not
+ * explain.
+ */
 export type Log = (reason: string, cause?: unknown) => void;
 
-/** The body of the answer to a call. It is a promise only for a signature, and never a failing one. */
+/**
+ * Executes a call and returns the response body. The result is a promise only if the call waits for a
+ * signature, and that promise never rejects.
+ */
 export function answerCall(
   application: Application,
   body: Uint8Array,

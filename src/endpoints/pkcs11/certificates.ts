@@ -1,4 +1,7 @@
-/** The certificates that the token shows: those in the operator's files, and a stand-in for each key that has none. */
+/**
+ * The certificates that the token offers: those from the operator's files, and a placeholder for each key
+ * that has no certificate.
+ */
 import { X509Certificate } from 'node:crypto';
 import { join } from 'node:path';
 import { fromHex } from '../../core/bytes.js';
@@ -8,7 +11,7 @@ import { savedPem } from '../../core/saved-pem.js';
 import { isSavedText, savedText } from '../../core/saved-text.js';
 import { displayPath, isPlainFile, listFolder, readBytes } from '../../storage/files/files.js';
 
-/** Most files that are read, and most certificates that are shown of them. */
+/** The maximum number of files that are read, and also of certificates that are taken from them. */
 export const MAX_CERTIFICATES = 256;
 const MAX_CERTIFICATE_BYTES = 64 * 1024;
 
@@ -26,7 +29,7 @@ export interface Certificate {
   readonly publicKeyInfo: Uint8Array;
 }
 
-/** Throws for anything but a certificate in DER. */
+/** Splits a DER certificate into its parts. Throws if `der` is not a certificate. */
 function partsOf(der: Uint8Array): Certificate {
   const content = sequenceOf(sequenceOf(der)![0]!.whole)!.filter(({ tag }) => tag !== VERSION);
   const part = (index: number): Uint8Array => content[index]!.whole;
@@ -34,8 +37,9 @@ function partsOf(der: Uint8Array): Certificate {
 }
 
 /**
- * The certificates in these files and folders, the newest first. `skip` hears why something is left out: a folder is read while
- * programs write to it. Throws `FILE` when a place is missing.
+ * Reads the certificates from the given files and folders, newest first. Unusable files are skipped and
+ * reported to `skip`, because other tools may be writing to a folder while it is read. Throws `FILE` if one
+ * of the given paths does not exist.
  */
 export function readCertificates(places: readonly string[], skip: (why: string) => void): Certificate[] {
   const found = new Map<string, { readonly from: number; readonly certificate: Certificate }>();
@@ -67,7 +71,10 @@ const filesAt = (place: string): readonly string[] =>
         .sort()
         .map((name) => join(place, name));
 
-/** Each certificate of a file, as it is saved. An empty file has none: a program may be about to write it. */
+/**
+ * Returns each certificate in a file, still encoded as PEM or DER. An empty file is not reported as a
+ * problem, because a tool may be about to write it.
+ */
 function savedIn(path: string, skip: (why: string) => void): readonly (string | Uint8Array)[] {
   try {
     const bytes = isPlainFile(path) ? readBytes(path) : new Uint8Array();
@@ -79,7 +86,7 @@ function savedIn(path: string, skip: (why: string) => void): readonly (string | 
   }
 }
 
-/** From the year 2000, and without an end (RFC 5280 §4.1.2.5). */
+/** The validity of a placeholder certificate: from the year 2000, with no expiry (RFC 5280 §4.1.2.5). */
 const [NOT_BEFORE, NOT_AFTER] = ['000101000000Z', '99991231235959Z'];
 const COMMON_NAME = fromHex('0603550403')!;
 const ECDSA_WITH_SHA256 = fromHex('300a06082a8648ce3d040302')!;
@@ -90,8 +97,9 @@ const nameOf = (text: string): Uint8Array =>
 const integer = (...bytes: readonly number[]): Uint8Array => element(INTEGER, Uint8Array.from(bytes));
 
 /**
- * A certificate that only carries a key and its name: Java shows no key without a certificate. Its signature is the pair (1, 1),
- * so nobody is asked for one, and nobody trusts it.
+ * Builds a placeholder certificate that only carries a key and its name. It is needed because Java does not
+ * list a key without a certificate. Its signature is the dummy pair (1, 1), so it needs no signing request,
+ * and no verifier trusts it.
  */
 export function standIn(name: string, keyId: Uint8Array, publicKeyInfo: Uint8Array): Certificate {
   const content = element(

@@ -1,4 +1,4 @@
-/** The numbers of PKCS#11 2.40 that the endpoint uses, under the names of the standard. */
+/** The PKCS#11 2.40 constants that the endpoint uses, named as in the standard. */
 
 /** Return values. */
 export const CKR = {
@@ -87,7 +87,10 @@ export const CKF = {
   EC_UNCOMPRESS: 0x1000000,
 } as const;
 
-/** A call ends with a return value other than `CKR_OK`. Programs see only the code, so `reason` is for the daemon's log. */
+/**
+ * Makes a call fail with the PKCS#11 return value `code`. Applications see only the code, so `reason` is for
+ * the daemon's log.
+ */
 export class CallError extends Error {
   readonly code: number;
   readonly reason: string | undefined;

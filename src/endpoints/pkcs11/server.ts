@@ -1,6 +1,11 @@
 /**
- * A PKCS#11 token on a Unix socket. Programs load p11-kit's `p11-kit-client.so`, which sends their calls here. Each signature is a
- * request like any other. Who can open the socket can ask for one, and do nothing else.
+ * A PKCS#11 token on a Unix socket. Applications load p11-kit's `p11-kit-client.so`, which forwards their
+ * calls to this socket. Each signature is an ordinary signing request. Anyone who can open the socket can
+ * request signatures, but cannot change anything.
+ *
+ * This folder implements that token. `wire.ts` encodes p11-kit's protocol, `calls.ts` dispatches the
+ * functions, and `application.ts` holds the sessions of one connection. `signing.ts` and `verifying.ts` are
+ * the operations of a session. `token.ts`, `attributes.ts` and `certificates.ts` provide the objects.
  */
 import { createServer, type Server, type Socket } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
@@ -19,10 +24,13 @@ import { Requests, type Sign } from './signing.js';
 import { Token } from './token.js';
 import { Frames, frameOf, GREETING } from './wire.js';
 
-/** The client name under which the endpoint asks. */
+/** The client name that this endpoint's requests carry. */
 export const PKCS11 = 'pkcs11';
 
-/** Most requests that wait to be signed, and most bytes of their messages. */
+/**
+ * The maximum number of requests that wait to be signed. The next constant limits the total size of their
+ * messages.
+ */
 export const MAX_WAITING = 1024;
 export const MAX_WAITING_BYTES = 16 * 1024 * 1024;
 
@@ -43,15 +51,15 @@ export class Pkcs11Server {
     this.#token = new Token(service.context.store, place, this.#log);
     this.#connections = new Connections(service.context.clock);
     this.#server = createServer((socket) => {
-      socket.on('error', () => {}); // 'close' follows.
+      socket.on('error', () => {}); // A 'close' event always follows.
       if (this.#connections.admit(socket)) void this.#serve(socket);
       else this.#log('too many clients are active');
     });
   }
 
   /**
-   * Listens on a socket. Throws `FILE` when somebody else listens there, when others than the named group could reach it, or when
-   * a file or folder of certificates is missing.
+   * Listens on the socket. Throws `FILE` if another process is listening there, if other users outside the
+   * configured group could access the socket, or if a certificate file or folder is missing.
    */
   static async listen(place: Pkcs11Place, service: Service, notice: Notice): Promise<Pkcs11Server> {
     const endpoint = new Pkcs11Server(place, service, notice);
@@ -59,14 +67,17 @@ export class Pkcs11Server {
     return endpoint;
   }
 
-  /** Ends at once. Requests that wait for approval are given up. */
+  /** Closes the endpoint immediately. Requests that wait for approval are withdrawn. */
   async close(): Promise<void> {
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
     this.#connections.closeAll();
     await closed;
   }
 
-  /** The threads of a program share its connection. So other calls are answered while one waits for its signature. */
+  /**
+   * Serves one connection. All threads of an application share it, so other calls are answered while one call
+   * waits for its signature.
+   */
   async #serve(socket: Socket): Promise<void> {
     const application = new Application(this.#token, new Requests(this.#sign, this.#service.context.clock));
     const frames = new Frames();
@@ -93,7 +104,8 @@ export class Pkcs11Server {
             });
           } else send(tag, answer);
           count();
-          // A program that does not read must not fill the memory, and a fast one must not keep the daemon busy.
+          // Wait for the socket to drain, so that an application that does not read cannot fill the memory.
+          // Otherwise yield to the event loop, so that a fast application cannot monopolise the daemon.
           await (socket.writableNeedDrain ? drained(socket) : nextTurn());
         }
         count();
@@ -105,7 +117,8 @@ export class Pkcs11Server {
   }
 
   readonly #sign: Sign = async (key, signed, signal) => {
-    // The rules for such a client must not hold for whoever can open the socket.
+    // Refuse to sign if an API client has this endpoint's name. Otherwise the approval rules for that client
+    // would apply to anyone who can open the socket.
     if (this.#service.clients.has(PKCS11))
       throw new MpcError(
         'USAGE',
@@ -128,7 +141,7 @@ export class Pkcs11Server {
   };
 }
 
-/** Returns when there is room for the next answer, or the connection has ended. */
+/** Resolves when the socket can take the next response, or when it has closed. */
 const drained = (socket: Socket): Promise<void> =>
   new Promise((resolve) => {
     const goOn = (): void => {

@@ -1,4 +1,7 @@
-/** The signing operation of a session, from `C_SignInit` to its signature. Only its last call makes a request. */
+/**
+ * The signing operation of a PKCS#11 session, from `C_SignInit` to the signature. Only the operation's last
+ * call creates a signing request.
+ */
 import { toHex } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
 import { CollectedBytes } from '../../core/collected-bytes.js';
@@ -11,17 +14,17 @@ import { nameOf } from '../../storage/keystore/terms.js';
 import { CallError, CKM, CKR } from './constants.js';
 import { MAX_MESSAGE_BYTES } from './wire.js';
 
-/** r ‖ s. */
+/** The size of a signature, which is r ‖ s. */
 export const SIGNATURE_BYTES = 64;
-/** For so long a program gets the same answer to a message that was not signed. */
+/** After a request has failed, an application that repeats the message gets the same error for this long. */
 export const REPETITION_MILLIS = 60_000;
-/** Most such messages that are remembered for one program. */
+/** The maximum number of failed messages that are remembered per application. */
 const MAX_FAILURES = 64;
 
 /** The sizes of SHA-256, SHA-384 and SHA-512. ECDSA signs the first 32 bytes of each. */
 const DIGEST_SIZES = [32, 48, 64];
 
-/** Makes one request, and returns r ‖ s. Throws what has ended the request. */
+/** Submits one signing request and returns the signature as r ‖ s. If the request fails, throws its error. */
 export type Sign = (key: ListedKey, signed: Unnamed, signal: AbortSignal) => Promise<Uint8Array>;
 
 export class Signing {
@@ -29,10 +32,13 @@ export class Signing {
   readonly #isDigest: boolean;
   readonly #data = new CollectedBytes();
   readonly #withdrawn = new AbortController();
-  /** `parts`: `C_SignUpdate` has been called. */
+  /** The state is `parts` after `C_SignUpdate`, and `asked` once the data has been submitted for signing. */
   state: 'begun' | 'parts' | 'asked' = 'begun';
 
-  /** `handle` is that of `key`. Throws {@link CallError} unless the key signs by the mechanism. */
+  /**
+   * `handle` is the object handle of `key`. Throws {@link CallError} if the key cannot sign with the
+   * mechanism.
+   */
   constructor(handle: number, key: ListedKey, mechanism: number) {
     this.handle = handle;
     this.#isDigest = mechanism === CKM.ECDSA;
@@ -50,7 +56,7 @@ export class Signing {
       );
   }
 
-  /** How many bytes have come so far. */
+  /** The number of bytes collected so far. */
   get held(): number {
     return this.#data.length;
   }
@@ -69,7 +75,10 @@ export class Signing {
     this.#data.add(part);
   }
 
-  /** Takes what is to be signed. Throws {@link CallError} for a digest of a wrong size. */
+  /**
+   * Removes and returns the collected message or digest. Throws {@link CallError} if a digest has the wrong
+   * size.
+   */
   take(): Unnamed {
     this.state = 'asked';
     const data = this.#data.take();
@@ -81,7 +90,7 @@ export class Signing {
     );
   }
 
-  /** Ends the request, if there is one. */
+  /** Withdraws the signing request, if there is one. */
   withdraw(): void {
     this.#withdrawn.abort(
       new MpcError('INTERRUPTED', 'the PKCS#11 application has disconnected or closed its session'),
@@ -96,13 +105,14 @@ const CODES: { readonly [C in ErrorCode]?: number } = {
 };
 
 /**
- * The requests of one program. After a failure `pkcs11-tool` sends the same message again, in parts. That must be no second request:
- * people would be asked for what they have just rejected.
+ * Submits the signing requests of one application, and remembers recent failures. After a failure,
+ * `pkcs11-tool` sends the same message again in parts. That must not create a second request, because
+ * approvers would be asked about a message that they have just rejected.
  */
 export class Requests {
   readonly #sign: Sign;
   readonly #clock: Pick<Clock, 'millis'>;
-  /** By key and digest, the oldest first. */
+  /** The recent failures by key id and digest, oldest first. */
   readonly #failures = new Map<string, { readonly code: number; readonly at: number }>();
 
   constructor(sign: Sign, clock: Pick<Clock, 'millis'>) {
@@ -110,7 +120,7 @@ export class Requests {
     this.#clock = clock;
   }
 
-  /** The signature. Throws {@link CallError}. */
+  /** Requests a signature and returns it. Throws {@link CallError} if the request fails. */
   async ask(key: ListedKey, signed: Unnamed, signal: AbortSignal): Promise<Uint8Array> {
     const name = toHex(key.keyId) + toHex('digest' in signed ? signed.digest : messageDigest(signed.message));
     const earlier = this.#failures.get(name);

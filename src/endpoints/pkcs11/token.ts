@@ -1,6 +1,7 @@
 /**
- * The objects of the token: a private key, a public key and a certificate for each key that can sign here, and the operator's other
- * certificates, of which programs build chains. An object has the same handle for all programs, as long as the daemon runs.
+ * The objects of the PKCS#11 token. Each key that can sign through this endpoint has a private key, a public
+ * key and a certificate object. The operator's other certificates are objects too, so that applications can
+ * build chains. An object keeps the same handle for all applications until the daemon exits.
  */
 import { createHash, createPublicKey } from 'node:crypto';
 import type { Pkcs11Place } from '../../config/settings.js';
@@ -22,17 +23,20 @@ import {
 import { type Certificate, readCertificates, standIn } from './certificates.js';
 import { CallError, CKR } from './constants.js';
 
-/** Most keys that a search without a label or id finds. */
+/** The maximum number of keys that a search without a label or id returns. */
 export const MAX_KEYS = 1024;
 
-/** No name or id of a key is longer. */
+/** The maximum length of a key's name or id. */
 const MAX_LABEL_BYTES = 40;
 
 const PARTS = { private: ofPrivateKey, public: ofPublicKey, certificate: ofCertificate };
 type Part = keyof typeof PARTS;
 const PART_NAMES = Object.keys(PARTS) as readonly Part[];
 
-/** What a handle stands for. `id` is that of a key, or the SHA-256 of another certificate. */
+/**
+ * The object that a handle refers to. `id` is a key id or, if `part` is `other`, the SHA-256 of a
+ * certificate.
+ */
 interface Target {
   readonly part: Part | 'other';
   readonly id: Uint8Array;
@@ -44,10 +48,10 @@ export class Token {
   readonly #store: PublicStore;
   readonly #place: Pick<Pkcs11Place, 'keys' | 'certificates'>;
   readonly #log: (reason: string) => void;
-  /** The handle of a target is its index and 1. */
+  /** The objects that have handles. An object's handle is its index plus 1. */
   readonly #targets: Target[] = [];
   readonly #handles = new Map<string, number>();
-  /** By the ids of keys. Reading a key takes up to a millisecond. */
+  /** A cache of public keys by key id, because reading a key from the store takes up to a millisecond. */
   readonly #publicKeyInfos = new Map<string, Uint8Array>();
   /** The operator's certificates with their SHA-256, the newest first. */
   #certificates: readonly (Certificate & { readonly id: Uint8Array })[] = [];
@@ -64,7 +68,10 @@ export class Token {
     this.#readCertificates();
   }
 
-  /** Reads the certificates again. Keeps the known ones when a file or folder has gone. */
+  /**
+   * Reads the certificates again. If a file or folder has disappeared, logs the error and keeps the previous
+   * certificates.
+   */
   refresh(): void {
     try {
       this.#readCertificates();
@@ -85,7 +92,7 @@ export class Token {
     return this.#store.list().some((key) => signsDigests(key) && this.#isShown(key));
   }
 
-  /** The handles of the objects with all values of `template`. */
+  /** Returns the handles of the objects that match every value in `template`. */
   find(template: Template): number[] {
     const keys = this.#candidates(template)
       .filter((key) => this.#isShown(key))
@@ -104,7 +111,7 @@ export class Token {
     return found.map((target) => this.#handleOf(target));
   }
 
-  /** `undefined` when the handle is none, or its object has gone. */
+  /** Returns an object's attributes, or undefined if the handle is unknown or its object has been removed. */
   attributes(handle: number): Attributes | undefined {
     const target = this.#targets[handle - 1];
     if (target === undefined) return undefined;
@@ -116,20 +123,29 @@ export class Token {
     return key && attributesOf(target.part, key, this.#certificateOf(key));
   }
 
-  /** The key whose private key has that handle, while the token shows the key. */
+  /**
+   * Returns the key for a private key handle, or undefined if the handle is not that of a key that the token
+   * currently offers.
+   */
   key(handle: number): ListedKey | undefined {
     const target = this.#targets[handle - 1];
     return target?.part === 'private' ? this.#shown(target.id) : undefined;
   }
 
-  /** The same for the handle of a public key. Throws {@link CallError} if there is none. */
+  /**
+   * Returns the key for a public key handle. Throws {@link CallError} if the handle is not that of a key that
+   * the token currently offers.
+   */
   publicKey(handle: number): StoredKey {
     const target = this.#targets[handle - 1];
     if (target?.part === 'public' && this.#shown(target.id)) return this.#store.key(target.id)!;
     throw new CallError(CKR.KEY_HANDLE_INVALID);
   }
 
-  /** A label or an id finds its key also among more than {@link MAX_KEYS}. */
+  /**
+   * Returns the keys that could match `template`. A label or id is looked up directly, so that its key is
+   * found even if there are more than {@link MAX_KEYS} keys.
+   */
   #candidates(template: Template): readonly ListedKey[] {
     for (const [name, value] of template) {
       if (typeof value !== 'object' || value.length === 0) continue;

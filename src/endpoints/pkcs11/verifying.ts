@@ -1,4 +1,7 @@
-/** The verification of a session, from `C_VerifyInit` to its result. It needs only the public key, and makes no request. */
+/**
+ * The verification operation of a PKCS#11 session, from `C_VerifyInit` to the result. It needs only the
+ * public key, so it creates no request.
+ */
 import { createHash, type Hash } from 'node:crypto';
 import { concatBytes } from '../../core/bytes.js';
 import { isSignature } from '../../crypto/curve/ecdsa.js';
@@ -25,7 +28,7 @@ export class Verifying {
     else this.#digest = concatBytes(this.#digest, part.subarray(0, 32 - this.#digest.length));
   }
 
-  /** Throws {@link CallError} unless r ‖ s is valid. */
+  /** Throws {@link CallError} unless `signature`, encoded as r ‖ s, is valid. */
   check(signature: Uint8Array): void {
     const digest = this.#hash?.digest() ?? this.#digest;
     if (digest.length < 32) throw new CallError(CKR.DATA_LEN_RANGE);

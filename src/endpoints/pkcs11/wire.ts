@@ -1,7 +1,11 @@
 /**
- * Version 0 of p11-kit's RPC protocol (its files rpc-transport.c and rpc-message.c). Each side first sends one byte, its version.
- * Frames follow: a tag that pairs a call with its answer, the lengths of options and body, and these two. A body has the number
- * of the function, a text that names the types of the fields, and the fields. All numbers are big-endian.
+ * Version 0 of p11-kit's RPC protocol (see rpc-transport.c and rpc-message.c in p11-kit). All numbers are
+ * big-endian.
+ *
+ * - Each side first sends its protocol version as one byte, and then sends frames.
+ * - A frame consists of a tag that pairs a call with its response, the length of the options, the length of
+ *   the body, the options, and the body.
+ * - A body consists of the function number, a string that lists the types of the fields, and the fields.
  */
 import { concatBytes, viewOf } from '../../core/bytes.js';
 import { UndecodableError } from '../../core/codec.js';
@@ -10,14 +14,17 @@ import { CallError, CKR } from './constants.js';
 
 /** The longest message that a daemon signs. */
 export const MAX_MESSAGE_BYTES = 1024 * 1024;
-/** Options and body of a frame together. */
+/** The maximum combined size of a frame's options and body. */
 export const MAX_FRAME_BYTES = MAX_MESSAGE_BYTES + 4096;
 
 const HEADER_BYTES = 12;
-/** Stands for a null pointer, in the place of a length or a mechanism. */
+/** The value that encodes a null pointer in a length or mechanism field. */
 export const NULL = 0xffffffff;
 
-/** The endpoint's first byte. Clients of all later versions go down to version 0. */
+/**
+ * The protocol version that the endpoint sends as its first byte. Clients with a later version fall back to
+ * version 0.
+ */
 export const GREETING = Uint8Array.of(0);
 
 export interface Frame {
@@ -25,21 +32,24 @@ export interface Frame {
   readonly body: Uint8Array;
 }
 
-/** Cuts what a client sends into frames. */
+/** Splits the bytes from a client into frames. */
 export class Frames {
   readonly #collected = new CollectedBytes();
-  /** What is being collected, and its size. */
+  /** The part of the stream that is being collected. `#size` is its expected size. */
   #part: 'greeting' | 'header' | 'content' = 'greeting';
   #size = GREETING.length;
   #tag = 0;
   #optionBytes = 0;
 
-  /** How many bytes wait for the rest of their frame. */
+  /** The number of buffered bytes of the incomplete frame. */
   get held(): number {
     return this.#collected.length;
   }
 
-  /** The frames that `chunk` completes. Throws {@link UndecodableError} at the header of a frame that is too long. */
+  /**
+   * Yields the frames that `chunk` completes. Throws {@link UndecodableError} as soon as a header announces a
+   * frame that is too long.
+   */
   *add(chunk: Uint8Array): Generator<Frame> {
     for (let rest = chunk; ; ) {
       const missing = this.#size - this.#collected.length;
@@ -69,7 +79,7 @@ export const frameOf = ({ tag, body }: Frame): Uint8Array =>
 
 export const malformed = (why: string): CallError => new CallError(CKR.ARGUMENTS_BAD, `a call ${why}`);
 
-/** Reads the fields of a call. Each method throws {@link CallError} when its field is cut off. */
+/** Reads the fields of a call. Each method throws {@link CallError} if its field is truncated. */
 export class Fields {
   #rest: Uint8Array;
 
@@ -97,37 +107,43 @@ export class Fields {
     return viewOf(this.take(4)).getUint32(0);
   }
 
-  /** A `CK_ULONG`. Numbers beyond 2^53 are rounded: none of them means anything here. */
+  /**
+   * Reads a `CK_ULONG`. Values above 2^53 are rounded, which is harmless because no such value is meaningful
+   * here.
+   */
   ulong(): number {
     return Number(viewOf(this.take(8)).getBigUint64(0));
   }
 
-  /** Bytes after their length. */
+  /** Reads a length-prefixed byte string. */
   sized(): Uint8Array {
     const length = this.uint32();
     return this.take(length === NULL ? 0 : length);
   }
 
-  /** A field of the type `ay`. */
+  /** Reads a byte array, which has the type `ay` in p11-kit's protocol. */
   bytes(): Uint8Array {
     if (this.byte() === 1) return this.sized();
     if (this.uint32() !== 0) throw malformed('has a length without its bytes');
     return new Uint8Array();
   }
 
-  /** For how many items the caller's buffer has room. 0 when the caller asks for the length. */
+  /**
+   * Reads the capacity of the caller's output buffer, in items. Returns 0 if the caller only asks for the
+   * required length.
+   */
   room(): number {
     const room = this.uint32();
     return room === NULL ? 0 : room;
   }
 
-  /** Throws unless all has been read. */
+  /** Throws if any bytes are left unread. */
   end(): void {
     if (this.left > 0) throw malformed('has bytes after its fields');
   }
 }
 
-/** A field of an answer. `type` is its part of the text that names the types. */
+/** An encoded field of a response. `type` is the field's part of the response's type string. */
 export interface Field {
   readonly type: string;
   readonly bytes: Uint8Array;
@@ -158,11 +174,14 @@ export const UNAVAILABLE: Field = field('u', uint32(NULL), uint32(NULL));
 
 export const version = (major: number, minor: number): Field => field('v', Uint8Array.of(major, minor));
 
-/** ASCII, cut or filled with blanks to `size` bytes. */
+/** Encodes ASCII text, truncated or padded with spaces to `size` bytes. */
 export const padded = (text: string, size: number): Field =>
   field('s', sized(Buffer.from(text.padEnd(size).slice(0, size), 'latin1')));
 
-/** The values, or their count alone when the caller has too little room. */
+/**
+ * Encodes an array of `CK_ULONG`. If the caller's buffer capacity, `room`, is too small, encodes only the
+ * number of values.
+ */
 export const ulongs = (values: readonly number[], room: number): Field =>
   values.length > room
     ? field('au', ABSENT, uint32(values.length))
@@ -170,7 +189,7 @@ export const ulongs = (values: readonly number[], room: number): Field =>
 
 export const byteArray = (bytes: Uint8Array): Field => field('ay', PRESENT, sized(bytes));
 
-/** The answer to a caller who has too little room for so many bytes. */
+/** Encodes only the length of a byte array, for a caller whose buffer is too small. */
 export const lengthOnly = (length: number): Field => field('ay', ABSENT, uint32(length));
 
 /** The value of an attribute: a `CK_BBOOL`, a `CK_ULONG`, or bytes. */
@@ -187,7 +206,7 @@ const valueBytes = (value: Value): Uint8Array =>
       ? uint64(value)
       : sized(value);
 
-/** Attributes by their types. `undefined` is a value that the caller does not get. */
+/** Encodes pairs of attribute type and value. An undefined value is encoded as unavailable. */
 export const attributeArray = (attributes: readonly (readonly [number, Value | undefined])[]): Field =>
   field(
     'aA',
@@ -199,7 +218,7 @@ export const attributeArray = (attributes: readonly (readonly [number, Value | u
     ),
   );
 
-/** The body of the answer to the function with that number. */
+/** Encodes the body of a successful response to the function with the number `call`. */
 export const answerOf = (call: number, fields: readonly Field[]): Uint8Array =>
   concatBytes(
     uint32(call),
@@ -207,5 +226,5 @@ export const answerOf = (call: number, fields: readonly Field[]): Uint8Array =>
     ...fields.map(({ bytes }) => bytes),
   );
 
-/** The body of an answer with a return value other than `CKR_OK`. */
+/** Encodes the body of an error response with the PKCS#11 return value `code`. */
 export const failureOf = (code: number): Uint8Array => answerOf(0, [ulong(code)]);

@@ -1,16 +1,26 @@
 /**
- * The SSH sessions that a connection to the agent belongs to (OpenSSH's PROTOCOL.agent, `session-bind@openssh.com`). `ssh` binds
- * a connection before it logs in with it, and before it forwards it to a server.
+ * Tracks the SSH sessions that a connection to the agent is bound to (`session-bind@openssh.com` in OpenSSH's
+ * PROTOCOL.agent). `ssh` binds a connection before it uses the connection to log in, and before it forwards
+ * the connection to a server.
+ *
+ * This folder contains the parts of the agent in `../ssh-agent.ts`: session binding (this file), connection
+ * limits (`connections.ts`), and certificate files (`certificates.ts`).
  */
 import { type Claim, hasClaim, type Login, parseLogin, withClaim } from '../../content/ssh/login.js';
 import { isSignatureOf } from '../../content/ssh/verify.js';
 import type { Fields } from '../../content/ssh/wire.js';
 import { equalBytes } from '../../core/bytes.js';
 
-/** The limits of OpenSSH: hops of a forwarded connection, and bytes of the id of a session. */
+/**
+ * The maximum number of hops of a forwarded connection, and the maximum size of a session id. Both limits are
+ * the same as in OpenSSH.
+ */
 const MAX_SESSIONS = 16;
 const MAX_ID_BYTES = 128;
-/** A certificate with hundreds of names is shorter. */
+/**
+ * The maximum combined size of a host key and its signature. Even a host certificate with hundreds of names
+ * is smaller.
+ */
 const MAX_KEY_BYTES = 16 * 1024;
 
 interface Session extends Claim {
@@ -22,10 +32,16 @@ export class Binding {
   #login: Session | undefined;
   #count = 0;
   #wasTried = false;
-  /** A client's word is enough for this: it only takes rights away. */
+  /**
+   * Whether the connection may be forwarded. The client's claim is accepted without proof, because it can
+   * only remove permissions.
+   */
   #mayBeForwarded = false;
 
-  /** Takes the fields of a `session-bind`. Returns why they are refused, or nothing. */
+  /**
+   * Processes the fields of a `session-bind` request. Returns the reason if the request is refused, and
+   * undefined if it is accepted.
+   */
   bind(fields: Fields): string | undefined {
     this.#wasTried = true;
     const request = requestOf(fields);
@@ -39,16 +55,19 @@ export class Binding {
     if (!isSignatureOf(hostKey, id, signature))
       return "the server's signature in a session-bind does not verify";
     this.#count += 1;
-    // The copies let go of the message.
+    // Copy the fields, so that the whole message is not kept in memory.
     if (!isForwarding)
       this.#login = { hostKey: hostKey.slice(), id: id.slice(), signature: signature.slice() };
     return undefined;
   }
 
-  /** Why `data` must not be signed for this connection, or nothing. */
+  /**
+   * Returns the reason why `data` must not be signed for this connection, or undefined if it may be signed.
+   */
   objectionTo(data: Uint8Array): string | undefined {
     if (this.#mayBeForwarded) return 'a forwarded agent signs nothing';
-    // Its signature would be one on other bytes than the client has sent.
+    // A claim is the wrapper that `messageFor` puts around a login. If the client supplied a wrapper itself,
+    // only the login inside would be signed, and not the bytes that the client sent.
     if (hasClaim(data)) return 'only the agent adds a claim to a login';
     if (this.#login === undefined)
       return this.#wasTried ? 'a connection whose session-bind was refused signs nothing' : undefined;
@@ -60,7 +79,10 @@ export class Binding {
       : 'the login is for another session or server than the connection is bound to';
   }
 
-  /** The message by which `data` is asked for. A login that names no server gets the claim of the bound one. */
+  /**
+   * Returns the message to submit for signing `data`. A login that does not name its server is wrapped in a
+   * claim, which shows the parties the server that this connection is bound to.
+   */
   messageFor(data: Uint8Array): Uint8Array {
     const login = loginOf(data);
     const isPlain = login !== undefined && login.hostKey === undefined;

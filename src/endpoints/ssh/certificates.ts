@@ -1,11 +1,17 @@
-/** The certificates that the ssh-agent offers beside its keys. Their files are read at each use, because certificates are renewed often. */
+/**
+ * The certificates that the ssh-agent offers in addition to its keys. The files are read on each use, because
+ * SSH certificates are renewed often.
+ */
 import { CERTIFICATE_LINE } from '../../content/ssh/certificate.js';
 import { issuedCertificate } from '../../content/ssh/certificate-fields.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
 import { displayPath, readText } from '../../storage/files/files.js';
 
 export class CertificateFiles {
-  /** A fault is told once, until its file is mended. The log has room for few lines, and refusals need them. */
+  /**
+   * The files whose problem has been reported. Each problem is reported only once until the file is fixed,
+   * because the log is rate-limited and the reasons for refused signatures must still get through.
+   */
   readonly #faulty = new Set<string>();
 
   constructor(
@@ -13,7 +19,7 @@ export class CertificateFiles {
     private readonly complain: (what: string) => void,
   ) {}
 
-  /** The certificate in each `-cert.pub` file that has one. */
+  /** Returns the certificates from the `-cert.pub` files, and skips files without a valid certificate. */
   read(): Uint8Array[] {
     return this.files.flatMap((file) => {
       try {

@@ -1,18 +1,25 @@
 /**
- * The connections of the ssh-agent, and their limits. `ssh` keeps its connection while it talks to a server, and programs may
- * keep theirs for days. So a connection is closed only when room is short, and never in the middle of a login.
+ * Tracks and limits the connections of the ssh-agent and of the PKCS#11 endpoint. `ssh` keeps its connection
+ * open while it talks to a server, and other applications may keep theirs for days. So a connection is closed
+ * only when a limit is reached, and never in the middle of a login.
  */
 import type { Socket } from 'node:net';
 import type { Clock } from '../../core/clock.js';
 
 const MAX_CONNECTIONS = 1024;
-/** A client counts as active for so long after a message. sshd gives a login as much time (`LoginGraceTime`). */
+/**
+ * How long a client counts as active after a message. It equals the time that sshd allows for a login
+ * (`LoginGraceTime`).
+ */
 const ACTIVE_MILLIS = 120_000;
-/** Most bytes of unanswered messages and unread answers, apart from what is being signed. */
+/**
+ * The maximum total size of unanswered messages and unread responses. Data that is being signed does not
+ * count.
+ */
 const MAX_HELD_BYTES = 16 * 1024 * 1024;
 
 interface Use {
-  /** The time of the last message or answer, or else of the connection. */
+  /** The time of the last message or response. Initially, the time at which the client connected. */
   last: number;
   state: 'silent' | 'spoken' | 'signing';
   held: number;
@@ -20,7 +27,7 @@ interface Use {
 
 export class Connections {
   readonly #clock: Pick<Clock, 'millis'>;
-  /** The oldest first. */
+  /** The open connections, oldest first. */
   readonly #uses = new Map<Socket, Use>();
   #held = 0;
 
@@ -28,7 +35,10 @@ export class Connections {
     this.#clock = clock;
   }
 
-  /** Takes a new connection, if need be in the place of an idle one. Closes it, and returns false, when all are active. */
+  /**
+   * Accepts a new connection. If the limit is reached, closes an idle connection to make space. If all
+   * connections are active, closes the new one and returns false.
+   */
   admit(socket: Socket): boolean {
     if (this.#uses.size >= MAX_CONNECTIONS) {
       const idlest = this.#idlest();
@@ -40,7 +50,7 @@ export class Connections {
     return true;
   }
 
-  /** Notes a message or an answer, and whether the client waits for a signature from now on. */
+  /** Records activity on a connection. `isSigning` says whether the client is now waiting for a signature. */
   note(socket: Socket, isSigning = false): void {
     const use = this.#uses.get(socket);
     if (use === undefined) return;
@@ -48,7 +58,10 @@ export class Connections {
     use.state = isSigning ? 'signing' : 'spoken';
   }
 
-  /** Notes how many bytes are kept for a connection. When all have too many, the one with most is closed: a login has few. */
+  /**
+   * Records how many bytes are buffered for a connection. While the total exceeds the limit, the connection
+   * with the most bytes is closed. This spares logins, which need only a few bytes.
+   */
   hold(socket: Socket, bytes: number): void {
     const use = this.#uses.get(socket);
     if (use === undefined) return;
@@ -64,7 +77,10 @@ export class Connections {
     for (const socket of this.#uses.keys()) this.#close(socket);
   }
 
-  /** The connection that has been idle for the longest time, or else the oldest one without any message. */
+  /**
+   * Chooses the connection to evict. This is the inactive connection that has been idle longest or, if there
+   * is none, the oldest connection that has never sent a message.
+   */
   #idlest(): Socket | undefined {
     let [idlest, silent]: (Socket | undefined)[] = [];
     let since = this.#clock.millis() - ACTIVE_MILLIS;

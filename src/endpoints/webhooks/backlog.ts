@@ -1,4 +1,4 @@
-/** The ids of the messages that are still to be posted to one webhook, and when. */
+/** The retry schedule of one webhook: the ids of the undelivered messages, and when each is due. */
 
 /** The pauses between attempts: 1 s, 2 s, 4 s, and so on up to an hour. */
 const PAUSES: readonly number[] = Array.from({ length: 13 }, (_, step) =>
@@ -6,7 +6,11 @@ const PAUSES: readonly number[] = Array.from({ length: 13 }, (_, step) =>
 );
 
 export class Backlog {
-  /** The times at which ids are due: first the new ones, then those of each pause. So each map is in the order of its times. */
+  /**
+   * Maps from message id to due time. The first map holds new messages, and each further map holds the
+   * retries with one of the `PAUSES`. All entries of a map have the same pause, so insertion order is also
+   * the order of their due times.
+   */
   readonly #steps = [0, ...PAUSES].map(() => new Map<string, number>());
 
   get size(): number {
@@ -21,18 +25,24 @@ export class Backlog {
     for (const step of this.#steps) step.delete(id);
   }
 
-  /** Plans another attempt. The pause grows with the `age` of the end, in milliseconds, so a restart does not shorten it. */
+  /**
+   * Schedules a retry. The pause is derived from the message's `age` in milliseconds rather than from an
+   * attempt count, so that a restart does not reset it.
+   */
   repeat(id: string, age: number, now: number): void {
     const step = Math.min(Math.floor(Math.log2(1 + Math.max(0, age) / 1_000)), PAUSES.length - 1);
     this.#steps[1 + step]!.set(id, now + PAUSES[step]!);
   }
 
-  /** When the next id is due. Infinity if there is none. */
+  /** The time at which the next message is due, or Infinity if the backlog is empty. */
   get due(): number {
     return Math.min(...this.#steps.map(([first]) => first?.[1] ?? Number.POSITIVE_INFINITY));
   }
 
-  /** Takes out an id that is due. New ends go first: those that a receiver refuses hold up no others. */
+  /**
+   * Removes and returns the id of a message that is due. New messages come first, so that messages that the
+   * receiver keeps refusing do not delay them.
+   */
   take(now: number): string | undefined {
     for (const step of this.#steps) {
       const [first] = step;

@@ -1,11 +1,14 @@
-/** Connects the webhooks of clients with the lasting requests of a daemon. */
+/** Connects the clients' webhooks to the daemon's durable requests. */
 import { asciiJson } from '../../core/untrusted.js';
 import type { TransportLogger } from '../../network/log.js';
 import { describeLasting } from '../../service/lasting.js';
 import type { PublicParts } from '../../service/parts.js';
 import { Webhooks } from './webhooks.js';
 
-/** Posts the ends of clients' lasting requests until the daemon ends. Call it before the requests are resumed. */
+/**
+ * Posts the results of clients' durable requests to their webhooks until the daemon stops. Call this before
+ * the requests are resumed, so that no result is missed.
+ */
 export function postEnds(
   { context, daemon: { lasting }, clients }: PublicParts,
   logger: TransportLogger,

@@ -1,6 +1,6 @@
 /**
- * Posts one message to a webhook. With a secret, it is signed as Standard Webhooks prescribes (https://www.standardwebhooks.com, scheme `v1`). No
- * redirection is followed.
+ * Posts one message to a webhook, without following redirects. If the webhook has a secret, the message is
+ * signed according to Standard Webhooks (https://www.standardwebhooks.com, scheme `v1`).
  */
 import { createHmac } from 'node:crypto';
 import { request as requestHttp } from 'node:http';
@@ -8,18 +8,23 @@ import { request as requestHttps } from 'node:https';
 import type { Clock } from '../../core/clock.js';
 import type { Webhook } from '../../service/clients/webhook.js';
 
-/** How long an attempt may take, from the lookup of the host to the end of the answer. */
+/** The time limit of one attempt, from the DNS lookup to the end of the response. */
 export const ATTEMPT_MILLIS = 15_000;
-/** So much of an answer is read and thrown away. Only its status counts. */
+/**
+ * The maximum number of response bytes that are read. They are discarded, because only the status matters.
+ */
 const MAX_ANSWER_BYTES = 64 * 1024;
 
 export interface Message {
-  /** The same in all attempts. */
+  /** The message id, which is the same in all attempts. */
   readonly id: string;
   readonly body: string;
 }
 
-/** Resolves with the status of the answer, or with the reason why there is none. The reason quotes nothing of the URL. */
+/**
+ * Posts the message. Resolves to the HTTP status or, if there was no response, to the reason. The reason
+ * never contains any part of the URL.
+ */
 export function post(
   { url, secret, ca }: Omit<Webhook, 'secret'> & Partial<Webhook>,
   { id, body }: Message,
@@ -45,7 +50,7 @@ export function post(
       signal,
       agent: false,
       ca: ca ?? undefined,
-      // Whatever NODE_TLS_REJECT_UNAUTHORIZED says.
+      // Always verify the certificate, even if `NODE_TLS_REJECT_UNAUTHORIZED` is set to 0.
       rejectUnauthorized: true,
     });
     const timer = clock.after(ATTEMPT_MILLIS, () => {
@@ -56,7 +61,8 @@ export function post(
       outcome = response.statusCode;
       response.resume();
     });
-    // All bytes count: a receiver could send interim answers, such as status 102, without end.
+    // Count all bytes on the socket and not only the body, because a receiver could send interim responses,
+    // such as status 102, forever.
     request.on('socket', (socket) => {
       let bytes = 0;
       socket.on('data', ({ length }: Buffer) => {

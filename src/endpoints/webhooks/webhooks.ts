@@ -1,8 +1,11 @@
 /**
- * Tells clients of the ends of their lasting requests. An end is posted until its receiver takes it, for as long as the daemon
- * keeps the end. The journal knows which ends are still to be posted, so a receiver may get one twice, and misses none.
+ * Delivers the results of durable requests to the clients' webhooks. A result is retried until the receiver
+ * accepts it, for as long as the daemon keeps the result. The journal records which results are undelivered,
+ * so a receiver may get a result twice, but a restart never makes it miss one. Each client has its own queue
+ * (a lane), so that a slow receiver does not delay other clients.
  *
- * Each client has a lane of its own: a slow receiver holds up no other.
+ * This folder implements that delivery. `post-ends.ts` connects it to the daemon's requests, `backlog.ts`
+ * schedules retries, and `post.ts` sends one signed message.
  */
 import { z } from 'zod';
 import { anyOf, type CombinedSignal, whenAborted } from '../../core/abort-signal.js';
@@ -14,32 +17,38 @@ import type { Webhook } from '../../service/clients/webhook.js';
 import type { Table } from '../../storage/journal/journal.js';
 import { Backlog } from './backlog.js';
 
-/** Most attempts at a time for one client. Beyond the most for all clients, each client still gets one. */
+/**
+ * The maximum number of concurrent attempts per client. `MAX_OF_ALL` limits the total, but each client can
+ * always run one attempt.
+ */
 const MAX_OF_CLIENT = 4;
 const MAX_OF_ALL = 64;
 
-/** After so many failures in a row, each attempt is followed by a rest: a receiver that is down costs little. */
+/**
+ * After this many consecutive failures, each attempt is followed by a pause, so that a receiver that is down
+ * uses few resources.
+ */
 const MAX_FAILURES = 16;
 const REST_MILLIS = 1_000;
 
-/** The log tells of one client's failures at most once in this time. */
+/** The minimum time between two log warnings about the same client. */
 const WARNING_MILLIS = 60_000;
 
-/** The status with which a receiver says that it wants no further attempt. */
+/** The HTTP status with which a receiver asks for no further attempts. */
 const GONE = 410;
 
-/** The end of a request. */
+/** The final result of a request. */
 export interface Ended {
-  /** What the client is told, JSON. */
+  /** The JSON body that is posted to the client. */
   readonly body: string;
-  /** When the request has ended, milliseconds since 1970. */
+  /** When the request ended, in milliseconds since 1970. */
   readonly at: number;
 }
 
 export interface WebhooksOptions {
   readonly context: Pick<PublicContext, 'journal' | 'synced' | 'clock' | 'signal'>;
   readonly clients: Pick<Clients, 'withId' | 'removalOf'>;
-  /** The end of the request of that id, while it is kept. */
+  /** Returns the result of the request `id`, or undefined if the result has expired. */
   readonly find: (id: string) => Ended | undefined;
   readonly warn: (client: string, reason: string) => void;
 }
@@ -48,7 +57,7 @@ interface Lane {
   readonly client: Client;
   readonly webhook: Webhook;
   readonly backlog: Backlog;
-  /** Aborted when the client is removed, or the daemon ends. */
+  /** Aborted when the client is removed or the daemon stops. */
   readonly ending: CombinedSignal;
   running: number;
   failures: number;
@@ -61,11 +70,16 @@ const keyOf = (owner: string, id: string): string => `${owner} ${id}`;
 export class Webhooks {
   readonly #options: WebhooksOptions;
   readonly #owed: Table<null>;
-  /** By access key id: another client may get the name of one that was removed. */
+  /**
+   * The lanes by access key id. Client names are not used as keys, because a new client can reuse the name of
+   * a removed one.
+   */
   readonly #lanes = new Map<string, Lane>();
   #running = 0;
 
-  /** Goes on with what the last daemon has left. Works until the daemon ends. */
+  /**
+   * Resumes the deliveries that the journal lists as outstanding. Delivery continues until the daemon stops.
+   */
   constructor(options: WebhooksOptions) {
     this.#options = options;
     this.#owed = options.context.journal.table('webhooks', z.null());
@@ -78,7 +92,10 @@ export class Webhooks {
     for (const lane of this.#lanes.values()) this.#advance(lane);
   }
 
-  /** Has the end of a request posted, if its client `owner` has a webhook. Call it when the end was put into the journal. */
+  /**
+   * Queues the result of a request for delivery, if its client `owner` has a webhook. Call this after the
+   * result has been put into the journal.
+   */
   tell(owner: string, id: string, until: number | undefined): void {
     const lane = this.#laneOf(owner);
     if (lane === undefined || this.#owed.has(keyOf(owner, id))) return;
@@ -87,7 +104,7 @@ export class Webhooks {
     this.#advance(lane);
   }
 
-  /** How many ends are not delivered yet. */
+  /** The number of results that have not been delivered yet. */
   get pending(): number {
     return [...this.#lanes.values()].reduce((sum, { backlog }) => sum + backlog.size, this.#running);
   }
@@ -109,7 +126,8 @@ export class Webhooks {
       timer: undefined,
     };
     this.#lanes.set(owner, lane);
-    // What is owed to a removed client expires, or is dropped at the next start.
+    // The journal entries of a removed client are not deleted here. They expire, or are dropped at the next
+    // start.
     whenAborted(lane.ending.signal, () => {
       lane.timer?.[Symbol.dispose]();
       lane.ending[Symbol.dispose]();
@@ -118,7 +136,7 @@ export class Webhooks {
     return lane;
   }
 
-  /** Begins the attempts that are due and have room, and waits for the next one. */
+  /** Starts the attempts that are due, within the concurrency limits, and sets a timer for the next one. */
   #advance(lane: Lane): void {
     const { clock } = this.#options.context;
     lane.timer?.[Symbol.dispose]();
@@ -142,7 +160,7 @@ export class Webhooks {
       await this.#attempt(lane, id);
       if (lane.failures > MAX_FAILURES) await pause(this.#options.context.clock, REST_MILLIS, signal);
     } catch (error) {
-      // The end cannot be read or stored. The next start tries again.
+      // The journal could not be read or written. The delivery is retried at the next start.
       if (!signal.aborted) this.#warn(lane, asMpcError(error).message);
     }
     lane.running -= 1;
@@ -154,9 +172,9 @@ export class Webhooks {
     const { context, find } = this.#options;
     const { clock } = context;
     const { signal } = lane.ending;
-    // Daemons without webhooks load no client of HTTP.
+    // Import dynamically, so that a daemon without webhooks does not load an HTTP client.
     const { post } = await import('./post.js');
-    // A crash must not take back an end that a receiver has heard of.
+    // Sync first. Otherwise a crash could lose a result that the webhook has already reported.
     await context.synced();
     signal.throwIfAborted();
     const ended = find(id);

@@ -1,4 +1,7 @@
-/** The Ethereum accounts of a client: its keys that sign a kind of Ethereum, or keys that are derived from them. */
+/**
+ * The Ethereum accounts of a client: its keys that have an Ethereum message type, and the keys derived from
+ * them.
+ */
 import { setImmediate } from 'node:timers/promises';
 import { isPathPattern } from '../../approvals/paths.js';
 import { MpcError } from '../../core/errors.js';
@@ -16,33 +19,42 @@ const KINDS = ['ethereum', 'ethereum-message', 'ethereum-typed-data'] as const;
 export type EthereumKind = (typeof KINDS)[number];
 
 export interface Account {
-  /** With its checksum. */
+  /** The address, with its checksum. */
   readonly address: string;
-  /** The whole id of the key. */
+  /** The full key id. */
   readonly key: string;
-  /** Undefined for the key itself. */
+  /** The derivation path, or undefined for the key itself. */
   readonly path: string | undefined;
-  /** What the client may have signed with the key. */
+  /** The message types that the client may sign with this key. */
   readonly kinds: readonly EthereumKind[];
   readonly isEnabled: boolean;
 }
 
-/** Which accounts a client wants to use. An empty list chooses all of its keys, or the paths that it was given. */
+/**
+ * Selects the accounts that a client wants to use. An empty `keys` selects all of the client's keys. An empty
+ * `paths` selects the paths that the client is restricted to, or else the keys themselves.
+ */
 export interface Choice {
   readonly keys: readonly string[];
   readonly paths: readonly string[];
 }
 
 export const MAX_ACCOUNTS = 1_000;
-/** How many accounts the last `*` of a path stands for. */
+/** The number of accounts that the last `*` in a path expands to. */
 const PER_STAR = 20;
 const MAX_REMEMBERED = 20_000;
 
 export class Accounts {
-  /** By client, key and path. The rights of a client never change. */
+  /**
+   * A cache of addresses by client, key and path. Entries stay valid, because a client's permissions never
+   * change.
+   */
   readonly #addresses = new Map<string, Promise<string | undefined>>();
 
-  /** Throws `FORBIDDEN` for a client that signs nothing of Ethereum, and `USAGE` for a faulty choice. */
+  /**
+   * Lists the selected accounts. Throws `FORBIDDEN` if the client may not sign for Ethereum, and `USAGE` if
+   * the selection is invalid.
+   */
   async list(session: ClientSession, choice: Choice): Promise<Account[]> {
     const keys = keysOf(session, choice.keys);
     const patterns = choice.paths.length > 0 ? choice.paths : (session.client.path ?? ['m']);
@@ -64,7 +76,10 @@ export class Accounts {
     return accounts;
   }
 
-  /** The account that is to sign a message of `kind`. Throws `FORBIDDEN` when the client has none with that address. */
+  /**
+   * Returns the client's account that has `address` and may sign the message type `kind`. Throws `FORBIDDEN`
+   * if there is none.
+   */
   async find(session: ClientSession, choice: Choice, address: string, kind: EthereumKind): Promise<Account> {
     const all = await this.list(session, choice);
     const same = all.filter((each) => each.address.toLowerCase() === address.toLowerCase());
@@ -82,7 +97,10 @@ export class Accounts {
     });
   }
 
-  /** The calls of a batch come together, and share one derivation. */
+  /**
+   * Returns an address from the cache, or derives it. The cache holds promises, so that the concurrent calls
+   * of a JSON-RPC batch share one derivation.
+   */
   async #addressOf(
     session: ClientSession,
     key: string,
@@ -102,13 +120,16 @@ export class Accounts {
   }
 }
 
-/** `undefined` for a key that is not complete, or has no derived keys. */
+/**
+ * Derives an account's address. Returns undefined if the key is incomplete, or does not support derivation.
+ */
 async function addressOf(
   session: ClientSession,
   key: string,
   path: string | undefined,
 ): Promise<string | undefined> {
-  // A thousand addresses take seconds. Let other requests be served in between.
+  // Yield to the event loop so that other requests are served, because deriving a thousand addresses takes
+  // seconds.
   await setImmediate();
   try {
     return ((await session.run('public-key', { key, path })) as CommandResult<'public-key'>).ethereum;
@@ -121,7 +142,10 @@ async function addressOf(
 const kindsOf = ({ client }: ClientSession, { keyId, terms }: ListedKey): EthereumKind[] =>
   KINDS.filter((kind) => terms.kinds.includes(kind) && allowsKind(client, keyId, kind));
 
-/** The client's keys for Ethereum: all, or those with these names or ids. Throws `FORBIDDEN` when it has none. */
+/**
+ * Returns the client's Ethereum keys: those whose names or ids are in `wanted`, or all if `wanted` is empty.
+ * Throws `FORBIDDEN` if the client has no Ethereum key.
+ */
 export function keysOf(session: ClientSession, wanted: readonly string[] = []): ListedKey[] {
   checkRight(session.client, 'sign');
   const all = session.keys.filter((key) => kindsOf(session, key).length > 0);
@@ -141,7 +165,10 @@ export function keysOf(session: ClientSession, wanted: readonly string[] = []): 
   });
 }
 
-/** The paths that are listed for a pattern; `undefined` is the key itself. A `*` before the last one stands for 0. */
+/**
+ * Expands a path pattern to a list of paths, in which `undefined` means the key itself. Only the last `*` is
+ * expanded, and any earlier `*` becomes 0.
+ */
 function pathsOf(pattern: string): (string | undefined)[] {
   if (!isPathPattern(pattern))
     throw new MpcError('USAGE', `${quoted(pattern, 80)} is not the path of a derived key`, {

@@ -1,25 +1,34 @@
-/** A node of a chain, as the service uses it. Nothing that a node says is trusted: approvers read what it has filled in. */
+/**
+ * The interface through which the service calls a chain's node. The node is not trusted: approvers see every
+ * field that is filled in from its responses.
+ */
 import { MpcError } from '../../core/errors.js';
 
 export interface ChainNode {
   readonly chain: number;
-  /** The result of a call. Throws {@link NodeRefusal}, `UNREACHABLE` without an answer, and `CONFIG` for a node of another chain. */
+  /**
+   * Calls a method and returns its result. Throws {@link NodeRefusal} if the node returns an error,
+   * `UNREACHABLE` if it does not respond, and `CONFIG` if it serves a different chain.
+   */
   call(method: string, ...params: readonly unknown[]): Promise<unknown>;
 }
 
 /** The node that all accounts of a chain share. */
 export interface SharedNode extends ChainNode {
-  /** Waits until the rate limit lets one more account poll. Calls of the result count against that limit. */
+  /**
+   * Waits until the rate limit allows one more account to poll. Calls through the returned node count against
+   * that limit.
+   */
   turnToPoll(): Promise<ChainNode>;
 }
 
-/** The error with which a node has answered a call. */
+/** A JSON-RPC error that a node has returned. */
 export class NodeRefusal extends MpcError {
   constructor(
-    /** The node's own code. */
+    /** The node's JSON-RPC error code. */
     readonly number: number,
     message: string,
-    /** JSON, such as the bytes with which a contract has reverted. */
+    /** The error's `data` as JSON text, such as a contract's revert data. */
     readonly data: string | undefined,
   ) {
     super('USAGE', message);
@@ -28,7 +37,7 @@ export class NodeRefusal extends MpcError {
 
 export const hexOf = (number: bigint | number): string => `0x${number.toString(16)}`;
 
-/** The number that `node` has given as `value`. Throws `UNREACHABLE` for anything else. */
+/** Parses `value`, a hex quantity that `node` has returned. Throws `UNREACHABLE` if it is not one. */
 export function numberFrom(node: ChainNode, value: unknown, what: string): bigint {
   if (typeof value === 'string' && /^0x[0-9a-fA-F]{1,64}$/.test(value)) return BigInt(value);
   throw new MpcError('UNREACHABLE', `the node of chain ${node.chain} gives no number for ${what}`, {
@@ -36,7 +45,7 @@ export function numberFrom(node: ChainNode, value: unknown, what: string): bigin
   });
 }
 
-/** The result of a call that gives a number. */
+/** Calls a method whose result is a quantity, and parses that result. */
 export const askNumber = async (node: ChainNode, method: string, ...params: unknown[]): Promise<bigint> =>
   numberFrom(node, await node.call(method, ...params), method);
 
@@ -46,7 +55,8 @@ export async function isKnownTo(node: ChainNode, hash: string): Promise<boolean>
     const found = await node.call('eth_getTransactionByHash', hash);
     return typeof found === 'object' && found !== null;
   } catch (error) {
-    // A node that still builds its index answers so for a transaction that it has not found.
+    // Treat an error as "not found". A node that is still building its index returns an error for a
+    // transaction that it cannot find.
     if (error instanceof NodeRefusal) return false;
     throw error;
   }

@@ -1,19 +1,23 @@
-/** The outbox's calls to a node: sending a transaction, and finding out what has become of its nonce. */
+/**
+ * The outbox's calls to a node: sending a transaction, and finding out which transaction has used a nonce.
+ */
 import { z } from 'zod';
 import { askNumber, type ChainNode, hexOf, isKnownTo, NodeRefusal } from './chain-node.js';
 
 const KNOWN = /\b(already ?known|known transaction|already imported)/i;
 
 /**
- * Errors of the checks that a node makes before it keeps or forwards a transaction. Any other error leaves the outcome unknown. So
- * does a full pool ("transaction underpriced", "FeeTooLowToCompete"): some versions of Nethermind still broadcast the transaction.
+ * Error messages that prove that the node has dropped a transaction. They come from the checks that a node
+ * makes before it stores or forwards a transaction. After any other error the outcome is unknown. That
+ * includes the errors for a full pool ("transaction underpriced", "FeeTooLowToCompete"), because some
+ * versions of Nethermind still broadcast the transaction.
  */
 const DEFINITE = [
   // Geth (core/txpool/validation.go), and Arbitrum (execution/gethexec/tx_pre_checker.go)
   /insufficient funds|intrinsic gas too|floor data gas|exceeds block gas limit|gas limit too high|oversized data/i,
   /replacement transaction underpriced|gas price below|tip cap \d+, minimum needed|less than block base fee/i,
   /exceeds the configured cap|higher than max fee|max initcode size|type not supported|invalid sender/i,
-  // Nethermind (TxPoolErrorMessages.cs), and the names in AcceptTxResult.cs with which its earlier versions answer
+  // Nethermind (TxPoolErrorMessages.cs), and the names in AcceptTxResult.cs that its earlier versions return
   /^(gas limit reached|sender not an eoa|transaction (invalid|too large|cost overflow)|unsupported transaction type)/,
   /^(InsufficientFunds|GasLimitExceeded|FeeTooLow|ReplacementNotAllowed|SenderIsContract|NotSupportedTxType|MaxTxSizeExceeded)\b/,
   // Besu (RpcErrorType.java)
@@ -24,19 +28,25 @@ const DEFINITE = [
   /is too low for the next block|which is below the minimum of|incompatible EIP-155|with an invalid chainId|init code length is|not supported by the current hardfork/,
 ];
 
-/** Hardhat names the nonce in this error. Any other error about the nonce may come from a node that has just mined the transaction. */
+/**
+ * The only error that counts as definite even if it mentions the nonce, as Hardhat's version of it does. Any
+ * other error that mentions the nonce may come from a node that has just mined the transaction.
+ */
 const UNDERPRICED = /replacement transaction underpriced/i;
 
-/** Whether the node says that it has dropped the transaction. */
+/** Whether the node's error proves that it has dropped the transaction. */
 export const isDefinite = ({ message }: NodeRefusal): boolean =>
   (!/nonce/i.test(message) || UNDERPRICED.test(message)) && DEFINITE.some((words) => words.test(message));
 
-/** A node can answer with an error and still show the transaction. */
+/**
+ * The outcome of sending a transaction. `isTaken` says whether the node has it. A node can return an error
+ * and still have the transaction.
+ */
 export type Attempt =
   | { readonly isTaken: true; readonly error?: NodeRefusal }
   | { readonly isTaken: false; readonly error: NodeRefusal };
 
-/** Throws without an answer. */
+/** Sends a signed transaction, and finds out whether the node has it. Throws if the node does not respond. */
 export async function send(node: ChainNode, signed: string, hash: string): Promise<Attempt> {
   try {
     await node.call('eth_sendRawTransaction', signed);
@@ -68,7 +78,10 @@ const minedSchema = z.object({
   nonce: quantity,
 });
 
-/** Nodes answer with an error for what they have pruned, or not indexed yet. */
+/**
+ * Converts a node's error response to undefined. Nodes return errors for data that they have pruned or not
+ * yet indexed.
+ */
 const unlessRefused = <T>(answer: Promise<T>): Promise<T | undefined> =>
   answer.catch((error: unknown) => (error instanceof NodeRefusal ? undefined : Promise.reject(error)));
 
@@ -79,7 +92,7 @@ export interface Receipt extends z.output<typeof receiptSchema> {
   readonly hash: string;
 }
 
-/** The receipt of the first of these transactions that has one. */
+/** Returns the receipt of the first of these transactions that has one. */
 export async function receiptOf(
   node: ChainNode,
   hashes: readonly (string | undefined)[],
@@ -94,9 +107,13 @@ export async function receiptOf(
   return undefined;
 }
 
-/** The hash of the transaction that has used a nonce, if the node still has the state before its block. */
+/**
+ * Returns the hash of the transaction that used a nonce. Searches for the block in which the account's
+ * transaction count passed the nonce, so it succeeds only if the node still has the state before that block.
+ */
 export async function userOfNonce(node: ChainNode, from: string, nonce: bigint): Promise<string | undefined> {
-  // The nonce is used at block `high`. At `low` it is unused, or the node has no state.
+  // Invariant of the search: the nonce is used as of block `high`. At block `low` it is unused, or the node
+  // has no state for that block.
   let [low, high] = [-1, quantity.safeParse(await node.call('eth_blockNumber')).data ?? 0];
   for (let step = 1; high - low > 1; step *= 2) {
     const block = Math.max(high - step, Math.floor((low + high) / 2));
@@ -111,7 +128,7 @@ export async function userOfNonce(node: ChainNode, from: string, nonce: bigint):
     .find((each) => each?.from.toLowerCase() === from && BigInt(each.nonce) === nonce)?.hash;
 }
 
-/** On a chain without the tag `finalized`, a block is final below so many others. */
+/** On a chain without the `finalized` tag, a block counts as final once this many blocks follow it. */
 const FINAL_DEPTH = 10_000;
 
 export async function finalBlock(node: ChainNode): Promise<number> {

@@ -3,9 +3,12 @@ import type { Fees, TransactionFields } from '../../content/ethereum/unsigned.js
 import { MpcError } from '../../core/errors.js';
 import { askNumber, type ChainNode, hexOf, NodeRefusal, numberFrom } from './chain-node.js';
 
-/** A transaction as a client has ordered it. No field contradicts another one. */
+/**
+ * A transaction as the client submitted it, possibly without nonce, gas or fees. The fields have been checked
+ * for contradictions.
+ */
 export interface TransactionOrder extends Omit<TransactionFields, 'nonce' | 'gas' | 'fees'> {
-  /** Undefined when no field decides on the type. */
+  /** The transaction type, or undefined if none of the client's fields determines it. */
   readonly type: 0 | 1 | 2 | 4 | undefined;
   readonly nonce: bigint | undefined;
   readonly gas: bigint | undefined;
@@ -14,12 +17,12 @@ export interface TransactionOrder extends Omit<TransactionFields, 'nonce' | 'gas
   readonly maxPriorityFeePerGas: bigint | undefined;
 }
 
-/** The gas of a plain payment, which never changes. */
+/** The gas of a plain transfer. It never changes, so it needs no margin. */
 const PAYMENT_GAS = 21_000n;
-/** The most gas of a transaction on a chain with EIP-7825. */
+/** The maximum gas of a transaction on a chain with EIP-7825. */
 const TRANSACTION_GAS_CAP = 2n ** 24n;
 
-/** The node that is to fill in `field`. Throws `USAGE` without one. */
+/** Returns the node that is needed to fill in `field`. Throws `USAGE` if the chain has no node. */
 export function nodeFor(field: string, node: ChainNode | undefined): ChainNode {
   if (node !== undefined) return node;
   throw new MpcError('USAGE', `the transaction has no ${field}, and the daemon has no node for this chain`, {
@@ -42,7 +45,9 @@ export async function gasOf(
   const asked = nodeFor('gas', node);
   const estimate = await askNumber(asked, 'eth_estimateGas', call);
   if (estimate === PAYMENT_GAS) return estimate;
-  // Contracts change while people decide, so the estimate gets a margin. A cap below the estimate is not one of this chain.
+  // Add 20 %, because contract state can change while the request waits for approval. Limit the result to the
+  // EIP-7825 cap and the block gas limit. Ignore a limit that is below the estimate itself, because it
+  // evidently does not apply to this chain.
   return [TRANSACTION_GAS_CAP, await ofLatestBlock(asked, 'gasLimit')].reduce<bigint>(
     (gas, cap) => (cap !== undefined && cap >= estimate && cap < gas ? cap : gas),
     estimate + estimate / 5n,
@@ -74,7 +79,10 @@ export async function feesOf(order: TransactionOrder, given: ChainNode | undefin
   return { maxFeePerGas, maxPriorityFeePerGas: usual < maxFeePerGas ? usual : maxFeePerGas };
 }
 
-/** `undefined` if blocks lack the field, as they lack the base fee on a chain without EIP-1559. */
+/**
+ * Returns a field of the latest block, or undefined if the block lacks it. For example, a chain without
+ * EIP-1559 has no base fee.
+ */
 async function ofLatestBlock(
   node: ChainNode,
   field: 'baseFeePerGas' | 'gasLimit',
@@ -88,7 +96,7 @@ async function tipOf(node: ChainNode, base: bigint): Promise<bigint> {
   try {
     return await askNumber(node, 'eth_maxPriorityFeePerGas');
   } catch (error) {
-    // Not every node has this method.
+    // Not every node has this method, so fall back to the gas price minus the base fee.
     if (!(error instanceof NodeRefusal)) throw error;
     const price = await askNumber(node, 'eth_gasPrice');
     return price > base ? price - base : 0n;

@@ -1,6 +1,7 @@
 /**
- * Finds the calls that have failed inside a transaction with status 1. A Safe and the EntryPoint of ERC-4337 catch the failure of
- * a call, and report it in an event. Any contract can emit such an event, so only those count that the transaction asks to execute.
+ * Detects failed inner calls in a transaction whose receipt reports success (status 1). A Safe and the
+ * ERC-4337 EntryPoint catch the failure of a call and report it in an event. Any contract can emit such an
+ * event, so an event counts only if it comes from a contract that the transaction asks to execute a call.
  */
 
 import { decodeCall, selectorOf } from '../../content/ethereum/abi.js';
@@ -15,7 +16,7 @@ import type { Log } from './chain-queries.js';
 
 type Outcome = 'success' | 'failure';
 
-/** Tells what an event says about one execution, or `undefined` for any other event. */
+/** Returns the outcome of the execution that an event reports, or undefined for an unrelated event. */
 type EventReader = (log: Log) => Outcome | undefined;
 
 const byTopic =
@@ -27,7 +28,7 @@ const safeEvent = byTopic({
   // ExecutionSuccess(bytes32,uint256) and ExecutionFailure(bytes32,uint256), from Safe 1.1 on
   '0x442e715f626346e8c54381002da614f62bee8d27386535b2521ec8540898556e': 'success',
   '0x23428b18acfb3ea64b08dc0c1d296ea9c09702c09083ca5272e64d115b687d23': 'failure',
-  // ExecutionFailed(bytes32) of Safe 1.0, which has no event for a success or a module
+  // ExecutionFailed(bytes32) of Safe 1.0. That version has no events for a success or for module calls.
   '0xabfd711ecdd15ae3a6b3ad16ff2e9d81aec026a39d16725ee164be4fbf857a7c': 'failure',
 });
 
@@ -43,7 +44,7 @@ const USER_OPERATION_EVENT = '0x49628fd1471006c1482da88028e9ce4dbb080b815c9b0344
 const operationEvent: EventReader = ({ topics, data }) =>
   topics[0] === USER_OPERATION_EVENT && /^0x.{64}0{64}/.test(data) ? 'failure' : undefined;
 
-/** By the names of the wrappers that catch a failure. */
+/** The event decoder for each wrapper function that catches failures, by function name. */
 const EVENTS: ReadonlyMap<string, EventReader> = new Map([
   ['execTransaction', safeEvent],
   ['execTransactionFromModule', moduleEvent],
@@ -52,7 +53,7 @@ const EVENTS: ReadonlyMap<string, EventReader> = new Map([
 ]);
 
 interface Execution {
-  /** In lower case. */
+  /** The address of the executing contract, in lower case. */
   readonly contract: string;
   readonly outcomeOf: EventReader;
 }
@@ -63,14 +64,15 @@ export async function hasInnerFailure(signed: string, logs: readonly Log[], chai
   if (!logs.some((log) => readers.some((outcomeOf) => outcomeOf(log) === 'failure'))) return false;
   const library = await loadLibrary();
   const { to, value, data } = library.Transaction.fromHex(signed).raw;
-  // Wrappers use the context only for names in the fields that approvers see.
+  // An empty context is enough. Wrappers use it only to look up names for the fields that approvers see.
   const scene: Scene = { chain, signer: '', account: '', context: {} as Context, library };
   const call: Move = { to, value, data: fromHex(data.replace(/^0x/, ''))!, account: '', way: 'entry' };
   const executions = executionsIn(call, scene, MAX_DEPTH);
   return executions.some(({ contract, outcomeOf }) => {
     const asked = executions.filter((each) => each.contract === contract && each.outcomeOf === outcomeOf);
     const outcomes = logs.filter(({ address }) => address === contract).map(outcomeOf);
-    // A payee can make the same Safe execute a further transaction, whose failure is not that of the payment.
+    // Also require that a success event is missing. A recipient can make the same Safe execute an additional
+    // transaction, and a failure of that transaction does not mean that the payment failed.
     return (
       outcomes.includes('failure') && outcomes.filter((each) => each === 'success').length < asked.length
     );
@@ -90,7 +92,8 @@ function executionsIn(move: Move, scene: Scene, depth: number): Execution[] {
     const inner = moves.flatMap((each) => executionsIn(each, scene, depth - 1));
     return outcomeOf === undefined ? inner : [{ contract: move.to.toLowerCase(), outcomeOf }, ...inner];
   } catch (error) {
-    // Another function can have the same selector.
+    // The data does not decode as this wrapper. It may be a call to a different function with the same
+    // selector.
     if (isRefusal(error)) return [];
     throw error;
   }

@@ -1,16 +1,28 @@
-/** Chooses the nonces of an account: the lowest that neither the node nor a transaction under way has. */
+/**
+ * Chooses and checks the nonces of an account. A new transaction gets the lowest nonce that is used neither
+ * at the node nor by a transaction in progress.
+ */
 import { anyOf } from '../../core/abort-signal.js';
 import type { Clock } from '../../core/clock.js';
 import { MpcError } from '../../core/errors.js';
 import { type ChainNode, isKnownTo } from './chain-node.js';
 import { type Head, holdsNonce, isOpen, type OrderedTransaction } from './transaction-store.js';
 
-/** For so long a transaction outside the outbox holds its nonce although the node does not know it. */
+/**
+ * How long a signed transaction that is not in the outbox keeps its nonce reserved even though the node does
+ * not know it. This gives the transaction time to reach the node.
+ */
 const SPREADING_MILLIS = 10_000;
-/** Rules decide within this time. People take longer, and get the further transactions of the account meanwhile. */
+/**
+ * How long a transaction can make the account's later transactions wait. Automatic rules decide within this
+ * time. Approvers take longer, so later transactions are then submitted without waiting for the decision.
+ */
 export const HEAD_START_MILLIS = 2_000;
 
-/** The lowest free nonce from `pending` on, which is the node's count. `withNonce` gives the transactions of the account. */
+/**
+ * Returns the lowest free nonce, starting at `pending`, the node's pending transaction count. `withNonce`
+ * returns the account's transactions that have a given nonce.
+ */
 export async function freeNonce(
   node: ChainNode,
   pending: bigint,
@@ -32,7 +44,10 @@ export async function freeNonce(
   return nonce;
 }
 
-/** Throws `USAGE` for a nonce that the chain has used: nobody is to be asked in vain. */
+/**
+ * Throws `USAGE` if the chain has already used the nonce, so that approvers are not asked about a transaction
+ * that can never be mined.
+ */
 export function checkUnused(nonce: bigint, next: bigint): void {
   if (nonce < next)
     throw new MpcError(
@@ -45,8 +60,10 @@ export function checkUnused(nonce: bigint, next: bigint): void {
 }
 
 /**
- * Checks a transaction whose client has given the nonce of `rivals`. Throws `USAGE` if it would replace a payment by
- * accident: one of another client, or one that has its nonce when it is retried.
+ * Checks a transaction whose client chose a nonce that the `rivals` already have. Throws `USAGE` if it would
+ * replace a different payment by accident. That is the case if the other payment belongs to another client,
+ * or if this transaction is a retry and the other payment has taken its nonce since. Cancellations are always
+ * allowed.
  */
 export function checkReplacement(
   { owner, payment }: Pick<Head, 'owner' | 'payment'>,
@@ -67,7 +84,10 @@ export function checkReplacement(
     );
 }
 
-/** Lets rules decide on one transaction after the other. So a refusal by rules leaves no gap below a signed transaction. */
+/**
+ * Waits briefly for the account's oldest open transaction to end, so that automatic rules decide on one
+ * transaction at a time. A denial by the rules then leaves no nonce gap below a signed transaction.
+ */
 export async function giveHeadStart(
   all: readonly OrderedTransaction[],
   clock: Clock,

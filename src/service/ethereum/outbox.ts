@@ -1,7 +1,11 @@
 /**
- * The outbox of one account. It offers each signed transaction to the node at once, sends it again when its nonce is due, and
- * watches it until its block is final. It also ends the requests whose nonces the chain uses while they wait.
- * All that a restart needs is in the journal: see transaction-store.ts.
+ * The outbox of one account. It sends each signed transaction to the node immediately, resends it when the
+ * chain reaches its nonce, and watches it until its block is final. It also cancels waiting requests whose
+ * nonce the chain has used.
+ *
+ * The outbox works in rounds. Each round reads the account's transaction counts from the node, and then
+ * handles each nonce separately. All state that must survive a restart is in the journal: see
+ * `transaction-store.ts`.
  */
 import { fromHex } from '../../core/bytes.js';
 import { Semaphore } from '../../core/condition.js';
@@ -38,38 +42,51 @@ import {
   transactionsOf,
 } from './transaction-store.js';
 
-/** The outbox counts time in ticks, which no change of the system clock affects. */
+/**
+ * The length of a tick. The outbox measures time in ticks, so that changes to the system clock do not affect
+ * it.
+ */
 export const TICK_MILLIS = 5_000;
 const MINUTE = 12;
-/** With nothing to send, the node is asked once in so many ticks. */
+/** If there is nothing to send, the node is polled only once in this many ticks. */
 const IDLE_TICKS = 3;
 /**
- * A node can show a transaction that it never passes on, as the replicas of a rollup do. So once in so many ticks, the
- * transactions with the lowest so many nonces are sent again whatever it shows.
+ * A node can report that it has a transaction and still never forward it, as rollup replicas do. So every
+ * `RESEND_TICKS` ticks, the transactions with the lowest `RESEND_NONCES` nonces are resent even if the node
+ * has them.
  */
 const [RESEND_TICKS, RESEND_NONCES] = [6, 16n];
-/** After a start, peers have so many ticks to report a freeze. */
+/**
+ * For its first ticks, the outbox sends only if a quorum has reported its freezes. After a restart, this
+ * gives peers time to report a freeze that this party has missed.
+ */
 const START_TICKS = 2;
 
-/** The orders with one nonce, the oldest first. The chain takes only one of them. */
+/** The transactions that share one nonce, oldest first. The chain includes at most one of them. */
 type Rivals = readonly OrderedTransaction[];
 
-/** What the node has said in one round. */
+/** The state of the chain as the node reported it in one round. */
 interface View {
   readonly node: ChainNode;
-  /** The account's next nonce on the chain, and after the transactions in the node's pool. */
+  /**
+   * The account's next nonce according to the latest block. `pending` also counts the transactions in the
+   * node's pool.
+   */
   readonly latest: bigint;
   readonly pending: bigint;
-  /** The newest final block. It is asked for once a minute. */
+  /** The number of the newest final block. It is queried once a minute, and is undefined in other rounds. */
   readonly final: number | undefined;
   readonly isResendDue: boolean;
 }
 
-/** What is known of the transaction that has used the nonce of an order. */
+/** Describes the mined transaction that has used the nonce of a waiting request. */
 export interface NonceUse {
   readonly nonce: bigint;
   readonly hash: string | undefined;
-  /** Whether it is the order's payment with other fees. Without a hash: whether it may be. */
+  /**
+   * Whether the mined transaction is the same payment with different fees. If `hash` is unknown: whether it
+   * might be.
+   */
   readonly isSame: boolean;
 }
 
@@ -77,7 +94,7 @@ interface OutboxOptions extends Pick<Head, 'chain' | 'from'> {
   readonly service: PublicParts;
   readonly node: SharedNode | undefined;
   readonly warn: (error: MpcError) => void;
-  /** Ends an unsigned order, because the chain has used its nonce. */
+  /** Ends a transaction that is not yet signed, because the chain has used its nonce. */
   readonly overtaken: (ordered: OrderedTransaction, use: NonceUse) => Promise<void>;
   /** Called when nothing is left to watch. */
   readonly emptied: () => void;
@@ -90,28 +107,37 @@ const isUnsigned = (ordered: OrderedTransaction): boolean =>
 export class Outbox {
   readonly #options: OutboxOptions;
   readonly #store: TransactionStore;
-  /** Nonces about which the node is being asked. A call that hangs delays no other nonce. */
+  /**
+   * The nonces that have node calls in progress. Each nonce is handled separately, so that a hanging call
+   * does not delay the others.
+   */
   readonly #busy = new Set<bigint>();
-  /** Nonces that were sent again in this tick, and those whose block was searched for in this minute. */
+  /**
+   * The nonces that were resent in the current tick. `#searched` holds the nonces whose block was searched
+   * for in the current minute.
+   */
   readonly #resent = new Set<bigint>();
   readonly #searched = new Set<bigint>();
-  /** Since which tick an unsigned order waits for the receipt of its original. */
+  /**
+   * For each unsigned speed-up whose nonce is used: the tick at which it started to wait for the receipt of
+   * the original transaction.
+   */
   readonly #receiptDue = new WeakMap<OrderedTransaction, number>();
-  /** Calls for receipts must leave connections for sending. */
+  /** Limits concurrent receipt lookups, so that connections to the node remain free for sending. */
   readonly #settling = new Semaphore(8);
-  /** The account's next nonce on the chain, in the last round. */
+  /** The account's next nonce on the chain, as of the last round. */
   #latest = 0n;
   #ticks = 0;
   #isFinalityDue = false;
   #isResendDue = false;
   #waitsToPoll = false;
-  /** The node for the next round, if that round is a poll. */
+  /** If the next round is a periodic poll: the rate-limited node that it must use. */
   #polled: ChainNode | undefined;
-  /** Why the last round has failed. */
+  /** The reason why the last round failed, if it did. */
   #nodeFailure: string | undefined;
   #nextRound: Promise<void> | undefined;
   #lastRound = Promise.resolve();
-  /** The transaction that blocks the account, and since which tick. */
+  /** The transaction that currently blocks the account, and the tick at which it started to do so. */
   #lowest: { readonly ordered: OrderedTransaction | undefined; readonly since: number } | undefined;
 
   constructor(options: OutboxOptions) {
@@ -120,7 +146,7 @@ export class Outbox {
     this.#plan();
   }
 
-  /** Starts a round, after the one that runs. */
+  /** Starts a round as soon as the current round has finished. */
   wake(): void {
     this.#nextRound ??= this.#lastRound.then(() => {
       this.#nextRound = undefined;
@@ -130,7 +156,10 @@ export class Outbox {
     });
   }
 
-  /** Finds out at once which transaction has used `nonce`. The caller has seen that `node` counts it as used. */
+  /**
+   * Immediately finds out which transaction has used `nonce`. The caller must already have seen that `node`
+   * counts the nonce as used.
+   */
   async settle(nonce: bigint, node: ChainNode): Promise<void> {
     this.#searched.delete(nonce);
     await this.#settle(nonce, this.#store.withNonce(accountOf(this.#options), nonce), {
@@ -139,7 +168,10 @@ export class Outbox {
     });
   }
 
-  /** Offers a refused transaction once more, for a caller that retries. Returns `false` if it may not be sent. */
+  /**
+   * Sends a refused transaction to the node again, for a caller that retries. Returns `false` if the
+   * transaction may not be sent.
+   */
   async offerAgain(refused: OrderedTransaction, node: ChainNode): Promise<boolean> {
     const signed = this.#store.signedOf(refused);
     if (signed === undefined || refused.head.stopped || !this.#isPermitted(refused)) return false;
@@ -173,7 +205,7 @@ export class Outbox {
         this.#isFinalityDue = true;
       }
       if (this.#ticks % RESEND_TICKS === 0) this.#isResendDue = true;
-      // Only the end of the daemon makes a poll fail.
+      // A poll fails only when the daemon stops, so its error can be ignored.
       if (watched.some((each) => isToSend(each) || isOpen(each)) || this.#ticks % IDLE_TICKS === 0)
         this.#poll().catch(() => {});
       this.#plan();
@@ -200,12 +232,13 @@ export class Outbox {
     const [latest, pooled, final] = await Promise.all([
       countOf(node, from, 'latest'),
       this.#active.some(isPending) ? countOf(node, from, 'pending') : 0n,
-      // Sending does not depend on this answer.
+      // Ignore a failure of this query, because sending does not depend on it.
       isFinalityDue ? finalBlock(node).catch(() => undefined) : undefined,
     ]);
     const view: View = { node, latest, pending: pooled > latest ? pooled : latest, final, isResendDue };
     this.#nodeFailure = undefined;
-    // Mined transactions need a look only for their finality, and when the chain has gone back.
+    // Mined transactions need checking only when finality is due, or when the account's count has decreased,
+    // as after a reorganisation.
     const due = isFinalityDue || latest < this.#latest ? this.#all : this.#active;
     this.#latest = latest;
     const rivalsAt = (nonce: bigint): Rivals => this.#store.withNonce(accountOf(this.#options), nonce);
@@ -224,7 +257,10 @@ export class Outbox {
     }
   }
 
-  /** The chain has used the nonce. Finds out for which transaction. */
+  /**
+   * Handles a nonce that the chain has used: finds the transaction that used it, and updates all `rivals`
+   * accordingly.
+   */
   async #settle(
     nonce: bigint,
     rivals: Rivals,
@@ -257,7 +293,8 @@ export class Outbox {
 
   async #outcomeOf(winner: OrderedTransaction, { status, logs }: Receipt): Promise<'mined' | 'reverted'> {
     const signed = this.#store.signedOf(winner);
-    // The bytes are dropped when the block is final, and the outcome stays.
+    // Keep a recorded revert. The signed bytes are dropped once the block is final, and without them an inner
+    // failure cannot be detected again.
     if (signed === undefined && winner.head.state === 'reverted') return 'reverted';
     const hasFailed =
       status === 0 ||
@@ -265,7 +302,7 @@ export class Outbox {
     return hasFailed ? 'reverted' : 'mined';
   }
 
-  /** The chain has used the nonce, and the node does not say for which transaction. */
+  /** Handles a nonce that the chain has used when the node cannot say which transaction used it. */
   async #settleUnknown(nonce: bigint, rivals: Rivals, node: ChainNode): Promise<void> {
     for (const each of rivals) {
       const { state, hash, offered } = each.head;
@@ -274,13 +311,14 @@ export class Outbox {
           other !== each && other.head.offered && isWatched(other) && isSamePayment(each, other, rivals),
       );
       if (isUnsigned(each)) {
-        // A node's receipts can lag behind its count, and the caller is to get the hash of the original.
+        // If this is a speed-up, wait up to a minute before ending it. A node's receipts can lag behind its
+        // transaction count, and the caller should get the hash of the original transaction.
         const since = this.#receiptDue.get(each) ?? this.#ticks;
         this.#receiptDue.set(each, since);
         if (!hasOriginal || this.#ticks - since >= MINUTE)
           await this.#options.overtaken(each, { nonce, hash: undefined, isSame: hasOriginal });
       } else if (!isWatched(each)) continue;
-      // Bytes that never left cannot have used the nonce.
+      // A transaction that was never sent cannot have used the nonce, so another transaction has replaced it.
       else if (!offered && !hasOriginal) this.#store.advance(each, 'replaced', { final: true });
       else if (state === 'queued' && (await isKnownTo(node, hash!))) this.#taken(each);
       else {
@@ -290,10 +328,15 @@ export class Outbox {
     }
   }
 
-  /** The chain has not used the nonce. Sees to it that the node has the newest transaction with it. */
+  /**
+   * Handles a nonce that the chain has not used: makes sure that the node has the newest transaction with
+   * that nonce.
+   */
   async #deliver(nonce: bigint, rivals: Rivals, { node, latest, pending, isResendDue }: View): Promise<void> {
     const undone = rivals.filter((each) => isWatched(each) && !isPending(each) && !isUnexplained(each));
-    // The chain was reorganised, or the count is that of a machine that lags.
+    // The `undone` transactions were settled by a block, yet the node counts their nonce as unused. If a
+    // receipt still exists, the count came from a lagging node. Otherwise the chain was reorganised, and
+    // their state is reset below.
     if (undone.length > 0 && (await receiptOf(node, hashesOf(rivals))) !== undefined) return;
     for (const each of undone) {
       const { state, offered } = each.head;
@@ -304,7 +347,8 @@ export class Outbox {
     if (newest === undefined) return;
     const { offered, state, hash } = newest.head;
     if (offered) {
-      // Version 0.3.0 kept no bytes, so only the node's word counts for its transactions.
+      // A forced resend needs the signed bytes. Version 0.3.0 did not store them, so for its transactions the
+      // outbox relies on the node's report that it has them.
       const isForced =
         isResendDue &&
         nonce <= pending &&
@@ -320,7 +364,9 @@ export class Outbox {
 
   async #offer(ordered: OrderedTransaction, node: ChainNode, isDue: boolean): Promise<void> {
     const signed = this.#store.signedOf(ordered);
-    // Version 0.3.0 kept no bytes, and gave the nonce of a forgotten transaction to the next payment.
+    // Version 0.3.0 did not store the signed bytes, so this transaction cannot be resent. Stop watching it,
+    // which frees its nonce for the next payment. That version did the same when the node had forgotten a
+    // transaction.
     if (signed === undefined) return this.#store.advance(ordered, 'sent', { final: true });
     if (!this.#maySend(ordered)) return;
     const isFirst = !ordered.head.offered;
@@ -335,13 +381,17 @@ export class Outbox {
     if (isTaken) this.#taken(ordered);
     else if (isFirst && isDefinite(error))
       this.#store.advance(ordered, 'refused', { refusal: error.message });
-    // ethers and viem would take the node's own words in a message for a definite failure.
+    // Give the caller only the error code. If the message contained the node's own wording, ethers and viem
+    // would treat it as a definite failure.
     else if (isDue)
       return this.#delayed(ordered, `the node answers with the error ${error.number}`, error.message);
     this.wake();
   }
 
-  /** The node has the transaction. A repeated call may have found it in a block while the node was asked. */
+  /**
+   * Records that the node has the transaction. Only a queued transaction changes state, because a repeated
+   * call may have found it in a block while this node call was in progress.
+   */
   #taken(ordered: OrderedTransaction): void {
     if (ordered.head.state === 'queued') this.#store.advance(ordered, 'sent');
   }
@@ -350,12 +400,15 @@ export class Outbox {
     return isToSend(ordered) && this.#isPermitted(ordered);
   }
 
-  /** The sending pauses while a freeze would keep this party from signing. */
+  /**
+   * Whether the transaction may be sent now. Its client and key must still exist, and sending pauses while a
+   * freeze would prevent this party from signing.
+   */
   #isPermitted(ordered: OrderedTransaction): boolean {
     const { clients, context } = this.#options.service;
     if (clients.withId(ordered.head.owner) === undefined) return false;
     const key = context.store.key(fromHex(ordered.head.key)!);
-    // Without the key, this party hears of no freeze.
+    // Stop sending for good. A party that has lost the key would not learn that the key is frozen.
     if (key === undefined) {
       this.#store.stop(ordered);
       return false;
@@ -369,7 +422,10 @@ export class Outbox {
     return this.#ticks >= START_TICKS || isSatisfied(inForce(key).sharing.policy, heard);
   }
 
-  /** Raises an alert for a gap that has stayed for a minute, and for a transaction that is not mined within 15. */
+  /**
+   * Raises an alert if a nonce gap has existed for one minute, or if a transaction has not been mined within
+   * 15 minutes.
+   */
   #alert(unmined: readonly OrderedTransaction[]): void {
     const { chain, from, warn } = this.#options;
     const [account, { problems }] = [accountOf(this.#options), this.#store];
@@ -388,7 +444,10 @@ export class Outbox {
     for (const each of afterGap) this.#delayed(each, `it ${behindText(each.behind!)}`);
   }
 
-  /** Returns what callers are told of `cause`. */
+  /**
+   * Reports a failure to the callers of the given transactions, and returns the reason that they are given.
+   * The details of internal errors go only to the log.
+   */
   #failed(orders: readonly OrderedTransaction[], cause: unknown): string | undefined {
     if (this.#options.service.context.signal.aborted) return undefined;
     const error = asMpcError(cause);
@@ -399,7 +458,10 @@ export class Outbox {
     return why;
   }
 
-  /** Tells the callers of a queued transaction to come back. Only the log gets `nodeError`. */
+  /**
+   * Makes the waiting callers of a queued transaction get a "retry" error. `nodeError` appears only in the
+   * log.
+   */
   #delayed(ordered: OrderedTransaction, why: string, nodeError?: string): void {
     const { request, head } = ordered;
     if (head.state !== 'queued' || head.stopped) return;
@@ -413,7 +475,11 @@ export class Outbox {
   }
 }
 
-/** Whether two orders with one nonce are one payment. Two clients may order equal payments, and get the same nonce in turn. */
+/**
+ * Whether two transactions with the same nonce are the same payment. Equal content is not enough, because two
+ * clients can submit equal payments and be assigned the same nonce one after the other. So the client must be
+ * the same, or the later transaction must have named the nonce explicitly.
+ */
 function isSamePayment(one: OrderedTransaction, other: OrderedTransaction, rivals: Rivals): boolean {
   const { payment, owner } = one.head;
   const later = rivals.findLast((each) => each === one || each === other)!;
@@ -424,6 +490,9 @@ function isSamePayment(one: OrderedTransaction, other: OrderedTransaction, rival
   );
 }
 
-/** The newest first, which is the one that is mined as a rule. */
+/**
+ * Returns the hashes that may have used the nonce. The newest comes first, because it is usually the one that
+ * is mined.
+ */
 const hashesOf = (rivals: Rivals): (string | undefined)[] =>
   rivals.toReversed().flatMap(({ head }) => [head.replacedBy, head.hash]);

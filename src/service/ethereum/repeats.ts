@@ -1,6 +1,7 @@
 /**
- * Tells a repeated call from a new payment. `eth_sendTransaction` has no id, and an answer that was written may have reached
- * nobody: ethers leaves its connection open after a timeout. See "Retry without paying twice" in docs/integrations/json-rpc.md.
+ * Decides whether a call is a retry or a new payment. This is hard for two reasons. `eth_sendTransaction` has
+ * no id, and a response that was written may never have been read, because ethers leaves its connection open
+ * after a timeout. See "Retry without paying twice" in `docs/integrations/json-rpc.md`.
  */
 import { limitsOf } from '../../content/ethereum/unsigned.js';
 import { fromHex } from '../../core/bytes.js';
@@ -24,34 +25,49 @@ import {
   type TransactionStore,
 } from './transaction-store.js';
 
-/** No tool gives up this soon by default, so an answer within this time has reached its caller. */
+/**
+ * A response that is sent within this time counts as received, because no tool times out this soon by
+ * default. A hash that is sent after this time is called "late".
+ */
 export const PROMPT_MILLIS = 5_000;
-/** After any error forge repeats a call four times within ten seconds. People are not to be asked each time. */
+/**
+ * How long an identical call with an explicit nonce still gets a result that was already delivered. After any
+ * error, forge repeats a call four times within ten seconds, and approvers should not be asked each time.
+ */
 const ECHO_MILLIS = 15_000;
-/** How long an end that may have reached no caller answers equal calls. */
+/** How long equal calls count as retries if the earlier result may not have reached any caller. */
 const UNHEARD_MILLIS = 3_600_000;
 
-/** Each refused transaction is watched until its nonce is used, so a program that keeps retrying gets only so many alike. */
+/**
+ * The maximum number of similar, consecutively refused transactions that are signed for one payment. The
+ * limit is needed because each is watched until its nonce is used, and an application may retry forever.
+ */
 export const MAX_REFUSALS = 8;
 
-/** What makes two calls the same payment. */
+/** The fields that must be equal for two calls to be the same payment. */
 export type Payment = Pick<Head, 'owner' | 'chain' | 'from'> & { readonly payment: string };
 
 /** A call of `eth_sendTransaction`. */
 interface Call extends Payment {
-  /** By `Clock.millis`. */
+  /** When the call arrived, according to `Clock.millis`. */
   readonly arrived: number;
-  /** Whether it sends 0 to the account itself. All such calls are equal, whichever nonce they are to use up. */
+  /**
+   * Whether the call sends 0 to the account itself. All such calls have equal content, even if they are meant
+   * to use up different nonces.
+   */
   readonly isCancellation: boolean;
 }
 
-/** A call is answered by an earlier order, or else makes a new one, which may have to take a certain nonce. */
+/**
+ * The decision on a call. If `earlier` is set, the call gets the result of that transaction. Otherwise the
+ * call creates a new transaction, which must use `nonce` if that is set.
+ */
 export interface Verdict {
   readonly earlier?: OrderedTransaction | undefined;
   readonly nonce?: bigint | undefined;
 }
 
-/** Finds out at once which transaction has used the nonce of an order. */
+/** Immediately finds out which mined transaction has used the nonce of `ordered`. */
 type Settle = (ordered: OrderedTransaction, node: ChainNode) => Promise<void>;
 
 export class Repeats {
@@ -65,15 +81,20 @@ export class Repeats {
     this.#settle = settle;
   }
 
-  /** The earlier order that answers a call with exactly the same fields. */
+  /**
+   * Returns the earlier transaction whose result an identical call should get, if there is one. `name` is the
+   * hash of all the call's fields.
+   */
   named(name: string): OrderedTransaction | undefined {
     const ordered = this.#store.named(name);
     if (ordered === undefined) return undefined;
     const { ended, told, nonceIs, hash } = ordered.head;
-    // A node would refuse a second signature of the same transaction, and mine the first. Nor may a retry undo a cancellation.
+    // Reuse a pending transaction whose nonce the client chose. If it were signed again, the node would
+    // refuse the second copy and mine the first. Signing it again could also undo a cancellation.
     if (nonceIs === 'given' && isPending(ordered)) return ordered;
     if (ended === undefined) return ordered;
-    // Two equal calls without a nonce, one after the other, are two payments.
+    // A result that no caller has received also applies to this call. After it is delivered, an identical
+    // call without a nonce is a second payment, and a call with a nonce gets the same result only briefly.
     const answers =
       told === undefined
         ? hash !== undefined || !this.#isOver(ended + UNHEARD_MILLIS)
@@ -83,8 +104,9 @@ export class Repeats {
   }
 
   /**
-   * Gas and fees do not count here, since tools estimate them anew for a retry. Throws `UNDECIDED` if a new order could pay
-   * twice, and `USAGE` for a used nonce.
+   * Decides whether a call repeats an earlier payment. Gas and fees are ignored in the comparison, because
+   * tools estimate them again for a retry. Throws `UNDECIDED` if a new transaction could pay twice, and
+   * `USAGE` if the given nonce is already used.
    */
   judge(call: Call, nonce: bigint | undefined, node: ChainNode): Promise<Verdict> {
     return nonce === undefined ? this.#withoutNonce(call, node) : this.#withNonce(call, nonce, node);
@@ -96,14 +118,16 @@ export class Repeats {
     const attempts = this.#lastAttempts(call).filter((each) => !call.isCancellation || filled.includes(each));
     const late = [...filled, ...attempts].findLast((each) => this.#isLate(each));
     if (late !== undefined && isPendingOrPaid(late)) throw maybeUnheard(late);
-    // Another transaction has used its nonce since, so the call gets that failure.
+    // The late transaction is neither pending nor mined, so another transaction has used its nonce. The call
+    // gets that failure.
     if (late !== undefined) return { earlier: late };
     const newest = filled.slice(-1).filter((each) => !wasRefused(each));
     const last = [...attempts, ...newest].findLast(isUnresolved);
     if (last === undefined) return {};
     const nonce = isUnexplained(last) ? await this.#nonceOfRetry(last, node) : undefined;
     if (nonce !== undefined) return { nonce };
-    // Calls with different gas or fees that come together are no retries.
+    // Calls that differ in gas or fees and arrive within `PROMPT_MILLIS` of each other are separate payments,
+    // not retries.
     const isRetry =
       wasRefused(last) || last.head.nonceIs === 'given' || call.arrived - last.arrived > PROMPT_MILLIS;
     return isRetry && isUnresolved(last) ? { earlier: last } : {};
@@ -120,16 +144,20 @@ export class Repeats {
     }
     checkUnused(nonce, next);
     if (call.isCancellation || same.length > 0) return {};
-    // A rerun of a tool takes whichever nonce is free by then. The call may also be a further payment, so it gets no hash.
+    // Check for refused attempts of this payment with a different nonce. This call may be a rerun, because a
+    // rerun tool takes whichever nonce is free by then. But it may also be a second payment, so it gets an
+    // error rather than the earlier hash.
     for (const last of this.#lastAttempts(call)) {
       if (isUnexplained(last) && BigInt(last.head.nonce) < next) await this.#explain(last, node);
       if (isUnexplained(last)) throw mayBeMined(last, 'this call has another nonce');
       if (isOpen(last)) throw stillWaiting(last);
-      // The error names the hash, and is repeated like that after a late answer: forge repeats any call that fails.
+      // The error on the next line contains the hash. Record the hash as delivered late, so that equal calls
+      // keep getting that error, because forge repeats any call that fails.
       if (isUnresolved(last)) this.told(last, true, Number.POSITIVE_INFINITY);
       if (this.#isLate(last) && isPendingOrPaid(last)) throw maybeUnheard(last);
     }
-    // The rerun of a waiting payment takes another nonce if a lower one has become free, or another payment has its own too.
+    // Also detect the rerun of a payment that is still waiting. A rerun takes a different nonce if a lower
+    // nonce has become free, or if another payment also holds the nonce of the waiting one.
     const isShared = ({ head }: OrderedTransaction): boolean =>
       this.#store
         .withNonce(accountOf(head), BigInt(head.nonce))
@@ -144,31 +172,40 @@ export class Repeats {
     return {};
   }
 
-  /** For each nonce with which the node has refused a payment, the order that stands for it and for its retries. */
+  /**
+   * For each nonce at which the node refused this payment, returns the transaction that represents all
+   * attempts with that nonce. That is the last attempt that was not refused, or else the last attempt.
+   */
   #lastAttempts(payment: Payment): OrderedTransaction[] {
     const orders = this.#store.ofPayment(payment).filter(mayPay);
     const nonces = new Set(orders.filter(wasRefused).map(({ head }) => head.nonce));
-    // A refusal that follows an accepted transaction is that of a speed-up, and leaves no doubt about the payment.
+    // Keep only the nonces whose first attempt was refused. A refusal after an accepted transaction concerns
+    // a speed-up, and leaves no doubt about the payment itself.
     return [...nonces]
       .map((nonce) => orders.filter(({ head }) => head.nonce === nonce))
       .filter(([first]) => wasRefused(first!))
       .map((all) => all.findLast((each) => !wasRefused(each)) ?? all.at(-1)!);
   }
 
-  /** Finds out which transaction has used the nonce of an order. Throws `UNDECIDED` if that may be a refused one. */
+  /**
+   * Finds out which transaction has used the nonce of `ordered`. Throws `UNDECIDED` if `ordered` was refused
+   * and the node cannot say whether it was mined anyway.
+   */
   async #explain(ordered: OrderedTransaction, node: ChainNode): Promise<void> {
     await this.#settle(ordered, node);
     if (isUnexplained(ordered)) throw mayHaveBeenMined(ordered);
   }
 
   /**
-   * A node may keep a transaction that it refuses, so the retry takes the same nonce: the chain mines only one of the two.
-   * Returns `undefined` if the chain has decided on that nonce.
+   * Returns the nonce for the retry of a refused transaction. A node may keep a transaction that it has
+   * refused, so the retry takes the same nonce, and the chain mines at most one of the two. Returns undefined
+   * if the chain has already used that nonce.
    */
   async #nonceOfRetry(refused: OrderedTransaction, node: ChainNode): Promise<bigint | undefined> {
     const { head } = refused;
     const nonce = BigInt(head.nonce);
-    // In this order, a transaction that is mined meanwhile is not missed.
+    // Query `pending` before `latest`. In the opposite order, a transaction that is mined between the two
+    // queries could be missed.
     const pending = await countOf(node, head.from, 'pending');
     if (nonce < (await countOf(node, head.from, 'latest'))) {
       await this.#explain(refused, node);
@@ -180,8 +217,9 @@ export class Repeats {
   }
 
   /**
-   * The refused order that is to be offered again in the place of a new one with `message`: the last of too many, unless gas or
-   * a fee differs from it by a factor of two.
+   * Returns the refused transaction to resend instead of signing `message`, if there is one. This applies
+   * after `MAX_REFUSALS` consecutive refusals, unless the gas or a fee in `message` differs from the last
+   * refused transaction by a factor of two or more.
    */
   async refusedAlike(
     call: Payment,
@@ -201,7 +239,10 @@ export class Repeats {
     return old.every((each, at) => isAlike(each, wanted[at]!)) ? last : undefined;
   }
 
-  /** The error for a call that has failed with `error`. It is not definite while another attempt may make the payment. */
+  /**
+   * Returns the error to report for a call that failed with `error`. While another attempt of the same
+   * payment may still be mined, the failure is not definite, so the result is an `UNDECIDED` error instead.
+   */
   afterRefusal(call: Payment, nonce: bigint | undefined, error: MpcError): MpcError {
     if (error.code === 'UNDECIDED' || error.code === 'BUG' || (error instanceof RequestError && error.goesOn))
       return error;
@@ -215,13 +256,17 @@ export class Repeats {
     const why = `this attempt has failed: ${error.message}`;
     const refused = others.findLast(isUnexplained);
     if (refused !== undefined) return mayBeMined(refused, why);
-    // Tools know "nonce too low", which does not say that the payment has failed.
+    // Leave a `USAGE` error such as "nonce too low" unchanged. Tools recognise it, and it does not claim that
+    // the payment has failed.
     const other =
       error.code === 'USAGE' ? undefined : others.findLast((each) => isPending(each) || isUnresolved(each));
     return other === undefined ? error : goesOnElsewhere(other, why);
   }
 
-  /** Notes that the end of an order was written to a caller, so many milliseconds after its call had arrived. */
+  /**
+   * Records that a transaction's result was written to a caller, `millis` after the call arrived. `isHash`
+   * says whether the result was a hash rather than an error.
+   */
   told(ordered: OrderedTransaction, isHash: boolean, millis: number): void {
     const { told, late, nonce } = ordered.head;
     const isLate = isHash && millis > PROMPT_MILLIS;
@@ -229,7 +274,8 @@ export class Repeats {
     if (told === undefined) this.#store.change(ordered, { told: now, late: isLate || undefined });
     else if (late && !isLate) this.#store.change(ordered, { late: undefined });
     if (!isHash) return;
-    // The hash also answers the refused attempts. Not so the original of a speed-up, whose own caller may still retry.
+    // The hash also resolves the refused attempts of the same payment, so mark them as delivered. Do not mark
+    // the original of a speed-up, because its own caller may still retry.
     for (const each of this.#store.withNonce(accountOf(ordered.head), BigInt(nonce)))
       if (
         wasRefused(each) &&
@@ -239,13 +285,16 @@ export class Repeats {
         this.#store.change(each, { told: now });
   }
 
-  /** Notes that a client asks about a transaction, which shows that it has received the hash. */
+  /** Records that a client has queried a transaction by hash, which proves that it received the hash. */
   asked(owner: string, hash: string): void {
     for (const each of this.#store.lateWithHash(hash.toLowerCase()))
       if (each.head.owner === owner) this.#store.change(each, { late: undefined });
   }
 
-  /** Whether an order has ended so long ago, without any caller, that an equal call may be meant as a new payment. */
+  /**
+   * Whether a transaction's result has been undelivered for so long that an equal call may be meant as a new
+   * payment.
+   */
   isStale({ told, ended }: Head): boolean {
     return told === undefined && ended !== undefined && this.#isOver(ended + UNHEARD_MILLIS);
   }
@@ -264,7 +313,7 @@ const wasRefused = ({ head }: OrderedTransaction): boolean => head.refusal !== u
 const isPendingOrPaid = (ordered: OrderedTransaction): boolean =>
   isPending(ordered) || paidBy(ordered.head) !== undefined;
 
-/** Whether the order may make its payment or has made it, and no caller has received the hash. */
+/** Whether the transaction has made its payment or may still make it, and no caller has received the hash. */
 const isUnresolved = (ordered: OrderedTransaction): boolean =>
   isOpen(ordered) || isUnexplained(ordered) || (ordered.head.told === undefined && isPendingOrPaid(ordered));
 

@@ -1,4 +1,7 @@
-/** Has one message signed with an account, by a lasting request, and tells the end as wallets do. */
+/**
+ * Helpers for signing one message with an Ethereum account through a durable request, and for returning the
+ * result in the form that wallets use.
+ */
 import { finisherOf } from '../../content/signed.js';
 import { fromHex } from '../../core/bytes.js';
 import { asMpcError, MpcError, type MpcErrorDetails } from '../../core/errors.js';
@@ -8,19 +11,22 @@ import { resultOfLasting } from '../lasting.js';
 import type { PublicParts } from '../parts.js';
 import type { Account, EthereumKind } from './accounts.js';
 
-/** An error that belongs to a request. */
+/** An error that carries the id of the request that it concerns. */
 export class RequestError extends MpcError {
   constructor(
     readonly request: string,
     { code, message, hint }: Pick<MpcError, 'code' | 'message'> & MpcErrorDetails,
-    /** Whether the order goes on, so that the same call may get its result. */
+    /**
+     * Whether the request or its transaction is still in progress, so that repeating the same call can get
+     * the result.
+     */
     readonly goesOn = false,
   ) {
     super(code, message, { hint });
   }
 }
 
-/** The error for a client whose waiting ends before its request does. */
+/** Returns the error for a call that stops waiting while its request is still open. */
 export const stillOpen = (request: string): RequestError =>
   new RequestError(
     request,
@@ -32,7 +38,7 @@ export const stillOpen = (request: string): RequestError =>
     true,
   );
 
-/** The error for a client whose transaction is signed, while no node is known to have it. */
+/** Returns the error for a call whose transaction is signed, but not known to have reached a node. */
 export const stillQueued = (
   request: string,
   { hash, nonce }: { readonly hash?: string | undefined; readonly nonce: string },
@@ -62,7 +68,10 @@ export interface Signing {
   readonly message: Uint8Array;
 }
 
-/** The signed transaction or the signature, in hex. Throws {@link RequestError}, also when `signal` or the daemon ends first. */
+/**
+ * Waits for the request, and returns the signed transaction or the signature in hex. Throws
+ * {@link RequestError} if the request fails, and also if `signal` is aborted or the daemon stops first.
+ */
 export async function signedBy(
   parts: PublicParts,
   { request, client, kind, message }: Signing,

@@ -4,13 +4,20 @@ import type { OrderedTransaction } from './transaction-store.js';
 
 interface Stuck {
   readonly ordered: OrderedTransaction;
-  /** The transactions that wait for a nonce which the daemon is not sending. */
+  /**
+   * The transactions that are blocked by a nonce gap, which is a lower nonce for which the daemon has nothing
+   * to send.
+   */
   readonly afterGap: readonly OrderedTransaction[];
 }
 
-/** The lowest transaction after a gap, or else the lowest of all. `unmined` has the oldest first. */
+/**
+ * Finds the transaction with the lowest nonce after a gap or, if there is no gap, the lowest nonce overall.
+ * `unmined` must be sorted oldest first.
+ */
 export function lowestOf(unmined: readonly OrderedTransaction[]): Stuck | undefined {
-  // Of several with one nonce only the newest is sent. Speeding up an older one would undo its replacement.
+  // For each nonce consider only the newest transaction, because only that one is sent. If the alert named an
+  // older one, speeding it up would undo its replacement.
   const newest = new Map(unmined.map((each) => [Number(each.head.nonce), each]));
   const sorted = [...newest].sort(([one], [other]) => one - other).map(([, each]) => each);
   const afterGap = sorted.filter(({ behind }) => behind !== undefined && behind.request === undefined);
@@ -18,7 +25,10 @@ export function lowestOf(unmined: readonly OrderedTransaction[]): Stuck | undefi
   return ordered && { ordered, afterGap };
 }
 
-/** What is wrong with a stuck transaction. `nodeFailure` is why the node could not be asked. */
+/**
+ * Describes why a transaction is stuck. `nodeFailure` is set if the node could not be queried, and gives the
+ * reason.
+ */
 export function stuckText(
   { behind, head, nodeError }: OrderedTransaction,
   nodeFailure: string | undefined,

@@ -1,4 +1,7 @@
-/** The transactions that clients have ordered by JSON-RPC, in the journal. Messages and results stay on the disk. */
+/**
+ * Stores the transactions that clients submit over JSON-RPC in the journal. Only the metadata (the head) of
+ * each transaction is kept in memory. Messages and results are read from disk when needed.
+ */
 
 import { z } from 'zod';
 import { boundsOf } from '../../core/clock.js';
@@ -15,48 +18,68 @@ import { transactionField } from '../../storage/audit/fields.js';
 import type { Table } from '../../storage/journal/journal.js';
 
 const headSchema = z.strictObject({
-  /** The access key id of the client, and the hash by which its repeated call finds the transaction. */
+  /**
+   * `owner` is the client's access key id. `name` is a hash of the call, by which an identical call finds
+   * this transaction.
+   */
   owner: z.string(),
   name: z.string(),
   chain: z.int(),
-  /** The account: its address in lower case, the id of its key, and the path. */
+  /** The account: its address in lower case, its key id, and its derivation path. */
   from: z.string(),
   key: z.string(),
   path: z.string().optional(),
   /** Whether the daemon sends the signed transaction to the node. */
   sends: z.boolean(),
-  /** In decimal digits. */
+  /** The nonce, in decimal. */
   nonce: z.string(),
-  /** Who has chosen the nonce: the client, or the daemon, which may choose another one if it is `movable`. */
+  /**
+   * Who chose the nonce. `given`: the client. `filled`: the daemon, and the nonce is fixed. `movable`: the
+   * daemon, which may change the nonce to close a gap.
+   */
   nonceIs: z.enum(['given', 'filled', 'movable']),
   /** A hash of what the transaction does, without nonce, gas and fees. */
   payment: z.string().optional(),
-  /** Finds the lasting request. */
+  /** The idempotency key under which the durable signing request can be found. */
   idempotencyKey: z.string(),
-  /** The id of its latest request, and of those with other nonces before it. */
+  /**
+   * The id of the latest signing request. `predecessors` lists the earlier requests, which had other nonces.
+   */
   request: z.string().optional(),
   predecessors: z.array(z.string()).optional(),
-  /** Milliseconds since 1970: when it was ordered, when it has ended, and when a client was first told the end. */
+  /**
+   * Times in milliseconds since 1970. `since`: when the transaction was submitted. `ended`: when its result
+   * was determined. `told`: when that result was first sent to a client.
+   */
   since: z.int(),
   ended: z.int().optional(),
   told: z.int().optional(),
-  /** The hash was told so late that the caller may have given up, and the client has not asked about it since. */
+  /**
+   * Set if the hash was sent so late that the caller may have given up, and the client has not queried that
+   * hash since.
+   */
   late: z.literal(true).optional(),
-  /** Of the signed transaction. With `state`, it has entered the outbox. */
+  /** The hash of the signed transaction. `state` is set once the transaction has entered the outbox. */
   hash: z.string().optional(),
   state: z.enum(TRANSACTION_STATES).optional(),
-  /** The node's error, if it has refused the transaction. It stays when the transaction is mined after all. */
+  /**
+   * The node's error, if it refused the transaction. The field is kept even if the transaction is mined
+   * later.
+   */
   refusal: z.string().optional(),
-  /** Whether the signed bytes may have left. Version 0.3.0 did not record that. */
+  /** Whether the signed bytes may have been sent to a node. Missing in entries from version 0.3.0. */
   offered: z.boolean().optional(),
-  /** The daemon never sends them again. */
+  /** Set if the daemon must never send the signed bytes again. */
   stopped: z.literal(true).optional(),
-  /** The block that has used the nonce, and for which other transaction. */
+  /**
+   * The block in which the nonce was used. If a different transaction used the nonce, `replacedBy` is its
+   * hash.
+   */
   block: z.int().optional(),
   replacedBy: z.string().optional(),
-  /** Whether that transaction is the same payment with other fees. */
+  /** Whether the transaction in `replacedBy` is the same payment with different fees. */
   spedUp: z.boolean().optional(),
-  /** The outbox no longer watches the transaction. */
+  /** Whether the outbox has finished watching the transaction. */
   final: z.boolean().optional(),
 });
 export type Head = z.output<typeof headSchema>;
@@ -74,7 +97,10 @@ const bodySchema = z.union([
     isByRules: z.boolean(),
   }),
 ]);
-/** The unsigned transaction while the order is open, and then its end. */
+/**
+ * The large part of an entry: the unsigned transaction while it waits to be signed, and afterwards the result
+ * or error.
+ */
 export type Body = z.output<typeof bodySchema>;
 
 export const storedSchema = z.strictObject({
@@ -83,17 +109,26 @@ export const storedSchema = z.strictObject({
   signed: z.string().optional(),
 });
 
+/**
+ * The in-memory state of one transaction that a client has submitted. Only `head` is stored in the journal.
+ */
 export class OrderedTransaction {
   behind: SentTransaction['behind'];
   nodeError: string | undefined;
   expiry: Disposable | undefined;
-  /** When its first call has arrived, by `Clock.millis`. Unknown after a restart. */
+  /**
+   * When the first call for this transaction arrived, according to `Clock.millis`. Negative infinity after a
+   * restart.
+   */
   arrived = Number.NEGATIVE_INFINITY;
   /** Why the node does not have the signed transaction yet. */
   trouble: MpcError | undefined;
-  /** Settles when the daemon has withdrawn the request and decided what follows, or cannot withdraw it. */
+  /**
+   * Set when the daemon tries to withdraw the signing request. Settles once the daemon has replaced or ended
+   * the request, or has found that it cannot be withdrawn.
+   */
   moving: Promise<void> | undefined;
-  /** Changes with `trouble`, and at the end. */
+  /** Wakes waiting callers when `head` or `trouble` changes. */
   readonly news = new Condition();
 
   constructor(
@@ -106,10 +141,16 @@ export class OrderedTransaction {
   }
 }
 
-/** How long an end is kept that a caller has received. A node keeps a transaction whose nonce is not due for so long. */
+/**
+ * The minimum time that a finished transaction is kept, even if a caller has received its result. Nodes keep
+ * a transaction with a future nonce for the same time.
+ */
 const KEPT_MILLIS = 3 * 3_600_000;
 
-/** The transactions of one account share their nonces, whichever client orders them. */
+/**
+ * Returns the index key of an account. It omits the client, because all transactions of an account share one
+ * nonce sequence, whichever client submits them.
+ */
 export const accountOf = ({ chain, from }: Pick<Head, 'chain' | 'from'>): string => `${chain} ${from}`;
 
 const nonceOf = (head: Head): string => `${accountOf(head)} ${head.nonce}`;
@@ -126,11 +167,14 @@ function setIn(index: Index, key: string, ordered: OrderedTransaction, isMember:
 }
 
 export class TransactionStore {
-  /** The alerts of the outboxes, by account. */
+  /** The current alert of each outbox, by account. */
   readonly problems = new Map<string, string>();
   readonly #context: PublicContext;
   readonly #table: Table<z.output<typeof storedSchema>>;
-  /** The last states of transactions, by the ids of their requests. They outlast the orders. */
+  /**
+   * The final states of transactions, by request id. They are kept even after the entries in `#table` have
+   * expired.
+   */
   readonly #outcomes: Table<SentTransaction>;
   readonly #byName = new Map<string, OrderedTransaction>();
   readonly #byRequest = new Map<string, OrderedTransaction>();
@@ -148,7 +192,8 @@ export class TransactionStore {
       const head = this.#table.get(id)?.head;
       if (head !== undefined) this.#track(this.#index(new OrderedTransaction(id, head)));
     }
-    // Version 0.4.0 did not watch a refused transaction, and let its entry expire.
+    // Upgrade the refused transactions of version 0.4.0, which did not watch them and let their entries
+    // expire.
     for (const each of this.all.filter(({ head }) => head.state === 'refused' && head.refusal === undefined))
       this.advance(each, 'refused', { refusal: this.#outcomes.getIfIntact(each.request)?.nodeError ?? '' });
   }
@@ -161,7 +206,7 @@ export class TransactionStore {
     return this.#byRequest.get(id);
   }
 
-  /** The field `transaction` of the request `id`. */
+  /** Returns the `transaction` field that is shown for the request `id`. */
   describe(id: string): SentTransaction | undefined {
     const ordered = this.ofRequest(id);
     if (ordered === undefined || !isWatched(ordered)) return this.#outcomes.getIfIntact(id);
@@ -171,37 +216,40 @@ export class TransactionStore {
       : outcomeOf(head);
   }
 
-  /** The latest transaction of that name. */
+  /** Returns the latest transaction whose call has the hash `name`. */
   named(name: string): OrderedTransaction | undefined {
     return this.#byName.get(name);
   }
 
-  /** The oldest first. */
+  /** Returns all transactions of an account, oldest first. */
   of(account: string): OrderedTransaction[] {
     return [...(this.#byAccount.get(account) ?? [])];
   }
 
-  /** Those whose nonce is not known to be used. A busy account has far more of the others. */
+  /**
+   * Returns the account's transactions whose nonce is not known to be used. On a busy account, these are far
+   * fewer than all its transactions.
+   */
   activeOf(account: string): OrderedTransaction[] {
     return [...(this.#active.get(account) ?? [])];
   }
 
-  /** The oldest first. */
+  /** Returns the account's transactions with this nonce, oldest first. */
   withNonce(account: string, nonce: bigint): OrderedTransaction[] {
     return [...(this.#byNonce.get(`${account} ${nonce}`) ?? [])];
   }
 
-  /** The orders in which a client has had a payment sent, the oldest first. */
+  /** Returns a client's `eth_sendTransaction` transactions for the same payment, oldest first. */
   ofPayment(payment: PaymentFields): OrderedTransaction[] {
     return [...(this.#byPayment.get(paymentOf(payment)) ?? [])];
   }
 
-  /** The orders that are `late`, by their own hash or that of their replacement. */
+  /** Returns the transactions marked `late` whose own hash, or whose replacement's hash, is `hash`. */
   lateWithHash(hash: string): OrderedTransaction[] {
     return [...(this.#lateByHash.get(hash) ?? [])];
   }
 
-  /** `undefined` when its time is over. */
+  /** Reads a transaction's body from the journal. Returns undefined if the entry has expired. */
   bodyOf({ id }: OrderedTransaction): Body | undefined {
     return this.#table.get(id)?.body;
   }
@@ -211,12 +259,16 @@ export class TransactionStore {
     return this.#index(new OrderedTransaction(head.idempotencyKey, head));
   }
 
-  /** The signed transaction in hex, while the outbox watches it. */
+  /** Returns the signed transaction in hex. It is stored only while the outbox watches the transaction. */
   signedOf({ id }: OrderedTransaction): string | undefined {
     return this.#table.get(id)?.signed;
   }
 
-  /** Reads the journal only for what is not given. So a failed read cannot part an order from a request that has been made. */
+  /**
+   * Updates a transaction in the journal and in memory. Reads the stored entry only if the arguments do not
+   * supply all of its content. Otherwise a failed read could prevent a newly created signing request from
+   * being linked to its transaction.
+   */
   change(ordered: OrderedTransaction, fields: Partial<Head>, body?: Body, signed?: string): void {
     const head = { ...ordered.head, ...fields };
     const isComplete = body !== undefined && (signed !== undefined || !isWatched({ head }));
@@ -236,12 +288,17 @@ export class TransactionStore {
     ordered.news.changed();
   }
 
-  /** Moves a transaction of the outbox to `state`, and ends its order with the answer that follows from it. */
+  /**
+   * Moves a transaction in the outbox to `state`, and stores the hash or error that callers get in that
+   * state.
+   */
   advance(ordered: OrderedTransaction, state: TransactionState, fields: Partial<Head> = {}): void {
     if (state === ordered.head.state && Object.keys(fields).length === 0) return;
     const { request } = ordered;
     const head = { ...ordered.head, ...fields, state };
-    // A caller that was told of a refusal has yet to learn that the payment is made, unless its retry tells it.
+    // A refused transaction has been mined after all, but its caller has only seen the refusal. Mark the
+    // result as undelivered, so that the next equal call gets the hash. This is unnecessary if a retry
+    // exists, because the retry reports the payment.
     if (
       ordered.head.state === 'refused' &&
       !paidBy(ordered.head) &&
@@ -264,24 +321,30 @@ export class TransactionStore {
     );
   }
 
-  /** Ends the sending. A transaction whose bytes never left is withdrawn, now or when it is signed. */
+  /**
+   * Stops sending a transaction. If it was never sent to a node, it becomes `withdrawn`, either immediately
+   * or once it is signed.
+   */
   stop(ordered: OrderedTransaction): void {
     const { head } = ordered;
     const rivals = this.withNonce(accountOf(head), BigInt(head.nonce));
-    // The transactions that it was to replace are not sent again either.
+    // If this transaction was sent, also stop the older transactions that it was meant to replace.
     const older = head.offered && !head.stopped ? rivals.slice(0, rivals.indexOf(ordered)) : [];
     for (const each of older.filter(isPending)) this.stop(each);
     if (ordered.head.state === 'queued' && !ordered.head.offered) this.advance(ordered, 'withdrawn');
     else this.change(ordered, { stopped: true });
   }
 
-  /** Gives up on a transaction about whose used nonce the node tells nothing. */
+  /**
+   * Stops watching a transaction if it is older than the `keepResults` setting. Called when the nonce is used
+   * but the node cannot say by which transaction.
+   */
   abandonIfOld(ordered: OrderedTransaction): void {
     if (boundsOf(this.#context.clock).settled > ordered.head.since + this.#context.settings.keepResultsMillis)
       this.advance(ordered, ordered.head.state!, { final: true, stopped: true });
   }
 
-  /** Forgets a transaction for which nobody was asked. */
+  /** Removes a transaction for which no signing request was created. */
   remove(ordered: OrderedTransaction): void {
     this.#table.delete(ordered.id);
     this.#forget(ordered);
@@ -322,7 +385,7 @@ export class TransactionStore {
     );
   }
 
-  /** Keeps the order in memory for as long as the journal has it. */
+  /** Keeps the transaction in memory for as long as the journal has its entry. */
   #track(ordered: OrderedTransaction): void {
     this.#byRequest.set(ordered.request, ordered);
     ordered.expiry?.[Symbol.dispose]();
@@ -354,23 +417,35 @@ export const isPending = ({ head }: Pick<OrderedTransaction, 'head'>): boolean =
 export const isWatched = ({ head: { state, final } }: Pick<OrderedTransaction, 'head'>): boolean =>
   !final && state !== undefined && state !== 'withdrawn';
 
-/** Whether the node has refused the transaction, and no transaction is known to have used its nonce. A node may have kept it. */
+/**
+ * Whether the node refused the transaction, and no transaction is known to have used its nonce. The node may
+ * have kept the transaction, so it may still be mined.
+ */
 export const isUnexplained = ({ head }: OrderedTransaction): boolean =>
   head.state === 'refused' && !head.final && head.block === undefined;
 
-/** Whether the order keeps its nonce from other payments. */
+/** Whether the transaction reserves its nonce, so that other payments do not get it. */
 export const holdsNonce = (ordered: OrderedTransaction): boolean =>
   isOpen(ordered) || (isWatched(ordered) && !isUnexplained(ordered));
 
-/** Whether the order may still make its payment, or has left the daemon, or has ended with a hash. */
+/**
+ * Whether the transaction could cause, or could have caused, a payment. That is the case if it is still open,
+ * if it may have been sent to a node, or if the same payment was mined with different fees.
+ */
 export const mayPay = (ordered: OrderedTransaction): boolean =>
   isOpen(ordered) || ordered.head.offered === true || ordered.head.spedUp === true;
 
-/** The hash of the transaction in a block that is the payment of an order: its own, or the same with other fees. */
+/**
+ * Returns the hash of the mined transaction that made this payment: either the transaction itself, or the
+ * same payment with different fees. Returns undefined if neither is mined.
+ */
 export const paidBy = ({ state, hash, spedUp, replacedBy }: Head): string | undefined =>
   state === 'mined' || state === 'reverted' ? hash : spedUp ? replacedBy : undefined;
 
-/** The store of a daemon. It serves `cancel` and `requests` also while the settings name no API. */
+/**
+ * Returns the daemon's transaction store. It is independent of the JSON-RPC endpoint, because the commands
+ * `cancel` and `requests` need it even if the settings configure no API.
+ */
 export const transactionsOf = memoized((context: PublicContext) => new TransactionStore(context));
 
 const summaryOf = ({ hash, nonce, state, replacedBy }: Head): SentTransaction => ({
@@ -385,11 +460,12 @@ const outcomeOf = (head: Head): SentTransaction => ({
   nodeError: head.state === 'refused' ? head.refusal : undefined,
 });
 
-/** The error that callers get in the place of the hash. */
+/** Returns the error that callers get instead of the hash, or undefined if they get the hash. */
 export function failureOf(head: Head): { code: ErrorCode; message: string; hint: string } | undefined {
   const { state, hash, nonce, stopped, refusal, replacedBy } = head;
   if (paidBy(head) !== undefined) return undefined;
-  // No hint tells the caller to give the nonce: it may be another payment's by then.
+  // No hint advises the caller to retry with an explicit nonce, because that nonce may belong to another
+  // payment by then.
   const but = `the transaction ${hash} is signed, but`;
   if (state === 'replaced' || replacedBy !== undefined)
     return {

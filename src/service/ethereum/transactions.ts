@@ -1,7 +1,20 @@
 /**
- * The transactions that clients order by their fields. Tools give up while people decide, and call again. So repeated calls share one
- * order (repeats.ts), whose nonce, gas and fees are filled once. An order goes on without its callers, also after a restart: it is in
- * the journal before its lasting request is made. The outbox sends what is signed.
+ * Handles the transactions that clients submit with `eth_sendTransaction` and `eth_signTransaction`.
+ *
+ * Tools often time out while a request waits for approval, and then call again. So repeated calls share one
+ * transaction, whose nonce, gas and fees are filled in only once. A transaction continues without its
+ * callers. It also survives a restart, because it is written to the journal before its durable signing
+ * request is created.
+ *
+ * This folder contains the logic behind the Ethereum JSON-RPC endpoint:
+ *
+ * - `accounts.ts` maps addresses to keys.
+ * - `repeats.ts` distinguishes retries from new payments.
+ * - `nonces.ts` and `fill.ts` fill in the nonce, gas and fees.
+ * - `signing.ts` waits for the signature.
+ * - `outbox.ts` sends signed transactions and watches them, using `stuck.ts` and `inner-failure.ts`.
+ * - `transaction-store.ts` keeps the state in the journal.
+ * - `chain-node.ts` and `chain-queries.ts` call the node.
  */
 
 import { createHash, randomUUID } from 'node:crypto';
@@ -39,20 +52,23 @@ import {
 export interface TransactionsOptions {
   readonly context: ClientsContext;
   readonly nodeOf: (chain: number) => SharedNode | undefined;
-  /** Most open orders of one client for one account. */
+  /** The maximum number of open transactions that one client may have for one account. */
   readonly most: number;
-  /** Told when a signed transaction does not reach its node, and of faults of this program. There may be no caller to tell. */
+  /**
+   * Called if a signed transaction does not reach its node, and for internal errors. These need to be logged,
+   * because no caller may be waiting at that time.
+   */
   readonly warn: (error: MpcError) => void;
 }
 
-/** One who waits for the end of an order. The calls of a batch have the same caller. */
+/** A caller that waits for the result of a transaction. All calls of a JSON-RPC batch share one caller. */
 export interface Caller {
   readonly session: ClientSession;
-  /** Ends the waiting, and not the order. */
+  /** Aborting this signal ends the wait, but the transaction continues. */
   readonly signal: AbortSignal;
-  /** When the call has arrived, by `Clock.millis`. */
+  /** When the call arrived, according to `Clock.millis`. */
   readonly arrived: number;
-  /** Has `act` called when the answer leaves for a caller that is still there. */
+  /** Registers `act` to be called when the response is sent, provided that the caller is still connected. */
   readonly whenTold: (act: () => void) => void;
 }
 
@@ -68,15 +84,15 @@ export class Transactions {
   readonly #service: ClientsContext['service'];
   readonly #store: TransactionStore;
   readonly #repeats: Repeats;
-  /** By name: orders whose request is not made yet. */
+  /** The transactions whose signing request is still being created, by the hash of their call. */
   readonly #beginning = new Map<string, Promise<OrderedTransaction>>();
-  /** By account: one at a time chooses a nonce. */
+  /** One lock per account, so that only one transaction at a time chooses a nonce. */
   readonly #turns = new Map<string, Semaphore>();
   readonly #outboxes = new Map<string, Outbox>();
-  /** The names of the payments without a nonce in each batch. */
+  /** For each JSON-RPC batch, the call hashes of its payments that have no nonce. */
   readonly #batches = new WeakMap<Caller, Set<string>>();
 
-  /** Takes up the orders that the journal has. */
+  /** Resumes the transactions that are stored in the journal. */
   constructor(options: TransactionsOptions) {
     this.#options = options;
     this.#service = options.context.service;
@@ -91,7 +107,9 @@ export class Transactions {
     const { owner, idempotencyKey, sends, hash, state, offered } = ordered.head;
     if (state === undefined && (isOpen(ordered) || (sends && hash !== undefined))) {
       const lasting = this.#service.daemon.lasting.repeated(owner, { idempotencyKey });
-      // Version 0.3.0 sent at once what was signed, and kept no bytes when a node had them.
+      // Restore the request id, and upgrade entries from version 0.3.0. That version sent a transaction as
+      // soon as it was signed, so a completed request counts as offered. It stored only the hash once a node
+      // had the transaction.
       if (lasting !== undefined)
         this.#store.change(ordered, {
           request: lasting.id,
@@ -104,7 +122,11 @@ export class Transactions {
     else this.#follow(ordered);
   }
 
-  /** The signed transaction, or with `sends` its hash once the node has it. Throws {@link RequestError} once there is a request. */
+  /**
+   * Submits a transaction and waits for its result. If `sends` is true, returns the hash once the node has
+   * the transaction. Otherwise returns the signed transaction. Once a signing request exists, errors are
+   * thrown as {@link RequestError}.
+   */
   async order(caller: Caller, account: Account, order: TransactionOrder, sends: boolean): Promise<string> {
     const { accessKeyId: owner } = caller.session.client;
     const [from, { key, path }, { chain }] = [account.address.toLowerCase(), account, order];
@@ -130,14 +152,15 @@ export class Transactions {
     }
   }
 
-  /** Notes that the client of `session` asks about the transaction `hash`. */
+  /** Records that the client of `session` has queried the transaction `hash`. */
   askedAbout(session: ClientSession, hash: string): void {
     this.#repeats.asked(session.client.accessKeyId, hash);
   }
 
   /**
-   * The nonce that a tool is to take for the account `from`, given the node's count `pending`. It is not one that the daemon has
-   * chosen or is sending. A nonce that a caller has given stays free until it is signed, so that a rerun takes it again.
+   * Returns the nonce that a tool should use next for the account `from`, given the node's count `pending`.
+   * Skips the nonces that the daemon has assigned or is sending. A nonce that a caller chose counts as free
+   * until its transaction is signed, so that a rerun of the tool takes the same nonce again.
    */
   nextNonce(node: ChainNode, from: string, pending: bigint, keys: readonly string[]): Promise<bigint> {
     const account = accountOf({ chain: node.chain, from: from.toLowerCase() });
@@ -148,7 +171,10 @@ export class Transactions {
     return freeNonce(node, pending, withNonce, this.#service.context.clock);
   }
 
-  /** Equal calls in one batch are no repetition, and a later repetition could not tell them apart. */
+  /**
+   * Rejects a payment without a nonce if its batch already contains an identical one. The two are not retries
+   * of each other, but a later retry could not be matched to either of them.
+   */
   #checkBatch(caller: Caller, name: string): void {
     const names = this.#batches.get(caller) ?? new Set<string>();
     if (names.has(name))
@@ -169,7 +195,8 @@ export class Transactions {
       .until(() => !isOpen(ordered) || isUndecided() || ordered.trouble !== trouble, signal)
       .catch(() => {});
     const { request, head, behind } = ordered;
-    // Equal calls get this error until the nonce is used, so a program that retries does not pay twice.
+    // Sending was stopped, but a node may have the transaction. Equal calls get this error until the nonce is
+    // used, so that an application that retries does not pay twice.
     if (isUndecided()) throw new RequestError(request, failureOf(head)!);
     if (head.ended === undefined) {
       if (head.state === undefined) throw stillOpen(request);
@@ -181,7 +208,8 @@ export class Transactions {
     const isHash = head.sends && body !== undefined && 'result' in body;
     await synced();
     whenTold(() => {
-      // A refused transaction that is mined while its batch waits has a new end.
+      // Mark the result as delivered only if it has not changed. A refused transaction can be mined while the
+      // response waits for the other calls of its batch.
       if (ordered.head.ended === head.ended) this.#repeats.told(ordered, isHash, clock.millis() - arrived);
     });
     if (body === undefined || 'message' in body) throw notKept();
@@ -226,7 +254,9 @@ export class Transactions {
       (await this.#outboxOf(refused.head).offerAgain(refused, nodeFor('nonce', node)))
     )
       return refused;
-    // A delegation of the sender fits only one nonce of its transaction, and so does the retry of a refused transaction.
+    // The daemon must not move two kinds of transactions to another nonce. In a type 4 transaction, a
+    // delegation signed by the sender is valid with only one transaction nonce. And the retry of a refused
+    // transaction must keep the nonce of that transaction.
     const nonceIs =
       order.nonce !== undefined ? 'given' : order.type === 4 || fixed !== undefined ? 'filled' : 'movable';
     const ordered = this.#store.add(
@@ -244,7 +274,8 @@ export class Transactions {
     try {
       await this.#ask(ordered, message);
     } catch (error) {
-      // The storage has failed, and the next start may find the request.
+      // Keep the entry after `UNDECIDED`. That error means that storage has failed, and the request may still
+      // be found at the next start.
       if (asMpcError(error).code !== 'UNDECIDED') this.#store.remove(ordered);
       throw error;
     }
@@ -275,10 +306,11 @@ export class Transactions {
     this.#store.change(ordered, { request: id }, { message });
   }
 
-  /** Brings an order to its end, unless the daemon ends first. */
+  /** Drives a transaction to its result in the background, unless the daemon stops first. */
   #follow(ordered: OrderedTransaction): void {
     const { signal } = this.#service.context;
-    // The outbox notices when the chain uses the nonce of a request that still waits.
+    // Create the account's outbox before signing, because the outbox detects when the chain uses the nonce of
+    // a waiting request.
     if (this.#options.nodeOf(ordered.head.chain) !== undefined) this.#outboxOf(ordered.head);
     this.#carryOut(ordered).catch(
       (cause: unknown) => signal.aborted || this.#options.warn(asMpcError(cause)),
@@ -292,7 +324,8 @@ export class Transactions {
     } catch (cause) {
       signal.throwIfAborted();
       if (!isOpen(ordered)) return;
-      // A failed read of the journal must not drop a payment that is signed, or may still be.
+      // The error may be only a failed read of the journal. That must not drop a payment that is signed or
+      // may still be signed, so try again in those cases.
       const { lasting } = this.#service.daemon;
       const isWaiting = lasting.isOpen(ordered.request);
       const isSigned = lasting.entry(ordered.request)?.state === 'done';
@@ -360,12 +393,15 @@ export class Transactions {
     await this.#closeGap(ordered.head);
   }
 
-  /** Withdraws a request whose nonce the chain has used, at all parties. One that is being signed ends in the outbox. */
+  /**
+   * Withdraws a waiting request at all parties, because the chain has used its nonce. If the request is
+   * already being signed, it cannot be withdrawn, and the outbox handles the signed transaction.
+   */
   async #overtaken(ordered: OrderedTransaction, { nonce, hash, isSame }: NonceUse): Promise<void> {
     const { request } = ordered;
     const { lasting } = this.#service.daemon;
     using _ending = await turnToEnd(this.#service, ordered.head.owner, request);
-    // The order may have moved to another nonce meanwhile.
+    // The transaction may have been moved to another nonce during the wait above.
     if (ordered.request !== request || BigInt(ordered.head.nonce) !== nonce || !lasting.isOpen(request))
       return;
     const reason = `${hash === undefined ? 'another transaction' : `the transaction ${hash}`} has used its nonce ${nonce}`;
@@ -382,7 +418,10 @@ export class Transactions {
     await ordered.moving;
   }
 
-  /** A chain takes nonces only in their order. So the open transaction with the highest nonce takes one that has become free. */
+  /**
+   * Fills a nonce that has become free by moving the waiting transaction with the highest nonce into it. A
+   * chain accepts nonces only in sequence, so a gap would block all later transactions.
+   */
   async #closeGap(ended: Head): Promise<void> {
     const { daemon } = this.#service;
     const [node, account] = [this.#options.nodeOf(ended.chain), accountOf(ended)];
@@ -399,11 +438,16 @@ export class Transactions {
     using _ending = await turnToEnd(this.#service, last.head.owner, last.request);
     if (nonce >= BigInt(last.head.nonce) || !isWaiting(last)) return;
     last.moving = this.#move(last, nonce);
-    // The order that is moved ends with the error.
+    // Ignore an error here. `#signed` also awaits this promise, and the moved transaction then fails with
+    // that error.
     await last.moving.catch(() => {});
   }
 
-  /** Approvals bind the nonce, so the request is withdrawn, and made anew. Nothing is moved that may have been signed. */
+  /**
+   * Moves a waiting transaction to another nonce. Approvals cover the nonce, so the request is withdrawn and
+   * a new one is created. If the request cannot be withdrawn, it may have been signed, and the transaction is
+   * not moved.
+   */
   async #move(ordered: OrderedTransaction, nonce: bigint): Promise<void> {
     const { request, head } = ordered;
     const reason = `it asks again with the nonce ${nonce}, which has become free`;

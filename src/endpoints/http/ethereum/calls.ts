@@ -1,4 +1,7 @@
-/** The envelope of JSON-RPC 2.0: reads the calls in a body, and writes answers. Ids and parameters stay the texts that they were. */
+/**
+ * Parses the JSON-RPC 2.0 calls in a request body, and formats the responses. Ids and parameters are kept as
+ * their original JSON text.
+ */
 import { isUtf8 } from 'node:buffer';
 import { asMpcError, type ErrorCode, MpcError } from '../../../core/errors.js';
 import { jsonOf } from '../../../core/json.js';
@@ -8,10 +11,10 @@ import { INTERNAL } from '../../../service/clients/client-errors.js';
 import { NodeRefusal } from '../../../service/ethereum/chain-node.js';
 import { RequestError } from '../../../service/ethereum/signing.js';
 
-/** As many calls as ethers puts into a batch. */
+/** The maximum number of calls in a batch. This is the size of the largest batch that ethers sends. */
 export const MAX_BATCH = 100;
 
-/** The codes of JSON-RPC, EIP-1474 and EIP-1193. */
+/** The error codes from JSON-RPC, EIP-1474 and EIP-1193. */
 export const NUMBERS = {
   notJson: -32700,
   notACall: -32600,
@@ -25,7 +28,7 @@ export const NUMBERS = {
   forbidden: 4100,
 } as const;
 
-/** A fault for which JSON-RPC has a code of its own. */
+/** An error that has its own JSON-RPC error code, `number`. */
 export class CallError extends MpcError {
   constructor(
     readonly number: number,
@@ -36,7 +39,10 @@ export class CallError extends MpcError {
   }
 }
 
-/** `id` is JSON, and so is each parameter. A call without an id is a notification. */
+/**
+ * A parsed call, or the error of an invalid call. `id` and each parameter are JSON text. A call without an id
+ * is a notification.
+ */
 export type Call =
   | { readonly id: string | undefined; readonly method: string; readonly params: readonly string[] }
   | { readonly id: string; readonly fault: CallError };
@@ -48,7 +54,7 @@ export interface Calls {
 
 const FIELDS: readonly string[] = ['jsonrpc', 'id', 'method', 'params'];
 
-/** Never throws: what is faulty becomes a call with a `fault`. */
+/** Parses a request body into its calls. Never throws: invalid input is returned as a call with a `fault`. */
 export function callsIn(body: Uint8Array): Calls {
   const faulty = (number: number, message: string, hint?: string): Calls => ({
     isBatch: false,
@@ -87,7 +93,7 @@ function callIn(text: string): Call {
   return params === undefined ? faulty('params is not a list', NUMBERS.parameters) : { id, method, params };
 }
 
-/** `id` and `result` are JSON. */
+/** Formats a successful response. `id` and `result` must be JSON text. */
 export const resultAnswer = (id: string, result: string): string =>
   `{"jsonrpc":"2.0","id":${id},"result":${result}}`;
 
@@ -99,7 +105,10 @@ const NUMBER_OF: Partial<Readonly<Record<ErrorCode, number>>> = {
   BUG: NUMBERS.internal,
 };
 
-/** Tools print only the message of an error, so the message has the hint, too. `more` are further fields of its `data`. */
+/**
+ * Formats an error response. The hint is appended to the message, because tools print only the message.
+ * `more` holds additional fields for the error's `data`.
+ */
 export function errorAnswer(id: string, error: MpcError, more: object = {}): string {
   const answer = (code: number, message: string, data: string | undefined): string =>
     `{"jsonrpc":"2.0","id":${id},"error":{"code":${code},"message":${JSON.stringify(message)}${

@@ -1,4 +1,11 @@
-/** The methods of JSON-RPC that the daemon serves. What is in neither list is refused. */
+/**
+ * The JSON-RPC methods that the daemon supports. It executes those in `METHODS` itself, forwards those in
+ * `READING_METHODS` to the node, and rejects all others.
+ *
+ * This folder implements the JSON-RPC protocol for the endpoint in `../ethereum.ts`. `calls.ts` parses calls
+ * and formats responses, `parameters.ts` validates the parameters of signing methods, and `node.ts` with
+ * `rate-limit.ts` is the client for a chain's node.
+ */
 
 import { signedObject } from '../../../content/ethereum/signed-object.js';
 import { valueIn } from '../../../core/json-parts.js';
@@ -21,7 +28,10 @@ import {
   withExactIntegers,
 } from './parameters.js';
 
-/** Who calls, at which URL, and what the daemon has for the call. */
+/**
+ * The context of a JSON-RPC call: the caller, the options from the URL, and the services that the call can
+ * use.
+ */
 export interface Scene {
   readonly context: ClientsContext;
   readonly accounts: Accounts;
@@ -35,7 +45,10 @@ export interface Scene {
   readonly reader: Reader;
 }
 
-/** Passed to the node. None of them signs, sends, unlocks, administers, or leaves anything at the node. */
+/**
+ * The read-only methods that are forwarded to the node. None of them signs, sends a transaction, unlocks an
+ * account, administers the node, or creates state on it.
+ */
 export const READING_METHODS: readonly string[] = [
   'eth_blobBaseFee',
   'eth_blockNumber',
@@ -63,7 +76,7 @@ export const READING_METHODS: readonly string[] = [
   'eth_getTransactionReceipt',
   'eth_maxPriorityFeePerGas',
   'eth_syncing',
-  // Hardhat Ignition asks these two of a node for development.
+  // Hardhat Ignition calls these two methods on development nodes.
   'hardhat_getAutomine',
   'hardhat_metadata',
   'web3_clientVersion',
@@ -89,14 +102,14 @@ const METHODS: ReadonlyMap<string, Method> = new Map<string, Method>([
 
 export const OWN_METHODS: readonly string[] = [...METHODS.keys()];
 
-/** The result of a call, as JSON. */
+/** Executes a method and returns its result as JSON text. */
 export async function resultOf(method: string, params: readonly string[], scene: Scene): Promise<string> {
   const own = METHODS.get(method);
   if (own !== undefined) return JSON.stringify(await own(params, scene));
-  // ethers knows these words, and then finds another way.
+  // Keep the wording of this message. ethers recognises it and falls back to another method.
   if (!READING_METHODS.includes(method))
     throw new CallError(NUMBERS.noMethod, `the method ${quoted(method, 80)} does not exist here`);
-  // Only a client that signs for Ethereum may use the node.
+  // Only a client that may sign for Ethereum may use the node. `keysOf` throws for any other client.
   const { caller, transactions } = scene;
   const keys = keysOf(caller.session);
   const node = nodeOf(method, scene);
@@ -126,7 +139,10 @@ async function listAccounts(_: unknown, { accounts, caller, choice }: Scene): Pr
   return [...new Set(all.filter(({ isEnabled }) => isEnabled).map(({ address }) => address))];
 }
 
-/** A repeated call joins the first request, as every repeated order of a client does. */
+/**
+ * Signs a message or typed data. A repeated call joins the first request, like any repeated API call from a
+ * client.
+ */
 async function sign(kind: EthereumKind, { from, message }: Message, scene: Scene): Promise<string> {
   const { session, signal } = scene.caller;
   const account = await scene.accounts.find(session, scene.choice, from, kind);

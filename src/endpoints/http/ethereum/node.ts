@@ -1,6 +1,8 @@
 /**
- * Calls the node that the settings name for a chain. The node is not trusted: its chain is checked, its answers have limits of size
- * and time, and no redirection is followed. Its URL may hold an API key, so no error has a part of the URL.
+ * The JSON-RPC client for the node that the settings configure for a chain.
+ *
+ * The node is not trusted. Its chain id is verified, its responses are limited in size and time, and
+ * redirects are not followed. Its URL may contain an API key, so errors never include any part of the URL.
  */
 import { Agent as HttpAgent, request as requestHttp } from 'node:http';
 import { Agent as HttpsAgent, request as requestHttps } from 'node:https';
@@ -24,23 +26,35 @@ import { RateLimit } from './rate-limit.js';
 
 export const NODE_MILLIS = 30_000;
 export const MAX_ANSWER_BYTES = 16 * 1024 * 1024;
-/** For so long the node's word on its chain is believed. */
+/** How often the node's chain id is verified again. */
 const CHECKED_MILLIS = 60_000;
 const MAX_CONNECTIONS = 32;
-/** The codes with which a node says nothing about a call: it has had too many. The second one is QuickNode's. */
+/**
+ * JSON-RPC error codes that mean "rate limit exceeded" and say nothing about the call itself. QuickNode uses
+ * -32007.
+ */
 const TOO_MANY_CALLS = [429, -32007];
-/** This code says the same, but Besu also has it for a transaction with too much gas, and Infura for too many logs. */
+/**
+ * This code can also mean "rate limit exceeded", but it is ambiguous. Besu also returns it for a transaction
+ * with too much gas, and Infura for a query with too many logs.
+ */
 const LIMIT_EXCEEDED = -32005;
-/** Only the outbox repeats this call: it must know which attempt is the first. */
+/**
+ * This class never retries this method. Only the outbox does, because the outbox must know which attempt was
+ * the first.
+ */
 const SEND = 'eth_sendRawTransaction';
 const PAUSED = 'limits its calls, and has asked for a pause';
-/** A shorter part of a URL, such as `v3`, is no key. */
+/**
+ * The minimum length of a URL part that is treated as a possible API key. Shorter parts, such as `v3`, are
+ * not redacted.
+ */
 const MIN_SECRET = 8;
 
-/** A client whose call is passed on. */
+/** A client whose call is forwarded to the node. */
 export interface Reader {
   readonly signal: AbortSignal;
-  /** Holds the bytes of the answer. */
+  /** The quota slot that the size of the node's response is counted against. */
   readonly place: Place;
 }
 
@@ -49,9 +63,9 @@ export class HttpNode implements SharedNode {
   readonly #url: URL;
   readonly #secrets: readonly string[];
   readonly #clock: Clock;
-  /** The daemon's own calls never wait behind those of clients. */
+  /** Two separate connection pools, so that the daemon's own calls never wait behind the calls of clients. */
   readonly #agents: { readonly own: HttpAgent; readonly clients: HttpAgent };
-  /** Aborted when the daemon ends. */
+  /** Aborted when the daemon stops. */
   readonly #signal: AbortSignal;
   readonly #limit: RateLimit;
   #checked: { readonly until: number; readonly done: Promise<void> } | undefined;
@@ -81,7 +95,10 @@ export class HttpNode implements SharedNode {
     return { chain: this.chain, call };
   }
 
-  /** As {@link call}, with the parameters and the result as JSON. */
+  /**
+   * Like {@link call}, but the parameters and the result are JSON text. `reader` is given if the call is
+   * forwarded for a client.
+   */
   async pass(method: string, params: string, reader?: Reader): Promise<string> {
     this.#checkSendable(method);
     if (this.#checked === undefined || this.#clock.millis() >= this.#checked.until) {
@@ -96,7 +113,10 @@ export class HttpNode implements SharedNode {
     return await this.#exchange(method, params, reader);
   }
 
-  /** Other calls wait for the end of a pause. A transaction does not, since it may be cancelled or frozen by then. */
+  /**
+   * Throws if `method` would send a transaction during a rate-limit pause. Other calls wait for the pause to
+   * end. A transaction must not wait, because it could be cancelled, or its key frozen, in the meantime.
+   */
   #checkSendable(method: string): void {
     if (method === SEND && this.#limit.isPaused) throw this.#fault(PAUSED);
   }
@@ -159,14 +179,14 @@ export class HttpNode implements SharedNode {
           headers: { 'content-type': 'application/json', 'user-agent': 'ecdsa-mpc' },
           agent: reader === undefined ? this.#agents.own : this.#agents.clients,
           signal,
-          // Whatever NODE_TLS_REJECT_UNAUTHORIZED says.
+          // Always verify the certificate, even if `NODE_TLS_REJECT_UNAUTHORIZED` is set to 0.
           rejectUnauthorized: true,
         });
-        // The message of such an error names the host.
+        // Report only the error code, because the message of a network error contains the host name.
         const fail = ({ code = 'no reason' }: NodeJS.ErrnoException): void =>
           reject(this.#fault(`cannot be reached (${code})`));
         request.on('error', (error: NodeJS.ErrnoException) => {
-          // The node has closed an idle connection at this moment.
+          // Retry if the node closed an idle connection just as this request reused it.
           if (
             mayRepeat &&
             request.reusedSocket &&
@@ -184,7 +204,8 @@ export class HttpNode implements SharedNode {
           response.on('error', fail);
           if (status === 429 || (status === 503 && retryAfter !== undefined))
             this.#limit.exceeded(retryAfter);
-          // Some nodes give an error of JSON-RPC the status 400. Any other status is not the node's word on the call.
+          // Some nodes send JSON-RPC errors with status 400. Any other status except 200 is an HTTP failure,
+          // and not the node's response to the call.
           if (status !== 200 && status !== 400) return abort(this.#fault(`answers with status ${status}`));
           response.on('data', (chunk: Buffer) => {
             try {
@@ -211,7 +232,10 @@ export class HttpNode implements SharedNode {
     });
   }
 
-  /** `text` without the parts of the URL: a node may quote a key that it does not like. */
+  /**
+   * Removes the possibly secret parts of the node's URL from `text`. A node may quote an API key that it
+   * rejects.
+   */
   #cleaned(text: string): string {
     return this.#secrets.reduce((rest, secret) => rest.replaceAll(secret, '...'), text);
   }
@@ -229,7 +253,10 @@ function isJson(text: string): boolean {
   }
 }
 
-/** The parts of a URL that may be a key, as written and as a server reads them, the longest first. */
+/**
+ * Returns the parts of a URL that may be an API key, both as written and as the server decodes them, longest
+ * first.
+ */
 function secretsOf({ hostname, pathname, search, searchParams, username, password }: URL): string[] {
   const [user, secret] = [decodeURIComponent(username), decodeURIComponent(password)];
   const basic = Buffer.from(`${user}:${secret}`).toString('base64');

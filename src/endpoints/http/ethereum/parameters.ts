@@ -1,4 +1,7 @@
-/** Reads the parameters of the methods that sign. A field that is unknown, or contradicts another one, is refused with `USAGE`. */
+/**
+ * Parses the parameters of the JSON-RPC signing methods. Unknown or contradictory fields are rejected with
+ * `USAGE`.
+ */
 import { hasWrongChecksum } from '../../../content/checksums.js';
 import type { Access, Authorization } from '../../../content/ethereum/unsigned.js';
 import { fromHex } from '../../../core/bytes.js';
@@ -26,7 +29,10 @@ const address: Read<string> = (value, name) => {
   return value.toLowerCase();
 };
 
-/** Digits in a text need `0x`: tools differ in how they read "10". */
+/**
+ * Parses a JSON-RPC quantity. A string must start with `0x`, because tools disagree on whether "10" is
+ * decimal or hex.
+ */
 const quantity: Read<bigint> = (value, name) => {
   if (typeof value === 'string' && /^0x[0-9a-fA-F]{1,64}$/.test(value)) return BigInt(value);
   if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return BigInt(value);
@@ -55,7 +61,10 @@ const listOf =
     return value.map((each, at) => read(each, `${name}[${at}]`));
   };
 
-/** The fields of an object. `null` stands for a field that is left out. */
+/**
+ * Parses the fields of a JSON object, and tracks which fields have not been parsed. A `null` field counts as
+ * missing.
+ */
 class Fields {
   readonly #object: Readonly<Record<string, unknown>>;
   readonly #name: string;
@@ -68,7 +77,10 @@ class Fields {
     this.#unread = new Set(Object.keys(value).filter((field) => value[field] !== null));
   }
 
-  /** `other` is a second name of the field. */
+  /**
+   * Parses an optional field. `other` is an alternative name for it. If both names are present, their values
+   * must be equal.
+   */
   optional<T>(field: string, read: Read<T>, other?: string): T | undefined {
     const value = this.#unread.delete(field)
       ? read(this.#object[field], `${this.#name}.${field}`)
@@ -85,7 +97,7 @@ class Fields {
     return value;
   }
 
-  /** Refuses a field that was not read. */
+  /** Throws if the object has a field that was not parsed. */
   end(): void {
     const [unknown] = this.#unread;
     if (unknown !== undefined)
@@ -140,7 +152,7 @@ function valuesOf(params: readonly string[], ...names: readonly string[]): unkno
   return params.map(valueIn);
 }
 
-/** The fields of which a transaction of each type cannot have any. */
+/** For each transaction type, the fields that it must not have. */
 const NOT_IN_TYPE = {
   0: ['maxFeePerGas', 'maxPriorityFeePerGas', 'accessList', 'authorizationList'],
   1: ['maxFeePerGas', 'maxPriorityFeePerGas', 'authorizationList'],
@@ -154,7 +166,7 @@ const transactionType: Read<0 | 1 | 2 | 4> = (value, name) => {
   throw faulty(`the transaction is of type ${type}`, 'use type 0, 1, 2 or 4: blobs are not signed');
 };
 
-/** `[transaction]` of `eth_sendTransaction` and `eth_signTransaction`. */
+/** Parses the parameters `[transaction]` of `eth_sendTransaction` and `eth_signTransaction`. */
 export function transactionIn(
   params: readonly string[],
   chain: number,
@@ -193,7 +205,8 @@ export function transactionIn(
     );
   if (type === 4 && given.authorizationList === undefined)
     throw faulty('a transaction of type 4 needs an authorizationList', 'give the list, or use type 2');
-  // The reader of the transaction judges a delegation for all chains.
+  // A delegation with chain id 0 is valid on all chains. It passes this check, and the transaction decoder
+  // evaluates it later.
   for (const { chainId } of given.authorizationList ?? [])
     checkChain('a delegation', chainId || undefined, chain);
   return { from, order: { ...given, type, accessList: given.accessList ?? (type === 1 ? [] : undefined) } };
@@ -216,7 +229,10 @@ function encoded(text: string, name: string): Uint8Array {
   return new TextEncoder().encode(text);
 }
 
-/** A message is hex; wallets take a text without `0x` as it stands. */
+/**
+ * Parses an account and a message. The message is normally hex. A string without `0x` is taken as literal
+ * text, as wallets do.
+ */
 function messageOf(from: unknown, message: unknown): Message {
   const isText = typeof message === 'string' && !/^0x/i.test(message);
   return {
@@ -225,26 +241,35 @@ function messageOf(from: unknown, message: unknown): Message {
   };
 }
 
-/** `[account, message]` of `eth_sign`. */
+/** Parses the parameters `[account, message]` of `eth_sign`. */
 export function signIn(params: readonly string[]): Message {
   const [from, message] = valuesOf(params, 'account', 'message');
   return messageOf(from, message);
 }
 
-/** `[message, account]` of `personal_sign`. Some tools change the order, or add an empty password. */
+/**
+ * Parses the parameters `[message, account]` of `personal_sign`. Some tools swap the two or append an empty
+ * password, and both are accepted.
+ */
 export function personalSignIn(params: readonly string[]): Message {
   const given = params.length === 3 && ['""', 'null'].includes(params[2]!) ? params.slice(0, 2) : params;
   const [first, second] = valuesOf(given, 'message', 'account');
   return isAddress(first) && !isAddress(second) ? messageOf(first, second) : messageOf(second, first);
 }
 
-/** Valid JSON with its long integers in quotes, so that no parser rounds them. Python writes a uint256 as a bare number. */
+/**
+ * Puts quotes around the long integers in a valid JSON text, so that parsers do not round them. This is
+ * needed because Python tools write a uint256 as an unquoted number.
+ */
 export const withExactIntegers = (json: string): string =>
   json.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|[-+.\deE]+/g, (token) =>
     /^-?\d{16,}$/.test(token) ? `"${token}"` : token,
   );
 
-/** `[account, typed data]` of `eth_signTypedData_v4`. The data is an object, or a text with its JSON. */
+/**
+ * Parses the parameters `[account, typed data]` of `eth_signTypedData_v4`. The typed data is an object, or a
+ * string that contains its JSON.
+ */
 export function typedDataIn(params: readonly string[], chain: number): Message {
   const [from, given] = valuesOf(params, 'account', 'typed data');
   const text = typeof given === 'string' ? given : params[1]!;
@@ -258,7 +283,10 @@ export function typedDataIn(params: readonly string[], chain: number): Message {
   return { from: address(from, 'the account'), message: encoded(text, 'the typed data') };
 }
 
-/** The result of `wallet_switchEthereumChain` (EIP-3326). A URL has one chain, so a switch to another one is refused. */
+/**
+ * Implements `wallet_switchEthereumChain` (EIP-3326). Each URL serves one chain, so a switch to any other
+ * chain is rejected.
+ */
 export function checkSwitch([first = 'null']: readonly string[], chain: number): null {
   const wanted = valueIn(first);
   const id = quantity(isObject(wanted) ? wanted.chainId : undefined, 'chainId');

@@ -1,13 +1,19 @@
 /**
- * The rate limit of one node, which all accounts share. Polling is spread out, so that it leaves most of a provider's quota to new
- * payments. When the node reports too many calls, all calls pause.
+ * The rate limit of one node, which all accounts share. Polling is spread out over time, so that most of the
+ * provider's quota remains for new payments. When the node reports too many calls, all calls pause.
  */
 import { type Clock, pause } from '../../../core/clock.js';
 import { Condition, Semaphore } from '../../../core/condition.js';
 
-/** Polling makes about 15 calls a second at most. Hosted nodes allow some 25. */
+/**
+ * The time allotted to each polling call. It limits polling to about 15 calls a second, while hosted nodes
+ * allow about 25.
+ */
 export const POLL_MILLIS = 66;
-/** Without `Retry-After`, the pause doubles from the first to the last of these. */
+/**
+ * If the node sends no `Retry-After` header, the pause starts at the first value and doubles up to the
+ * second.
+ */
 const [FIRST_PAUSE_MILLIS, LAST_PAUSE_MILLIS] = [1_000, 60_000];
 const MAX_RETRY_AFTER_MILLIS = 3_600_000;
 
@@ -15,14 +21,17 @@ export class RateLimit {
   readonly #clock: Clock;
   readonly #signal: AbortSignal;
   readonly #turn = new Semaphore(1);
-  /** The polling calls whose time has not been waited yet. */
+  /** The number of polling calls whose delay of `POLL_MILLIS` has not been waited for yet. */
   #owed = 0;
-  /** How many pauses are running. Calls that were under way together may each start one. */
+  /**
+   * The number of active pauses. There can be several, because each of several concurrent calls may start
+   * one.
+   */
   #pauses = 0;
   #nextPause = FIRST_PAUSE_MILLIS;
   readonly #resumed = new Condition();
 
-  /** `signal` is aborted when the daemon ends. */
+  /** `signal` is aborted when the daemon stops. */
   constructor(clock: Clock, signal: AbortSignal) {
     this.#clock = clock;
     this.#signal = signal;
@@ -32,12 +41,15 @@ export class RateLimit {
     return this.#pauses > 0;
   }
 
-  /** Resolves when no pause is running. Rejects with the signal's reason. */
+  /** Resolves when no pause is active. Rejects with the abort reason if `signal` is aborted. */
   resumed(signal: AbortSignal): Promise<void> {
     return this.#resumed.until(() => !this.isPaused, signal);
   }
 
-  /** Notes that the node has had too many calls. `retryAfter` is its header, in seconds or as a date (RFC 9110, 10.2.3). */
+  /**
+   * Starts a pause because the node has reported too many calls. `retryAfter` is the node's `Retry-After`
+   * header, in seconds or as a date (RFC 9110, 10.2.3).
+   */
   exceeded(retryAfter = ''): void {
     const asked = /^\d+$/.test(retryAfter)
       ? Number(retryAfter) * 1000
@@ -49,16 +61,19 @@ export class RateLimit {
     }
   }
 
-  /** Notes that the node has served a call. */
+  /** Records a successful call, which resets the backoff unless a pause is active. */
   served(): void {
     if (!this.isPaused) this.#nextPause = FIRST_PAUSE_MILLIS;
   }
 
-  /** Resolves when one more account may poll, the longest waiting first. It reports each of its calls to {@link polled}. */
+  /**
+   * Resolves when it is the calling account's turn to poll. Accounts get their turns in order of arrival. The
+   * caller must report each of its calls to {@link polled}.
+   */
   async turnToPoll(): Promise<void> {
     const turn = await this.#turn.enter(this.#signal);
     await this.resumed(this.#signal);
-    // Only the end of the daemon interrupts the waiting.
+    // The wait fails only when the daemon stops, so the error can be ignored.
     this.#waitOwed().then(turn[Symbol.dispose], () => {});
   }
 

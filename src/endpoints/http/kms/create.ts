@@ -1,4 +1,7 @@
-/** The commands `CreateKey` and `CreateAlias`: the operations `keygen` and `terms`, which the parties approve as always. */
+/**
+ * The KMS commands `CreateKey` and `CreateAlias`. They run the operations `keygen` and `terms` (which changes
+ * key attributes), and need the parties' approval as usual.
+ */
 import { z } from 'zod';
 import { checkKinds, type KindName } from '../../../content/content.js';
 import { MpcError } from '../../../core/errors.js';
@@ -45,7 +48,8 @@ export async function CreateKey(session: ClientSession, input: unknown, attempt:
       'KMSInvalidStateException',
       `the request has completed the key ${result.keyId}, which is not the client's: ask again for a new key`,
     );
-  // A late retry must not undo a change.
+  // Set the description and tags only if none are stored yet. Otherwise a late retry could undo a later
+  // change.
   if ((labels.description !== null || labels.tags.length > 0) && session.labels.of(key) === undefined)
     await session.labels.change(key, labels);
   return { KeyMetadata: await metadataOf(session, key) };
@@ -63,7 +67,9 @@ function curveOf({ CustomerMasterKeySpec, KeySpec = CustomerMasterKeySpec }: Key
   );
 }
 
-/** Refuses what a caller could rely on, and would not get. */
+/**
+ * Rejects unsupported options. If they were ignored, the caller could rely on behaviour that it does not get.
+ */
 function checkSupported({ KeyUsage, Origin = 'AWS_KMS', Policy, ...members }: KeyMembers): void {
   if (KeyUsage !== KEY_USAGE) throw unsupported(`the keys here only sign: give the KeyUsage ${KEY_USAGE}`);
   if (Origin !== 'AWS_KMS') throw unsupported('the parties generate each key themselves: leave Origin out');
@@ -74,8 +80,9 @@ function checkSupported({ KeyUsage, Origin = 'AWS_KMS', Policy, ...members }: Ke
 }
 
 /**
- * What a new key signs. `CreateKey` cannot say that, so the client's kinds do. A key signs bare digests only for a client that
- * was given that kind with `--kinds`.
+ * Chooses the message types of a new key. `CreateKey` has no parameter for them, so they are derived from the
+ * client's message types. The key signs raw digests only if the client was explicitly given the `digest` type
+ * with `--kinds`.
  */
 function kindsFor({ name, kinds, limitsMade }: Client, curve: CurveName): KindName[] {
   if (!limitsMade) return ['bytes'];
@@ -114,7 +121,7 @@ export async function CreateAlias(session: ClientSession, input: unknown, attemp
       `${JSON.stringify(AliasName)} cannot be used: after alias/, take up to 40 lower-case letters, digits and hyphens, a letter first, and not only a to f`,
     );
   const key = keyNamed(session, TargetKeyId);
-  // A repeated request finds the name taken, so its signature needs no guard.
+  // Skip the replay check. A replayed request is harmless, because it finds the name already taken.
   const unguarded: Attempt = { ...attempt, checkFresh: async () => {} };
   const result = await answerOnce(session, unguarded, [name, uuidOf(key)], async () => {
     if (session.isNameTaken(name))

@@ -1,4 +1,7 @@
-/** Errors as clients of AWS know them. These clients ask again after a status of 500 or more, and when they are throttled. */
+/**
+ * Converts errors to the format that AWS clients expect. These clients retry after a status of 500 or above,
+ * and after a throttling error.
+ */
 import { HTTPException } from 'hono/http-exception';
 import { asMpcError, type ErrorCode } from '../../../core/errors.js';
 import { INTERNAL } from '../../../service/clients/client-errors.js';
@@ -13,7 +16,10 @@ export class KmsError extends Error {
   }
 }
 
-/** The error while people have not decided. `what` is their subject, such as "the signature". */
+/**
+ * Returns the retryable error for a request that still waits for approval. `what` names the thing to be
+ * approved, such as "the signature".
+ */
 export const waitsForApproval = (what: string): KmsError =>
   new KmsError('DependencyTimeoutException', `${what} waits for approval: ask again`, 503);
 
@@ -24,7 +30,7 @@ const TYPES: Partial<Readonly<Record<ErrorCode, { readonly type: string; readonl
   REJECTED: { type: 'AccessDeniedException' },
   USAGE: { type: 'ValidationException' },
   CONTENT: { type: 'ValidationException' },
-  // A party has other terms of the key, or another key of that name.
+  // For example, another party has different attributes for the key, or a different key with that name.
   DISAGREEMENT: { type: 'KMSInvalidStateException' },
   UNREACHABLE: LATER,
   TIMEOUT: LATER,
@@ -32,7 +38,7 @@ const TYPES: Partial<Readonly<Record<ErrorCode, { readonly type: string; readonl
   INTERRUPTED: LATER,
 };
 
-/** The answer for an error: `{"__type", "message"}` and its status. */
+/** Returns the HTTP status and the body `{"__type", "message"}` of an error response. */
 export function describeKmsError(cause: unknown): { readonly status: number; readonly body: object } {
   if (cause instanceof HTTPException) {
     const { status, message } = cause;

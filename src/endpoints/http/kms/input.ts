@@ -1,8 +1,11 @@
-/** Reads the members of a command, and cuts lists into pages. */
+/** Parses the parameters of a KMS command, which AWS calls members, and paginates lists. */
 import { z } from 'zod';
 import { KmsError } from './errors.js';
 
-/** The members of `shape` in `input`. AWS's protocol ignores other members, and takes `null` for a missing one. */
+/**
+ * Parses the members of `input` that `shape` lists. As in the AWS protocol, unknown members are ignored and
+ * `null` counts as missing.
+ */
 export function membersOf<S extends z.ZodRawShape>(shape: S, input: unknown): z.output<z.ZodObject<S>> {
   const given = Object.entries(input ?? {}).filter(([, value]) => value !== null);
   const { data, error } = safeParse(z.object(shape), Object.fromEntries(given));
@@ -11,7 +14,10 @@ export function membersOf<S extends z.ZodRawShape>(shape: S, input: unknown): z.
   throw new KmsError('ValidationException', `${issue.path.join('.')}: ${issue.message}`);
 }
 
-/** The result of zod, which throws at a length that cannot be compared, such as {"length": {"toString": 1}} for a text. */
+/**
+ * Wraps zod's `safeParse`, which can still throw. It does so if a value has a `length` that cannot be
+ * compared, such as `{"length": {"toString": 1}}` in place of a string.
+ */
 function safeParse<T>(schema: z.ZodType<T>, input: unknown): z.ZodSafeParseResult<T> {
   try {
     return schema.safeParse(input);
@@ -27,13 +33,13 @@ const PAGE = {
 
 export interface Page<T> {
   readonly entries: readonly T[];
-  /** The members that tell a client how to go on. */
+  /** The response members that a client needs to fetch the next page. */
   readonly more: { readonly Truncated: boolean; readonly NextMarker?: string };
 }
 
 /**
- * The entries after `Marker`, at most `Limit` of them. A marker holds the name of its list and of the last entry that was told.
- * So the next page is right even if that entry is gone.
+ * Returns at most `Limit` entries that follow `Marker`. A marker contains the name of the list and the name
+ * of the last entry returned, so the next page is correct even if that entry has been removed.
  */
 export function pageOf<T>(
   list: string,

@@ -1,4 +1,10 @@
-/** Keys as clients of AWS name and see them. */
+/**
+ * Maps keys to the ids, specs, states and metadata that AWS clients use.
+ *
+ * This folder implements the AWS KMS commands that `../kms.ts` dispatches. The commands are in `sign.ts`,
+ * `create.ts`, `read.ts` and `labels.ts`. They share this file, `input.ts` (parameters and pagination),
+ * `errors.ts` and `retries.ts`.
+ */
 import { z } from 'zod';
 import type { CurveName } from '../../../crypto/curve/curve.js';
 import { checkComplete } from '../../../party/choose-key.js';
@@ -15,7 +21,10 @@ interface Spec {
   readonly algorithm: string;
 }
 
-/** AWS's names. It has none for BIP-340, so these keys do not exist at this endpoint. */
+/**
+ * The AWS key spec and signing algorithm for each curve. AWS has none for BIP-340, so this endpoint does not
+ * offer BIP-340 keys.
+ */
 export const KEY_SPECS: readonly Spec[] = [
   { curve: 'P-256', name: 'ECC_NIST_P256', algorithm: 'ECDSA_SHA_256' },
   { curve: 'secp256k1', name: 'ECC_SECG_P256K1', algorithm: 'ECDSA_SHA_256' },
@@ -49,7 +58,10 @@ const KEY_STATES = {
 
 export const keyIdMember = z.string().min(1).max(2048);
 
-/** `KeyId` is the key's id as a UUID, `alias/NAME`, or the ARN of one of these. */
+/**
+ * Returns the client's key that `KeyId` names. `KeyId` is the key's id as a UUID, `alias/NAME`, or the ARN of
+ * either.
+ */
 export function keyNamed(session: ClientSession, KeyId: string): StoredKey {
   const name = KeyId.replace(/^arn:[^:]*:kms:[^:]*:[^:]*:(key\/)?/, '');
   const [, alias] = /^alias\/(.+)$/.exec(name) ?? [];
@@ -63,35 +75,38 @@ export function keyNamed(session: ClientSession, KeyId: string): StoredKey {
   throw new KmsError('NotFoundException', `the client has no key ${JSON.stringify(KeyId.slice(0, 200))}`);
 }
 
-/** Throws what AWS's service answers when a key is to be deleted. */
+/** Throws the same error as AWS KMS if the key is scheduled for deletion. */
 export function checkKept({ terms }: StoredKey): void {
   if (terms.state === 'pending-deletion')
     throw new KmsError('KMSInvalidStateException', 'the key is to be deleted');
 }
 
-/** Throws what AWS's service answers when a key neither signs nor verifies. */
+/** Throws the same error as AWS KMS if the key is not enabled. Such a key can neither sign nor verify. */
 export function checkEnabled(key: StoredKey): void {
   checkKept(key);
   if (key.terms.state !== 'enabled') throw new KmsError('DisabledException', 'the key is disabled');
 }
 
-/** Throws what AWS's service answers when a key is `Unavailable`: it is enabled, and cannot sign for now. */
+/**
+ * Throws if the key is frozen. The error is the one that AWS KMS returns for an `Unavailable` key, which is
+ * enabled but temporarily cannot sign.
+ */
 export function checkAvailable(session: ClientSession, key: StoredKey): void {
   const parties = session.frozenAt(key);
   if (parties.length > 0)
     throw new KmsError('KMSInvalidStateException', `the key is frozen at ${parties.join(', ')}`);
 }
 
-/** The 16 bytes of the key's id as a UUID. */
+/** Formats the 16 bytes of the key's id as a UUID. */
 export const uuidOf = ({ keyId }: ListedKey): string =>
   printId(keyId).replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, '$1-$2-$3-$4-$5');
 
 export const arnOf = (key: ListedKey): string => `${ARN}key/${uuidOf(key)}`;
 
-/** AWS's protocol tells a time in seconds since 1970. */
+/** Converts a time to seconds since 1970, the unit of the AWS protocol. */
 export const secondsOf = (time: Date): number => time.getTime() / 1000;
 
-/** The members that tell the curve and the use of a key. */
+/** Returns the response members that describe a key's curve and usage. */
 export function specOf(key: StoredKey): object {
   const { name: spec, algorithm } = namesOf(key);
   return { KeySpec: spec, CustomerMasterKeySpec: spec, KeyUsage: KEY_USAGE, SigningAlgorithms: [algorithm] };

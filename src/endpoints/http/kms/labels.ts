@@ -1,4 +1,4 @@
-/** The commands that change the description and the tags of a key, within the limits of AWS. */
+/** The KMS commands that change the description and tags of a key. The size limits are the same as in AWS. */
 import { z } from 'zod';
 import type { Labels } from '../../../service/clients/key-labels.js';
 import { checkRight } from '../../../service/clients/rights.js';
@@ -15,7 +15,7 @@ const text = z.string().regex(/^\P{Surrogate}*$/u, 'has half a character');
 export const descriptionMember = text.max(8192);
 export const tagsMember = z.array(z.strictObject({ TagKey: text.min(1).max(128), TagValue: text.max(256) }));
 
-/** The last tag with each `TagKey`. */
+/** Removes duplicate tags, keeping the last one for each `TagKey`. Throws if more than `MAX_TAGS` remain. */
 export function distinct(tags: Tags): Tags {
   const byKey = new Map(tags.map((tag) => [tag.TagKey, tag]));
   if (byKey.size > MAX_TAGS)

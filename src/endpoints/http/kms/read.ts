@@ -1,4 +1,7 @@
-/** The commands that list and describe keys. Every export is a command, and every client may give it. */
+/**
+ * The KMS commands that list and describe keys. Every export of this file is registered as a command, and
+ * every client may call it.
+ */
 import { z } from 'zod';
 import { publicKeyPem } from '../../../crypto/curve/pem.js';
 import { inForce } from '../../../party/sharings.js';
@@ -20,7 +23,7 @@ import {
   uuidOf,
 } from './keys.js';
 
-/** The one name that a key policy can have. */
+/** The only name that a KMS key policy can have. */
 const POLICY_NAME = 'default';
 
 const keyIn = (session: ClientSession, input: unknown): StoredKey =>
@@ -56,12 +59,18 @@ export function GetPublicKey(session: ClientSession, input: unknown): object {
   return { ...specOf(key), KeyId: arnOf(key), PublicKey };
 }
 
-/** A refresh changes the shares of a key, and never the key. */
+/**
+ * Always reports that rotation is off, because a refresh changes only the shares of a key and never the key
+ * itself.
+ */
 export function GetKeyRotationStatus(session: ClientSession, input: unknown): object {
   return { KeyId: arnOf(keyIn(session, input)), KeyRotationEnabled: false };
 }
 
-/** The policy tells a client its own rights only: other clients and the approval rules are not its business. */
+/**
+ * Returns a KMS key policy that describes only the calling client's permissions. It reveals nothing about
+ * other clients or the approval rules.
+ */
 export function GetKeyPolicy(session: ClientSession, input: unknown): object {
   const { PolicyName } = membersOf(
     {
@@ -88,7 +97,7 @@ export function GetKeyPolicy(session: ClientSession, input: unknown): object {
   return { PolicyName, Policy: JSON.stringify({ Version: '2012-10-17', Statement: [statement] }) };
 }
 
-/** What every client may do with each of its keys. */
+/** The actions that every client may perform on each of its keys. */
 const READING = [
   'DescribeKey',
   'GetKeyPolicy',
@@ -100,7 +109,10 @@ const READING = [
   'Verify',
 ];
 
-/** A command that lists the same `values` of every key, in the member of that name. */
+/**
+ * Creates a command that returns the same list, `values`, for every key. `member` is the name of the list in
+ * the response.
+ */
 const listing =
   (member: string, values: readonly string[]) =>
   (session: ClientSession, input: unknown): object => {

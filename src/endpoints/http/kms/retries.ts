@@ -1,10 +1,13 @@
 /**
- * Calls that make something, and their retries. `CreateKey` has no member that tells a retry from a call for a second key, and
- * people may take longer to approve a key than a client waits. So:
+ * Handles retries of the KMS calls that create a key or an alias. `CreateKey` has no parameter that
+ * distinguishes a retry from a call for a second key, and approval may take longer than a client waits. So
+ * these rules apply:
  *
- * - An attempt with the invocation id of an earlier one is a retry, and gets the answer to the same request.
- * - A new call takes over a request for the same order whose caller has left without an answer.
- * - Any other call makes a request of its own. Two callers never get the same key.
+ * - An attempt with the same invocation id as an earlier attempt is a retry, and gets the result of the same
+ *   request.
+ * - A new call takes over an earlier request with the same parameters if that request's caller has left
+ *   without a result.
+ * - Any other call creates its own request. Two callers never get the same key.
  */
 import type { IncomingMessage } from 'node:http';
 import { toHex } from '../../../core/bytes.js';
@@ -20,17 +23,23 @@ import { AuthenticationError } from '../authenticate.js';
 import type { Guard } from '../replay.js';
 import { KmsError } from './errors.js';
 
-/** One request over HTTP. A call of an SDK makes one attempt or several. */
+/** One HTTP request. An AWS SDK makes one or more attempts for each call. */
 export interface Attempt {
-  /** What an SDK sends with all attempts of one call. */
+  /** The hash of the invocation id, which an AWS SDK sends with all attempts of one call. */
   readonly invocation: string | undefined;
-  /** Whether the client has hung up. */
+  /** Whether the client has disconnected. */
   readonly isGone: () => boolean;
-  /** Throws for a signed request that may have been carried out before. */
+  /** Checks for a replay: throws if the HTTP request is signed and may have been executed before. */
   readonly checkFresh: () => Promise<void>;
-  /** Notes the signature of a retry, which could otherwise be sent again as a new call. */
+  /**
+   * Records the request signature of a retry as used. Otherwise the retry could be replayed later as a new
+   * call.
+   */
   readonly noteUse: () => void;
-  /** Has `ask` make a request for a signature, unless this very attempt has come before. */
+  /**
+   * Calls `ask` to create a signing request. If the same signed HTTP request has arrived before, returns the
+   * earlier signing request instead.
+   */
   readonly once: Guard['once'];
 }
 
@@ -41,7 +50,8 @@ export function attemptOf({ headers, socket }: IncomingMessage, clock: Clock, gu
       return await use();
     } catch (error) {
       if (!(error instanceof AuthenticationError)) throw error;
-      // boto3 gives equal calls within one second the same signature. It retries after this error, with a later time.
+      // boto3 gives identical calls within one second the same signature, so they look like replays. Wait a
+      // second and report throttling, which makes boto3 retry with a later timestamp.
       await new Promise<void>((resolve) => clock.after(1_000, resolve));
       throw new KmsError('ThrottlingException', withHint(error));
     }
@@ -63,14 +73,14 @@ export function attemptOf({ headers, socket }: IncomingMessage, clock: Clock, gu
 
 const hashOf = (text: string): string => toHex(messageDigest(Buffer.from(text)));
 
-/** Most calls of one client that are open or remembered. */
+/** The maximum number of open or remembered calls per client. */
 const MAX_CALLS = 2_000;
 
 interface Call {
-  /** The hash of the command and its members. */
+  /** The hash of the call's parameters, which identifies equal calls. */
   readonly order: string;
   readonly request: Promise<ClientRequest>;
-  /** The latest attempt, and how it stands. `left`: the client was told to ask again, or has hung up. */
+  /** The latest attempt. Its `state` is `left` if the client was told to retry or has disconnected. */
   attempt: Attempt;
   state: 'waiting' | 'left' | 'answered';
 }
@@ -78,8 +88,8 @@ interface Call {
 const callsOf = memoized((_client: Client) => new Set<Call>());
 
 /**
- * The result of the request for `order` that belongs to `attempt`, or `undefined` while it waits for approval. `ask` makes
- * the request if there is none.
+ * Finds the request that belongs to this attempt and these parameters (`order`), or calls `ask` to create
+ * one. Returns the request's result, or undefined while it waits for approval.
  */
 export async function answerOnce(
   session: ClientSession,
@@ -128,7 +138,8 @@ function begin(
   calls.add(call);
   const forget = (): void => void calls.delete(call);
   const forgetLater = (): void => void clock.after(REMEMBERED_MILLIS, forget);
-  // A failure is remembered, too: it may have come after the key was stored. An order that nobody was asked about is not.
+  // Remember a failed request too, because it may have failed after the key was stored. Forget the call
+  // immediately only if it was rejected before any party was asked.
   call.request.then(({ outcome }) => outcome.then(forgetLater, forgetLater), forget);
   return call;
 }

@@ -1,4 +1,4 @@
-/** The commands `Sign` and `Verify`. */
+/** The KMS commands `Sign` and `Verify`. */
 
 import { z } from 'zod';
 import { fromHex } from '../../../core/bytes.js';
@@ -20,7 +20,8 @@ const blob = base64Field.refine(({ length }) => length > 0, 'is empty, and must 
 
 const SIGN = {
   KeyId: keyIdMember,
-  // AWS's service takes 4 KiB. Approvers read whole messages here, so only the body has a limit.
+  // AWS KMS limits a message to 4 KiB. Here only the body size is limited, because approvers need to see the
+  // whole message rather than its digest.
   Message: blob,
   MessageType: z.enum(['RAW', 'DIGEST']).default('RAW'),
   SigningAlgorithm: z.string(),
@@ -67,7 +68,10 @@ export function Verify(session: ClientSession, input: unknown): object {
 const wouldSucceed = (): KmsError =>
   new KmsError('DryRunOperationException', 'the request would have succeeded');
 
-/** The 32 bytes that ECDSA signs, or that stand for the whole message. Throws unless the key signs by the algorithm that is named. */
+/**
+ * Returns the 32-byte digest of the message. ECDSA signs this digest, while for Ed25519 it only identifies
+ * the message. Throws if `SigningAlgorithm` is not the key's algorithm.
+ */
 function digestOf(
   key: ListedKey,
   { Message, MessageType, SigningAlgorithm }: z.output<z.ZodObject<typeof SIGN>>,
