@@ -1,4 +1,5 @@
-// Programs that know AWS's KMS, and programs that speak plain HTTPS, sign with keys of which each daemon holds one share.
+// End-to-end tests in which AWS KMS clients and plain HTTPS clients sign with keys that are shared between
+// three daemons.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { createPublicKey, verify } from 'node:crypto';
@@ -50,7 +51,7 @@ before(async () => {
   daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
     presignatures: 0,
     approveAlso: ['digests', 'delete'],
-    // Charlie decides once the file `thinks` is gone.
+    // Charlie's approval hook blocks for as long as the file `thinks` exists.
     approval:
       self === 'charlie' ? { command: ['/bin/sh', '-c', 'while [ -e thinks ]; do sleep 0.1; done'] } : 'auto',
     api: self === 'alice' ? { address: `127.0.0.1:${port}` } : undefined,
@@ -79,7 +80,7 @@ function kmsOf({ accessKeyId, secretAccessKey }: Secrets): KMSClient {
   });
 }
 
-/** The answer to a request in JSON. */
+/** Sends an HTTPS request to alice, and returns the status and the parsed JSON body. */
 async function call(
   method: string,
   path: string,
@@ -102,7 +103,7 @@ const bearer = ({ accessKeyId, secretAccessKey }: Secrets) => ({
 
 const ECDSA = { SigningAlgorithm: 'ECDSA_SHA_256' } as const;
 
-test('a client of AWS finds its keys, and signs', async () => {
+test('an AWS client can list its keys, sign and verify', async () => {
   const kms = kmsOf(await addClient('shop', 'service'));
   const KeyId = 'alias/service';
   const { PublicKey, KeySpec } = await kms.send(new GetPublicKeyCommand({ KeyId }));
@@ -129,7 +130,7 @@ test('a client of AWS finds its keys, and signs', async () => {
   assert.deepEqual((await kms.send(new ListResourceTagsCommand({ KeyId: uuid }))).Tags, []);
 });
 
-test('a client of AWS sees that a key is disabled, or to be deleted', async () => {
+test('an AWS client sees that a key is disabled or scheduled for deletion', async () => {
   await daemons.request('alice', 'keygen', { name: 'spare' });
   const kms = kmsOf(await addClient('auditor', 'spare'));
   const KeyId = 'alias/spare';
@@ -149,7 +150,7 @@ test('a client of AWS sees that a key is disabled, or to be deleted', async () =
   assert.match(stdout, /\nKey: +spare, .*; deleted on \d{4}-\d\d-\d\d\n/);
 });
 
-test('errors have the names that clients of AWS know', async () => {
+test('errors use the exception names that AWS clients expect', async () => {
   const secrets = await addClient('careful', 'service');
   const KeyId = 'alias/service';
   const sign = (fields: Partial<SignCommandInput>, { secretAccessKey } = secrets) =>
@@ -175,7 +176,7 @@ test('errors have the names that clients of AWS know', async () => {
   assert.equal(status, 401);
 });
 
-test('a signed request counts only whole, and for five minutes', async () => {
+test('rejects a signed request whose body was changed or whose time is off by more than five minutes', async () => {
   const credentials = await addClient('punctual', 'service');
   const signer = new SignatureV4({ credentials, region: 'x', service: 'kms', sha256: Sha256 });
   const body = JSON.stringify({ KeyId: 'alias/service' });
@@ -194,7 +195,7 @@ test('a signed request counts only whole, and for five minutes', async () => {
   }
 });
 
-test('an announced payment is read by approvers, and its digest signed for a client that knows digests only', async () => {
+test('a client can sign the digest of a payment only after it has uploaded the payment for approvers', async () => {
   const secrets = await addClient('wallet', 'treasury');
   const payment = {
     chainId: 1,
@@ -235,11 +236,11 @@ test('an announced payment is read by approvers, and its digest signed for a cli
   assert.ok(addresses.includes((key.body as unknown as CommandResult<'public-key'>).ethereum as never));
 });
 
-test('a wallet that knows only digests pays with a key that signs them', async () => {
+test('a wallet that only sends digests can sign a payment with a digest key', async () => {
   await daemons.request('alice', 'keygen', { name: 'digests', curve: 'secp256k1', kinds: ['digest'] });
   const secrets = await addClient('kms-wallet', 'digests');
   const signer = new AwsKmsSigner({ credentials: secrets, region: 'local', keyId: 'alias/digests' });
-  // It makes a client for AWS itself.
+  // The signer creates its own AWS client. Replace it with one that calls the daemon.
   Object.assign(signer, { client: kmsOf(secrets) });
   const payment = {
     to: `0x${'12'.repeat(20)}`,
@@ -252,7 +253,7 @@ test('a wallet that knows only digests pays with a key that signs them', async (
   assert.equal(signed.from?.toLowerCase(), await signer.getAddress());
 });
 
-test('a web service signs over HTTPS, and comes back for what people have to approve', async () => {
+test('a web service signs over HTTPS, and polls for a request that waits for approval', async () => {
   const secrets = await addClient('web', 'service');
   const headers = bearer(secrets);
   const message = Buffer.from('hello').toString('base64');
@@ -275,7 +276,8 @@ test('a web service signs over HTTPS, and comes back for what people have to app
     status,
     body,
   });
-  // What an order holds never leads to another command, or to keys, rights and kinds that the client does not have.
+  // No field in the body can select a different command, or reach keys, permissions or message types that the
+  // client does not have.
   for (const [path, order, expected] of [
     ['/v1/public-key', { do: 'add-client', name: 'own', keys: ['service'], may: ['sign'] }, 400],
     ['/v1/clients', {}, 403],
@@ -299,7 +301,7 @@ test('a web service signs over HTTPS, and comes back for what people have to app
   );
 });
 
-test('a webhook hears of each end of a lasting request, also when the daemon is killed in between', async () => {
+test('a webhook receives the result of each durable request, even if the daemon is killed in between', async () => {
   const authority = await TestAuthority.create();
   writeFileSync(join(daemons.cwd, 'shop-ca.pem'), authority.cert);
   const posts: { readonly body: Buffer; readonly headers: Record<string, string> }[] = [];

@@ -1,4 +1,4 @@
-/** What fills up or expires shows in the metrics of a real daemon. */
+/** Tests that the metrics of a real daemon show resource usage and certificate expiry. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
@@ -92,7 +92,7 @@ before(async () => {
 });
 after(() => receiver.close());
 
-test('results fill their quota, a webhook that fails is pending, and a shorter keepResults frees the room at a reload', async () => {
+test('reports stored results and pending webhooks, and frees results after a reload with a shorter keepResults', async () => {
   await post('sign', { key: 'k', items: [{ message: btoa('pay') }], idempotencyKey: 'first' }, [200, 202]);
   assert.deepEqual(await usage('results'), [1, 250_000]);
   await until(async () => (await metric('webhooks_pending')) === 1, 'a pending webhook');
@@ -103,7 +103,7 @@ test('results fill their quota, a webhook that fails is pending, and a shorter k
   assert.deepEqual(await usage('results'), [0, 250_000]);
 });
 
-test('every certificate has its end, and a chain has its earliest', async () => {
+test('reports the expiry of every certificate, and the earliest expiry for a chain', async () => {
   assert.equal(await expiry('cluster:ca'), endOf('certs/rootCA.pem'));
   for (const name of [
     'console:alice',
@@ -124,7 +124,7 @@ test('every certificate has its end, and a chain has its earliest', async () => 
   assert.equal(await expiry('console:alice'), endOf('server.pem'));
 });
 
-test('the certificate of a node is known by its chain, also after a second call', async () => {
+test("reports a node's certificate expiry under its chain id, also after a second call", async () => {
   using servers = new ServerCertificates();
   const url = `https://${HOST}:${hook}/secret`;
   for (const _ of [1, 2]) await (await once(get(url, { ca: read('issuer.pem') }), 'response'))[0].toArray();
@@ -132,7 +132,7 @@ test('the certificate of a node is known by its chain, also after a second call'
   assert.deepEqual(servers.expiries(settings, []), { 'node:1': 1000 * endOf('issuer.pem') });
 });
 
-test('refusals by decoders and statuses of the API are counted', async () => {
+test('counts decoder refusals and API response statuses', async () => {
   await post('sign', { key: 'k', items: [{ message: '/w==' }] }, [400]);
   assert.equal(await metric('decoder_refusals_total{kind="text"}'), 1);
   assert.equal(await metric('api_responses_total{status="400"}'), 1);
@@ -140,7 +140,7 @@ test('refusals by decoders and statuses of the API are counted', async () => {
   assert.equal(await metric('decoder_refusals_total{kind="unknown"}'), 1);
 });
 
-test('open requests, clients, daily limits and the machine are measured, and the manual explains every resource', async () => {
+test('measures open requests, clients, daily limits and system resources, and the manual documents each one', async () => {
   daemons.configure('bob', { approval: 'manual' });
   await daemons.order('bob', 'reload', {});
   await run('sign --message wait --detach');
@@ -180,7 +180,7 @@ test('open requests, clients, daily limits and the machine are measured, and the
     assert.ok(manual.includes(`\`${resource}`), resource);
 });
 
-test('a peer whose clock is ahead is named in the metrics and in status', async () => {
+test('reports a peer whose clock is ahead in the metrics and in status', async () => {
   assert.doesNotMatch((await daemons.run('alice', 'status')).stdout, /Clock/);
   await daemons.stop('bob');
   writeFileSync(

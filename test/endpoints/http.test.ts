@@ -1,4 +1,5 @@
-// The endpoint for applications: what strangers and clients can cost a daemon, and what becomes of requests that come twice.
+// Tests the HTTPS endpoint: the resources that clients and unauthenticated connections can use, and the
+// handling of replayed requests.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -37,7 +38,7 @@ let alice: TestDaemon;
 let bob: TestDaemon;
 let ca: string;
 let identity: Credentials;
-/** Bob decides nothing of what `patient` asks for, and approves what `shop` wants. */
+/** Bob leaves all requests from the client `patient` undecided, and approves all requests from `shop`. */
 let patient: Client;
 let shop: Client;
 
@@ -55,7 +56,7 @@ before(async () => {
   identity = await authority.issue(['localhost']);
 });
 
-/** Serves alice's clients; the port. */
+/** Starts alice's HTTPS endpoint and returns its port. */
 async function serve(limits: Partial<ApiLimits> = {}): Promise<number> {
   const port = await freePort();
   const server = await serveApplications({
@@ -87,7 +88,7 @@ interface Answer {
 interface Sent {
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
-  /** Several parts are sent without their length before them. */
+  /** An array is sent in chunks, without a Content-Length header. */
   readonly body?: string | readonly string[];
 }
 
@@ -118,7 +119,7 @@ const callKms = (port: number, client: Client, command: string, order: object) =
 const orderOf = (message: string): string =>
   JSON.stringify({ items: [{ message: Buffer.from(message).toString('base64') }] });
 
-test('strangers are refused before their body comes', TIMEOUT, async () => {
+test('rejects an unauthenticated request before its body arrives', TIMEOUT, async () => {
   const port = await serve();
   const wrong = { authorization: `Bearer ${shop.accessKeyId}.${'x'.repeat(40)}` };
   for (const headers of [{}, wrong]) {
@@ -131,7 +132,7 @@ test('strangers are refused before their body comes', TIMEOUT, async () => {
   }
 });
 
-test('idle connections end, and keep no client out', TIMEOUT, async () => {
+test('closes idle connections, which cannot lock out a client', TIMEOUT, async () => {
   const port = await serve({ strangers: 4, strangerMillis: 1_000 });
   const ends = Array.from({ length: 20 }, async (_, i) => {
     const socket =
@@ -144,7 +145,7 @@ test('idle connections end, and keep no client out', TIMEOUT, async () => {
   await Promise.all(ends);
 });
 
-test('a client that waits for many answers keeps no other client waiting', TIMEOUT, async () => {
+test('a client with many waiting requests does not block other clients', TIMEOUT, async () => {
   const port = await serve({ ofClient: 2 });
   const headers = bearer(patient);
   const { Keys } = (await callKms(port, patient, 'ListKeys', {})).body as { Keys: [{ KeyId: string }] };
@@ -157,14 +158,14 @@ test('a client that waits for many answers keeps no other client waiting', TIMEO
   assert.equal((await call(port, '/v1/sign', { headers, body: orderOf('3') })).status, 503);
   const signed = await call(port, '/v1/sign', { headers: bearer(shop), body: orderOf('4') });
   assert.equal(signed.status, 200);
-  // Clients of AWS ask again after this error, and get the answer to the same request.
+  // AWS clients retry after this error, and then get the result of the same request.
   const [own, kms] = await Promise.all(waiting);
   assert.deepEqual([own?.status, kms?.status, kms?.body.__type], [202, 503, 'DependencyTimeoutException']);
-  // There is room again.
+  // The client's quota is free again.
   assert.equal((await call(port, '/v1/keys', { method: 'GET', headers })).status, 200);
 });
 
-test('requests of a client end when it is removed', TIMEOUT, async () => {
+test('removing a client ends its requests', TIMEOUT, async () => {
   const port = await serve();
   const keys = patient.keys.map(toHex);
   alice.clients.remove('patient');
@@ -177,28 +178,29 @@ test('requests of a client end when it is removed', TIMEOUT, async () => {
   await hasRequests(bob, 0);
 });
 
-test('a body may come in parts of any length, up to a limit', TIMEOUT, async () => {
+test('a body may arrive in chunks of any size, up to a total limit', TIMEOUT, async () => {
   const port = await serve();
   const headers = bearer(shop);
   const signed = await call(port, '/v1/sign', { headers, body: [...orderOf('hello')] });
   assert.equal(signed.status, 200);
   const long = Array.from({ length: 20 }, () => 'x'.repeat(100_000));
   assert.equal((await call(port, '/v1/sign', { headers, body: long })).status, 413);
-  // Anybody could name a client: the proof needs the whole body.
+  // A signed request has a lower limit, because its sender is not authenticated until the whole body has been
+  // read.
   const claimed = { authorization: `AWS4-HMAC-SHA256 Credential=${shop.accessKeyId}/` };
   assert.equal((await call(port, '/v1/sign', { headers: claimed, body: long.slice(0, 2) })).status, 413);
   const deep = `{"items":[],"x":${'['.repeat(700_000)}${']'.repeat(700_000)}}`;
   assert.equal((await call(port, '/v1/sign', { headers, body: deep })).status, 400);
 });
 
-test('the bodies that a client has under way have a limit', TIMEOUT, async () => {
+test("limits the total size of a client's bodies in progress", TIMEOUT, async () => {
   const port = await serve({ bytes: 2_000 });
   const listKeys = async (bytes: number) =>
     (await call(port, '/v1/keys', { headers: bearer(shop), body: '{}'.padEnd(bytes) })).status;
   assert.deepEqual([await listKeys(1_001), await listKeys(1_000), await listKeys(1_000)], [503, 200, 200]);
 });
 
-test('a body with a field twice is refused', TIMEOUT, async () => {
+test('rejects a body with a duplicate field', TIMEOUT, async () => {
   const port = await serve();
   const body = '{"items":[{"message":"eA==","message":"eQ=="}]}';
   const message = 'the body: the field items[0].message appears twice';
@@ -210,7 +212,7 @@ test('a body with a field twice is refused', TIMEOUT, async () => {
   assert.ok(String(kms.body.message).startsWith(message));
 });
 
-test('a signed request is carried out once', TIMEOUT, async () => {
+test('a signed request is executed only once', TIMEOUT, async () => {
   const port = await serve();
   const credentials = { accessKeyId: shop.accessKeyId, secretAccessKey: secretText(shop) };
   const signer = new SignatureV4({ credentials, region: 'x', service: 'kms', sha256: Sha256 });
@@ -226,14 +228,14 @@ test('a signed request is carried out once', TIMEOUT, async () => {
   assert.equal(refreshed.body.epoch, 1, JSON.stringify(refreshed));
   assert.equal((await call(port, '/v1/refresh', refresh)).status, 401);
   assert.equal((await call(port, '//', refresh)).status, 401);
-  // A signature is not made again: the answer is the first one.
+  // A replayed signing request is not signed again. It gets the first response.
   const sign = await signed('/v1/sign', orderOf('once'));
   const first = await call(port, '/v1/sign', sign);
   assert.equal(first.status, 200);
   assert.deepEqual(await call(port, '/v1/sign', sign), first);
 });
 
-test('a refusal says whether a client can be given the right', TIMEOUT, async () => {
+test('a permission error says whether a client can be granted that permission', TIMEOUT, async () => {
   const port = await serve();
   for (const [name, hint] of [
     ['backup', /`ecdsa-mpc clients add`/],
@@ -247,14 +249,14 @@ test('a refusal says whether a client can be given the right', TIMEOUT, async ()
   }
 });
 
-test('a client that may refresh a key cannot have its share backed up', TIMEOUT, async () => {
+test('permission to refresh a key does not include permission to back up its share', TIMEOUT, async () => {
   const port = await serve();
   const body = JSON.stringify({ backup: { to: 'a key', file: '/tmp/share' } });
   const { status, body: error } = await call(port, '/v1/refresh', { headers: bearer(shop), body });
   assert.deepEqual([status, error.message], [403, 'the client shop may not backup']);
 });
 
-/** The response to a request without a body, and the text of the response. */
+/** Sends a request without a body, and returns the response with its text. */
 const respond = (port: number, method: string, path: string, headers = {}, agent: Agent | false = false) =>
   new Promise<{ response: IncomingMessage; text: string; isReused: boolean }>((resolve, reject) => {
     const options = { method, ca, host: HOST, servername: 'localhost', port, path, headers, agent };
@@ -264,7 +266,7 @@ const respond = (port: number, method: string, path: string, headers = {}, agent
     asking.on('error', reject).end();
   });
 
-test('the scheme of a token may be in any case, and status 401 names the scheme', TIMEOUT, async () => {
+test('the Bearer scheme is case-insensitive, and a 401 response names the scheme', TIMEOUT, async () => {
   const port = await serve();
   const token = `${shop.accessKeyId}.${secretText(shop)}`;
   for (const [authorization, status, challenge] of [
@@ -279,7 +281,7 @@ test('the scheme of a token may be in any case, and status 401 names the scheme'
   }
 });
 
-test('a wrong method gets status 405 with the right ones, and HEAD gets no body', TIMEOUT, async () => {
+test('a wrong method gets status 405 with the allowed methods, and HEAD gets no body', TIMEOUT, async () => {
   const port = await serve();
   for (const [method, path, status, allow] of [
     ['GET', '/v1/sign', 405, 'POST'],
@@ -300,7 +302,7 @@ test('a wrong method gets status 405 with the right ones, and HEAD gets no body'
   }
 });
 
-test('a name that is taken gets status 409 and a hint that fits', TIMEOUT, async () => {
+test('a key name that is already taken gets status 409 and a suitable hint', TIMEOUT, async () => {
   const port = await serve();
   const maker = alice.clients.add({ name: 'maker', keys: shop.keys.map(toHex), may: ['keygen'] });
   const make = () => call(port, '/v1/keygen', { headers: bearer(maker), body: '{"name":"mine"}' });
@@ -310,14 +312,14 @@ test('a name that is taken gets status 409 and a hint that fits', TIMEOUT, async
   assert.deepEqual([status, body.code, body.hint], [409, 'DISAGREEMENT', 'choose another name']);
 });
 
-test('the description for programs says that each POST needs a body', TIMEOUT, async () => {
+test('the OpenAPI document says that every POST needs a body', TIMEOUT, async () => {
   const { text } = await respond(await serve(), 'GET', '/v1/openapi.json');
   const paths: { post?: { requestBody: { required?: boolean } } }[] = Object.values(JSON.parse(text).paths);
   const required = paths.flatMap(({ post }) => (post === undefined ? [] : [post.requestBody.required]));
   assert.deepEqual(new Set(required), new Set([true]));
 });
 
-test('OpenAPI has every command for clients, and its own id for each operation', TIMEOUT, async () => {
+test('the OpenAPI document has every client command, and a unique id for each operation', TIMEOUT, async () => {
   const { paths } = JSON.parse((await respond(await serve(), 'GET', '/v1/openapi.json')).text);
   for (const name of [...OPERATION_NAMES, ...Object.keys(COMMANDS)].filter(isForClients))
     assert.ok(paths[`/v1/${name}`]?.post, name);
@@ -328,7 +330,7 @@ test('OpenAPI has every command for clients, and its own id for each operation',
   assert.equal(new Set(ids).size, ids.length);
 });
 
-test('the check of all answers notices those that OpenAPI does not allow', async () => {
+test("the tests' response check detects responses that the OpenAPI document does not allow", async () => {
   for (const [path, status, body, why] of [
     ['/v1/keys/any/jwks', 200, { keys: [{ kty: 'RSA' }] }, /keys\[0\]\.kty/],
     ['/v1/keys/any/jwks', 200, { keys: [], more: true }, /"more"/],
@@ -340,7 +342,7 @@ test('the check of all answers notices those that OpenAPI does not allow', async
     assert.match((await mismatchOf('GET', path, Response.json(body, { status })))!, why);
 });
 
-test('the answers about keys on Ed25519 and BIP-340 fit OpenAPI', TIMEOUT, async () => {
+test('responses about Ed25519 and BIP-340 keys match the OpenAPI document', TIMEOUT, async () => {
   const port = await serve();
   const headers = bearer(alice.clients.add({ name: 'schnorr', keys: [], may: ['keygen'] }));
   for (const [name, curve, ofJwks] of [
@@ -358,7 +360,7 @@ test('the answers about keys on Ed25519 and BIP-340 fit OpenAPI', TIMEOUT, async
   }
 });
 
-test('an idle connection outlasts those of load balancers, and a flood of strangers', TIMEOUT, async () => {
+test('an idle connection outlives load balancer timeouts and a flood of unauthenticated connections', TIMEOUT, async () => {
   const port = await serve({ strangers: 4, strangerMillis: 2_000 });
   const [own, anonymous] = [new Agent({ keepAlive: true }), new Agent({ keepAlive: true })];
   const { response } = await respond(port, 'GET', '/v1/keys', bearer(shop), own);
@@ -366,7 +368,7 @@ test('an idle connection outlasts those of load balancers, and a flood of strang
   await respond(port, 'GET', '/v1/keys', {}, anonymous);
   const stranger = () =>
     new Promise((closed) => connectTcp(port, HOST).on('error', closed).on('close', closed));
-  // The time of a new connection passes.
+  // Wait until a new connection times out, so that the time limit for new connections has passed.
   await stranger();
   assert.ok((await respond(port, 'GET', '/v1/keys', {}, anonymous)).isReused);
   await Promise.race(Array.from({ length: 20 }, stranger));

@@ -1,4 +1,4 @@
-// The waiting for a request outlasts lost answers, but not for ever.
+// Tests that the wait for a request survives lost responses, but not forever.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MpcError } from '#src/core/errors.js';
@@ -7,7 +7,9 @@ import { keepAsking } from '#src/endpoints/keep-asking.js';
 
 const lost = new MpcError('UNREACHABLE', 'no answer');
 
-/** Waits at a daemon that gives these answers. `undefined` says that the request is open. */
+/**
+ * Polls a fake daemon that gives these responses in order. `undefined` means that the request is still open.
+ */
 function waitAt(
   answers: (string | MpcError | undefined)[],
   awayMillis: number,
@@ -27,13 +29,13 @@ function waitAt(
   });
 }
 
-test('each absence of the daemon has the whole time', async ({ mock }) => {
+test('the time limit restarts for each outage of the daemon', async ({ mock }) => {
   const away = mock.fn();
   assert.equal(await waitAt([lost, undefined, lost, 'done'], 200, away), 'done');
   assert.equal(away.mock.callCount(), 2);
 });
 
-test('a daemon that stays away ends the waiting, with the id', async () => {
+test('the wait fails with the request id if the daemon stays unreachable', async () => {
   await assert.rejects(waitAt([lost, lost, 'done'], 200), {
     code: 'UNREACHABLE',
     message: 'the request abc may still be signed: no answer',
@@ -41,14 +43,14 @@ test('a daemon that stays away ends the waiting, with the id', async () => {
   });
 });
 
-test('a connection that is reset before it was accepted means that the daemon has ended', () => {
+test('a connection that is reset before it was accepted means that the daemon has exited', () => {
   assert.equal(
     judgeConnect('control.sock', Object.assign(new Error(), { code: 'ECONNRESET' })),
     'left behind',
   );
 });
 
-test('any other error ends the waiting at once', async () => {
+test('any other error ends the wait immediately', async () => {
   const end = new MpcError('UNREACHABLE', 'bob is away');
   await assert.rejects(waitAt([end, 'done'], 200), end);
 });

@@ -1,4 +1,4 @@
-// The endpoint for programs that know AWS's KMS, judged by AWS's own client and its model of the service.
+// Tests the AWS KMS endpoint against AWS's own client and its model of the service.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { createHash, createHmac, createPublicKey, verify } from 'node:crypto';
@@ -38,7 +38,10 @@ let alice: ServiceParts;
 let port: number;
 let began: number;
 
-/** While `isHeld`, requests wait at bob. While `isHurried`, the endpoint tells a client at once that it should ask again. */
+/**
+ * While `isHeld` is true, requests wait at bob. While `isHurried` is true, the endpoint tells a waiting
+ * client to retry almost immediately.
+ */
 let isHeld = false;
 let isHurried = false;
 const bob = new ManualApprovals();
@@ -116,7 +119,10 @@ async function assertSigns(kms: KMS, KeyId: string, MessageType: 'RAW' | 'DIGEST
 type Headers = Record<string, string>;
 const basicTime = (time = new Date()): string => time.toISOString().replace(/[-:]|\.\d+/g, '');
 
-/** The headers of a command, signed step by step as AWS's specification says. `dates` tell the `time`. */
+/**
+ * Returns the headers of a command, signed step by step as the AWS specification says. `dates` are the
+ * headers that carry `time`, and default to `x-amz-date`.
+ */
 function signed(client: Client, command: string, body: string, time = new Date(), dates?: Headers): Headers {
   const headers: Headers = {
     host: `${HOST}:${port}`,
@@ -149,7 +155,7 @@ const post = (headers: Headers, body: string, signal?: AbortSignal) =>
       .end(body);
   });
 
-test('a key has the date of its making, also after a refresh and a restart', async () => {
+test('a key keeps its creation date after a refresh and a restart', async () => {
   const kms = kmsOf(clientOf(['notes']));
   const { CreationDate } = (await kms.describeKey(NOTES)).KeyMetadata!;
   assert.ok(began <= CreationDate!.getTime() && CreationDate! <= new Date());
@@ -158,12 +164,12 @@ test('a key has the date of its making, also after a refresh and a restart', asy
   const { store } = alice.context;
   const dates = new KeyDates(store.folder);
   assert.deepEqual(await dates.of(store.find('notes')), [CreationDate]);
-  // No daemon has made the first key.
+  // The fixture's first key was not created through a daemon.
   const [oldest] = await dates.of(store.list().filter(({ terms }) => terms.name === null));
   assert.ok(oldest!.getTime() < began);
 });
 
-test('every answer has a request id, and every error a type', async () => {
+test('every response has a request id, and every error has a type', async () => {
   const client = clientOf(['notes']);
   const { $metadata } = await kmsOf(client).listKeys({});
   assert.match($metadata.requestId!, UUID);
@@ -186,7 +192,7 @@ test('every answer has a request id, and every error a type', async () => {
   for (const body of ['', '{"Limit":null,"Marker":null}']) assert.equal((await sent(body)).status, 200);
 });
 
-test('a signature may be dated by the header Date', async () => {
+test('a signature may take its timestamp from the Date header', async () => {
   const client = clientOf(['notes']);
   const now = new Date();
   const [basic, date] = [basicTime(now), now.toUTCString()];
@@ -203,7 +209,7 @@ test('a signature may be dated by the header Date', async () => {
   assert.equal(await typeOf({ ...dated({}), date }), 'IncompleteSignatureException');
 });
 
-test('lists come in pages, and refuse a marker that is not theirs', async () => {
+test('lists are paginated, and reject a marker from another list', async () => {
   const kms = kmsOf(clientOf(['notes', 'hashes']));
   const names: unknown[] = [];
   for await (const { Aliases } of paginateListAliases({ client: kms, pageSize: 1 }, {}))
@@ -219,7 +225,7 @@ test('lists come in pages, and refuse a marker that is not theirs', async () => 
     await assert.rejects(kms[list]({ ...NOTES, Marker: NextMarker }), invalid, list);
 });
 
-test('the policy of a key tells the rights of the client, and there are no grants', async () => {
+test("a key's policy shows the client's permissions, and there are no grants", async () => {
   const kms = kmsOf(clientOf(['notes']));
   const maySign = async (of: KMS) =>
     JSON.parse((await of.getKeyPolicy(NOTES)).Policy!).Statement[0].Action.includes('kms:Sign');
@@ -240,7 +246,7 @@ test('a key that signs digests signs the SHA-256 of a raw message', async () => 
   await assert.rejects(limited.sign({ ...HELLO, KeyId: 'alias/hashes' }), { name: 'AccessDeniedException' });
 });
 
-test('a faulty message gets the refusal of the reader that it is meant for', async () => {
+test('an invalid message gets the error of the decoder for its apparent message type', async () => {
   const kms = kmsOf(clientOf(['notes']));
   const refusalOf = (asked: Promise<unknown>) =>
     asked.then(
@@ -309,7 +315,7 @@ test('a frozen key is unavailable: it signs nothing, and still verifies', async 
   }
 });
 
-test('a dry run asks nobody, and fails where the call would', async () => {
+test('a dry run creates no request, and fails if the real call would', async () => {
   const kms = kmsOf(clientOf(['hashes']));
   const dry = { ...HELLO, KeyId: 'alias/hashes', MessageType: 'DIGEST', DryRun: true } as const;
   const { n } = alice.context.audit.head;
@@ -318,7 +324,7 @@ test('a dry run asks nobody, and fails where the call would', async () => {
   assert.equal(alice.context.audit.head.n, n);
 });
 
-test('a client makes a key, names it once, and signs with it', async () => {
+test('a client creates a key, can name it only once, and signs with it', async () => {
   const kms = kmsOf(maker());
   const Tags = [{ TagKey: 'name', TagValue: 'release' }];
   const { KeyMetadata } = await kms.createKey({ ...NEW_KEY, Description: 'Created by a tool', Tags });
@@ -340,7 +346,7 @@ test('a client makes a key, names it once, and signs with it', async () => {
   await assert.rejects(alias('alias/second'), denied);
 });
 
-test('tags and a description are kept across a restart, and only a client with keygen changes them', async () => {
+test('tags and a description survive a restart, and only a client with the keygen permission can change them', async () => {
   const client = maker();
   let kms = kmsOf(client);
   const tag = (TagKey: string, TagValue = '') => ({ TagKey, TagValue });
@@ -381,12 +387,12 @@ test('tags and a description are kept across a restart, and only a client with k
   assert.deepEqual(await labels(), ['new', [tag('a', '2'), tag('c')]]);
 });
 
-test('a key for digests among those of a client does not make its new keys blind', async () => {
+test("access to a digest key does not make a client's new keys sign raw digests", async () => {
   const { KeyMetadata } = await kmsOf(clientOf(['hashes'], ['keygen'])).createKey(NEW_KEY);
   assert.deepEqual(termsOf(KeyMetadata!.KeyId).kinds, ['bytes']);
 });
 
-test('a key for logins and SSH certificates says what is wrong with a certificate', async () => {
+test('a key for SSH logins and certificates reports what is wrong with an invalid certificate', async () => {
   const { publicKey } = await order({ do: 'keygen', name: 'ssh-ca', kinds: ['ssh', 'ssh-certificate'] });
   const Message = certificateContent(keyBlob(Buffer.from(publicKey!, 'hex')), { principals: string('') });
   await assert.rejects(kmsOf(clientOf(['ssh-ca'])).sign({ ...HELLO, KeyId: 'alias/ssh-ca', Message }), {
@@ -394,7 +400,7 @@ test('a key for logins and SSH certificates says what is wrong with a certificat
   });
 });
 
-test('a key on Ed25519 is made, signs and verifies by the names of AWS, and by no others', async () => {
+test("an Ed25519 key can be created, sign and verify with AWS's algorithm name, and rejects other algorithms", async () => {
   const kms = kmsOf(maker());
   const { KeyMetadata } = await kms.createKey({ ...NEW_KEY, KeySpec: 'ECC_NIST_EDWARDS25519' });
   const { KeyId, KeySpec, SigningAlgorithms } = KeyMetadata!;
@@ -416,7 +422,7 @@ test('a key on Ed25519 is made, signs and verifies by the names of AWS, and by n
   await assert.rejects(kms.sign({ ...order, ...digest }), { name: 'ValidationException' });
 });
 
-test('a message of Solana is read, and signed whole', async () => {
+test('a Solana message is decoded and signed in full', async () => {
   const kms = kmsOf(maker(['solana', 'text']));
   const KeyId = (await kms.createKey({ ...NEW_KEY, KeySpec: 'ECC_NIST_EDWARDS25519' })).KeyMetadata!.KeyId;
   assert.deepEqual(termsOf(KeyId).kinds, ['solana']);
@@ -428,7 +434,7 @@ test('a message of Solana is read, and signed whole', async () => {
   await assert.rejects(kms.sign({ ...order, Message: Message.subarray(0, -1) }), /is cut off/);
 });
 
-test('a new key signs the kinds of its client', async () => {
+test('a new key gets the message types of its client', async () => {
   const wallet = kmsOf(maker(['text', 'digest']));
   const made = await wallet.createKey({ CustomerMasterKeySpec: 'ECC_NIST_P256', KeyUsage: 'SIGN_VERIFY' });
   await assertSigns(wallet, made.KeyMetadata!.KeyId!, 'DIGEST');
@@ -437,7 +443,7 @@ test('a new key signs the kinds of its client', async () => {
   await assert.rejects(kmsOf(maker(['ethereum'])).createKey(NEW_KEY), /signs none of the message types /);
 });
 
-test('CreateKey refuses what it cannot keep, and a client without the right', async () => {
+test('CreateKey rejects unsupported options, and a client without the keygen permission', async () => {
   const count = countKeys();
   const kms = kmsOf(maker());
   for (const more of [
@@ -456,7 +462,9 @@ test('CreateKey refuses what it cannot keep, and a client without the right', as
   assert.equal(countKeys(), count);
 });
 
-/** Has requests wait at bob until `act` has ended, and approves them then. There must be one. */
+/**
+ * Holds requests at bob until `act` has finished, checks that exactly one is waiting, and then approves it.
+ */
 async function approvingOne(act: () => Promise<unknown>, hurried = true): Promise<void> {
   [isHeld, isHurried] = [true, hurried];
   try {
@@ -469,7 +477,7 @@ async function approvingOne(act: () => Promise<unknown>, hurried = true): Promis
   }
 }
 
-test('retries, and a new call after them, get the one key and alias that people approve', async () => {
+test('retries and a later new call all get the single key or alias that was approved', async () => {
   const count = countKeys();
   const kms = kmsOf(maker(), { maxAttempts: 3 });
   const waits = { name: 'DependencyTimeoutException' };
@@ -484,7 +492,7 @@ test('retries, and a new call after them, get the one key and alias that people 
   assert.equal(termsOf(alias.TargetKeyId).name, 'patient');
 });
 
-test('a client that has hung up gets its key with the next call', async () => {
+test('a client that has disconnected gets its key with the next call', async () => {
   const count = countKeys();
   const [client, body] = [maker(), JSON.stringify(NEW_KEY)];
   await approvingOne(async () => {
@@ -493,7 +501,7 @@ test('a client that has hung up gets its key with the next call', async () => {
     await until(() => bob.waiting.length > 0, 'the request');
     hangUp.abort();
     await assert.rejects(asked, { name: 'AbortError' });
-    // Once this is answered, the endpoint has seen the end of the other connection.
+    // Once this call returns, the endpoint has noticed that the other connection is closed.
     await kmsOf(client).listKeys({});
   }, false);
   await kmsOf(client).createKey(NEW_KEY);
@@ -501,13 +509,13 @@ test('a client that has hung up gets its key with the next call', async () => {
   assert.equal(countKeys(), count + 1);
 });
 
-test('calls at the same time get a key each', async () => {
+test('concurrent CreateKey calls each get their own key', async () => {
   const kms = kmsOf(maker());
   const made = await Promise.all([kms.createKey(NEW_KEY), kms.createKey(NEW_KEY)]);
   assert.notEqual(made[0].KeyMetadata!.KeyId, made[1].KeyMetadata!.KeyId);
 });
 
-test('a CreateKey that is sent again makes no second key', async () => {
+test('a repeated CreateKey does not create a second key', async () => {
   const count = countKeys();
   const [client, body] = [maker(), JSON.stringify(NEW_KEY)];
   // boto3 does not sign this header.
@@ -524,7 +532,7 @@ test('a CreateKey that is sent again makes no second key', async () => {
   assert.equal(countKeys(), count + 1);
 });
 
-test('the approval rules judge a dry run, and keep a client from a name that they mention', async () => {
+test('the approval rules evaluate a dry run, and stop a client from taking a key name that they mention', async () => {
   const rules = [
     { name: 'new keys', operation: 'keygen', approvals: 0 },
     { name: 'terms', operation: 'terms', approvals: 0 },

@@ -1,4 +1,5 @@
-// Lasting requests over HTTPS: their ids, states, lists and cancellations, and what each client sees of them.
+// Tests durable requests over HTTPS: their ids, states, lists and cancellation, and what each client can see
+// of them.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { request } from 'node:https';
@@ -30,10 +31,10 @@ interface Answer {
   readonly [field: string]: unknown;
 }
 
-/** `line` is method and path. */
+/** Makes an API call. `line` is the method and the path, such as `GET /v1/keys`. */
 type Call = (line: string, body?: object, headers?: Readonly<Record<string, string>>) => Promise<Answer>;
 
-/** Serves the clients of the alice that runs now. */
+/** Starts an HTTPS endpoint for alice's current daemon. It must be called again after a restart. */
 async function serve(
   { context }: LastingPair,
   failed: (error: Error) => void = assert.fail,
@@ -69,7 +70,7 @@ async function serve(
 
 const brief = ({ status, state, code }: Answer): string => [status, state, code].filter(Boolean).join(' ');
 
-test('a request that was answered with 202 is there after a restart, for its client alone', async () => {
+test('a request that got status 202 survives a restart, and only its own client can see it', async () => {
   const pair = await LastingPair.of(shared);
   const [shop, bank] = [pair.addClient('shop'), pair.addClient('bank')];
   pair.isImpatient = true;
@@ -103,7 +104,7 @@ test('a request that was answered with 202 is there after a restart, for its cli
   assert.equal(brief(await as(shop)(`DELETE /v1/requests/${id}`)), '409 done USAGE');
 });
 
-test('the header Idempotency-Key names a request, and other content is a conflict', async () => {
+test('the Idempotency-Key header identifies a request, and reusing it with other content is a conflict', async () => {
   const pair = await LastingPair.of(shared);
   pair.decide(APPROVED);
   const call = (await serve(pair))(pair.addClient('shop'));
@@ -119,7 +120,7 @@ test('the header Idempotency-Key names a request, and other content is a conflic
   assert.notDeepEqual((await sign(orderOf('pay'), 'b')).signatures, first.signatures);
 });
 
-test('a signature of a request must cover its Idempotency-Key', async () => {
+test('a request signature must cover the Idempotency-Key header', async () => {
   const pair = await LastingPair.of(shared);
   const shop = pair.addClient('shop');
   const call = (await serve(pair))(shop);
@@ -141,7 +142,7 @@ test('a signature of a request must cover its Idempotency-Key', async () => {
   assert.equal((await call('POST /v1/sign', order, await signed(key))).status, 202);
 });
 
-test('wait is read with its unit, and a query that would be misread is refused', async ({ mock }) => {
+test('parses the unit of wait, and rejects a query that would be misinterpreted', async ({ mock }) => {
   const pair = await LastingPair.of(shared);
   const call = (await serve(pair))(pair.addClient('shop'));
   const { request: id } = await call('POST /v1/sign', orderOf('1', { detach: true }));
@@ -174,7 +175,7 @@ test('wait is read with its unit, and a query that would be misread is refused',
     assert.match(String((await call(line, line.startsWith('POST') ? {} : undefined)).message), why);
 });
 
-test('a client cancels its request, and learns the state from each error', async () => {
+test("a client can cancel its request, and each error includes the request's state", async () => {
   const pair = await LastingPair.of(shared);
   const call = (await serve(pair))(pair.addClient('shop'));
   const other = (await serve(pair))(pair.addClient('bank'));
@@ -204,13 +205,14 @@ test('a client cancels its request, and learns the state from each error', async
   for (const more of [{}, { idempotencyKey: 'b' }]) {
     const refused = await call('POST /v1/sign', orderOf('4', more));
     assert.equal(brief(refused), '403 rejected REJECTED');
-    // Only a stored end can have such a text of 0.3.0.
+    // The rejection reason above is worded as in version 0.3.0, and names another key. Only a stored result
+    // can contain such a text, so only the durable request must have the name removed.
     if ('idempotencyKey' in more) assert.doesNotMatch(String(refused.message), /treasury/);
     assert.deepEqual(await call(`GET /v1/requests/${refused.request}`), refused);
   }
 });
 
-test('a repeated order is one request, however each call waits for it, and also when both come at once', async () => {
+test('repeated calls share one request, even if they are concurrent or differ in their wait options', async () => {
   const pair = await LastingPair.of(shared);
   const call = (await serve(pair))(pair.addClient('shop'));
   pair.decide(APPROVED);
@@ -244,7 +246,7 @@ test('a repeated order is one request, however each call waits for it, and also 
   assert.notDeepEqual(await signed({ ...order, note: 'tax' }), first);
 });
 
-test('a clock that is set forward makes no repetition a new request', async ({ mock }) => {
+test('setting the clock forward does not turn a repeated call into a new request', async ({ mock }) => {
   const pair = await LastingPair.of(shared);
   const session = new ClientSession(pair.context, pair.addClient('shop'));
   pair.decide(APPROVED);
@@ -255,7 +257,7 @@ test('a clock that is set forward makes no repetition a new request', async ({ m
   assert.equal((await session.ask('sign', order)).id, id);
 });
 
-test('a repetition with detach makes the open request last', async () => {
+test('repeating a call with detach makes the open request durable', async () => {
   const pair = await LastingPair.of(shared);
   const call = (await serve(pair))(pair.addClient('shop'));
   const plain = call('POST /v1/sign', orderOf('pay'));
@@ -266,7 +268,7 @@ test('a repetition with detach makes the open request last', async () => {
   assert.equal((await plain).code, 'INTERRUPTED');
 });
 
-test('a repeated order joins a request that 0.3.0 has stored', async () => {
+test('a repeated call joins a request that version 0.3.0 stored', async () => {
   const pair = await LastingPair.of(shared);
   const shop = pair.addClient('shop');
   const order = { timeout: 60_000, key: printId(shop.keys[0]!), items: [{ kind: 'bytes', message: 'aGk=' }] };
@@ -287,7 +289,7 @@ test('a repeated order joins a request that 0.3.0 has stored', async () => {
   assert.equal((await new ClientSession(pair.context, shop).ask('sign', order)).id, id);
 });
 
-test('a client is told that a fault of the program has ended its request, and not which', async () => {
+test('a client learns that an internal error ended its request, but gets no details', async () => {
   const pair = await LastingPair.of(shared);
   const faults: Error[] = [];
   const call = (await serve(pair, (error) => faults.push(error)))(pair.addClient('shop'));
@@ -301,7 +303,7 @@ test('a client is told that a fault of the program has ended its request, and no
   assert.doesNotMatch(JSON.stringify(answers), /home/);
 });
 
-test('a stop of the daemon tells nobody that a lasting request has failed', async () => {
+test('stopping the daemon does not report a durable request as failed', async () => {
   const pair = await LastingPair.of(shared);
   const call = (await serve(pair))(pair.addClient('shop'));
   const waiting = [{}, { idempotencyKey: 'a' }].map((more) => call('POST /v1/sign', orderOf('kept', more)));
@@ -325,7 +327,7 @@ test('a stop of the daemon tells nobody that a lasting request has failed', asyn
   });
 });
 
-test('a client lists its own lasting requests, by state and key, a page at a time', async () => {
+test('a client lists its own durable requests, filtered by state and key, one page at a time', async () => {
   const pair = await LastingPair.of(shared);
   const [shop, bank] = [pair.addClient('shop', ['sign', 'keygen']), pair.addClient('bank')];
   const detach = async (client: Client, n: number): Promise<string> =>

@@ -1,4 +1,4 @@
-// What a monitor reads of a daemon: the names, labels and values of all metrics.
+// Tests the names, labels and values of all metrics of a daemon.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { NO_BACKUPS } from '#src/daemon/keys/refresh-schedule.js';
@@ -54,7 +54,7 @@ const STATUS: Measured = {
   audit: { n: 42, hash: 'ef'.repeat(32) },
 };
 
-/** Every metric with its type, and every sample of STATUS. */
+/** The expected type of every metric. `GAUGES` below lists the expected samples for `STATUS`. */
 const TYPES = {
   requests_total: 'counter',
   decisions_total: 'counter',
@@ -126,7 +126,7 @@ const GAUGES = [
   'audit_records 42',
 ];
 
-/** The samples in a text, which has nothing else in it but what explains them. */
+/** Returns the samples in a metrics text, after checking that every other line is a HELP or TYPE line. */
 function samplesIn(text: string): string[] {
   const lines = text.split('\n').filter((line) => line !== '');
   for (const line of lines)
@@ -137,7 +137,7 @@ function samplesIn(text: string): string[] {
   return lines.filter((line) => !line.startsWith('#')).map((line) => line.replace('ecdsa_mpc_', ''));
 }
 
-test('every metric has its type and a word on what it is, and every gauge its values and labels', async () => {
+test('every metric has a type and a help text, and every gauge has the expected values and labels', async () => {
   const metrics = new Metrics(() => STATUS);
   assert.match(metrics.contentType, /^text\/plain; version=0\.0\.4/);
   const text = await metrics.text();
@@ -148,7 +148,7 @@ test('every metric has its type and a word on what it is, and every gauge its va
   assert.deepEqual(samplesIn(text), GAUGES);
 });
 
-test('a key without a valid backup has the time 0, which an alert can ask for', async () => {
+test('a key without a valid backup has the timestamp 0, which an alert can test for', async () => {
   const metrics = new Metrics(() => ({ ...STATUS, allKeys: [{ ...KEYS[0]!, backedUp: undefined }] }));
   assert.ok(samplesIn(await metrics.text()).includes(`key_backup_timestamp_seconds{key="${KEY}"} 0`));
 });
@@ -159,7 +159,7 @@ test('a skipped refresh counts as a problem, and a schedule without backups does
   assert.ok(samplesIn(await metrics.text()).includes('refresh_problems 1'));
 });
 
-test('a metric forgets what the status does not tell any more', async () => {
+test('a gauge drops the series that have disappeared from the status', async () => {
   let status = STATUS;
   const metrics = new Metrics(() => status);
   await metrics.text();
@@ -172,7 +172,7 @@ test('a metric forgets what the status does not tell any more', async () => {
   );
 });
 
-test('events are counted by their kinds', async () => {
+test('counts events by type', async () => {
   const metrics = new Metrics(() => STATUS);
   const id = 'cd'.repeat(32);
   const party = 'alice';
@@ -184,7 +184,7 @@ test('events are counted by their kinds', async () => {
     { ...asked, from: 'alice' },
     { event: 'decision', party, id, decision: 'approved', by: 'user' },
     { event: 'decision', party, id, decision: 'rejected', by: 'rule' },
-    // Of a peer: that one counts it.
+    // This is a peer's decision, so the peer counts it and this party does not.
     { event: 'decision', party, id, peer: 'bob', decision: 'approved' },
     { ...ended, operation: 'sign', done: true },
     { ...ended, operation: 'refresh', done: false, code: 'TIMEOUT', reason: 'late' },
@@ -217,7 +217,7 @@ test('events are counted by their kinds', async () => {
   );
 });
 
-test('a void set-up counts for the peer whose check has failed', async () => {
+test('an invalidated pairwise setup is counted for the peer whose check failed', async () => {
   const metrics = new Metrics(() => STATUS);
   metrics.count({ event: 'setup-void', party: 'alice', keyId: KEY, peer: 'bob', erased: true });
   assert.ok(samplesIn(await metrics.text()).includes('void_setups_total{peer="bob"} 1'));

@@ -1,5 +1,5 @@
-// The pages for monitors: who is answered on a loopback address, and what strangers can cost. The tests of daemons as
-// processes have a monitor that comes over TLS.
+// Tests the monitoring endpoint on a loopback address: which requests it answers, and its limit on idle
+// connections. Monitoring over TLS is covered by the tests that run daemons as processes.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -54,27 +54,27 @@ const ask = (path: string, host = 'localhost', method = 'GET') =>
       .end();
   });
 
-test('a page is answered as it is made', async () => {
+test("returns a page's status, content type and body unchanged", async () => {
   assert.deepEqual(await ask('/healthz'), { status: 503, type: 'application/json', body: '{"ü":1}' });
   const metrics = { status: 200, type: 'text/plain; version=0.0.4', body: 'up 1\n' };
   assert.deepEqual(await ask('/metrics?x=1'), metrics);
 });
 
-test('a request for another host than this machine is refused', async () => {
+test('rejects a request whose Host header is not this machine', async () => {
   for (const host of ['localhost', 'LOCALHOST:1', '127.0.0.1:9464', '[::1]', '[::1]:65535'])
     assert.equal((await ask('/metrics', host)).status, 200, host);
   for (const host of ['evil.example', 'localhost.evil.example', 'evil.example:127', '127.0.0.2'])
     assert.equal((await ask('/metrics', host)).status, 403, host);
 });
 
-test('there is nothing else', async () => {
+test('responds with 404 to any other path or method', async () => {
   for (const path of ['/', '/metrics/', '/constructor', '/__proto__'])
     assert.equal((await ask(path)).status, 404, path);
   for (const method of ['POST', 'PUT', 'DELETE'])
     assert.equal((await ask('/metrics', undefined, method)).status, 404, method);
 });
 
-test('a page that fails says why in the log only', async () => {
+test('the reason why a page failed goes only to the log', async () => {
   const { status, body } = await ask('/faulty');
   assert.deepEqual([status, body], [500, 'the monitor has failed; the log of the daemon says more\n']);
   assert.deepEqual(failures, [new Error('a secret')]);
@@ -84,14 +84,14 @@ test('an address in use is an error that names the setting', async () => {
   await assert.rejects(serve(), { code: 'PORT', message: /EADDRINUSE/, hint: /`monitor`/ });
 });
 
-test('connections that ask for nothing push out each other, and no monitor', async () => {
+test('idle connections evict each other, and do not lock out a monitor', async () => {
   const idle = Array.from({ length: 80 }, () => connect(port, HOST).on('error', () => {}));
   await Promise.race(idle.map((socket) => once(socket, 'close')));
   assert.equal((await ask('/metrics')).status, 200);
   for (const socket of idle) socket.destroy();
 });
 
-test('a token stands in a file that nobody else can read, and is long', (context) => {
+test('a token must be long, and must be in a file that no other user can read', (context) => {
   const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-token-'));
   context.after(() => rmSync(folder, { recursive: true }));
   const path = join(folder, 'token');

@@ -1,4 +1,5 @@
-// Follows the types of everything that the endpoints import, through fields, results and callbacks. None may lead to a secret.
+// Follows the types of everything that the endpoints import, through fields, return values and callbacks, and
+// checks that no type leads to a secret.
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
 import { after, test } from 'node:test';
@@ -11,7 +12,10 @@ after(() => api.close());
 const { checker } = api.updateSnapshot({ openProject: `${root}tsconfig.json` }).getProjects()[0]!;
 
 const SECRET_TYPES = /^(Keystore|KeyFiles|KeyRing|KeyShare|NewSetup|Presignature|Journal|Secret)$/;
-/** `PublicStore` reads two sealed files that hold no secret. */
+/**
+ * The signature of the one allowed method that returns a `Secret`. `PublicStore` uses it to read two sealed
+ * files whose content is not secret.
+ */
 const HARMLESS = '(file: "freezes" | "losses") => Secret | undefined';
 
 type Step = readonly [path: string, type: Type | undefined];
@@ -30,7 +34,10 @@ function* importsOf(file: string): Generator<Step> {
 const signaturesOf = (type: Type) =>
   checker.getSignaturesOfType(checker.getNonNullableType(type)!, SignatureKind.Call);
 
-/** What the holder of a value of `type` can get from it. Types of libraries count by their type arguments. */
+/**
+ * Yields the types that code can reach from a value of `type`. For a library's type, only its type arguments
+ * are followed.
+ */
 function* stepsFrom(type: Type): Generator<Step> {
   if (type.isUnionType() || type.isIntersectionType()) for (const each of type.getTypes()) yield ['', each];
   if (!type.isObjectType()) return;
@@ -57,10 +64,11 @@ function* pathsToSecrets(files: readonly string[]): Generator<string> {
   const seen = new Set<number>();
   for (const [path, type] of queue) {
     if (type === undefined || seen.has(type.id)) continue;
-    // The endpoint that posts a client's webhooks signs them, and the one for notifications knows its URL.
+    // Allowed exceptions: the webhook endpoint needs a client's secret to sign posts, and the notification
+    // endpoint needs its secret URL.
     if (path.endsWith(': Webhook.secret')) continue;
     if (/: Receiver\.url$|notifications\/receiver\.ts: Secret$/.test(path)) continue;
-    // A key to import arrives through the control socket.
+    // Allowed exception: a private key to import arrives through the control socket.
     if (/(operationOf\(\)|\.caller)\.privateKey$/.test(path)) continue;
     if (path.endsWith('.readOwn') && checker.typeToString(type) === HARMLESS) continue;
     if (SECRET_TYPES.test(type.getSymbol()?.name ?? '')) yield path;
@@ -78,7 +86,7 @@ test('no type that an endpoint imports leads to a secret of the key store', () =
   assert.deepEqual([...pathsToSecrets(files.map((name) => `src/endpoints/${name}`))], []);
 });
 
-test('the search finds the key store behind the commands, which have it', () => {
+test("the search does find the key store from the service's commands, which have access to it", () => {
   const [first] = pathsToSecrets(['src/service/parts.ts']);
   assert.equal(first, 'src/service/parts.ts: DaemonContext.store');
 });

@@ -1,4 +1,5 @@
-// The PKCS#11 endpoint, call by call: what makes a request, what is refused, and the limits. test/jobs/pkcs11 has the real programs.
+// Tests the PKCS#11 endpoint call by call: which calls create a request, which are refused, and the limits.
+// The tests in `test/jobs/pkcs11` use real applications.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { createHash, generateKeyPairSync, randomBytes, verify, X509Certificate } from 'node:crypto';
@@ -53,7 +54,10 @@ let parts: ServiceParts;
 let folder: string;
 let endpoint: Pkcs11Server;
 let client: Pkcs11Client;
-/** How bob decides, what he was asked, and what alice has logged. */
+/**
+ * Bob's approval function. `asked` collects the requests that bob received, and `notices` collects alice's
+ * log messages.
+ */
 let decide = always;
 let asked: { readonly request: ApprovalRequest; readonly signal: AbortSignal }[];
 let notices: string[];
@@ -117,7 +121,7 @@ test('only the user of the daemon can open the socket', () => {
   assert.equal(statSync(join(folder, 'p.sock')).mode & 0o777, 0o600);
 });
 
-test('the socket can be opened to a group', async (context) => {
+test('the socket can be shared with a group', async (context) => {
   const open = mkdtempSync(join(tmpdir(), 'pkcs11-'));
   context.after(() => rmSync(open, { recursive: true }));
   chmodSync(open, 0o755);
@@ -128,7 +132,7 @@ test('the socket can be opened to a group', async (context) => {
   assert.deepEqual([mode & 0o777, gid], [0o660, group]);
 });
 
-test('a message is one request of its own kind, whole or in parts', async () => {
+test('a message becomes one request of the matching message type, whether it is sent whole or in parts', async () => {
   await assertSigned(
     await client.call(calls.sign(await client.signing('notes'), 'a note')),
     'notes',
@@ -142,7 +146,7 @@ test('a message is one request of its own kind, whole or in parts', async () => 
   assert.equal(await client.code(calls.final(session)), CKR.OPERATION_NOT_INITIALIZED);
 });
 
-test('each kind of a key is found, wherever it stands in the list', async () => {
+test("detects each message type of a key, whatever its position in the key's list", async () => {
   await order({ do: 'keygen', name: 'many', kinds: ['certificate', 'ssh', 'ssh-certificate', 'dsse'] });
   const spki = (await certificateOf('many')).publicKey.export({ type: 'spki', format: 'der' });
   const messages = {
@@ -156,7 +160,7 @@ test('each kind of a key is found, wherever it stands in the list', async () => 
   assert.deepEqual(kindsAsked(), Object.keys(messages));
 });
 
-test('the question for the length makes no request, and keeps the operation', async () => {
+test('asking for the signature length creates no request, and keeps the operation active', async () => {
   const [whole, inParts] = [await client.signing('notes'), await client.signing('notes')];
   await client.ok(calls.update(inParts, 'a note'));
   for (const room of [0, 63, 0xffffffff])
@@ -167,24 +171,25 @@ test('the question for the length makes no request, and keeps the operation', as
   await assertSigned(await client.call(calls.final(inParts)), 'notes', 'a note');
 });
 
-test('an operation that is given up unused makes no request', async () => {
+test('an operation that is ended without data creates no request', async () => {
   const session = await client.signing('notes');
   assert.equal(await client.code(calls.final(session)), CKR.OPERATION_NOT_INITIALIZED);
   assert.deepEqual(asked, []);
 });
 
-test('a message of no kind of the key makes no request, and the log says why', async () => {
+test("a message that matches none of the key's types creates no request, and the log says why", async () => {
   assert.equal(await client.code(calls.sign(await client.signing('notes'), '\u001b[2J')), CKR.DATA_INVALID);
   assert.match(
     notices.join(),
     /^pkcs11: no signature with the key notes: the text has the control character/,
   );
-  // The reader takes a token with a line end, and would sign other bytes than the program has sent.
+  // The JWT decoder accepts a trailing newline, but the signature would then cover different bytes than the
+  // application sent.
   assert.equal(await client.code(calls.sign(await client.signing('notes'), `${TOKEN}\n`)), CKR.DATA_INVALID);
   assert.deepEqual(asked, []);
 });
 
-test('a rejected message is not asked again, neither as another kind nor in parts', async () => {
+test('a rejected message is not submitted again, neither as another message type nor in parts', async () => {
   decide = reject;
   assert.equal(await client.code(calls.sign(await client.signing('notes'), TOKEN)), CKR.FUNCTION_REJECTED);
   decide = always;
@@ -199,7 +204,7 @@ test('a rejected message is not asked again, neither as another kind nor in part
   await client.ok(calls.sign(await client.signing('notes'), 'another note'));
 });
 
-test('after a minute a program may ask again for what has failed', async () => {
+test('an application can retry a failed message after a minute', async () => {
   const clock = new TestClock();
   let count = 0;
   const requests = new Requests(() => {
@@ -219,7 +224,7 @@ test('after a minute a program may ask again for what has failed', async () => {
   }
 });
 
-test('a bare digest is signed only by a key of the kind digest', async () => {
+test('a raw digest is signed only by a key with the message type digest', async () => {
   const session = await client.session();
   const [notes] = await client.find(session, [CLASS, PRIVATE_KEY], [LABEL, 'notes']);
   assert.equal(await client.code(calls.signInit(session, notes!, ECDSA)), CKR.MECHANISM_INVALID);
@@ -249,7 +254,7 @@ for (const [how, end] of Object.entries<(session: number) => unknown>({
   'its library': () => client.ok(calls.finalize()),
   'its operation': (session) => client.ok(calls.signInit(session, 0, 0xffffffff)),
 }))
-  test(`a call waits for people beside other calls, and is withdrawn with ${how}`, async () => {
+  test(`a call that waits for approval does not block other calls, and is withdrawn when ${how} is closed`, async () => {
     decide = undecided;
     const session = await client.signing('notes');
     const waiting = client.code(calls.sign(session, 'a note'));
@@ -263,7 +268,7 @@ for (const [how, end] of Object.entries<(session: number) => unknown>({
     assert.equal(await waiting, how === 'its connection' ? HUNG_UP : CKR.FUNCTION_CANCELED);
   });
 
-test('nothing is created, changed, wrapped, destroyed or read of a private key', async () => {
+test('objects cannot be created, changed, wrapped or destroyed, and a private key cannot be read', async () => {
   const session = await client.session();
   await client.ok(calls.login(session));
   const [key] = await client.find(session, [CLASS, PRIVATE_KEY], [LABEL, 'notes']);
@@ -340,7 +345,7 @@ test('a public key verifies a message, its parts or its digest, without a reques
   assert.equal(asked.length, 1);
 });
 
-test('a disabled key is not shown, and ends its operation', async () => {
+test('a disabled key is hidden, and a signing operation in progress with it fails', async () => {
   const session = await client.signing('notes');
   await order({ do: 'terms', key: 'notes', state: 'disabled' });
   try {
@@ -351,7 +356,7 @@ test('a disabled key is not shown, and ends its operation', async () => {
   }
 });
 
-test('a token with a list of keys shows no others', async (context) => {
+test('a token that is configured with a list of keys shows no other keys', async (context) => {
   const narrow = await listen({ socket: join(folder, 'q.sock'), keys: ['notes'] });
   context.after(() => narrow.close());
   const other = connect('q.sock');
@@ -362,7 +367,7 @@ test('a token with a list of keys shows no others', async (context) => {
   assert.deepEqual(numbersIn(await client.ok(calls.mechanisms())), [ECDSA_SHA256, ECDSA]);
 });
 
-test('the endpoint does not ask under the name of a client', async (context) => {
+test("refuses to sign while an API client has the endpoint's name", async (context) => {
   parts.clients.add({ name: 'pkcs11', keys: ['notes'], may: ['sign'] });
   context.after(() => parts.clients.remove('pkcs11'));
   assert.equal(await client.code(calls.sign(await client.signing('notes'), 'a note')), CKR.FUNCTION_FAILED);
@@ -370,7 +375,7 @@ test('the endpoint does not ask under the name of a client', async (context) => 
   assert.deepEqual(asked, []);
 });
 
-test('a key has an unsigned stand-in until the folder has its certificate, however that is saved', async () => {
+test('a key has an unsigned placeholder certificate until its real one is in the folder, in any encoding', async () => {
   const first = await certificateOf('notes');
   assert.deepEqual([first.subject, first.ca, first.verify(first.publicKey)], ['CN=notes', false, false]);
   const spki = first.publicKey.export({ type: 'spki', format: 'der' });
@@ -404,7 +409,7 @@ test('a key has an unsigned stand-in until the folder has its certificate, howev
   rmSync(path);
 });
 
-test('the folder of certificates must exist, and has a limit', async () => {
+test('the certificate folder must exist, and the number of certificates is limited', async () => {
   const many = join(folder, 'many');
   await assert.rejects(listen({ socket: join(folder, 'q.sock'), certificates: [many] }), { code: 'FILE' });
   mkdirSync(many);
@@ -417,7 +422,7 @@ test('the folder of certificates must exist, and has a limit', async () => {
   rmSync(many, { recursive: true });
 });
 
-test('a message has a limit, and a part that is refused ends the operation', async () => {
+test('limits the message size, and a rejected part ends the operation', async () => {
   const session = await client.signing('notes');
   await client.ok(calls.update(session, 'a'.repeat(MAX_MESSAGE_BYTES)));
   assert.equal(await client.code(calls.update(session, 'a')), CKR.DATA_LEN_RANGE);
@@ -425,7 +430,7 @@ test('a message has a limit, and a part that is refused ends the operation', asy
   assert.match(notices.join(), /more than 1 MiB/);
 });
 
-test('a frame has a limit, which its header alone breaks', async () => {
+test('closes the connection as soon as a frame header announces too large a frame', async () => {
   client.socket.write(Buffer.concat([u32(1), u32(1), u32(MAX_FRAME_BYTES)]));
   await until(() => client.socket.destroyed, 'the endpoint has hung up', 10);
   assert.match(notices.join(), /a connection is closed: a call has 1052673 bytes/);
@@ -439,13 +444,13 @@ test('sessions and attributes have limits', async () => {
   const template = Array.from({ length: MAX_ATTRIBUTES }, () => [LABEL, 'notes'] as const);
   assert.equal((await client.find(session, ...template)).length, 3);
   assert.equal(await client.code(calls.search(session, [...template, [CLASS, 3]])), CKR.ARGUMENTS_BAD);
-  // A session belongs to its program.
+  // One application cannot use another application's session.
   const other = connect();
   assert.equal(await other.code(calls.close(session)), CKR.SESSION_HANDLE_INVALID);
   other.socket.destroy();
 });
 
-test('connections have a limit, at which only a silent one gives way', async (context) => {
+test('at the connection limit, only a connection that has sent nothing is evicted', async (context) => {
   const full = await listen({ socket: join(folder, 'q.sock') });
   context.after(() => full.close());
   const silent = connect('q.sock');
@@ -459,7 +464,7 @@ test('connections have a limit, at which only a silent one gives way', async (co
   await first.session();
 });
 
-test('unfinished messages have a limit in all, and the program with the most is closed', async () => {
+test('limits the total size of unfinished messages, and disconnects the application that holds the most', async () => {
   const modest = connect();
   const kept = await modest.signing('notes');
   await modest.ok(calls.update(kept, 'a note'));
@@ -472,7 +477,10 @@ test('unfinished messages have a limit in all, and the program with the most is 
   modest.socket.destroy();
 });
 
-/** Fills the endpoint with waiting requests, and sees that the next is refused until they have ended. */
+/**
+ * Fills the endpoint with waiting requests, and checks that further requests are refused until these have
+ * ended.
+ */
 async function assertRoomFor(context: TestContext, count: number, size: number): Promise<void> {
   let end = (): void => {};
   const ended = new Promise<never>((_resolve, fail) => {
@@ -497,7 +505,7 @@ async function assertRoomFor(context: TestContext, count: number, size: number):
   for (const { socket } of programs) socket.destroy();
 }
 
-test('waiting requests have a limit in bytes', (context) =>
+test('limits the total size of waiting requests', (context) =>
   assertRoomFor(context, MAX_WAITING_BYTES / MAX_MESSAGE_BYTES, MAX_MESSAGE_BYTES));
 
-test('waiting requests have a limit in number', (context) => assertRoomFor(context, MAX_WAITING, 16));
+test('limits the number of waiting requests', (context) => assertRoomFor(context, MAX_WAITING, 16));

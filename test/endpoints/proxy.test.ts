@@ -1,4 +1,4 @@
-// The block for nginx in docs/develop/rest-api.md, with a real nginx before a daemon.
+// Tests the nginx configuration from `docs/develop/rest-api.md` with a real nginx in front of a daemon.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { execFile, spawn, spawnSync } from 'node:child_process';
@@ -25,7 +25,7 @@ import { until } from '../support/until.js';
 
 const skip = spawnSync('nginx', ['-v']).error !== undefined && 'nginx is not on PATH';
 
-/** The block of the docs with these ports, in a configuration that keeps all of its files in `folder`. */
+/** Returns the manual's nginx configuration, adapted to these ports and to keep all its files in `folder`. */
 function configuration(folder: string, port: number, daemonPort: number): string {
   const [, block = ''] =
     /```nginx\n(.*?)```/s.exec(readFileSync(join(REPOSITORY, 'docs/develop/rest-api.md'), 'utf8')) ?? [];
@@ -40,7 +40,7 @@ function configuration(folder: string, port: number, daemonPort: number): string
   return `${alone} http { access_log off; ${paths.join(' ')}\n${fitted}}`;
 }
 
-test('curl, the package and a client of AWS sign through nginx', { skip, timeout: 120_000 }, async (t) => {
+test('curl, the SDK and an AWS client can sign through nginx', { skip, timeout: 120_000 }, async (t) => {
   using shared = new DaemonsWithKey(['alice', 'bob'], 2);
   const { daemons, sharing } = await shared.make();
   await daemons.startAll();

@@ -1,4 +1,5 @@
-// A captured request with a signature of AWS's kind is never signed a second time, and honest clients go on.
+// Tests that replaying a captured request with an AWS signature never produces a second signature, and that
+// honest clients are not blocked.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { request } from 'node:http';
@@ -34,9 +35,9 @@ let keyId: string;
 let credentials: { accessKeyId: string; secretAccessKey: string };
 /** How often bob was asked to sign. */
 let asked = 0;
-/** The time of the answers that the endpoint remembers. */
+/** The clock that determines when the endpoint forgets the results of recent requests. */
 const answersClock = new TestClock();
-/** A refusal of the KMS endpoint waits for the next second. */
+/** Shortens the one second that the KMS endpoint waits before it rejects a replay. */
 const clock: Clock = {
   ...systemClock,
   after: (millis, act) => systemClock.after(millis === 1_000 ? 1 : millis, act),
@@ -91,7 +92,10 @@ interface Answer {
   readonly text: string;
 }
 
-/** Signs a request for a signature of `text` once. The result sends these very bytes, as often as it is called. */
+/**
+ * Builds and signs one HTTP request that asks for a signature of `text`. The returned function sends exactly
+ * these bytes each time it is called.
+ */
 async function capture(endpoint: 'KMS' | 'HTTP', text: string, time: number): Promise<() => Promise<Answer>> {
   const message = Buffer.from(text).toString('base64');
   const [path, target, order] =
@@ -120,7 +124,7 @@ async function capture(endpoint: 'KMS' | 'HTTP', text: string, time: number): Pr
 
 const began = Date.now();
 let second = 0;
-/** A time that no other request has, so many minutes from now. */
+/** Returns a timestamp that is about `minutes` from now, in a second that no other request uses. */
 const minutesOff = (minutes: number): number => began + 60_000 * minutes + 1_000 * second++;
 
 for (const [endpoint, refusal] of [
@@ -140,11 +144,12 @@ for (const [endpoint, refusal] of [
     await restart();
     for (const send of sends) assert.match((await send()).text, refusal);
     assert.equal(asked, count + 2);
-    // A client whose clock is behind need not wait until its time has passed the start.
+    // A client whose clock is behind can sign again immediately, although its timestamp is from before the
+    // restart.
     assert.equal((await (await capture(endpoint, `${endpoint} anew`, minutesOff(-3)))()).status, 200);
   });
 
-  test(`${endpoint}: a captured retry is not signed when the first answer is forgotten`, async () => {
+  test(`${endpoint}: a replayed retry is not signed after the first result has been forgotten`, async () => {
     const first = await (await capture(endpoint, `${endpoint} retried`, minutesOff(-2)))();
     const retry = await capture(endpoint, `${endpoint} retried`, minutesOff(-2));
     assert.deepEqual(await retry(), first);
@@ -155,7 +160,7 @@ for (const [endpoint, refusal] of [
   });
 }
 
-test("AWS's own client gets its signature when its first attempt falls into a second of the last daemon", async () => {
+test("AWS's own client gets its signature when its first attempt has a timestamp that was used before a restart", async () => {
   const now = Date.now();
   await (await capture('KMS', 'just before', now))();
   await restart();
@@ -178,7 +183,7 @@ test("AWS's own client gets its signature when its first attempt falls into a se
   assert.deepEqual([Signature !== undefined, attempts], [true, 2]);
 });
 
-/** A guard with room for so many signatures, on a journal in memory. */
+/** Creates a guard that remembers at most `most` signatures, with an in-memory journal. */
 function newGuard(most: number, synced = async (): Promise<void> => {}) {
   const clock = new TestClock();
   const journal = openJournal(new FolderInMemory().on({ write: (change) => change(), later: turn }), {
@@ -199,7 +204,7 @@ function newGuard(most: number, synced = async (): Promise<void> => {}) {
 
 const REFUSED = { code: 'FORBIDDEN', message: /may have been carried out before/ };
 
-test('a busy client costs one write a second and no header, and takes no room from others', async () => {
+test('a busy client causes one write per second, keeps no headers in memory, and does not evict other clients', async () => {
   const { guard, signed, changes } = newGuard(500);
   guard.use('bank', signed(0, 0));
   const before = await heapBytes();
@@ -212,7 +217,7 @@ test('a busy client costs one write a second and no header, and takes no room fr
   guard.use('bank', signed(1, 0));
 });
 
-test('an order that no party was asked about is judged again, and no answer leaves before its second is stored', async () => {
+test('a call that created no request is evaluated again, and no response is sent before its timestamp is stored', async () => {
   let store = (): void => {};
   const { guard, signed } = newGuard(10, () => new Promise((resolve) => (store = resolve)));
   const once = (ask: () => Promise<{ id: string }>) => guard.once('shop', signed(1, 0), ask, () => undefined);

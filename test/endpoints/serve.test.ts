@@ -1,4 +1,4 @@
-// What a daemon prints and logs, as its operator runs it.
+// Tests the output and the logs of a daemon that is run the way an operator runs it.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,7 +14,7 @@ reuseProcesses();
 
 const makeFolder = clusterFolders();
 
-test('a party that comes and goes all the time is a few lines in the output and in the log', async () => {
+test('a peer that keeps reconnecting causes only a few lines in the output and in the log', async () => {
   const names = ['alice', 'bob'];
   const { cwd, ports } = await makeFolder('flapping', names);
   const daemons = await DaemonProcesses.prepare(cwd, names, () => ({}));
@@ -34,7 +34,7 @@ test('a party that comes and goes all the time is a few lines in the output and 
   assert.ok(linesOf(stderr, /./) < 60, stderr);
 });
 
-test('the audit log has the approval mode and audit.facts of the start, and of a reload', async () => {
+test('the audit log records the approval mode and audit.facts at startup and after a reload', async () => {
   const names = ['alice', 'bob'];
   const { cwd } = await makeFolder('recorded-settings', names);
   const daemons = await DaemonProcesses.prepare(cwd, names, () => ({ approval: 'auto' }));
@@ -55,7 +55,7 @@ test('the audit log has the approval mode and audit.facts of the start, and of a
   );
 });
 
-test('`reload` fails when the daemon refuses its files, and warns of minutes that look like months', async () => {
+test('`reload` fails when the daemon rejects its files, and warns about minutes that were probably meant as months', async () => {
   const names = ['alice', 'bob'];
   const { cwd } = await makeFolder('reload', names);
   const daemons = await DaemonProcesses.prepare(cwd, names, () => ({ keepMessages: '6m' }));

@@ -1,4 +1,4 @@
-// Our check of Signature Version 4 against AWS's own signer.
+// Tests the daemon's verification of Signature Version 4 against AWS's own signer.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Sha256 } from '@smithy/core/checksum';
@@ -13,7 +13,7 @@ const credentials = { accessKeyId: 'A'.repeat(20), secretAccessKey: secretText(c
 const signer = new SignatureV4({ credentials, region: 'eu-west-1', service: 'kms', sha256: Sha256 });
 const text = fc.string({ unit: fc.constantFrom(..."aB1-_~!'(*+%=&/ \tü\u00a0"), maxLength: 4 });
 
-test('what AWS’s signer signs is accepted, and no other request', () =>
+test('accepts any request that AWS’s signer has signed, and rejects it once it is modified', () =>
   fc.assert(
     fc.asyncProperty(
       fc.array(text),

@@ -1,4 +1,5 @@
-// What the programs at an ssh-agent can make its daemon hold, and the messages that OpenSSH's own programs never send.
+// Tests the ssh-agent's limits on memory and connections, and its handling of messages that OpenSSH's own
+// tools never send.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { createHash, generateKeyPairSync, randomBytes, sign } from 'node:crypto';
@@ -48,14 +49,14 @@ after(async () => {
   shared[Symbol.dispose]();
 });
 
-/** Asks for a signature of a quarter of a megabyte. */
+/** Requests a signature over 255 KiB of data. */
 function askLarge(): Socket {
   const socket = connect({ path }).on('error', () => {});
   socket.write(string(Buffer.concat([Buffer.of(13), string(blob), string(new Uint8Array(255 * 1024))])));
   return socket;
 }
 
-test('what waits to be signed has a limit in bytes', async (context) => {
+test('limits the total size of the data that waits to be signed', async (context) => {
   let end = (): void => {};
   const ended = new Promise<never>((_resolve, reject) => {
     end = () => reject(new MpcError('REJECTED', 'no'));
@@ -76,7 +77,7 @@ test('what waits to be signed has a limit in bytes', async (context) => {
 
 const [FAILURE, SUCCESS, IDENTITIES, SIGNED] = [5, 6, 12, 14];
 
-/** A connection: the function sends a message, and returns the answer. */
+/** Opens a connection, and returns a function that sends a message on it and returns the response. */
 function client(): (message: Uint8Array) => Promise<Buffer> {
   const socket = connect({ path });
   const answers = socket[Symbol.asyncIterator]();
@@ -88,7 +89,7 @@ function client(): (message: Uint8Array) => Promise<Buffer> {
   };
 }
 
-/** The types of the answers to messages on one connection. */
+/** Sends the messages on one new connection, and returns the type of each response. */
 async function answersTo(...messages: readonly Uint8Array[]): Promise<number[]> {
   const ask = client();
   const types = [];
@@ -103,7 +104,10 @@ const toSign = (data: Uint8Array, flags = '00000000'): Buffer =>
   Buffer.concat([Buffer.of(13), strings(blob, data), Buffer.from(flags, 'hex')]);
 const file = toBeSigned('file', 'sha256', randomBytes(32));
 
-/** A session with a new server, and the messages of `ssh` about it. */
+/**
+ * Simulates an SSH session with a new server, and returns builders for the messages that `ssh` would send to
+ * the agent.
+ */
 function session(id: Uint8Array = randomBytes(32)) {
   const { publicKey, privateKey } = generateKeyPairSync('ed25519');
   const point = publicKey.export({ type: 'spki', format: 'der' }).subarray(-32);
@@ -134,7 +138,7 @@ test('100 clients log in at once, and none is dropped', async () => {
   assert.deepEqual(new Set(answers.map(([type]) => type)), new Set([SIGNED]), notices.join('; '));
 });
 
-test('a full agent closes idle connections, then silent ones, and never an active one', () => {
+test('at the connection limit, the agent closes idle connections, then silent ones, and never an active one', () => {
   const clock = new TestClock();
   const connections = new Connections(clock);
   const sockets = Array.from({ length: 1024 }, () => new Socket());
@@ -149,7 +153,7 @@ test('a full agent closes idle connections, then silent ones, and never an activ
   assert.deepEqual([admit(), closed()], [true, [1, 2, 1024, 1025]]);
 });
 
-test('unfinished messages have a limit in bytes, which costs no login its connection', async () => {
+test('limits the total size of unfinished messages, without disconnecting a login', async () => {
   const ask = client();
   await ask(Buffer.of(11));
   const unfinished = string(new Uint8Array(256 * 1024)).subarray(0, -1);
@@ -160,7 +164,7 @@ test('unfinished messages have a limit in bytes, which costs no login its connec
   for (const socket of sockets) socket.destroy();
 });
 
-test('a session-bind counts only with the signature of its server', async () => {
+test('a session-bind is accepted only with a valid signature of its server', async () => {
   const { id, bind, login, signed } = session();
   const faulty = [
     bind({ signature: strings('ssh-ed25519', session().signed(id)) }),
@@ -176,7 +180,7 @@ test('a session-bind counts only with the signature of its server', async () => 
   assert.deepEqual(await answersTo(faulty[0]!, bind(), login()), [FAILURE, SUCCESS, SIGNED]);
 });
 
-test('a server may have its key in a security key', async () => {
+test('accepts a session-bind whose host key is in a FIDO security key', async () => {
   const { id, point, bind, signed } = session();
   const [type, state] = ['sk-ssh-ed25519@openssh.com', Buffer.of(1, 0, 0, 0, 9)];
   const hash = (data: string | Uint8Array) => createHash('sha256').update(data).digest();
@@ -190,7 +194,7 @@ test('a server may have its key in a security key', async () => {
   assert.deepEqual(await answersTo(...binds), [FAILURE, SUCCESS]);
 });
 
-test('a bound connection logs in to its own session only, and is not bound again', async () => {
+test('a bound connection can log in only to its own session, and cannot be bound again', async () => {
   const own = session();
   const other = session(own.id);
   assert.deepEqual(
@@ -199,7 +203,7 @@ test('a bound connection logs in to its own session only, and is not bound again
   );
 });
 
-test('a login that names no server is for the bound session only, and only the agent adds its claim', async (context) => {
+test('a login that names no server must be for the bound session, and only the agent may add the server claim', async (context) => {
   const { id, point, bind, signed } = session();
   const plain = (session: Uint8Array) => loginContent(blob, undefined, { session: string(session) });
   const proof = [strings('ssh-ed25519', point), strings('ssh-ed25519', signed(id))];
@@ -215,7 +219,7 @@ test('a login that names no server is for the bound session only, and only the a
   );
 });
 
-test('a forwarded connection signs nothing, also if its session-bind was refused', async () => {
+test('a forwarded connection signs nothing, even if its session-bind was refused', async () => {
   const [hop, { bind, login }] = [session(), session()];
   const forwarded = hop.bind({ forwards: 1 });
   assert.deepEqual(await answersTo(forwarded, bind(), login()), [SUCCESS, SUCCESS, FAILURE]);

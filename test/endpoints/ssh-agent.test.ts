@@ -1,4 +1,5 @@
-// OpenSSH and git use a key of the cluster through the agent socket of one daemon. Two parties sign for each use.
+// OpenSSH and git use a threshold key through the agent socket of one daemon. Two parties take part in each
+// signature.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
@@ -20,7 +21,7 @@ const makeFolder = clusterFolders();
 let daemons: DaemonProcesses;
 let publicKey: string;
 
-/** Runs a program that finds the agent of alice. */
+/** Runs a tool with `SSH_AUTH_SOCK` set to alice's agent. */
 const run = async (program: string, args: readonly string[], cwd = daemons.cwd): Promise<string> => {
   const env = {
     ...process.env,
@@ -92,7 +93,7 @@ test('a disabled key is not offered', async () => {
   assert.match(await run('ssh-add', ['-L']), / deploy$/m);
 });
 
-/** A client that does not keep to the protocol. */
+/** Opens a raw connection to the agent and sends `bytes`, which need not follow the protocol. */
 const connectRaw = async (bytes = new Uint8Array()): Promise<Socket> => {
   const socket = connect({ path: join(daemons.stateOf('alice'), 'agent.sock') });
   socket.on('error', () => {});
@@ -101,10 +102,11 @@ const connectRaw = async (bytes = new Uint8Array()): Promise<Socket> => {
   return socket;
 };
 
-test('a message may come in parts', async () => {
+test('a message may arrive in parts', async () => {
   const socket = await connectRaw(Buffer.of(0, 0));
   for (const part of [[0, 1, 11, 0, 0], [0], [1], [11]]) {
-    // What was sent before is read and answered alone.
+    // A round trip on another connection ensures that the agent has read the previous part before the next
+    // one is sent.
     assert.match(await run('ssh-add', ['-L']), / deploy$/m);
     socket.write(Buffer.from(part));
   }
@@ -113,7 +115,7 @@ test('a message may come in parts', async () => {
   socket.destroy();
 });
 
-test('a message that is cut off, empty or too long ends the connection', async () => {
+test('a truncated, empty or oversized message closes the connection', async () => {
   for (const [name, length, body] of [
     ['empty', 0, ''],
     ['too long', 256 * 1024 + 1, 'x'],
@@ -131,12 +133,13 @@ test('a message that is cut off, empty or too long ends the connection', async (
   assert.equal(cut.bytesRead, 0);
 });
 
-test('clients that are idle or never read keep no other client out', async () => {
+test('clients that are idle or never read do not lock out other clients', async () => {
   const listing = Buffer.from('\0\0\0\x01\x0b'.repeat(200_000), 'latin1');
   const greedy = await connectRaw(listing);
   await until(() => greedy.readableLength > 0, 'the first answers');
   assert.match(await run('ssh-add', ['-L']), / deploy$/m);
-  // The agent waits for room before it answers the next message: it neither reads nor holds the rest.
+  // The agent waits for the client to read before it answers the next message, so it has not read or buffered
+  // the remaining input.
   assert.ok(greedy.writableLength > 0);
   const idle: Socket[] = [];
   while (idle.length < 1100) idle.push((await connectRaw()).resume());
@@ -145,7 +148,7 @@ test('clients that are idle or never read keep no other client out', async () =>
   for (const socket of [greedy, ...idle]) socket.destroy();
 });
 
-test('ssh logs in to servers with all types of keys, and the approver reads who and where', {
+test('ssh logs in to servers with all types of host keys, and the approver sees the user and the host', {
   skip: !existsSync(SSHD) && 'no sshd',
 }, async () => {
   const { cwd } = daemons;

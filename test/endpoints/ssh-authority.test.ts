@@ -1,4 +1,5 @@
-// An SSH authority and logins with real programs, under rules: OpenSSH, Dropbear's client, paramiko and asyncssh.
+// Tests an SSH certificate authority and logins under approval rules, with real tools: OpenSSH, Dropbear's
+// client, paramiko and asyncssh.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { execFile, spawn, spawnSync } from 'node:child_process';
@@ -32,7 +33,7 @@ const lacksModule = (name: string): string | false =>
 const at = (name: string): string => join(daemons.cwd, name);
 const textOf = (name: string): string => readFileSync(at(name), 'utf8');
 
-/** Runs a program that finds the agent of alice. Returns its standard output. */
+/** Runs a tool with `SSH_AUTH_SOCK` set to alice's agent, and returns its standard output. */
 async function run(program: string, ...args: readonly string[]): Promise<string> {
   const { cwd } = daemons;
   const env = { ...process.env, SSH_AUTH_SOCK: join(daemons.stateOf('alice'), 'agent.sock'), HOME: cwd };
@@ -45,7 +46,7 @@ const newKey = (name: string, type = 'ed25519') => run('ssh-keygen', '-q', '-t',
 const issue = (name: string, args: string) =>
   run('ssh-keygen', '-s', 'ssh-ca.pub', '-U', '-I', name, ...args.split(' '), `${name}.pub`);
 
-/** OpenSSH's client, which takes only servers that `known_hosts` has under the name `alias`. */
+/** Runs OpenSSH's client, which accepts the server only if `known_hosts` lists it under the name `alias`. */
 const ssh = (to: number, alias: string, user: string, ...options: readonly string[]) =>
   run(
     'ssh',
@@ -55,7 +56,7 @@ const ssh = (to: number, alias: string, user: string, ...options: readonly strin
   );
 const toWeb = (...options: readonly string[]) => ssh(port, 'web.example.com', USER, ...options);
 
-/** Asserts that a program fails, and that the daemon's log or its history has this reason. */
+/** Asserts that a tool fails, and that the reason `why` then appears in the daemon's log or history. */
 async function refused(attempt: () => Promise<string>, why: RegExp): Promise<void> {
   const told = async (): Promise<string> =>
     daemons.at('alice').stderr() + JSON.stringify(await daemons.order('alice', 'history', {}));
@@ -86,7 +87,10 @@ const RULES = [
 ];
 const FOR_USER = `-n ${USER} -V +1d -O clear -O permit-pty -O source-address=127.0.0.1`;
 
-/** Two servers that tell a user their name. Prints their ports. */
+/**
+ * A Python script that starts two SSH servers and prints their ports. Each server responds with the name of
+ * the logged-in user.
+ */
 const ASYNCSSH_SERVERS = `
 import asyncio, asyncssh
 def answer(process):
@@ -114,7 +118,7 @@ client.connect('127.0.0.1', int(sys.argv[1]), sys.argv[2], look_for_keys=False)
 print(client.exec_command('echo in')[1].read().decode(), end='')
 client.close()`;
 
-describe('with real programs', { skip: !existsSync(SSHD) && 'there is no sshd here' }, () => {
+describe('with real SSH tools', { skip: !existsSync(SSHD) && 'there is no sshd here' }, () => {
   before(async () => {
     const { cwd } = await makeFolder('authority', PARTIES, { multiplication: 'ot' });
     daemons = await DaemonProcesses.prepare(cwd, PARTIES, (self) => ({
@@ -182,7 +186,7 @@ describe('with real programs', { skip: !existsSync(SSHD) && 'there is no sshd he
     assert.equal(await toWeb(...own('ann')), `${USER}\n`);
   });
 
-  test('near misses get no certificate', async () => {
+  test('refuses certificates that narrowly miss a rule', async () => {
     await newKey('dora');
     const asUser = ['-s', 'plain.pub', '-U', '-I', 'dora', '-n', USER, 'dora.pub'];
     await refused(() => run('ssh-keygen', ...asUser), /does not sign ssh-certificate/);
@@ -245,7 +249,7 @@ describe('with real programs', { skip: !existsSync(SSHD) && 'there is no sshd he
       assert.equal(await login(), 'in\n');
     });
 
-  test('a key on Ed25519 logs in, also with a certificate that it has issued', async () => {
+  test('an Ed25519 key logs in, also with a certificate that it has issued itself', async () => {
     const kinds = ['ssh', 'ssh-certificate'] as const;
     await daemons.request('alice', 'keygen', { name: 'edwards', curve: 'Ed25519', kinds: [...kinds] });
     const [line = ''] = /^ssh-ed25519 \S+ edwards\n/m.exec(await run('ssh-add', '-L')) ?? [];
@@ -258,7 +262,7 @@ describe('with real programs', { skip: !existsSync(SSHD) && 'there is no sshd he
     assert.equal(await toWeb(...own, '-oCertificateFile=edwards-cert.pub'), 'in\n');
   });
 
-  test('the history has the facts, and the logs are sound', async () => {
+  test('the history contains the decoded fields, and the audit logs verify', async () => {
     await daemons.atRest();
     const { stdout } = await daemons.run('bob', 'history', '--csv');
     assert.match(stdout, /web\.example\.com/);

@@ -1,4 +1,5 @@
-// Rules for names with OpenSSH: logins at servers that ssh-keyscan has listed, and host certificates of ssh-keygen.
+// Tests rules on host names with OpenSSH: logins to servers that ssh-keyscan has listed, and host
+// certificates from ssh-keygen.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
@@ -27,7 +28,7 @@ after(() => {
 const at = (name: string): string => join(daemons.cwd, name);
 const textOf = (name: string): string => readFileSync(at(name), 'utf8');
 
-/** Runs a program that finds the agent of alice. Returns its standard output. */
+/** Runs a tool with `SSH_AUTH_SOCK` set to alice's agent, and returns its standard output. */
 async function run(program: string, ...args: readonly string[]): Promise<string> {
   const { cwd } = daemons;
   const env = { ...process.env, SSH_AUTH_SOCK: join(daemons.stateOf('alice'), 'agent.sock'), HOME: cwd };
@@ -71,7 +72,7 @@ const logIn = (server: string, key: string) =>
     ...[`-i${key}.pub`, `${USER}@127.0.0.1`, 'echo in'],
   );
 
-/** Asserts that a program fails, and that the history then has this reason. */
+/** Asserts that a tool fails, and that the reason `why` then appears in the daemon's log or history. */
 async function refused(attempt: () => Promise<string>, why: RegExp): Promise<void> {
   const told = async (): Promise<string> =>
     daemons.at('alice').stderr() + JSON.stringify(await daemons.order('alice', 'history', {}));
@@ -123,13 +124,13 @@ describe('with OpenSSH', { skip: !existsSync(SSHD) && 'there is no sshd here' },
     await refused(() => logIn('web', 'wide'), /the server web is not staging, production/);
   });
 
-  test('a rule for staging does not open its clone, and a rule for both opens both', async () => {
+  test('when two servers share a host key, a rule for one allows neither, and a rule for both allows both', async () => {
     await refused(() => logIn('production', 'narrow'), /staging and production share the host key/);
     await assert.rejects(logIn('staging', 'narrow'), /Permission denied/);
     for (const server of ['staging', 'production']) assert.equal(await logIn(server, 'wide'), 'in\n');
   });
 
-  test('a pattern with two asterisks certifies hosts, and no wildcard', async () => {
+  test('a pattern with two asterisks allows host certificates, but not for a wildcard name', async () => {
     const issue = (name: string, validity = '+1d') =>
       run('ssh-keygen', '-s', 'ssh-ca.pub', '-U', '-I', 'x', '-h', '-n', name, '-V', validity, 'web-key.pub');
     await issue('web.eu.example.com');
@@ -139,7 +140,7 @@ describe('with OpenSSH', { skip: !existsSync(SSHD) && 'there is no sshd here' },
     await refused(() => issue('db.example.com'), /db\.example\.com is not/);
   });
 
-  test('the logs are sound', async () => {
+  test('the audit logs verify', async () => {
     await daemons.atRest();
     const logs = PARTIES.map((self) => join(daemons.stateOf(self), 'audit.log'));
     const verified = await daemons.run('bob', 'audit', 'verify', ...logs);

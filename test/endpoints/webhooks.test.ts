@@ -1,4 +1,4 @@
-// Webhooks, judged by the package of Standard Webhooks at receivers on this machine.
+// Tests webhooks with local receivers, and verifies their signatures with the Standard Webhooks library.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer, type RequestListener, type ServerResponse } from 'node:http';
@@ -31,7 +31,7 @@ interface Post {
   readonly response: ServerResponse;
 }
 
-/** A receiver that answers as the test says. */
+/** Starts a receiver that records each post and responds through `answer`. */
 async function newReceiver(
   answer: (post: Post) => unknown = ({ response }) => response.end(),
   tls?: Credentials,
@@ -55,7 +55,7 @@ async function newReceiver(
 const answers = (status: number) => (post: Post) => post.response.writeHead(status).end();
 const never = (): void => {};
 
-/** The part of a daemon that posts. Its clock is the test's, and tells of the pauses that are planned. */
+/** Creates the webhook part of a daemon. It runs on a fake clock that records each scheduled pause. */
 function newDaemon() {
   const store = Keystore.inMemory('alice');
   after(() => store[Symbol.dispose]());
@@ -106,7 +106,7 @@ function newDaemon() {
 const verified = ({ webhook }: Client, { body, headers }: Post): unknown =>
   new Verifier(webhookSecretText(webhook!)).verify(body, headers);
 
-test('an end is posted when it is on the disk, with a signature that only its own secret verifies', async () => {
+test("a result is posted only once it is on disk, with a signature that only the client's own secret verifies", async () => {
   let store = (): void => {};
   const { start, attempts } = newDaemon();
   const daemon = start(() => new Promise((resolve) => (store = resolve)));
@@ -125,7 +125,7 @@ test('an end is posted when it is on the disk, with a signature that only its ow
   await until(() => daemon.owed() === 0, 'the end of the delivery');
 });
 
-test('an end is repeated with growing pauses and one id, also after a restart, until it is taken', async () => {
+test('a result is retried with growing pauses and the same id until it is accepted, even after a restart', async () => {
   const { start, time, pauses, warnings } = newDaemon();
   let status = 500;
   const { url, posts, got } = await newReceiver((post) => answers(status)(post));
@@ -151,7 +151,7 @@ test('an end is repeated with growing pauses and one id, also after a restart, u
   assert.deepEqual(warnings, Array(2).fill('shop: status 500: the daemon tries again'));
 });
 
-test('no pause is longer than an hour, and new ends go before old ones', () => {
+test('no pause is longer than an hour, and new results are posted before retries', () => {
   const backlog = new Backlog();
   backlog.repeat('old', 6 * 86_400_000, 0);
   assert.deepEqual([backlog.due, backlog.take(3_599_999)], [3_600_000, undefined]);
@@ -159,7 +159,7 @@ test('no pause is longer than an hour, and new ends go before old ones', () => {
   assert.deepEqual([backlog.take(3_600_000), backlog.take(3_600_000), backlog.due], ['new', 'old', Infinity]);
 });
 
-test('an end is given up at status 410, and when it is not kept any more', async () => {
+test('delivery is abandoned after status 410, or when the result has expired', async () => {
   const { start, time, pauses, ends, warnings } = newDaemon();
   const daemon = start();
   daemon.end(daemon.add('gone', (await newReceiver(answers(410))).url), 'one');
@@ -174,7 +174,7 @@ test('an end is given up at status 410, and when it is not kept any more', async
   assert.equal(warnings.at(-1), 'down: the end of two is given up: it has expired');
 });
 
-test('receivers that never answer get few connections, lose them in time, and hold up no other client', async () => {
+test('receivers that never respond get few connections, time out, and do not delay other clients', async () => {
   const { start, time } = newDaemon();
   const daemon = start();
   const [slow, quick] = [await newReceiver(never), await newReceiver()];
@@ -195,7 +195,7 @@ test('receivers that never answer get few connections, lose them in time, and ho
   );
 });
 
-test('a receiver that is down is not asked without a rest', async () => {
+test('pauses between attempts when a receiver is down', async () => {
   const { start, time, pauses } = newDaemon();
   const daemon = start();
   const { url, posts, got } = await newReceiver(answers(503));
@@ -207,7 +207,7 @@ test('a receiver that is down is not asked without a rest', async () => {
   await got(24);
 });
 
-test('nothing is posted for a removed client, also not to a later client of its name', async () => {
+test('nothing is posted for a removed client, not even to a later client with the same name', async () => {
   const { start, time, pauses, attempts } = newDaemon();
   const { url, posts, got } = await newReceiver((post) => posts.length === 1 && answers(500)(post));
   const first = start();
@@ -229,7 +229,7 @@ test('nothing is posted for a removed client, also not to a later client of its 
 const postTo = (url: string, ca?: string) =>
   post(newWebhook(url, ca)!, { id: 'one', body: '{}' }, new TestClock(), new AbortController().signal);
 
-test('a redirection is not followed, and an endless answer is cut off', async () => {
+test('does not follow a redirect, and cuts off an endless response', async () => {
   const elsewhere = await newReceiver();
   const moved = await newReceiver(({ response }) =>
     response.writeHead(307, { location: elsewhere.url }).end(),
@@ -247,7 +247,7 @@ test('a redirection is not followed, and an endless answer is cut off', async ()
   assert.notEqual(await postTo(upgrading.url), 200);
 });
 
-test('the secret of a webhook is read again, and wiped with its client or its daemon', () => {
+test("a webhook's secret is reloaded from the store, and wiped when its client is removed or the daemon stops", () => {
   using store = Keystore.inMemory('alice');
   const live = Secret.live;
   {
@@ -266,7 +266,7 @@ test('the secret of a webhook is read again, and wiped with its client or its da
   assert.equal(Secret.live, live);
 });
 
-test('a receiver with TLS must have a certificate for its name, of a known or a given authority', async () => {
+test('a TLS receiver needs a certificate for its host name from a trusted or configured CA', async () => {
   const [authority, other] = [await TestAuthority.create(), await TestAuthority.create()];
   const identity = await authority.issue(['localhost'], { ips: [HOST] });
   const { url, posts } = await newReceiver(undefined, identity);
@@ -278,7 +278,7 @@ test('a receiver with TLS must have a certificate for its name, of a known or a 
   assert.doesNotMatch(newWebhook(url, identity.key + authority.cert)!.ca!, /PRIVATE/);
 });
 
-test('a webhook is https, or http on this machine', () => {
+test('a webhook URL must use https, or http to a loopback address', () => {
   for (const url of [
     'https://shop.example/a?b',
     'http://localhost:1/',

@@ -1,4 +1,7 @@
-/** The control socket with its own client: who can reach it, where it stands, and how errors come through. */
+/**
+ * Tests the control socket through its own client: who can access it, where it may be located, and how errors
+ * are passed on.
+ */
 import assert from 'node:assert/strict';
 import {
   chmodSync,
@@ -42,7 +45,7 @@ const freshPath = (): string => join(folder, `${++sockets}.sock`);
 
 const LISTENING_PROCESS = fileURLToPath(new URL('./listening-process.js', import.meta.url));
 
-/** A daemon's socket in another process, which listens already. */
+/** Starts a control server in another process, and waits until it is listening. */
 async function listeningProcess(path: string) {
   const running = start(process.execPath, [LISTENING_PROCESS, path]);
   await running.prints(/listening/);
@@ -75,11 +78,11 @@ const resultOf = (keyId: string) => ({
 
 const answered: ControlHandler = async () => resultOf('x');
 
-/** Has the server carry out a command. Each test decides what that comes to. */
+/** Sends an arbitrary command to the server. Each test's handler decides what the response is. */
 const askFor = (socket: string, key = 'x', options: Omit<ClientOptions, 'socket'> = {}) =>
   runCommand({ socket, ...options }, 'public-key', { key });
 
-test('a request is answered with events and its result', () =>
+test('responds to a request with its events and its result', () =>
   withServer(
     async (request, { emit }) => {
       emit({ event: 'first', request });
@@ -99,7 +102,7 @@ test('a request is answered with events and its result', () =>
     },
   ));
 
-test('several requests at once get their own answers', () =>
+test('concurrent requests each get their own response', () =>
   withServer(
     async (request, { emit }) => {
       const { key } = request as { key: string };
@@ -121,7 +124,7 @@ test('several requests at once get their own answers', () =>
     },
   ));
 
-test('an error comes through with its code, hint and culprits, after the events before it', () =>
+test('passes on an error with its code, hint and culprits, after the earlier events', () =>
   withServer(
     async (request, { emit }) => {
       emit({ event: 'before' });
@@ -153,7 +156,7 @@ test('an error comes through with its code, hint and culprits, after the events 
     },
   ));
 
-test('an answer is printable ASCII, since users read it on terminals, too', () =>
+test('responses are printable ASCII, because users also read them in terminals', () =>
   withServer(
     async (_request, { emit }) => {
       emit({ event: 'first', text: '\u009b2J\u0441' });
@@ -167,7 +170,7 @@ test('an answer is printable ASCII, since users read it on terminals, too', () =
     },
   ));
 
-test('a bug of the daemon is described in its log, not to its clients', async () => {
+test('the details of an internal error go to the log and not to the client', async () => {
   const notices: unknown[] = [];
   const fault = new TypeError('x is not a function');
   await withServer(
@@ -188,7 +191,7 @@ test('a bug of the daemon is described in its log, not to its clients', async ()
   assert.deepEqual(notices.slice(0, 2), ['a request has failed', fault]);
 });
 
-test('a handler cannot send the events that say how a request has ended', async () => {
+test('a handler cannot send the `end` and `error` events itself', async () => {
   for (const event of ['end', 'error'])
     for (const handle of [
       async () => ({ event }),
@@ -202,7 +205,7 @@ test('a handler cannot send the events that say how a request has ended', async 
       );
 });
 
-test('only its user may use the socket, whatever the umask, which does not change', async () => {
+test('only the owner can use the socket whatever the umask is, and the umask stays unchanged', async () => {
   const mask = process.umask(0);
   try {
     await withServer(answered, async (path) => {
@@ -214,7 +217,7 @@ test('only its user may use the socket, whatever the umask, which does not chang
   }
 });
 
-test('a folder that others may enter can hold no control socket', async () => {
+test('refuses a control socket in a folder that other users can enter', async () => {
   const open = join(folder, 'open');
   mkdirSync(open);
   chmodSync(open, 0o711);
@@ -227,17 +230,17 @@ test('a folder that others may enter can hold no control socket', async () => {
   chmodSync(open, 0o700);
   const server = await ControlServer.listen({ path, party: 'alice', handle: answered });
   chmodSync(open, 0o777);
-  // Nor is one believed that others could have put there.
+  // The client also distrusts a socket that other users could have created.
   await assert.rejects(askFor(path), { code: 'FILE', message: `${open} is open to other users` });
   await assert.rejects(isDaemonUp(path), { code: 'FILE' });
   await server.close();
 });
 
-test('a socket can be opened to a group, in a folder that its members can enter', async () => {
+test("a socket can be shared with a group if the group's members can enter its folder", async () => {
   const shared = join(folder, 'shared');
   mkdirSync(shared, { mode: 0o700 });
   const path = join(shared, 'agent.sock');
-  // Root can name any group, others one of theirs.
+  // Root can use any group. Other users can only use a group that they belong to.
   const group = process.getuid?.() === 0 ? 1 : process.getgroups!().at(-1)!;
   const server = createServer();
   await assert.rejects(listenAlone(server, path, String(group)), {
@@ -289,13 +292,13 @@ test('the socket is removed when its server closes', async () => {
   assert.equal(await isDaemonUp(join(folder, 'nowhere', 'control.sock')), false);
 });
 
-test('a second daemon does not start, and leaves the first alone', async () => {
+test('a second daemon does not start, and does not disturb the first', async () => {
   const path = freshPath();
   const other = await listeningProcess(path);
   const listen = () => ControlServer.listen({ path, party: 'alice', handle: answered });
   const refusal = { code: 'FILE', message: /^a daemon of this party is running already: it answers at / };
   await assert.rejects(listen(), refusal);
-  // One that is stopped does not answer, but may go on.
+  // A suspended process does not respond, but it may resume, so it still counts as running.
   other.child.kill('SIGSTOP');
   await assert.rejects(listen(), refusal);
   other.child.kill('SIGCONT');
@@ -311,7 +314,7 @@ test('a second daemon does not start, and leaves the first alone', async () => {
   await server.close();
 });
 
-test('a daemon whose queue of connections is full is busy, not dead', {
+test('a daemon with a full connection backlog counts as busy, not dead', {
   skip: process.platform !== 'linux',
 }, async () => {
   const path = freshPath();
@@ -359,7 +362,7 @@ test('a file that is not a socket is neither removed nor connected to', async ()
   });
 });
 
-test('the reason why a connection fails tells a dead daemon from one that cannot be used', () => {
+test('a connection error distinguishes a dead daemon from an unusable socket', () => {
   const judge = (code: string) => judgeConnect('/x/control.sock', Object.assign(new Error(), { code }));
   assert.equal(judge('ENOENT'), 'left behind');
   assert.throws(() => judge('EACCES'), { code: 'FILE', message: /may not be accessed by this user/ });
@@ -370,7 +373,7 @@ test('the reason why a connection fails tells a dead daemon from one that cannot
   assert.throws(() => checkPlace('/x\0y'), { code: 'FILE' });
 });
 
-test('a daemon that dies before its answer is complete is an error', async () => {
+test('fails if the daemon dies before its response is complete', async () => {
   const path = freshPath();
   const other = await listeningProcess(path);
   const events: object[] = [];
@@ -383,7 +386,7 @@ test('a daemon that dies before its answer is complete is an error', async () =>
   assert.deepEqual(events, [{ event: 'begun' }]);
 });
 
-test('an answer that is not a daemon’s, or of another version, is an error', async () => {
+test('rejects a response that is malformed or comes from another version', async () => {
   let text = '';
   const sockets = new Set<Socket>();
   const path = freshPath();
@@ -409,7 +412,7 @@ test('an answer that is not a daemon’s, or of another version, is an error', a
   );
   await assert.rejects(answer(''), { code: 'UNREACHABLE' });
   await assert.rejects(answer('{"event":"end"}'), { code: 'UNREACHABLE' });
-  // What comes after the end is nobody's.
+  // Lines after the `end` event are ignored.
   const result = JSON.stringify(resultOf('x'));
   assert.deepEqual(await answer(`${result}\n\n{"event":"end"}\n{"event":"error"}\nx\n`), resultOf('x'));
   server.close();
@@ -423,7 +426,7 @@ test('a request that is too long is not sent', async () => {
   });
 });
 
-test('a client can stop waiting, and the daemon learns it', async () => {
+test("a client can stop waiting, which aborts the handler's signal", async () => {
   let gone: Promise<unknown> | undefined;
   await withServer(
     async (_request, { emit, signal }) => {
@@ -443,7 +446,7 @@ test('a client can stop waiting, and the daemon learns it', async () => {
   );
 });
 
-test('an error of the listener for events ends the command', () =>
+test('an error thrown by the event listener fails the command', () =>
   withServer(
     async (_request, { emit }) => {
       emit({ event: 'a' });
@@ -457,7 +460,7 @@ test('an error of the listener for events ends the command', () =>
     },
   ));
 
-test('a burst of requests begins a few at a time, and all are answered', async () => {
+test('a burst of requests starts a few at a time, and all get a response', async () => {
   let inThisTurn = 0;
   const handle: ControlHandler = async () => {
     if (inThisTurn === 0)
@@ -469,7 +472,7 @@ test('a burst of requests begins a few at a time, and all are answered', async (
   };
   await withServer(handle, async (path) => {
     const sockets = Array.from({ length: 60 }, () => connect({ path }));
-    // When this is answered, the server has accepted all.
+    // Once this extra connection gets its response, the server has accepted all the earlier connections.
     await text(connect({ path }).end('{}\n'));
     const answers = await Promise.all(sockets.map((socket) => text(socket.end('{}\n'))));
     for (const answer of answers) assert.ok(Number(/"inThisTurn":(\d+)/.exec(answer)?.[1]) <= 16, answer);

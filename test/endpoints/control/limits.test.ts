@@ -1,4 +1,4 @@
-/** What clients of a control socket that misbehave come to, and what they cannot do to the daemon. */
+/** Tests how the control socket treats misbehaving clients, and that they cannot harm the daemon. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -24,7 +24,7 @@ interface Open extends AsyncDisposable {
   readonly notices: string[];
 }
 
-/** A server of these limits. */
+/** Starts a server with the given limits. */
 async function listening(
   handle: ControlHandler,
   limits: Partial<ControlLimits> = {},
@@ -37,7 +37,7 @@ async function listening(
   return { path, server, notices, [Symbol.asyncDispose]: () => server.close() };
 }
 
-/** Requests that wait until the barrier is opened, or their client has gone. */
+/** A handler that holds each request until the barrier is opened or the client disconnects. */
 class Barrier {
   readonly waiting: ControlConnection[] = [];
   #open = () => {};
@@ -73,7 +73,7 @@ const refusal = (code: string, message: RegExp) => (line: Record<string, unknown
   assert.match(String(line?.message), message);
 };
 
-test('a request that is no JSON, not UTF-8 or too long is refused', async () => {
+test('rejects a request that is not JSON, not UTF-8 or too long', async () => {
   let handled = 0;
   const handle: ControlHandler = async () => {
     handled += 1;
@@ -100,7 +100,7 @@ test('a request that is no JSON, not UTF-8 or too long is refused', async () => 
   assert.equal(handled, 1);
 });
 
-test('a request may come in pieces, but must be complete in time', async () => {
+test('a request may arrive in pieces, but must be complete in time', async () => {
   const values: unknown[] = [];
   const handle: ControlHandler = async (request) => {
     values.push(request);
@@ -124,7 +124,7 @@ test('a request may come in pieces, but must be complete in time', async () => {
   assert.equal(values.length, 1);
 });
 
-test('a request without the end of its line is refused, and a client may leave without a request', async () => {
+test('rejects a request without a final newline, and lets a client disconnect without a request', async () => {
   await using open = await listening(async () => assert.fail('handled'));
   using cut = await RawClient.sending(open.path, '{"do":"status"}');
   cut.socket.end();
@@ -135,12 +135,12 @@ test('a request without the end of its line is refused, and a client may leave w
   assert.deepEqual(open.notices, []);
 });
 
-test('a client that has ended its side of the connection still gets its answer', async () => {
+test('a client that has half-closed the connection still gets its response', async () => {
   const barrier = new Barrier();
   await using open = await listening(barrier.handle, { probeMillis: 1 });
   using client = await RawClient.sending(open.path, '{}\n');
   client.socket.end();
-  // It has been asked several times whether it is there.
+  // Wait until the server has probed the client several times with empty lines.
   await client.until((text) => text.length >= 3);
   assert.match(client.text, /^\n{3}/);
   assert.equal(barrier.waiting[0]?.signal.aborted, false);
@@ -148,7 +148,7 @@ test('a client that has ended its side of the connection still gets its answer',
   assert.deepEqual(await client.answer(), [DONE, END]);
 });
 
-test('the handler learns that its client has gone, whether or not the client had ended its side first', async () => {
+test('the handler learns that its client has disconnected, whether or not the client half-closed first', async () => {
   for (const endsFirst of [false, true]) {
     const barrier = new Barrier();
     await using open = await listening(barrier.handle, { probeMillis: 1 });
@@ -164,7 +164,7 @@ test('the handler learns that its client has gone, whether or not the client had
   }
 });
 
-test('a client that leaves after its answer does not abort its request', async () => {
+test('a client that disconnects after its response does not abort its request', async () => {
   let signal: AbortSignal | undefined;
   const open = await listening(async (_request, connection) => {
     signal = connection.signal;
@@ -182,7 +182,7 @@ test('a client that does not read is dropped before its events fill the memory',
   const gone = new AbortController();
   const text = 'x'.repeat(50_000);
   const handle: ControlHandler = async (_request, connection) => {
-    // No end by itself, but for a test that fails.
+    // The byte limit only ends the loop if the test fails. Normally the client is dropped first.
     while (!connection.signal.aborted && sent < 100_000_000) {
       connection.emit({ event: 'progress', text });
       sent += text.length;
@@ -195,12 +195,12 @@ test('a client that does not read is dropped before its events fill the memory',
   using client = await RawClient.open(open.path);
   client.socket.write('{}\n');
   await aborted(gone);
-  // What the system holds for both ends comes on top.
+  // The bound is well above `unreadBytes`, because the kernel also buffers data at both ends.
   assert.ok(sent < 10_000_000, `${sent} bytes`);
   assert.deepEqual(open.notices, ['dropped a client that does not read']);
 });
 
-/** Asks until there is room for one more client, and it is answered. */
+/** Retries until the server has capacity for one more client and responds to it. */
 async function untilLetIn({ path }: Open): Promise<void> {
   await until(async () => {
     using client = await RawClient.sending(path, '{}\n');
@@ -208,7 +208,7 @@ async function untilLetIn({ path }: Open): Promise<void> {
   }, 'there is room for one more client');
 }
 
-test('a client that never reads the end of its answer is dropped after a while', async () => {
+test('a client that never reads the end of its response is dropped after a while', async () => {
   const text = 'x'.repeat(5_000_000);
   const handle: ControlHandler = async (request) => (request === 'large' ? { event: 'large', text } : DONE);
   await using patient = await listening(handle);
@@ -248,7 +248,7 @@ test('the server serves a limited number of clients, refuses as many more with a
   assert.equal(barrier.waiting.length, 2);
 });
 
-test('requests that wait for people take no place of the others', async () => {
+test('requests that wait for approval do not count against the limit of other clients', async () => {
   const barrier = new Barrier();
   const handle: ControlHandler = (request, connection) =>
     request === 'wait' ? barrier.handle(request, connection) : Promise.resolve(DONE);
@@ -269,12 +269,12 @@ test('requests that wait for people take no place of the others', async () => {
   }
 });
 
-test('another client gets the place of one that has left', async () => {
+test('a client that disconnects frees its slot for another client', async () => {
   await using open = await listening(async () => DONE, { connections: 1 });
   for (let count = 0; count < 5; count++) await untilLetIn(open);
 });
 
-test('when the daemon ends, requests are aborted and their clients get an error', async () => {
+test('when the daemon stops, requests are aborted and their clients get an error', async () => {
   const barrier = new Barrier();
   const open = await listening(async (request, connection) => {
     await barrier.handle(request, connection);
@@ -291,7 +291,7 @@ test('when the daemon ends, requests are aborted and their clients get an error'
   await closed;
 });
 
-test('the daemon ends although a request does not', async () => {
+test('the daemon stops even if a request never finishes', async () => {
   const barrier = new Barrier();
   const open = await listening(
     async (request, connection) => {
@@ -306,7 +306,7 @@ test('the daemon ends although a request does not', async () => {
   assert.deepEqual(await client.answer(), []);
 });
 
-test('requests that wait have a limit in bytes, and others get through', async () => {
+test('limits the total size of waiting requests, without blocking other requests', async () => {
   const barrier = new Barrier();
   await using open = await listening(barrier.handle, { waitingBytes: 100 }, Array.isArray);
   const large = `["${'a'.repeat(60)}"]\n`;

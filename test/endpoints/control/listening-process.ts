@@ -1,6 +1,7 @@
 /**
- * A daemon's control socket in a process of its own: `listening-process.js PATH`. It prints a line when it listens,
- * answers with one event and then never ends, or, for the key `die`, dies after that event.
+ * Runs a control server in its own process: `listening-process.js PATH`. The process prints a line once it is
+ * listening. It responds to each request with one event and never completes the response. If the request's
+ * key is `die`, the process kills itself after that event.
  */
 import { ControlServer } from '#src/endpoints/control/server.js';
 
@@ -10,7 +11,7 @@ await ControlServer.listen({
   handle: async (request, { emit }) => {
     emit({ event: 'begun' });
     const { key } = request as { key: string };
-    // What was written has reached the system before this line.
+    // Defer the kill, so that the event has been written to the socket first.
     if (key === 'die') setImmediate(() => process.kill(process.pid, 'SIGKILL'));
     return await new Promise(() => {});
   },

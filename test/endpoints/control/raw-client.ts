@@ -1,4 +1,4 @@
-/** A client of a control socket that speaks as it likes, and reads when it is told. */
+/** A control socket client that can send arbitrary bytes, and reads only when the test says so. */
 import { connect, type Socket } from 'node:net';
 import { until } from '../../support/until.js';
 
@@ -12,7 +12,7 @@ export class RawClient implements Disposable {
     this.socket.on('error', () => {});
   }
 
-  /** Connected, and not reading yet. */
+  /** Connects, but does not start reading. */
   static async open(path: string): Promise<RawClient> {
     const client = new RawClient(path);
     await new Promise<void>((resolve, reject) => {
@@ -21,7 +21,7 @@ export class RawClient implements Disposable {
     return client;
   }
 
-  /** Connected, reading, and with `text` sent. */
+  /** Connects, starts reading, and sends `text`. */
   static async sending(path: string, text: string | Uint8Array): Promise<RawClient> {
     const client = await RawClient.open(path);
     client.read();
@@ -36,18 +36,18 @@ export class RawClient implements Disposable {
     this.socket.resume();
   }
 
-  /** All that has come. */
+  /** All text received so far. */
   get text(): string {
     return this.#text;
   }
 
-  /** Waits until `condition` holds of what has come, or nothing comes any more. */
+  /** Waits until the received text satisfies `condition`, or until the connection ends. */
   async until(condition: (text: string) => boolean): Promise<void> {
     const { socket } = this;
     await until(() => condition(this.#text) || socket.readableEnded || socket.closed, 'a client is answered');
   }
 
-  /** The lines of the whole answer, parsed. */
+  /** Waits for the whole response and returns its parsed lines. */
   async answer(): Promise<Record<string, unknown>[]> {
     await this.until(() => false);
     return this.#text

@@ -1,4 +1,5 @@
-// JSON-RPC for Ethereum: who may call, the envelope, the accounts, the methods that sign, and the node behind the endpoint.
+// Tests the Ethereum JSON-RPC endpoint: authentication, the JSON-RPC envelope, accounts, signing methods, and
+// calls to the node.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -46,7 +47,7 @@ beforeEach(() => {
   node.calls.length = 0;
 });
 
-test('a client shows its secret as Bearer or Basic, and only over TLS', async () => {
+test('a client authenticates with Bearer or Basic, and only over TLS', async () => {
   const [id, secret] = [endpoint.client.accessKeyId, secretText(endpoint.client)];
   const other = add('other', {});
   const basic = (text: string) => `Basic ${Buffer.from(text).toString('base64')}`;
@@ -82,7 +83,7 @@ test('a client shows its secret as Bearer or Basic, and only over TLS', async ()
   assert.ok(!endpoint.logged.join().includes(secret));
 });
 
-test('an answer has the id of its call as it was written, and a batch an answer for each call with an id', async () => {
+test("a response echoes the call's id verbatim, and a batch gets one response for each call with an id", async () => {
   for (const id of ['0', '"a,\\"}"', 'null', '18446744073709551615', '1.50', '{"a":[1]}', 'true'])
     assert.equal(
       (await endpoint.post(CHAIN_ID.replace('1', id))).text,
@@ -122,7 +123,7 @@ test('an answer has the id of its call as it was written, and a batch an answer 
   assert.equal((await endpoint.post(' '.repeat(1_500_001))).status, 413);
 });
 
-test('a switch succeeds to the chain of the URL, and else names that chain', async () => {
+test('wallet_switchEthereumChain accepts only the chain of the URL, and its error names that chain', async () => {
   const method = 'wallet_switchEthereumChain';
   assert.equal(await endpoint.result(method, [{ chainId: '0xa' }], { at: '10' }), null);
   const errorOf = async (...params: readonly unknown[]) =>
@@ -131,7 +132,7 @@ test('a switch succeeds to the chain of the URL, and else names that chain', asy
   assert.equal((await errorOf()).code, -32602);
 });
 
-test('the URL names a chain, and nothing that has no effect', async () => {
+test('rejects a URL without a valid chain id, and parameters that would have no effect', async () => {
   for (const at of ['10', '0xa', '10/', '10?wait=5'])
     assert.equal(await endpoint.result('eth_chainId', [], { at }), '0xa');
   assert.equal(await endpoint.result('net_version', [], { at: '10' }), '10');
@@ -148,7 +149,7 @@ test('the URL names a chain, and nothing that has no effect', async () => {
   assert.equal((await endpoint.post(CHAIN_ID, { headers: { 'idempotency-key': 'a' } })).status, 400);
 });
 
-test("the accounts are the client's keys for Ethereum, at the paths of the URL or of its rights", async () => {
+test("lists the client's Ethereum keys as accounts, at the paths from the URL or from its permissions", async () => {
   const accounts = (at: string, client = endpoint.client) =>
     endpoint.call('eth_accounts', [], { at, client });
   assert.deepEqual((await accounts('1')).result, [from]);
@@ -167,7 +168,7 @@ test("the accounts are the client's keys for Ethereum, at the paths of the URL o
   );
 });
 
-test('a client signs only its kinds, and uses the node only if it signs for Ethereum', async () => {
+test('a client can sign only its own message types, and can use the node only if it signs for Ethereum', async () => {
   const texts = add('texts', { kinds: ['ethereum-message'] });
   const { error } = await endpoint.call('eth_sendTransaction', [{ from, to: PAYEE }], { client: texts });
   assert.match(
@@ -180,7 +181,7 @@ test('a client signs only its kinds, and uses the node only if it signs for Ethe
   assert.deepEqual(node.calls, []);
 });
 
-test('messages are signed as wallets sign them, and never as bare digests', async () => {
+test('signs messages as wallets do, and never as raw digests', async () => {
   const hex = hexlify(toUtf8Bytes('good morning'));
   for (const [method, ...params] of [
     ['personal_sign', hex, from],
@@ -195,7 +196,7 @@ test('messages are signed as wallets sign them, and never as bare digests', asyn
     assert.equal((await endpoint.call('personal_sign', params)).error?.code, -32602);
 });
 
-test('a rejection has the code 4001, its reason and its request', async () => {
+test('a rejection has the code 4001, and includes its reason and request id', async () => {
   endpoint.decision = REJECTED;
   const { error } = await endpoint.call('personal_sign', ['good night', from]);
   assert.deepEqual([error?.code, error?.data?.code], [4001, 'REJECTED']);
@@ -203,7 +204,7 @@ test('a rejection has the code 4001, its reason and its request', async () => {
   assert.equal((await pair.stateOf(error!.data!.request!)).client, 'tools');
 });
 
-test('typed data is an object or a text, loses no digit, and is for the chain of the URL', async () => {
+test('typed data may be an object or a string, loses no digits, and must be for the chain of the URL', async () => {
   const types = { Vote: [{ name: 'weight', type: 'uint256' }] };
   const data = (chainId: unknown) => ({
     types,
@@ -233,7 +234,7 @@ test('typed data is an object or a text, loses no digit, and is for the chain of
   assert.match(JSON.parse(text).error.message, /9007199254740993/);
 });
 
-test('eth_signTypedData takes long integers digit by digit, as web3.py sends them', async () => {
+test('eth_signTypedData keeps every digit of the unquoted long integers that web3.py sends', async () => {
   const types = {
     Vote: [
       { name: 'text', type: 'string' },
@@ -248,7 +249,7 @@ test('eth_signTypedData takes long integers digit by digit, as web3.py sends the
   for (const weight of [7n, 2n ** 255n - 1n, -(2n ** 53n) - 1n])
     assert.equal(verifyTypedData(domain, types, { text, weight }, (await sign(weight)).result), from);
   assert.equal((await sign('0.12345678901234567')).error.code, -32003);
-  // MetaMask has an older format under this name.
+  // MetaMask uses this method name for an older format, which is not supported.
   assert.match((await endpoint.call('eth_signTypedData', [types.Vote, from])).error!.message, /EIP-712/);
 });
 
@@ -281,7 +282,7 @@ test('with signed=object, eth_signTransaction returns raw and tx', async () => {
     assert.match((await endpoint.post(CHAIN_ID, { at: `1?${query}` })).text, /signed cannot be/);
 });
 
-test('without a node a whole transaction is signed, and the rest names the setting', async () => {
+test('without a node, signs a complete transaction, and other calls get an error that names the setting', async () => {
   const way = { at: String(BARE_CHAIN) };
   const whole = { from, to: PAYEE, value: '0x5', nonce: '0x3', gas: '0x5208', gasPrice: '0x9' };
   const signed = Transaction.from(await endpoint.result('eth_signTransaction', [whole], way));
@@ -298,7 +299,7 @@ test('without a node a whole transaction is signed, and the rest names the setti
     assert.match((await endpoint.call(method, [whole], way)).error!.message, /needs a node.*"nodes"/);
 });
 
-test('the fields of each type give the bytes that ethers writes', async () => {
+test('each transaction type is serialised to the same bytes as by ethers', async () => {
   const accessList = [{ address: PAYEE, storageKeys: [`0x${'01'.repeat(32)}`] }];
   const delegation = await Wallet.createRandom().authorize({ address: PAYEE, chainId: 1, nonce: 4 });
   const { r, s, yParity } = delegation.signature;
@@ -352,7 +353,7 @@ test('the fields of each type give the bytes that ethers writes', async () => {
   }
 });
 
-test('an unknown or contradictory field is refused before anybody is asked', async () => {
+test('rejects an unknown or contradictory field without creating a request', async () => {
   const made = pair.made;
   const delegation = { chainId: '0xa', address: PAYEE, nonce: 0, yParity: 0, r: 1, s: 1 };
   for (const [fields, reason] of [
@@ -383,14 +384,14 @@ test('an unknown or contradictory field is refused before anybody is asked', asy
   assert.equal(pair.made, made);
 });
 
-test('docs/integrations/json-rpc.md names exactly the methods that are served', () => {
+test('docs/integrations/json-rpc.md lists exactly the supported methods', () => {
   const page = readFileSync(join(REPOSITORY, 'docs/integrations/json-rpc.md'), 'utf8');
   const section = page.slice(page.indexOf('## Methods'), page.indexOf('No other method does'));
   const named = section.match(/(?<=`)(eth|wallet|net|web3|personal|hardhat)_\w+/g);
   assert.deepEqual(named?.toSorted(), [...OWN_METHODS, ...READING_METHODS].toSorted());
 });
 
-test('only reading methods reach the node, with their parameters unchanged', async () => {
+test('forwards only read-only methods to the node, with their parameters unchanged', async () => {
   for (const method of READING_METHODS) {
     assert.equal((await endpoint.call(method, [PAYEE])).error, undefined);
     assert.equal(node.calls.at(-1)?.method, method);
@@ -406,7 +407,7 @@ test('only reading methods reach the node, with their parameters unchanged', asy
   assert.deepEqual(node.calls, []);
 });
 
-test("a node's error reaches the client with its data, and without the key of the URL", async () => {
+test("passes a node's error to the client with its data, but without the API key from the node's URL", async () => {
   const answer = (error: object) => {
     node.instead = (method, response) => method !== 'eth_chainId' && response.end(JSON.stringify({ error }));
     return endpoint.call('eth_call');
@@ -421,7 +422,7 @@ test("a node's error reaches the client with its data, and without the key of th
   assert.deepEqual(error, { code: -32000, message: 'no key ...\\u{1b}[2J' });
 });
 
-test('a node is held to its chain, to a size and to a time, and no redirection is followed', async () => {
+test("checks a node's chain id, limits response size and time, and follows no redirects", async () => {
   const clock = new TestClock();
   const { signal } = new AbortController();
   const refused = (call: Promise<unknown>, reason: RegExp) =>
@@ -466,7 +467,7 @@ test('a node is held to its chain, to a size and to a time, and no redirection i
   await refused(own.call('eth_gasPrice'), /for chain 1 serves chain 5/);
 });
 
-test('no error in the settings quotes the URL of a node', (t) => {
+test("errors about the settings never contain a node's URL", (t) => {
   const stateFolder = mkdtempSync(join(tmpdir(), 'nodes-'));
   t.after(() => rmSync(stateFolder, { recursive: true }));
   const load = (nodes: unknown) => {

@@ -1,4 +1,5 @@
-// ethers and viem pay through a proxy before anvil that times out, forgets and refuses early nonces, while daemons are killed.
+// ethers and viem make payments while daemons are killed. The daemon reaches anvil through a proxy that times
+// out, drops transactions, and refuses nonces that are not yet due.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
@@ -73,7 +74,7 @@ async function answer(method: string, params: string[], response: ServerResponse
   const { from, nonce, hash } = Transaction.from(params[0]);
   if (nonce > Number(await anvil.call('eth_getTransactionCount', from, 'latest')))
     throw new Error('nonce too high');
-  // Each fault comes once, and then in one of three attempts.
+  // The first sends get each fault once. After that, about one send in three gets a fault.
   const fault = FAULTS[sends] ?? FAULTS[createHash('sha256').update(String(sends)).digest()[0]! % 15];
   sends += 1;
   if (sends % KILL_EVERY === 0) restarted = restarted.then(restart);
@@ -100,7 +101,10 @@ async function restart(): Promise<void> {
 const payeeOf = (n: number) => toBeHex(0x10000 + n, 20) as Address;
 const received = async (n: number) => Number(await anvil.call('eth_getBalance', payeeOf(n), 'latest'));
 
-/** The hash, or `undefined` after a definite failure. The call is repeated while its outcome is unknown. */
+/**
+ * Makes a payment and returns its hash, or undefined after a definite failure. Repeats the call for as long
+ * as the outcome is unknown.
+ */
 async function pay(n: number, account: Address): Promise<string | undefined> {
   const payment = { to: payeeOf(n), value: 1n };
   for (;;)
@@ -120,14 +124,14 @@ async function pay(n: number, account: Address): Promise<string | undefined> {
 
 const service = await connect({ url: origin, accessKeyId, secretAccessKey, ca });
 
-test('each payment is on the chain exactly once, or its caller was told that it is not', async (t) => {
+test('each payment is on the chain exactly once, or its caller was told that it failed', async (t) => {
   const hashes: (string | undefined)[] = [];
   let [next, ended] = [0, 0];
   const callers = Array.from({ length: 3 * ACCOUNTS }, async (_, caller) => {
     for (let n = next++; n < PAYMENTS; n = next++, ended += 1)
       hashes[n] = await pay(n, accounts[caller % ACCOUNTS]!);
   });
-  // A refusal can leave a gap that no later payment closes. The operator closes it, as the manual says.
+  // A refusal can leave a nonce gap that no later payment closes. Close it as the manual tells operators to.
   const isSettled = async (): Promise<boolean> => {
     await restarted;
     const transactions = (await service.requests()).flatMap(({ transaction }) => transaction ?? []);
@@ -152,7 +156,7 @@ test('each payment is on the chain exactly once, or its caller was told that it 
   t.diagnostic(`${paid} of ${PAYMENTS} paid, ${sends} attempts with a due nonce, ${kills} kills`);
 });
 
-test('a stuck payment is sped up as the manual shows', async () => {
+test('a stuck payment can be sped up with the code from the manual', async () => {
   isFaulty = false;
   await daemons.linked();
   await anvil.call('evm_setAutomine', false);

@@ -1,4 +1,4 @@
-// The refusals of Hardhat's own node are recognised.
+// Tests that the error messages of Hardhat's own node are classified correctly.
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -15,14 +15,14 @@ import { until } from '../../support/until.js';
 
 const CHAIN = 31337;
 const GWEI = 10n ** 9n;
-/** Hardhat 3 and the native code of its chain need Node.js 22. */
+/** Hardhat 3 and its native chain simulator need Node.js 22. */
 const hasChain3 = Number.parseInt(process.versions.node, 10) >= 22;
 
 for (const [version, cli, config, skip] of [
   ['hardhat2', 'internal/cli/cli.js', 'module.exports = { networks: {} };', false],
   ['hardhat', 'dist/src/cli.js', 'export default {};', !hasChain3 && 'needs Node.js 22'],
 ] as const)
-  test(`${version} refuses what it will not mine, and takes the rest`, { skip }, async (t) => {
+  test(`the responses of ${version} are classified as refused, accepted or unknown`, { skip }, async (t) => {
     const [cwd, port] = [mkdtempSync(join(tmpdir(), 'hardhat-')), await freePort()];
     const program = join(installed('hardhat'), 'node_modules', version);
     const isThree = version === 'hardhat';
@@ -73,7 +73,7 @@ for (const [version, cli, config, skip] of [
       assert.match(await outcomeOf(fields), /^refused/);
     assert.match(await outcomeOf({}, 1n), /^refused/);
     assert.match(await outcomeOf({ nonce: 5 }), /^unknown/);
-    // Hardhat mines a transaction that reverts, and answers with an error.
+    // Hardhat mines a transaction that reverts, but still returns an error.
     assert.equal(await outcomeOf({ to: null, gasLimit: 99_000, data: '0x60006000fd' }), 'taken');
     assert.match(await outcomeOf({}), /^unknown/);
     await node.call('evm_setAutomine', false);

@@ -1,4 +1,5 @@
-// A payment that fails inside a real Safe or EntryPoint, whose transaction has status 1, is not shown as mined.
+// Tests that a payment that fails inside a real Safe or EntryPoint is reported as `reverted`, although its
+// transaction has status 1.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -39,7 +40,7 @@ function listed(contract: Contract, delegate = false): Contract {
   return contract;
 }
 
-/** The state in which the outbox leaves a transaction with status 1. */
+/** Sends a transaction that is mined with status 1, and returns the state that the outbox gives it. */
 async function stateAfter({ to, data }: Call): Promise<string> {
   const hash = await endpoint.result(
     'eth_sendTransaction',
@@ -73,14 +74,17 @@ async function newSafe(owner: viem.Address): Promise<Contract> {
   return listed({ abi: singleton.abi, address });
 }
 
-/** An owner that makes the call needs no signature. With `safeTxGas`, the Safe catches a failure. */
+/**
+ * Builds an `execTransaction` call. An owner that sends the call itself needs no signature. A non-zero
+ * `safeTxGas` makes the Safe catch a failure.
+ */
 const execution = (safe: Contract, owner: viem.Address, { to, value, data }: Call, operation = 0): Call =>
   call(safe, 'execTransaction', [
     ...[to, value, data, operation, 500_000n, 0n, 0n, NONE, NONE],
     viem.concat([viem.pad(owner), viem.zeroHash, '0x01']),
   ]);
 
-test('a payment that fails in a Safe, for an owner or a module, is reverted', async () => {
+test('a payment that fails in a Safe is reported as reverted, whether an owner or a module sent it', async () => {
   const safe = await newSafe(own);
   assert.equal(await stateAfter(execution(safe, own, payment(TOO_MUCH))), 'reverted');
   assert.equal(await stateAfter(execution(safe, own, payment(1n))), 'mined');
@@ -91,7 +95,7 @@ test('a payment that fails in a Safe, for an owner or a module, is reverted', as
   }
 });
 
-test('a payment that fails in a Safe inside the batch of another Safe is reverted', async () => {
+test("a payment that fails in a Safe inside another Safe's batch is reported as reverted", async () => {
   const outer = await newSafe(own);
   const [inner, multiSend] = [
     await newSafe(outer.address),
@@ -117,7 +121,7 @@ test('a payment that fails in a Safe inside the batch of another Safe is reverte
 const topicOf = (abi: viem.Abi, eventName: string) =>
   viem.encodeEventTopics({ abi, eventName })[0] as viem.Hex;
 
-test("a payee's event does not fake a failure", async () => {
+test('a recipient cannot fake a failure by emitting the failure event', async () => {
   const [safe, payee] = [await newSafe(own), newAddress()];
   // This code emits the event, with 64 zero bytes as its data.
   await chain.node.call(
@@ -129,7 +133,7 @@ test("a payee's event does not fake a failure", async () => {
   assert.equal(await stateAfter(payment(0n, payee)), 'mined');
 });
 
-test('the events of each version of Safe are known, and only those about the payment count', async () => {
+test('recognises the events of each Safe version, and counts only those about the payment', async () => {
   const safe = { abi: singleton.abi, address: newAddress() };
   const fields = { chainId: CHAIN, gas: 1n, maxFeePerGas: 1n, ...execution(safe, own, payment(1n)) };
   const signed = await chain.stranger.signTransaction(fields);
@@ -151,12 +155,12 @@ test('the events of each version of Safe are known, and only those about the pay
       file,
     );
   }
-  // The payee has had the Safe execute something else.
+  // The recipient has made the Safe execute another transaction, and only that one has failed.
   assert.equal(await hasFailed(safe.abi, ['ExecutionFailure', 'ExecutionSuccess']), false);
   assert.equal(await hasFailed(safe.abi, ['ExecutionFromModuleFailure']), false);
 });
 
-test('a user operation that fails is reverted', async () => {
+test('a failed user operation is reported as reverted', async () => {
   const entryPoint = listed(await chain.deploy(published('EntryPoint')));
   const accounts = await chain.deploy(published('SimpleAccountFactory'), entryPoint.address);
   // Only the EntryPoint's helper may create accounts.

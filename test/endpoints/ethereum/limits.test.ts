@@ -1,4 +1,5 @@
-// JSON-RPC for Ethereum: what one client can get of other clients' keys and requests, of memory, and of time.
+// Tests that a JSON-RPC client cannot use other clients' keys or requests, and that its use of memory and
+// time is limited.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -13,13 +14,13 @@ const { node, pair } = endpoint;
 const add = (name: string, more: object = {}) =>
   pair.alice.clients.add({ name, keys: ['treasury'], may: ['sign'], ...more });
 
-test('a client with a path pays from its own accounts only, whatever others have listed', async () => {
+test('a client that is restricted to a path pays only from its own accounts, whatever other clients have listed', async () => {
   const client = add('shop', { path: ['7/*'] });
   const pay = async (path: string, at: string) => {
     const [from] = await endpoint.result('eth_accounts', [], { at: `1?path=${path}` });
     return await endpoint.call('eth_sendTransaction', [{ from, to: PAYEE }], { client, at });
   };
-  // The client may see the extended key of 7, and may not sign with that key.
+  // The client may see the extended public key at path 7, but may not sign with that key.
   for (const path of ['m', '8/0', '7']) {
     assert.equal(
       (await endpoint.call('eth_accounts', [], { client, at: `1?path=${path}` })).error?.code,
@@ -31,7 +32,7 @@ test('a client with a path pays from its own accounts only, whatever others have
   assert.equal((await pay('7/3', '1')).result, node.taken[0]!.hash);
 });
 
-test('a client neither joins, sees nor withdraws the request of another one', async (t) => {
+test("a client cannot join, see or cancel another client's request", async (t) => {
   t.after(() => Object.assign(endpoint, { decision: APPROVED }));
   endpoint.decision = undefined;
   const [client, { from, at }] = [add('other'), await endpoint.newAccount()];
@@ -45,14 +46,14 @@ test('a client neither joins, sees nor withdraws the request of another one', as
   assert.deepEqual([(await own).error, (await other).error?.code], [undefined, 4001]);
 });
 
-test('the calls of a batch derive each account once', async (t) => {
+test('the calls of a batch derive each account only once', async (t) => {
   const [accounts, session] = [new Accounts(), pair.sessionOf(endpoint.client)];
   const { mock } = t.mock.method(session, 'run');
   await Promise.all(Array.from({ length: 10 }, () => accounts.list(session, { keys: [], paths: ['9/*'] })));
   assert.equal(mock.callCount(), 20);
 });
 
-test("a node's answer takes a client's room until the client has read it or has gone", async (t) => {
+test("a node's response counts against the client's quota until the client has read it or disconnected", async (t) => {
   const answer = `{"result":"${'a'.repeat(MAX_ANSWER_BYTES - 100)}"}`;
   t.after(() => Object.assign(node, { instead: undefined }));
   node.instead = (method, response) => method === 'eth_getLogs' && response.end(answer);
@@ -66,7 +67,7 @@ test("a node's answer takes a client's room until the client has read it or has 
   await until(async () => (await refusal()) === undefined, 'the room is free');
 });
 
-test('a client has a limited number of open transactions of an account, and others have their own', async () => {
+test('limits the open transactions of an account separately for each client', async () => {
   endpoint.decision = undefined;
   await endpoint.serve(true, { transactions: 2 });
   const { from, at } = await endpoint.newAccount();

@@ -1,4 +1,5 @@
-// The outbox before anvil: the states of a transaction, and what nodes, reorganisations, freezes and cancellations do to them.
+// Tests the outbox against anvil: how node failures, reorganisations, freezes and cancellations change the
+// state of a transaction.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import type { ServerResponse } from 'node:http';
@@ -27,18 +28,23 @@ const { node, pair } = endpoint;
 endpoint.holdTime();
 let account: { readonly from: string; readonly at: string };
 
-/** The hashes of all that the daemon has sent for the account, and the last of these transactions. */
+/**
+ * The hashes of all transactions that the daemon has sent for the account. `lastSent` holds the bytes of the
+ * last one.
+ */
 let sent: string[];
 let lastSent: string;
-/** Answers in the place of anvil. A text is the message of an error. */
+/** Responses that replace anvil's, by method. A string is returned as an error message. */
 let faults: Record<string, string | ((response: ServerResponse) => unknown)>;
 const SEND = 'eth_sendRawTransaction';
 node.instead = (method, response) => {
   const { params } = JSON.parse(node.calls.at(-1)!.text);
-  // Besu refuses some transactions with the code that others have for too many calls.
+  // Use -32005 for refused transactions, as Besu sometimes does, although other nodes use that code for rate
+  // limiting.
   const code = method === SEND ? -32005 : -32000;
   const refuse = (message: string) => response.end(JSON.stringify({ error: { code, message } }));
-  // After a restart, the daemon also sends what earlier tests have left.
+  // After a restart, the daemon also resends transactions left over from earlier tests. Do not record or fail
+  // those.
   const isLeftOver = method === SEND && Transaction.from(params[0]).from !== account.from;
   const fault = isLeftOver ? undefined : faults[method];
   if (method === SEND && !isLeftOver) {
@@ -52,7 +58,7 @@ node.instead = (method, response) => {
   );
 };
 
-/** The outbox's time passes only in {@link tick}. */
+/** The outbox's pending tick timers. They fire only when a test calls {@link tick}. */
 const timers = new Set<() => void>();
 const { clock } = pair.alice.context;
 const { after: plan } = clock;
@@ -100,7 +106,7 @@ const minedCount = async () => Number(await anvil.call('eth_getTransactionCount'
 const GWEI = 1_000_000_000;
 const fees = (gwei: number) => ({ maxFeePerGas: gwei * GWEI, maxPriorityFeePerGas: gwei * GWEI });
 
-/** The id of a payment whose first attempt has had no definite answer. */
+/** Makes a payment whose first send gets no definite response, and returns its request id. */
 async function queued(way?: Way): Promise<string> {
   faults[SEND] ??= 'context deadline exceeded';
   const { error } = await pay(1, {}, way);
@@ -109,7 +115,7 @@ async function queued(way?: Way): Promise<string> {
   return error.data!.request!;
 }
 
-/** The id of a payment that was signed while the node was down. */
+/** Makes a payment that is signed while the node is down, and returns its request id. */
 async function unsent(): Promise<string> {
   endpoint.decision = undefined;
   const call = pay(1);
@@ -129,7 +135,7 @@ async function payElsewhere(): Promise<string> {
   return hash;
 }
 
-test('only the errors of a check before the pool are definite', () => {
+test("only the errors of checks that run before a node's pool count as definite", () => {
   const definite = (message: string) => isDefinite(new NodeRefusal(-32000, message, undefined));
   for (const message of [
     'insufficient funds for gas * price + value: balance 0, tx cost 1, overshot 1',
@@ -162,7 +168,7 @@ test('only the errors of a check before the pool are definite', () => {
     assert.ok(!definite(message), message);
 });
 
-test('the request, the history, its CSV and the console tell whether a transaction was mined', async () => {
+test('the request, the history, its CSV export and the console show whether a transaction was mined', async () => {
   const failing = `0x${'fe'.repeat(20)}`;
   await anvil.call('anvil_setCode', failing, '0x60006000fd');
   for (const [nonce, state] of ['mined', 'reverted'].entries()) {
@@ -179,11 +185,11 @@ test('the request, the history, its CSV and the console tell whether a transacti
   }
 });
 
-test('a definite error refuses only on the first attempt', async () => {
+test('a definite error marks a transaction as refused only on the first attempt', async () => {
   faults[SEND] = 'Transaction gas limit exceeds block gas limit';
   assert.equal((await pay(2)).error?.code, -32000);
   const refused = lastId();
-  // The connection breaks after the bytes have left.
+  // Break the connection after the transaction has been sent.
   faults[SEND] = (response) => {
     faults[SEND] = 'insufficient funds';
     response.destroy();
@@ -201,7 +207,7 @@ test('a definite error refuses only on the first attempt', async () => {
   );
 });
 
-/** A payment that the node refuses. `keep` puts it into anvil's pool after all. */
+/** Makes a payment that the node refuses. The returned `keep` puts it into anvil's pool anyway. */
 async function refusedPayment(value = 1, fields?: object) {
   faults[SEND] = 'insufficient funds';
   const { error } = await pay(value, fields);
@@ -211,7 +217,7 @@ async function refusedPayment(value = 1, fields?: object) {
   return { id: error!.data!.request!, hash: sent.at(-1)!, keep: () => anvil.call(SEND, signed) };
 }
 
-test('a refused transaction is never sent again, and is watched, also after a restart', async () => {
+test('a refused transaction is never resent but is still watched, even after a restart', async () => {
   const { id, hash, keep } = await refusedPayment();
   await endpoint.restart();
   await rounds();
@@ -223,7 +229,7 @@ test('a refused transaction is never sent again, and is watched, also after a re
   assert.equal(await minedCount(), 2);
 });
 
-test('a refused transaction of version 0.4.0 is watched', async () => {
+test('watches a refused transaction that version 0.4.0 stored', async () => {
   const { id, keep } = await refusedPayment();
   const ordered = store().ofRequest(id)!;
   const { journal } = pair.alice.context;
@@ -244,7 +250,7 @@ for (const fields of [{}, { gas: 30_000 }, { nonce: 0 }])
     assert.deepEqual([(await pay(1, fields)).result, await minedCount()], [hash, 1]);
   });
 
-test('the retry of a refused transaction takes its nonce, and the call after it is a new payment', async () => {
+test('the retry of a refused transaction reuses its nonce, and the next equal call is a new payment', async () => {
   const [lower, { id }] = [await unsent(), await refusedPayment(2)];
   await endpoint.post('', { withdraws: lower });
   await pay(2);
@@ -279,7 +285,7 @@ test('the retry of a refused transaction is refused while another payment has it
   assert.equal((await transactionOf(lastId())).nonce, 1);
 });
 
-test('the retry of a refused transaction waits while the node has it, or does not say who has used its nonce', async () => {
+test('the retry of a refused transaction is blocked while it is pending, or while the user of its nonce is unknown', async () => {
   await anvil.call('evm_setAutomine', false);
   const { hash, keep } = await refusedPayment();
   await keep();
@@ -294,7 +300,7 @@ test('the retry of a refused transaction waits while the node has it, or does no
   assert.deepEqual([(await pay(1)).result, sent], [hash, [hash]]);
 });
 
-test('a retry that fails is no definite failure while the refused transaction may be mined', async () => {
+test('a failed retry gets UNDECIDED while the refused transaction may still be mined', async () => {
   const { id, hash, keep } = await refusedPayment();
   faults.eth_estimateGas = 'insufficient funds';
   const unfilled = await pay(1);
@@ -308,7 +314,7 @@ test('a retry that fails is no definite failure while the refused transaction ma
 });
 
 for (const first of [{}, { nonce: 0 }])
-  test(`a rerun with the next nonce is undecided until it asks about the mined refusal of ${JSON.stringify(first)}`, async () => {
+  test(`after a refused payment with ${JSON.stringify(first)} is mined, a rerun gets UNDECIDED until it queries the hash`, async () => {
     const { id, hash, keep } = await refusedPayment(1, first);
     await keep();
     const assertUndecided = async () =>
@@ -322,7 +328,7 @@ for (const first of [{}, { nonce: 0 }])
     assert.equal(await minedCount(), 2);
   });
 
-test('a rerun is undecided while another payment waits with the nonce of its refused transaction', async () => {
+test('a rerun gets UNDECIDED while another payment waits with the nonce of the refused transaction', async () => {
   const { id } = await refusedPayment(1, { nonce: 0 });
   endpoint.decision = undefined;
   const other = pay(2);
@@ -338,7 +344,7 @@ test('a rerun is undecided while another payment waits with the nonce of its ref
   assert.equal(await minedCount(), 2);
 });
 
-test('a refused speed-up or cancellation holds up no further payment', async () => {
+test('a refused speed-up or cancellation does not block later payments', async () => {
   await anvil.call('evm_setAutomine', false);
   const hashes = [(await pay(1, fees(5))).result];
   await refusedPayment(1, { nonce: 0, ...fees(4) });
@@ -349,7 +355,7 @@ test('a refused speed-up or cancellation holds up no further payment', async () 
   assert.deepEqual(hashes, [sent[0], ...sent.slice(3)]);
 });
 
-test('a rejection that nobody has heard is no definite failure once the refused transaction is mined', async () => {
+test('an undelivered rejection of a retry is not a definite failure once the refused transaction is mined', async () => {
   const { id, hash, keep } = await refusedPayment();
   endpoint.decision = undefined;
   await pay(1, {}, { at: `${account.at}&wait=1s` });
@@ -362,7 +368,7 @@ test('a rejection that nobody has heard is no definite failure once the refused 
   assert.equal((await pay(1)).result, hash);
 });
 
-test('a refusal that nobody has heard does not answer a payment after its retry', async () => {
+test('an undelivered refusal is not returned to a new payment after a retry has succeeded', async () => {
   endpoint.decision = undefined;
   await pay(1, { gas: 30_000 }, { at: `${account.at}&wait=1s` });
   const [id] = await endpoint.open(1);
@@ -374,7 +380,7 @@ test('a refusal that nobody has heard does not answer a payment after its retry'
   assert.equal(await minedCount(), 2);
 });
 
-test('after a late answer, the retry of a payment that was cancelled on the chain gets its failure', async () => {
+test('after a late response, the retry of a payment that was cancelled on the chain gets that failure', async () => {
   await anvil.call('evm_setAutomine', false);
   endpoint.decision = undefined;
   const first = pay(1, fees(5));
@@ -390,7 +396,7 @@ test('after a late answer, the retry of a payment that was cancelled on the chai
   assert.equal((await pay(1)).result, sent.at(-1));
 });
 
-test('after many refusals, a retry offers the last transaction again, unless its fees are far from it', async () => {
+test('after many refusals, a retry resends the last transaction unless its fees differ greatly', async () => {
   for (let n = 0; n < MAX_REFUSALS + 2; n += 1) await refusedPayment(1, fees(10 + n));
   assert.equal(new Set(sent).size, MAX_REFUSALS);
   const { id, hash } = await refusedPayment(1, fees(40));
@@ -408,7 +414,7 @@ test('after many refusals, a retry offers the last transaction again, unless its
   assert.equal(await minedCount(), 2);
 });
 
-test('a refused transaction stays refused when the block of its rival is undone', async () => {
+test('a refused transaction stays refused when a reorganisation undoes the transaction that used its nonce', async () => {
   const { id, hash, keep } = await refusedPayment();
   const before = await anvil.call('evm_snapshot');
   await payElsewhere();
@@ -421,7 +427,7 @@ test('a refused transaction stays refused when the block of its rival is undone'
   await becomes(id, 'mined');
 });
 
-test('of refused replacements, only a speed-up and a cancellation can be tried again', async () => {
+test('a refused replacement can be retried only if it is a speed-up or a cancellation', async () => {
   await anvil.call('evm_setAutomine', false);
   await pay(1, fees(5));
   const retried = async (value: number, to: string, gwei: number) => {
@@ -432,7 +438,7 @@ test('of refused replacements, only a speed-up and a cancellation can be tried a
   assert.deepEqual([await retried(1, PAYEE, 9), await retried(0, account.from, 20)], [undefined, undefined]);
 });
 
-test('transactions that the node shows but has not passed on are sent again', async () => {
+test('resends transactions that the node reports as known but has not forwarded', async () => {
   faults[SEND] = (response) => response.end('{"result":"0x"}');
   const hashes = [(await pay(1)).result, (await pay(2)).result];
   const id = lastId();
@@ -441,7 +447,7 @@ test('transactions that the node shows but has not passed on are sent again', as
   assert.deepEqual([...new Set(sent)], hashes);
 });
 
-test("an alert names the node's error, and the newest payment with the nonce", async () => {
+test("an alert includes the node's error, and names the newest payment with the nonce", async () => {
   await anvil.call('evm_setAutomine', false);
   await pay(1, fees(5));
   await pay(2, { nonce: 0, ...fees(9) });
@@ -457,7 +463,7 @@ test("an alert names the node's error, and the newest payment with the nonce", a
   await alerts(/answers with status 502/);
 });
 
-/** A call whose request waits for bob. */
+/** Makes a call whose request waits for bob's decision. */
 async function waiting(value: number, fields?: object) {
   endpoint.decision = undefined;
   const answer = pay(value, fields);
@@ -466,7 +472,7 @@ async function waiting(value: number, fields?: object) {
 }
 const isAtBob = (id: string) => pair.bob.audit.unfinished().has(id);
 
-test('a request whose nonce the chain uses ends at all parties, also after a restart', async () => {
+test('a waiting request is cancelled at all parties when the chain uses its nonce, even after a restart', async () => {
   const { id, answer } = await waiting(1);
   answer.catch(() => {});
   await endpoint.restart();
@@ -481,7 +487,7 @@ test('a request whose nonce the chain uses ends at all parties, also after a res
   assert.match(error!.message, new RegExp(`${other} has used its nonce 0`));
 });
 
-test('a waiting speed-up gets the hash of its original, although the receipt comes late', async () => {
+test('a waiting speed-up gets the hash of its original, even if the receipt arrives late', async () => {
   await anvil.call('evm_setAutomine', false);
   const { result: hash } = await pay(1, fees(5));
   const { id, answer } = await waiting(1, { nonce: 0, ...fees(9) });
@@ -495,7 +501,7 @@ test('a waiting speed-up gets the hash of its original, although the receipt com
   assert.deepEqual([(await answer).result, receipts], [hash, 2]);
 });
 
-test('a waiting speed-up is undecided if the node never says who has used its nonce', async () => {
+test('a waiting speed-up gets UNDECIDED if the node never reports which transaction used its nonce', async () => {
   await anvil.call('evm_setAutomine', false);
   await pay(1, fees(5));
   const { id, answer } = await waiting(1, { nonce: 0, ...fees(9) });
@@ -529,7 +535,7 @@ test('the outboxes of all accounts poll in turn', async () => {
   assert.ok(performance.now() - start >= 16 * POLL_MILLIS);
 });
 
-test('a transaction that the node forgets keeps its nonce, and is sent again until its block is final', async (t) => {
+test('a transaction that the node drops keeps its nonce, and is resent until its block is final', async (t) => {
   await anvil.call('evm_setAutomine', false);
   const before = await anvil.call('evm_snapshot');
   const { result: hash } = await pay(1);
@@ -551,7 +557,7 @@ test('a transaction that the node forgets keeps its nonce, and is sent again unt
   assert.deepEqual([(await transactionOf(id)).state, [...new Set(sent)]], ['mined', [hash]]);
 });
 
-test('a stuck payment raises an alert, and only the newest bytes for its nonce are sent again', async () => {
+test('a stuck payment raises an alert, and only the newest transaction with its nonce is resent', async () => {
   await anvil.call('evm_setAutomine', false);
   await pay(1, fees(5));
   const slow = lastId();
@@ -573,7 +579,7 @@ test('a stuck payment raises an alert, and only the newest bytes for its nonce a
   assert.deepEqual([(await transactionOf(slow)).replacedBy, [...new Set(sent)]], [hash, [hash]]);
 });
 
-test('a used nonce replaces a transaction only when the other transaction is seen', async () => {
+test('a transaction becomes replaced only once the other transaction with its nonce is found', async () => {
   const id = await queued();
   const other = await payElsewhere();
   faults.eth_getBlockByNumber = 'pruned';
@@ -586,7 +592,7 @@ test('a used nonce replaces a transaction only when the other transaction is see
   assert.match((await pay(1)).error!.message, new RegExp(`${other} has used its nonce 0`));
 });
 
-test('a transaction whose nonce was used before it left is never sent', async () => {
+test('never sends a transaction whose nonce was used before the first send', async () => {
   const id = await unsent();
   await payElsewhere();
   faults.eth_getBlockByNumber = 'pruned';
@@ -594,7 +600,7 @@ test('a transaction whose nonce was used before it left is never sent', async ()
   assert.deepEqual(sent, []);
 });
 
-test('a payment says which one it waits behind, and a gap that stays raises an alert', async () => {
+test('a blocked payment names the request that blocks it, and a persistent nonce gap raises an alert', async () => {
   endpoint.decision = undefined;
   const rejected = pay(1);
   const [first] = await endpoint.open(1);
@@ -621,7 +627,7 @@ test('a payment says which one it waits behind, and a gap that stays raises an a
   await ticking(() => problem() === undefined, 'the end of the alert');
 });
 
-test('a freeze pauses the sending', async () => {
+test('a freeze pauses sending', async () => {
   const id = await queued();
   await pair.run('freeze', { key: 'treasury' }, nobody());
   await rounds();
@@ -631,7 +637,7 @@ test('a freeze pauses the sending', async () => {
   await becomes(id, 'mined');
 });
 
-test('a cancellation withdraws bytes that never left, and frees their nonce', async () => {
+test('cancelling a transaction that was never sent withdraws it and frees its nonce', async () => {
   const id = await unsent();
   assert.equal((await endpoint.post('', { withdraws: id })).status, 200);
   assert.deepEqual([(await pair.stateOf(id)).state, (await transactionOf(id)).state], ['done', 'withdrawn']);
@@ -643,7 +649,7 @@ test('a cancellation withdraws bytes that never left, and frees their nonce', as
   assert.deepEqual([sent, (await transactionOf(lastId())).nonce], [[result], 0]);
 });
 
-test('a cancellation after an attempt ends the sending, and leaves the outcome unknown', async () => {
+test('cancelling after a send attempt stops further sending, and leaves the outcome unknown', async () => {
   const id = await queued();
   const { status, text } = await endpoint.post('', { withdraws: id });
   const transaction = { hash: sent[0], nonce: 0, state: 'queued', stopped: true };
@@ -658,7 +664,7 @@ test('a cancellation after an attempt ends the sending, and leaves the outcome u
   assert.equal((await pay(1)).result, transaction.hash);
 });
 
-test('a repeated call with a nonce does not undo a cancellation, which also ends what the transaction replaces', async () => {
+test('cancelling a speed-up also stops its original, and repeating the call does not undo the cancellation', async () => {
   const first = await queued();
   faults[SEND] = 'context deadline exceeded';
   const bump = () => pay(1, { nonce: 0, ...fees(9) });
@@ -678,14 +684,14 @@ for (const value of [1, 2])
     assert.deepEqual([(await pay(1)).result, await minedCount()], [value === 1 ? hash : undefined, 1]);
   });
 
-test('a transaction is not sent once its key is gone', async ({ mock }) => {
+test('stops sending a transaction once its key has been removed', async ({ mock }) => {
   const id = await queued();
   mock.method(pair.alice.context.store, 'key', () => undefined);
   await rounds();
   assert.deepEqual([(await transactionOf(id)).stopped, sent.length], [true, 1]);
 });
 
-test('a used nonce whose transaction is unknown hides no gap', async () => {
+test('detects a nonce gap above a nonce that an unknown transaction has used', async () => {
   await queued();
   await payElsewhere();
   faults.eth_getBlockByNumber = 'pruned';
@@ -694,7 +700,7 @@ test('a used nonce whose transaction is unknown hides no gap', async () => {
   await ticking(() => [...store().problems.values()].join().includes(wanted), 'the alert');
 });
 
-test('a pending transaction hides no gap above it', async () => {
+test('detects a nonce gap above a pending transaction', async () => {
   await anvil.call('evm_setAutomine', false);
   await pay(1);
   await pay(1, { nonce: 2 });
@@ -702,7 +708,7 @@ test('a pending transaction hides no gap above it', async () => {
   await ticking(() => [...store().problems.values()].join().includes(wanted), 'the alert');
 });
 
-test('a transaction of version 0.3.0 that the node has forgotten frees its nonce', async () => {
+test('a transaction stored by version 0.3.0 frees its nonce when the node drops it', async () => {
   await anvil.call('evm_setAutomine', false);
   const { result: hash } = await pay(1);
   const ordered = store().ofRequest(lastId())!;
@@ -716,7 +722,7 @@ test('a transaction of version 0.3.0 that the node has forgotten frees its nonce
   assert.equal((await transactionOf(lastId())).nonce, 0);
 });
 
-test('the removal of its client ends the sending of a transaction', async () => {
+test('stops sending a transaction when its client is removed', async () => {
   const id = await queued({
     client: pair.alice.clients.add({ name: 'leaving', keys: ['treasury'], may: ['sign'] }),
   });
@@ -725,7 +731,7 @@ test('the removal of its client ends the sending of a transaction', async () => 
   assert.deepEqual([(await transactionOf(id)).stopped, sent.length], [true, 1]);
 });
 
-test('the orders of version 0.3.0 enter the outbox, and count as offered', async () => {
+test('transactions stored by version 0.3.0 enter the outbox, and count as possibly sent', async () => {
   const { result: hash } = await pay(7);
   const ended = lastId();
   await becomes(ended, 'mined');
@@ -751,7 +757,7 @@ test('the orders of version 0.3.0 enter the outbox, and count as offered', async
   assert.deepEqual([...new Set(sent)], [hash, (await pay(1)).result]);
 });
 
-test('after a start, peers get a moment to report a freeze before anything is sent', async () => {
+test('after a restart, peers get time to report a freeze before anything is sent', async () => {
   const id = await queued();
   const asked = (method: string) =>
     node.calls.filter(({ text }) => text.includes(`"${method}","params":["${sent[0]}"`)).length;

@@ -1,4 +1,5 @@
-// eth_sendTransaction pays exactly once, whatever callers, people, the node and the daemon do meanwhile.
+// Tests that `eth_sendTransaction` pays exactly once, whatever the callers, the approvers, the node and the
+// daemon do meanwhile.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { beforeEach, test } from 'node:test';
@@ -16,11 +17,11 @@ endpoint.holdTime();
 let account: { readonly from: string; readonly at: string };
 let made: number;
 
-/** Alice's timers of these lengths get other ones. */
+/** Overrides for alice's timers: maps a requested duration to the duration that is used instead. */
 const lengths = new Map<number, number>();
 const { clock } = pair.alice.context;
 const { after } = clock;
-/** The lengths that alice has asked for. */
+/** The timer durations that alice has requested. */
 const asks = new Set<number>();
 clock.after = (millis, act) => {
   asks.add(millis);
@@ -42,12 +43,12 @@ const pay = (value: number, fields: object = {}, way: Way = {}) =>
     at: account.at,
     ...way,
   });
-/** Nonce and value of what the node has taken. */
+/** Returns the nonce and value of each transaction that the node has accepted. */
 const paid = () => node.of(account.from).map(({ nonce, value }) => `${nonce}: ${value}`);
 const untilPaid = (count: number) => until(() => paid().length === count, `the node has ${count} payments`);
 const asked = () => pair.made - made;
 
-/** Orders a payment, and hangs up when it waits for bob. Returns the id of its request. */
+/** Submits a payment, and disconnects once it waits for bob. Returns its request id. */
 async function abandon(value: number, fields?: object): Promise<string> {
   const [caller, answered] = [new AbortController(), endpoint.answered];
   const call = assert.rejects(pay(value, fields, { signal: caller.signal }));
@@ -58,7 +59,7 @@ async function abandon(value: number, fields?: object): Promise<string> {
   return id!;
 }
 
-test('nonce, gas and fees are filled in, and what the client gives is kept', async () => {
+test('fills in a missing nonce, gas and fees, and keeps the values that the client gives', async () => {
   endpoint.decision = APPROVED;
   const sent = async (fields: object) => {
     const { result } = await pay(1, fields);
@@ -83,7 +84,7 @@ test('nonce, gas and fees are filled in, and what the client gives is kept', asy
   assert.equal(asked(), 5);
 });
 
-test('eth_signTransaction fills in too, and sends nothing', async () => {
+test('eth_signTransaction also fills in missing fields, but sends nothing', async () => {
   endpoint.decision = APPROVED;
   const sign = async () =>
     Transaction.from(
@@ -93,7 +94,7 @@ test('eth_signTransaction fills in too, and sends nothing', async () => {
   assert.deepEqual([first.from, first.nonce, second.nonce, paid()], [account.from, 0, 1, []]);
 });
 
-test('equal calls are one request while it is open, and its fees are filled once', async () => {
+test('equal calls share one request while it is open, and its fees are filled in only once', async () => {
   const id = await abandon(1);
   node.baseFee = 999;
   const { error } = await pay(1, { value: '0x01' }, { at: `${account.at}&wait=1s` });
@@ -107,7 +108,7 @@ test('equal calls are one request while it is open, and its fees are filled once
   assert.deepEqual([asked(), paid(), node.of(account.from)[0]?.maxFeePerGas], [1, ['0: 1'], 205n]);
 });
 
-test('Foundry is told to come back before it hangs up, after a pause that grows', async (t) => {
+test('Foundry is told to retry before it disconnects, with a pause that grows over time', async (t) => {
   const id = await abandon(1);
   lengths.set(FOUNDRY_MILLIS, 0);
   t.after(() => Object.assign(pair, { ahead: 0 }));
@@ -120,8 +121,8 @@ test('Foundry is told to come back before it hangs up, after a pause that grows'
   assert.equal((await other).error, undefined);
 });
 
-test('a payment that is refused within its head start leaves its nonce to the one that came with it', async (t) => {
-  // With the clock set back, the whole head start is left.
+test('a payment that is rejected within its head start leaves its nonce to a concurrent payment', async (t) => {
+  // The clock is set back below, so that the whole head start remains however slowly the test runs.
   t.after(() => Object.assign(pair, { ahead: 0 }));
   lengths.set(HEAD_START_MILLIS, 60_000);
   const first = pay(1);
@@ -136,7 +137,7 @@ test('a payment that is refused within its head start leaves its nonce to the on
   assert.deepEqual(paid(), ['0: 2']);
 });
 
-test('equal calls that come together are one request, and those of two clients are two', async () => {
+test('concurrent equal calls share one request, unless they come from different clients', async () => {
   const client = pair.alice.clients.add({ name: 'second', keys: ['treasury'], may: ['sign'] });
   const calls = Promise.all([pay(1), pay(1), pay(1, {}, { client })]);
   for (const id of await endpoint.open(2)) endpoint.decide(id);
@@ -144,7 +145,7 @@ test('equal calls that come together are one request, and those of two clients a
   assert.deepEqual([one === same, one === other, asked()], [true, false, 2]);
 });
 
-test('a payment goes on without its caller, the next equal call gets its hash, and the one after that pays again', async () => {
+test('a payment continues without its caller, the next equal call gets its hash, and the one after pays again', async () => {
   endpoint.decide(await abandon(1));
   await untilPaid(1);
   endpoint.decision = APPROVED;
@@ -154,7 +155,7 @@ test('a payment goes on without its caller, the next equal call gets its hash, a
   assert.deepEqual(paid(), ['0: 1', '1: 1']);
 });
 
-test('a caller of a batch that hangs up is not told of the payment that has ended', async () => {
+test('a finished payment in a batch does not count as delivered if the caller disconnects', async () => {
   const batch = [1, 2].map((value) => ({
     jsonrpc: '2.0',
     id: value,
@@ -179,11 +180,11 @@ test('a caller of a batch that hangs up is not told of the payment that has ende
   assert.deepEqual(paid(), ['0: 1', '2: 3', '1: 2']);
 });
 
-test('an end that nobody has fetched answers equal calls for an hour only', async (t) => {
+test('an undelivered rejection is returned to equal calls for only one hour', async (t) => {
   endpoint.decide(await abandon(1), REJECTED);
   await endpoint.open(0);
   t.after(() => Object.assign(pair, { ahead: 0 }));
-  // The end is stored when a further payment gets the nonce.
+  // Make another payment. Once it has received the freed nonce, the rejection is known to be stored.
   endpoint.decision = APPROVED;
   await pay(2);
   pair.ahead = 60 * 60_000;
@@ -191,7 +192,7 @@ test('an end that nobody has fetched answers equal calls for an hour only', asyn
   assert.equal(asked(), 3);
 });
 
-test('a hash that nobody has fetched answers for an hour; later an error names it, and then the call is new', async (t) => {
+test('an undelivered hash is returned for an hour, then reported once in an error, and then the call pays again', async (t) => {
   t.after(() => Object.assign(pair, { ahead: 0 }));
   for (const value of [1, 2]) {
     const id = await abandon(value);
@@ -199,7 +200,7 @@ test('a hash that nobody has fetched answers for an hour; later an error names i
     await until(async () => (await pair.stateOf(id)).transaction?.state === 'mined', 'the payment is mined');
   }
   const [first, second] = node.of(account.from).map(({ hash }) => hash);
-  // The system clock is ahead, and at most 55 minutes are known to have passed.
+  // The system clock is five hours ahead, but only 55 minutes are known to have passed.
   pair.ahead = 5 * 3_600_000;
   clock.bounds = () => ({
     agreed: Date.now() + 55 * 60_000,
@@ -216,7 +217,7 @@ test('a hash that nobody has fetched answers for an hour; later an error names i
   assert.deepEqual(paid(), ['0: 1', '1: 2', '2: 2']);
 });
 
-test('of equal payments without a nonce in one batch, only the first is made', async () => {
+test('makes only the first of several equal payments without a nonce in one batch', async () => {
   endpoint.decision = APPROVED;
   const batch = [1, 1, 2, 1].map((value, id) => ({
     jsonrpc: '2.0',
@@ -231,7 +232,7 @@ test('of equal payments without a nonce in one batch, only the first is made', a
   );
 });
 
-test('a call with a nonce gets its rejection again for some seconds, as forge repeats it', async (t) => {
+test('a call with a nonce gets the same rejection for several seconds, because forge repeats failed calls', async (t) => {
   endpoint.decision = REJECTED;
   const { error } = await pay(1, { nonce: 0 });
   assert.equal(error?.code, 4001);
@@ -244,7 +245,7 @@ test('a call with a nonce gets its rejection again for some seconds, as forge re
   assert.deepEqual(paid(), ['0: 1']);
 });
 
-test('payments at the same time get different nonces, in whatever order they are approved', async (t) => {
+test('concurrent payments get different nonces, in whatever order they are approved', async (t) => {
   const calls = [pay(1)];
   await endpoint.open(1);
   calls.push(pay(2));
@@ -252,7 +253,7 @@ test('payments at the same time get different nonces, in whatever order they are
   endpoint.decide(second);
   await untilPaid(1);
   await calls[1];
-  // The node keeps the second payment, and does not count it.
+  // The node holds the second payment, but does not include it in the pending count because of the gap.
   t.after(() => Object.assign(pair, { ahead: 0 }));
   pair.ahead = 11_000;
   calls.push(pay(3));
@@ -263,7 +264,7 @@ test('payments at the same time get different nonces, in whatever order they are
   assert.deepEqual(paid(), ['1: 2', '2: 3', '0: 1']);
 });
 
-test('a rejected payment leaves no gap: the last open one takes its nonce, or else the next one', async () => {
+test('a rejected payment leaves no gap: the last open payment takes its nonce, or else the next new one', async () => {
   const calls = [pay(1)];
   for (const value of [2, 3]) {
     await endpoint.open(value - 1);
@@ -283,7 +284,7 @@ test('a rejected payment leaves no gap: the last open one takes its nonce, or el
   assert.deepEqual([paid(), asked()], [['1: 2', '0: 4'], 5]);
 });
 
-test('a payment that was moved is paid once, and one with a given nonce is never moved', async () => {
+test('a payment that is moved to another nonce is paid once, and one with an explicit nonce is never moved', async () => {
   const calls = [pay(1)];
   await endpoint.open(1);
   calls.push(pay(2));
@@ -301,7 +302,7 @@ test('a payment that was moved is paid once, and one with a given nonce is never
   assert.deepEqual(paid(), ['0: 2', '2: 3']);
 });
 
-test('the id that a caller was told withdraws its payment, also after the payment was moved twice', async () => {
+test('the original request id still cancels a payment after it was moved twice', async () => {
   const calls = [pay(1)];
   for (const value of [2, 3]) {
     await endpoint.open(value - 1);
@@ -320,7 +321,7 @@ test('the id that a caller was told withdraws its payment, also after the paymen
   assert.match((await calls[2]!).error!.message, /the client tools has withdrawn it/);
 });
 
-test('a payment that is withdrawn while it is moved stays withdrawn', async (t) => {
+test('a payment that is cancelled while it is being moved stays cancelled', async (t) => {
   const calls = [pay(1)];
   await endpoint.open(1);
   calls.push(pay(2));
@@ -341,7 +342,7 @@ test('a payment that is withdrawn while it is moved stays withdrawn', async (t) 
   await Promise.all(calls);
 });
 
-test('the withdrawal of a moved payment that is signed is too late', async () => {
+test('cancelling a moved payment fails as too late once it is signed', async () => {
   const calls = [pay(1)];
   await endpoint.open(1);
   calls.push(pay(2));
@@ -354,7 +355,7 @@ test('the withdrawal of a moved payment that is signed is too late', async () =>
   assert.deepEqual([status, JSON.parse(text).state], [409, 'done']);
 });
 
-test('a payment goes on after a restart, with its nonce, and equal calls still join it', async () => {
+test('a payment continues with its nonce after a restart, and equal calls still join it', async () => {
   const id = await abandon(1);
   await endpoint.restart();
   const other = pay(2);
@@ -368,7 +369,7 @@ test('a payment goes on after a restart, with its nonce, and equal calls still j
   assert.deepEqual([paid(), asked()], [['1: 2', '0: 1'], 2]);
 });
 
-test('a signed payment is sent again until the node answers, also after a restart', async () => {
+test('a signed payment is resent until the node responds, even after a restart', async () => {
   endpoint.decision = APPROVED;
   node.instead = (method, response) => method === 'eth_sendRawTransaction' && response.writeHead(502).end();
   const { error } = await pay(1);
@@ -402,7 +403,7 @@ test("a node's refusal ends a payment and frees its nonce, unless the node has t
   assert.deepEqual(paid(), ['0: 2']);
 });
 
-test('a payment that the node calls known is sent, also if the node does not find it', async () => {
+test('a payment counts as sent if the node reports it as already known, even if a lookup does not find it', async () => {
   endpoint.decision = APPROVED;
   const words = ['already known', 'AlreadyKnown', 'Known transaction', 'transaction already imported'];
   const answer = (value: number, message: string, fields?: object) => {
@@ -415,7 +416,7 @@ test('a payment that the node calls known is sent, also if the node does not fin
   assert.equal((await answer(9, 'unknown transaction type', { nonce: 0 })).error?.code, -32005);
 });
 
-test('a node that limits its calls has refused nothing, and has made no order', async () => {
+test("a node's rate limit error is not a refusal, and does not cause an extra request", async () => {
   endpoint.decision = APPROVED;
   const limit = (name: string, code: number) => {
     node.instead = (method, response) =>
@@ -431,7 +432,7 @@ test('a node that limits its calls has refused nothing, and has made no order', 
   assert.equal(asked(), 1);
 });
 
-test('the payment of a client that is removed ends, and frees its nonce', async () => {
+test('removing a client ends its payment and frees the nonce', async () => {
   const client = pair.alice.clients.add({ name: 'leaving', keys: ['treasury'], may: ['sign'] });
   const call = pay(1, {}, { client });
   await endpoint.open(1);

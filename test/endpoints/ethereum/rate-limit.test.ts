@@ -26,7 +26,7 @@ const forClient = (method: string) =>
   own.pass(method, '[]', { signal, place: new Quota({ count: 9, bytes: 1e6 }).take('client', 0) });
 const error = (code: number) => JSON.stringify({ error: { code, message: 'too many' } });
 
-/** Whether a transaction is kept from the node. */
+/** Whether a pause is active, which is detected by trying to send a transaction. */
 async function isPaused(): Promise<boolean> {
   node.instead = (method, response) => method !== 'eth_chainId' && response.end('{"result":"0x1"}');
   return await own.call('eth_sendRawTransaction').then(
@@ -56,7 +56,7 @@ test('no call reaches a node before its Retry-After has passed', async () => {
   assert.equal(node.calls.length, 3);
 });
 
-test('each way to report too many calls starts a pause', async () => {
+test('every form of rate limit response starts a pause', async () => {
   const inTenSeconds = () => new Date(clock.now().getTime() + 10_000).toUTCString();
   const answers: [(response: ServerResponse) => unknown, number][] = [
     [(response) => response.writeHead(429).end(), 1_000],
@@ -85,7 +85,7 @@ test("an outage, or a client's query that is too large, starts no pause", async 
   assert.equal(await isPaused(), false);
 });
 
-test('without Retry-After the pause doubles up to a minute, until a call is served', () => {
+test('without Retry-After, the pause doubles up to a minute, and a successful call resets it', () => {
   const limit = new RateLimit(clock, signal);
   const seconds = () => {
     for (const _ of [1, 2]) limit.exceeded();

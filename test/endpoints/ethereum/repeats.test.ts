@@ -1,4 +1,5 @@
-// Which call is a repetition and which a new payment, and which nonces tools are given and may take.
+// Tests how retries are distinguished from new payments, which nonces the daemon suggests to tools, and which
+// nonces tools may choose.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { beforeEach, test } from 'node:test';
@@ -35,7 +36,7 @@ const paid = () => node.of(account.from).map(({ nonce, value }) => `${nonce}: ${
 const pendingNonce = async (way?: Way) =>
   Number(await endpoint.result('eth_getTransactionCount', [account.from, 'pending'], way));
 
-/** Makes a call, whose request bob approves after so many milliseconds. */
+/** Makes a call, advances the clock by `millis`, and then lets bob approve the request. */
 async function approvedAfter<T>(millis: number, call: () => Promise<T>): Promise<T> {
   endpoint.decision = undefined;
   const answer = call();
@@ -53,13 +54,13 @@ function assertUndecided({ error }: Answer, hash: string): void {
   assert.match(error!.message, new RegExp(`${hash}.*eth_getTransactionReceipt`));
 }
 
-test('after an answer within five seconds, an equal call is a new payment', async () => {
+test('after a response within five seconds, an equal call is a new payment', async () => {
   await approvedAfter(PROMPT_MILLIS, () => pay(1));
   await pay(1);
   assert.deepEqual(paid(), ['0: 1', '1: 1']);
 });
 
-test('after a late answer, equal calls are undecided for an hour, also after a restart', async () => {
+test('after a late response, equal calls get UNDECIDED for an hour, even after a restart', async () => {
   const hash = await payLate(1);
   assertUndecided(await pay(1), hash);
   await endpoint.restart();
@@ -73,7 +74,7 @@ test('after a late answer, equal calls are undecided for an hour, also after a r
 });
 
 for (const method of ['eth_getTransactionByHash', 'eth_getTransactionReceipt'])
-  test(`a late answer has reached a client that calls ${method} with its hash`, async () => {
+  test(`a late response counts as received once the client calls ${method} with its hash`, async () => {
     const hash = await payLate(1);
     await endpoint.call(method, [hash], { client: other });
     await endpoint.call(method, [`0x${'00'.repeat(32)}`]);
@@ -84,7 +85,7 @@ for (const method of ['eth_getTransactionByHash', 'eth_getTransactionReceipt'])
     assert.deepEqual(paid(), ['0: 1', '1: 1']);
   });
 
-test('a late answer has reached a client whose retry gets it at once', async () => {
+test('a late response counts as received if a retry gets the same hash promptly', async () => {
   endpoint.decision = undefined;
   const first = pay(1);
   const [id] = await endpoint.open(1);
@@ -98,7 +99,7 @@ test('a late answer has reached a client whose retry gets it at once', async () 
   assert.deepEqual(paid(), ['0: 1', '1: 1']);
 });
 
-test('a caller that has hung up before the daemon reads its call has not received the hash', async () => {
+test('a hash does not count as received if the caller disconnected before the daemon read its call', async () => {
   const hangUp = async () => {
     const { answered } = endpoint;
     await assert.rejects(pay(1, {}, { hangsUp: true }));
@@ -110,7 +111,7 @@ test('a caller that has hung up before the daemon reads its call has not receive
   assert.deepEqual([(await pay(1)).result, paid()], [node.of(account.from)[0]?.hash, ['0: 1']]);
 });
 
-test('a payment is answered as late as its batch', async () => {
+test("a payment's response counts as late if the response to its batch is late", async () => {
   const batch = [1, 2].map((id) => ({
     jsonrpc: '2.0',
     id,
@@ -127,7 +128,7 @@ test('a payment is answered as late as its batch', async () => {
   for (const { id, result } of JSON.parse((await answer).text)) assertUndecided(await pay(id), result);
 });
 
-test('a retry with new estimates of gas and fees is no new payment', async () => {
+test('a retry with new gas and fee estimates is not a new payment', async () => {
   const estimates = (n: number) => ({ gas: 30_000 + n, gasPrice: 200 + n });
   const hash = await payLate(1, estimates(0));
   assertUndecided(await pay(1, estimates(1)), hash);
@@ -149,12 +150,12 @@ test('a retry with new estimates of gas and fees is no new payment', async () =>
   assert.deepEqual(paid(), ['0: 1', '1: 2']);
 });
 
-test('calls with different gas that come together are two payments', async () => {
+test('concurrent calls with different gas are two payments', async () => {
   await Promise.all([30_000, 30_001].map((gas) => pay(1, { gas })));
   assert.deepEqual(paid().sort(), ['0: 1', '1: 1']);
 });
 
-test('a call with different gas is a second payment also if the first of its batch is sent already', async () => {
+test('a call with different gas is a second payment even if the first one in its batch was already sent', async () => {
   const batch = [fieldsOf(1, { gas: 30_000 }), fieldsOf(2), fieldsOf(1, { gas: 30_001 })].map(
     (fields, id) => ({
       jsonrpc: '2.0',
@@ -165,13 +166,14 @@ test('a call with different gas is a second payment also if the first of its bat
   );
   const { after } = clock;
   using _restore = { [Symbol.dispose]: () => void Object.assign(clock, { after }) };
-  // The second call waits until the first is sent, and the third waits for its turn.
+  // Lengthen the head start, so that the second call waits until the first is sent, and the third waits
+  // behind the second.
   clock.after = (millis, act) => after(millis <= HEAD_START_MILLIS && millis > 1_000 ? 60_000 : millis, act);
   await endpoint.post(JSON.stringify(batch), account);
   assert.deepEqual(paid().sort(), ['0: 1', '1: 2', '2: 1']);
 });
 
-test('a rerun with its nonce and new fees gets the hash of a late answer, and the next nonce pays again', async () => {
+test('after a late response, a rerun with the same nonce gets the hash, and one with the next nonce pays again', async () => {
   const hash = await payLate(1, { nonce: 0, gasPrice: 200 });
   assert.equal((await pay(1, { nonce: 0, gasPrice: 201 })).result, hash);
   await payLate(1, { nonce: 1 });
@@ -179,7 +181,7 @@ test('a rerun with its nonce and new fees gets the hash of a late answer, and th
   assert.deepEqual(paid(), ['0: 1', '1: 1', '2: 1']);
 });
 
-test('the pending nonce skips what the daemon has chosen or is sending, and not what a caller has given', async () => {
+test('the pending nonce skips nonces that the daemon assigned or is sending, but not unsigned ones from a caller', async () => {
   endpoint.decision = undefined;
   const calls = [pay(1)];
   await endpoint.open(1);
@@ -206,7 +208,7 @@ test('a rerun does not pay again with a lower nonce that has become free', async
   await first;
 });
 
-test('a rerun does not pay again with the next nonce when another payment has its own too', async () => {
+test("a rerun does not pay again with the next nonce when another payment shares the original's nonce", async () => {
   endpoint.decision = undefined;
   const calls = [pay(2)];
   const [chosen] = await endpoint.open(1);
@@ -218,7 +220,7 @@ test('a rerun does not pay again with the next nonce when another payment has it
   await Promise.all(calls);
 });
 
-test('an equal call that waits with a higher nonce holds up neither a cancellation nor a retry', async () => {
+test('an equal call that waits with a higher nonce blocks neither a cancellation nor a retry', async () => {
   endpoint.decision = REJECTED;
   await pay(1, { nonce: 0 });
   endpoint.decision = undefined;
@@ -232,7 +234,7 @@ test('an equal call that waits with a higher nonce holds up neither a cancellati
   await Promise.all(calls);
 });
 
-test('a rejection is no definite failure while an equal call with its nonce goes on', async () => {
+test('a rejection is not a definite failure while an equal call with the same nonce is still open', async () => {
   endpoint.decision = undefined;
   const first = pay(1, { nonce: 0, gas: 30_000 });
   const [id] = await endpoint.open(1);
@@ -247,7 +249,7 @@ test('a rejection is no definite failure while an equal call with its nonce goes
   await first;
 });
 
-test("a given nonce replaces another client's payment only as a speed-up or a cancellation", async () => {
+test("an explicit nonce can replace another client's payment only as a speed-up or a cancellation", async () => {
   endpoint.decision = undefined;
   const calls = [pay(1)];
   await endpoint.open(1);
@@ -262,7 +264,7 @@ test("a given nonce replaces another client's payment only as a speed-up or a ca
   await Promise.all(calls);
 });
 
-test('the margin of gas ends at the caps that the estimate is within', async () => {
+test('the gas margin is limited by each cap that the estimate itself does not exceed', async () => {
   const gasFor = async (estimate: number, gasLimit: number) => {
     const hex = (number: number) => `0x${number.toString(16)}`;
     const results: Record<string, unknown> = {

@@ -23,10 +23,12 @@ const PARTIES = ['alice', 'bob'];
 const PAYMENTS = Number(process.env.PAYMENTS ?? either(9, 200));
 const SEED = process.env.SEED ?? '1';
 const ACCOUNTS = Math.min(PAYMENTS, 20);
-/** Alice is killed after the approval of the first of so many requests. */
+/** Alice is killed once in every this many approvals. */
 const KILL_EVERY = 60;
 
-/** A number from `least` to below `most`, which the seed and `name` decide. */
+/**
+ * Returns a pseudo-random number from `least` up to but excluding `most`, determined by the seed and `name`.
+ */
 const draw = (name: string, least: number, most: number): number =>
   least + (createHash('sha256').update(`${SEED} ${name}`).digest().readUInt32BE() % (most - least));
 
@@ -50,7 +52,7 @@ const client = await daemons.order('alice', 'add-client', {
 });
 const payeeOf = (n: number) => toBeHex(0x10000 + n, 20) as Address;
 
-/** The jobs of each account. */
+/** Funds the accounts, and returns the payment jobs of each account. */
 async function plan(): Promise<Job[][]> {
   const accounts: Job[][] = [];
   for (let [n, paid] = [0, 0]; paid < PAYMENTS; n += 1) {
@@ -58,7 +60,8 @@ async function plan(): Promise<Job[][]> {
     const from = (await daemons.order('alice', 'public-key', { key: 'treasury', path })).ethereum as Address;
     await anvil.fund(from);
     const tool = (['ethers', 'viem', 'cast'] as const)[n % 3]!;
-    // As the manual says, a rerun of cast needs its nonce, and so does a program that gives up within seconds.
+    // As the manual says, a rerun of cast must pass its nonce, and so must an application that times out
+    // within seconds.
     const setsNonce = tool === 'cast' || n % 4 === 3;
     const count = Math.min(tool === 'ethers' && !setsNonce ? draw(`batch ${n}`, 1, 3) : 1, PAYMENTS - paid);
     const job: Job = {
@@ -105,7 +108,7 @@ test(`${PAYMENTS} payments with random timeouts and retries are each made once`,
     maxBuffer: 2 ** 26,
   }).finally(() => ending.abort());
   const [{ stdout }, kills] = await Promise.all([paying, approveSlowly(ending.signal)]);
-  // The further requests of reruns end without an approval.
+  // Extra requests that reruns have created must end on their own, without an approval.
   await until(async () => (await daemons.requests('bob')).length === 0, 'no request waits');
 
   const attempts: Attempt[] = stdout

@@ -1,4 +1,5 @@
-// cast, forge, Hardhat, ethers and viem sign through JSON-RPC as docs/integrations/json-rpc.md tells, bob's operator approves, and anvil mines.
+// cast, forge, Hardhat, ethers and viem sign through JSON-RPC as `docs/integrations/json-rpc.md` describes.
+// Bob's operator approves the requests, and anvil mines the transactions.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
@@ -19,7 +20,7 @@ import { until } from '../../support/until.js';
 const PARTIES = ['alice', 'bob'];
 const CHAIN = 31337;
 const DELEGATE = `0x${'de'.repeat(20)}`;
-/** Returns a contract of one byte. */
+/** Creation code that deploys a contract of one byte. */
 const BYTECODE = '0x60016000f3';
 
 const makeFolder = clusterFolders();
@@ -48,7 +49,7 @@ before(async () => {
 after(() => node?.stop());
 
 let accounts = 0;
-/** A derived key with coins, its URL, and an address that has none. */
+/** Returns a funded derived account, its JSON-RPC URL, and an empty recipient address. */
 async function newScene(): Promise<{ readonly from: string; readonly url: string; readonly to: string }> {
   accounts += 1;
   const path = `0/${accounts}`;
@@ -71,7 +72,7 @@ interface Ended {
   readonly output: string;
 }
 
-/** Runs a tool in a folder of the cluster's, with nothing of this environment. */
+/** Runs a tool in a subfolder of the cluster's folder, without inheriting this process's environment. */
 function run(folder: string, [program, ...args]: readonly string[], env: object = {}): Promise<Ended> {
   const ca = join(daemons.cwd, 'certs/rootCA.pem');
   const cwd = write(folder, {});
@@ -97,7 +98,10 @@ function write(folder: string, files: Readonly<Record<string, string>>): string 
   return path;
 }
 
-/** Bob approves each request for as long as the tool runs. Returns its output, and the summaries. */
+/**
+ * Has bob approve every request until the tool exits. Returns the tool's output and the summaries of the
+ * approved requests.
+ */
 async function approving(
   tool: Promise<Ended>,
 ): Promise<{ readonly output: string; readonly read: string[] }> {
@@ -108,7 +112,8 @@ async function approving(
     async () => {
       for (const { id, waitingFor, summary } of await daemons.requests('bob'))
         if (waitingFor.includes('bob') && !read.has(id)) {
-          // Bob lists a request already while it reads it, and takes a decision only after that.
+          // This can fail and is then retried, because bob lists a request while it is still decoding it, but
+          // accepts a decision only afterwards.
           const approved = await daemons.order('bob', 'approve', { id }).catch(() => undefined);
           if (approved !== undefined) read.set(id, summary);
         }
@@ -125,7 +130,7 @@ async function approving(
 const cast = (url: string, ...args: string[]) =>
   run('cast', [foundryProgram('cast'), ...args], { ETH_RPC_URL: url });
 
-/** Longer than the time-outs that the tools are given here. */
+/** A delay before approval that is longer than the timeouts that these tests give the tools. */
 const THINKING_MILLIS = 5_000;
 
 test('cast pays, deploys, delegates and signs, with each type of transaction', async () => {
@@ -153,7 +158,7 @@ test('cast pays, deploys, delegates and signs, with each type of transaction', a
   assert.equal(Transaction.from(output.trim()).from, from);
 });
 
-test('cast comes back when it is told to, and prints a rejection', async () => {
+test('cast retries when it is told to, and prints a rejection', async () => {
   const { from, url, to } = await newScene();
   const made = requestsMade();
   const args = ['send', '--unlocked', '--from', from, to, '--value', '5'];
@@ -167,7 +172,7 @@ test('cast comes back when it is told to, and prints a rejection', async () => {
   assert.match((await rejected).output, /error code 4001: .*not this month/);
 });
 
-test('a payment is sent after cast has given up and the daemon was killed', async () => {
+test('a payment is still sent after cast has timed out and the daemon was killed', async () => {
   const { from, url, to } = await newScene();
   const { ok, output } = await cast(
     url,
@@ -190,7 +195,7 @@ test('a payment is sent after cast has given up and the daemon was killed', asyn
   await daemons.atRest();
 });
 
-test('forge script deploys and pays once, although the approvals come after its time-out', async () => {
+test('forge script deploys and pays once, although the approvals come after its timeout', async () => {
   const { from, url, to } = await newScene();
   const solc = fileURLToPath(new URL('../../support/programs/solc.js', import.meta.url));
   write('forge', {
@@ -228,14 +233,14 @@ test('forge script deploys and pays once, although the approvals come after its 
 });
 
 /**
- * Hardhat 3 loads the native code of its simulated chain, which npm installs from Node.js 22 on. A network over HTTP does not use that
- * code, so an empty module stands in for it.
+ * Hardhat 3 loads the native code of its simulated chain, which npm installs only on Node.js 22 or later. An
+ * HTTP network does not use that code, so this replaces it with an empty module.
  */
 const withoutChain = () => ({
   NAPI_RS_NATIVE_LIBRARY_PATH: join(write('hardhat', { 'no-chain.cjs': '' }), 'no-chain.cjs'),
 });
 
-/** What a script does with the provider of Hardhat. */
+/** The part of the test script that uses Hardhat's provider, and is the same for both versions. */
 const HARDHAT_SCRIPT = `
   const [from] = await provider.request({ method: 'eth_accounts' });
   for (const fields of [{ to: process.env.TO, value: '0x5' }, { to: process.env.TO, value: '0x5' }, { data: '${BYTECODE}' }])
@@ -298,7 +303,7 @@ for (const [library, script] of Object.entries({
     const vote = { ...typed, primaryType: 'Vote', message: { weight: 7n } };
     console.log(await recoverTypedDataAddress({ ...vote, signature: await wallet.signTypedData({ account, ...vote }) }));`,
 }))
-  test(`${library} makes two payments at a time, and signs a message and typed data`, async () => {
+  test(`${library} makes two concurrent payments, and signs a message and typed data`, async () => {
     const { from, url, to } = await newScene();
     symlinkSync(
       join(REPOSITORY, 'node_modules'),

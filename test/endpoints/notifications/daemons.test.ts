@@ -1,4 +1,4 @@
-// Two daemons post to a webhook on this machine.
+// Tests notifications with two daemons that post to a local webhook.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
@@ -97,14 +97,14 @@ test('setup takes the URL from a file, and stores it only if the webhook works',
   assert.equal(all('alice', 'test').length, 2);
 });
 
-test('init sets the webhook of a new party', async () => {
+test('init configures the webhook of a new party', async () => {
   mkdirSync(at('new'), { mode: 0o700 });
   await run('dave', 0, 'init', '--config=new/cluster.json', '--webhook-file=url');
   await run('dave', 0, 'notifications', 'test', '--config=new/cluster.json');
   assert.equal(all('dave', 'test').length, 1);
 });
 
-test('no error in the settings quotes the URL, and its file must be private', async () => {
+test('errors about the settings never contain the URL, and the URL file must be private', async () => {
   const settings = settingsOf('alice');
   for (const text of [
     ...[url, [url], { url }, { urlFile: url }].map((notifications) => JSON.stringify({ notifications })),
@@ -120,7 +120,7 @@ test('no error in the settings quotes the URL, and its file must be private', as
   chmodSync(at('state/alice/webhook-alice.url'), 0o600);
 });
 
-test('a waiting payment has its key, approvers and link, and its rejection is posted once', async () => {
+test('a waiting payment is posted with its key, approvers and link, and its rejection is posted once', async () => {
   const paid = team.pay(1_500_000n, PAYEE, '<!channel> see example.com');
   const { id = '' } = await posted('alice', 'waiting');
   for (const party of ['alice', 'bob'] as const) {
@@ -142,7 +142,7 @@ test('a waiting payment has its key, approvers and link, and its rejection is po
   assert.equal((await posted('alice', 'denied')).operation, 'delete');
 });
 
-test('a restart repeats nothing, and a request that a suspension sends back to waiting is announced', async () => {
+test('a restart repeats no notification, and a request that waits again after a suspension is posted again', async () => {
   const output = await run('alice', 0, 'sign', '--kind=text', '--message=hello', '--detach');
   const [id] = /[0-9a-f]{64}/.exec(output)!;
   await Promise.all(['alice', 'bob'].map((party) => posted(party, 'waiting', 1)));
@@ -161,7 +161,7 @@ test('a restart repeats nothing, and a request that a suspension sends back to w
   await posted('alice', 'waiting', 3);
 });
 
-test('a hanging or failing receiver delays no freeze and no shutdown, is reported, and gets the message later', async () => {
+test('a hanging or failing webhook delays neither a freeze nor a shutdown, is reported, and gets the message later', async () => {
   answer = 'never';
   await run('alice', 0, 'keys', 'freeze', 'treasury');
   await until(() => hanging === 2, 'both parties post the freeze');
@@ -187,7 +187,7 @@ test('a failed backup is posted', async () => {
   assert.match((await posted('bob', 'backup-failed')).reason!, /gone/);
 });
 
-test('the script gets the new fields, and only the events that it asks for', () => {
+test('the script gets the notification fields, and only the events that are configured for it', () => {
   const told = (self: string) =>
     readFileSync(at(`state/${self}/told`), 'utf8')
       .trim()
@@ -203,7 +203,7 @@ test('the script gets the new fields, and only the events that it asks for', () 
   );
 });
 
-test('nothing was posted twice, and only its own file has the URL', async () => {
+test('nothing was posted twice, and the URL appears only in its own file', async () => {
   for (const { stdout, stderr } of await team.daemons.stopAll())
     assert.ok(!(stdout + stderr).includes(TOKEN));
   for (const party of ['alice', 'bob'])

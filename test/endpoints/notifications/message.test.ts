@@ -1,4 +1,5 @@
-// Text of users in a chat message, judged by the rules of Slack's "Formatting text" and Mattermost's "Slack compatibility".
+// Tests the escaping of untrusted text in chat messages, against the rules in Slack's "Formatting text" and
+// Mattermost's "Slack compatibility".
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
@@ -40,7 +41,7 @@ const ACTIVE = [
   ],
 ];
 
-test('no text of a user can become a mention, a link or a line of its own', () => {
+test('untrusted text cannot become a mention, a link or a separate line', () => {
   const link = 'https://alice.example/#/requests/ab';
   const check = (text: string): void => {
     const fields = {

@@ -1,4 +1,4 @@
-// Bursts, retries and restarts of notifications, by a clock that the test moves.
+// Tests notifications during bursts, retries and restarts, using a fake clock.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
@@ -58,7 +58,7 @@ function start(stored = new Map<string, unknown>(), events?: string[]) {
   return { notifications, stored, state, posts, warnings, pass, wait, freeze };
 }
 
-test('a burst of 10,000 requests is a few messages and a count, and does not delay a freeze', async () => {
+test('a burst of 10,000 requests produces a few messages and a summary, and does not delay a freeze notification', async () => {
   const { posts, pass, wait, freeze, stored } = start();
   for (let id = 0; id < 10_000; id += 1) wait(String(id));
   freeze();
@@ -95,7 +95,7 @@ test('a request is announced again after an approval has lapsed, and not once it
   );
 });
 
-test('a failing receiver is tried ever less often, for a day, with one warning', async () => {
+test('a failing webhook is retried with growing pauses for a day, and causes one warning', async () => {
   const { notifications, state, posts, warnings, pass, freeze, stored } = start();
   state.failure = 'status 429';
   freeze();
@@ -105,7 +105,7 @@ test('a failing receiver is tried ever less often, for a day, with one warning',
   assert.deepEqual([warnings.length, stored.size], [1, 0]);
 });
 
-test('failing backups are announced once, also across a restart, and again after they have worked', async () => {
+test('failing backups are reported once, even across a restart, and again if they fail after recovering', async () => {
   const first = start();
   first.state.problems = ['no folder'];
   await first.pass(100);
@@ -130,7 +130,7 @@ test('failing backups are announced once, also across a restart, and again after
   );
 });
 
-test('`events` chooses what is posted', async () => {
+test('the `events` setting selects which events are posted', async () => {
   const { posts, pass, wait, freeze } = start(undefined, ['frozen']);
   wait('a');
   freeze();
