@@ -1,13 +1,14 @@
 /**
- * Decides which new passkeys a command takes for an approver, and which first policy of a peer is fit to be shown to the
- * operator. No party alone can pass off a passkey: two parties must vouch for each.
+ * Decides which newly enrolled passkeys a command adds to the approval policy, and which first policies
+ * offered by peers may be shown to the operator. Two parties must vouch for each passkey, so that no single
+ * party can enrol its own passkey under an approver's name.
  */
 import { MpcError, type PartyName } from '../core/errors.js';
 import { readApprovalPolicy } from './flaws.js';
 import { enrolmentId } from './people.js';
 import type { ApprovalPolicy, Passkey } from './policy.js';
 
-/** A new passkey, as a daemon lists it. */
+/** A newly enrolled passkey, as a daemon lists it. */
 export interface Enrolled {
   readonly person: string;
   readonly passkey: Passkey;
@@ -22,13 +23,18 @@ const isConfirmed = ({ confirmedAt }: Enrolled): boolean => confirmedAt.length >
 const confirmedOf = (name: string, enrolments: readonly Enrolled[]): readonly Enrolled[] =>
   enrolments.filter((each) => each.person === name && isConfirmed(each));
 
-/** A name stands for a passkey only if it has no other new one, and operators have invited it. */
+/**
+ * Whether the approver's name alone identifies the passkey: the name has at most one new passkey, and
+ * operators have invited that passkey.
+ */
 const isBeyondDoubt = (ofOneName: readonly Enrolled[]): boolean =>
   ofOneName.length < 2 && ofOneName.every(({ invited }) => invited);
 
 /**
- * The new passkeys of `name` that two parties have seen: those whose fingerprints begin as one of `chosen`, or else the one that
- * the name stands for. Throws `USAGE` if the name has new passkeys, and stands for none of them.
+ * Selects among the new passkeys of the approver `name` that two parties have seen. Returns those whose
+ * fingerprints start with one of the prefixes in `chosen`. If no prefix matches, returns the approver's only
+ * new passkey, or an empty list if there is none. Throws `USAGE` if that choice is not safe, because there
+ * are several new passkeys or the only one was not invited.
  */
 export function passkeysOf(
   name: string,
@@ -49,8 +55,8 @@ export function passkeysOf(
 }
 
 /**
- * The passkeys that a draft takes without their names: those that operators have invited to be the first approvers. There are
- * none once the policy in force has `approvers`.
+ * Returns the passkeys that a draft includes automatically: those that operators have invited for the first
+ * approvers. Returns an empty list if the policy in force already has `approvers`.
  */
 export function firstApprovers(
   approvers: readonly unknown[],
@@ -62,7 +68,7 @@ export function firstApprovers(
   );
 }
 
-/** Throws `USAGE` unless each of the fingerprints that the operator has named is among `taken`. */
+/** Throws `USAGE` unless each fingerprint prefix that the operator has given matches a passkey in `taken`. */
 export function checkChosen(chosen: readonly string[], taken: readonly Enrolled[]): void {
   const missing = chosen.find((digits) => !taken.some(({ fingerprint }) => fingerprint.startsWith(digits)));
   if (missing !== undefined)
@@ -71,7 +77,7 @@ export function checkChosen(chosen: readonly string[], taken: readonly Enrolled[
     });
 }
 
-/** Each passkey of a policy by its fingerprint, with its person. */
+/** Maps the fingerprint of each passkey in a policy to the name of its approver. */
 export const fingerprintsIn = ({ people }: ApprovalPolicy): ReadonlyMap<string, string> =>
   new Map(
     [...people].flatMap(([person, { passkeys }]) =>
@@ -79,16 +85,19 @@ export const fingerprintsIn = ({ people }: ApprovalPolicy): ReadonlyMap<string, 
     ),
   );
 
-/** What a peer has told of its approval policy. */
+/** A peer's report about its approval policy. */
 export interface Offer {
   readonly peer: PartyName;
-  /** The text that the peer offers. */
+  /** The text of the policy that the peer offers. */
   readonly text?: string | undefined;
-  /** The hash of the policy in force there. */
+  /** The hash of the policy that is in force at the peer. */
   readonly hash?: string | undefined;
 }
 
-/** The offered policies that the operator may adopt, each once, and why the others are not fit. */
+/**
+ * Splits the offers into the policies that the operator may adopt (`fit`, without duplicates) and the reasons
+ * why the other offers were rejected (`doubts`).
+ */
 export function sortOffers(
   offers: readonly Offer[],
   enrolments: readonly Enrolled[],
@@ -100,7 +109,9 @@ export function sortOffers(
     if (text === undefined) continue;
     try {
       const policy = readApprovalPolicy(text, `the approval policy of ${peer}`);
-      // Daemons forget enrolments once a policy has them. Then the operators who have adopted it vouch for its passkeys.
+      // A daemon deletes an enrolment once its policy contains the passkey, so the enrolments may be gone. A
+      // policy is therefore also accepted if it is in force at two peers: their operators have vouched for
+      // its passkeys.
       const isVouched = offers.filter(({ hash }) => hash === policy.hash).length >= 2;
       const [, stranger] = [...fingerprintsIn(policy)].find(([each]) => !seen.has(each)) ?? [];
       if (policy.people.size === 0) doubts.push(`the approval policy of ${peer} has no approvers`);

@@ -1,6 +1,7 @@
 /**
- * A personal approval: what a person has decided on one request, signed by their passkey (WebAuthn Level 3, §7.2). It proves
- * itself: whoever has the approval policy can check it, wherever and whenever it was given.
+ * Verifies personal approvals. A personal approval is an approver's decision on one request, signed with
+ * their passkey (WebAuthn Level 3, §7.2). It is self-contained: anyone who has the approval policy can verify
+ * it, no matter where and when it was given.
  */
 import { createPublicKey, verify } from 'node:crypto';
 import { z } from 'zod';
@@ -14,30 +15,39 @@ import { quoted } from '../core/untrusted.js';
 import { personalApproval, personalDecision } from '../storage/audit/record.js';
 import type { ApprovalPolicy, Passkey } from './policy.js';
 
-/** An approval as it travels and is stored. Texts without another description are base64url. */
+/**
+ * An approval in the form in which it is sent and stored. Binary fields are base64url unless documented
+ * otherwise.
+ */
 export interface PersonalApproval {
   readonly person: string;
   readonly decision: 'approved' | 'rejected';
-  /** The approval counts before this time: milliseconds since 1970. */
+  /** The time at which the approval expires, in milliseconds since 1970. */
   readonly until: number;
-  /** Hash of the approval policy under which it was given, hex. */
+  /** The hash of the approval policy under which the approval was given, in hex. */
   readonly policy: string;
-  /** Id of the passkey. */
+  /** The id of the passkey. */
   readonly credential: string;
   readonly authenticatorData: string;
   readonly clientData: string;
   readonly signature: string;
-  /** Why the person rejects the request, in their own words. */
+  /** The approver's own explanation for a rejection. */
   readonly reason?: string | undefined;
 }
 
-/** As the audit log has it, so that whatever is accepted can be recorded. */
+/**
+ * The schema of an approval. It uses the fields of the audit log, so that every accepted approval can be
+ * recorded.
+ */
 export const personalApprovalSchema: z.ZodType<PersonalApproval> = z.strictObject(personalApproval);
 
-/** An approval, or a rejection with its reason. */
+/** The schema of an approval, or of a rejection with its reason. */
 export const personalDecisionSchema: z.ZodType<PersonalApproval> = z.strictObject(personalDecision);
 
-/** The same two as peers and consoles send them. Stored ones may have a later `until`. */
+/**
+ * This schema and the next are for approvals and decisions received from peers and consoles. They also limit
+ * `until` to the year 9999, while stored values may be later.
+ */
 export const receivedApprovalSchema: z.ZodType<PersonalApproval> = z.strictObject({
   ...personalApproval,
   until: signedTimeField,
@@ -47,11 +57,17 @@ export const receivedDecisionSchema: z.ZodType<PersonalApproval> = z.strictObjec
   until: signedTimeField,
 });
 
-/** The bytes of the id of a lifting in a challenge, and the most ids that fit into the client data. */
+/**
+ * A challenge lists the liftings of the approver's suspensions. These constants are the length of one lifting
+ * id in bytes, and the maximum number of ids that fit into the client data.
+ */
 export const LIFTING_ID_BYTES = 6;
 export const MAX_LIFTINGS = 64;
 
-/** What the passkey signs: 32 bytes, followed by the ids of the lifted suspensions that it covers. All ids are hex. */
+/**
+ * Returns the challenge that the passkey signs: a 32-byte digest, followed by the ids of the suspension
+ * liftings that the approval covers. All ids are passed in hex.
+ */
 export function approvalChallenge(
   id: string,
   { decision, until, policy, reason }: Pick<PersonalApproval, 'decision' | 'until' | 'policy' | 'reason'>,
@@ -65,7 +81,10 @@ export function approvalChallenge(
   return concatBytes(digest, fromHex(liftings.join(''))!);
 }
 
-/** The ids of the liftings in the challenge of an approval. Throws `FORBIDDEN` when its client data cannot be read. */
+/**
+ * Returns the lifting ids in the challenge of an approval. Throws `FORBIDDEN` if the client data cannot be
+ * parsed.
+ */
 export function liftingsIn(approval: PersonalApproval): readonly string[] {
   const { challenge } = readClientData(approval.person, bytesOf(approval, 'clientData'));
   const ids = Buffer.from(typeof challenge === 'string' ? challenge : '', 'base64url').subarray(32);
@@ -73,8 +92,8 @@ export function liftingsIn(approval: PersonalApproval): readonly string[] {
 }
 
 /**
- * Checks an approval of the request `id`. Returns the party at whose console it was given. Does not look at `until`.
- * Throws `FORBIDDEN`, which says what is wrong.
+ * Verifies an approval of the request `id`, and returns the party at whose console it was given. The expiry
+ * (`until`) is not checked here. Throws `FORBIDDEN` with the reason if the approval is invalid.
  */
 export function checkPersonalApproval(
   policy: ApprovalPolicy,
@@ -89,7 +108,7 @@ export function checkPersonalApproval(
   return checkAssertion(policy, approval, approvalChallenge(id, approval, liftingsIn(approval)));
 }
 
-/** What a passkey and a browser have made of a challenge. */
+/** A WebAuthn assertion: the response of a passkey and a browser to a challenge. */
 export type Assertion = Pick<PersonalApproval, 'person' | 'credential' | Encoded>;
 
 function passkeyOf({ people }: ApprovalPolicy, { person, credential }: Assertion): Passkey {
@@ -99,7 +118,10 @@ function passkeyOf({ people }: ApprovalPolicy, { person, credential }: Assertion
   return passkey;
 }
 
-/** Checks that the person has signed `challenge` at a console. Returns and throws as {@link checkPersonalApproval}. */
+/**
+ * Verifies that the approver has signed `challenge` at a console. Returns and throws like
+ * {@link checkPersonalApproval}.
+ */
 export function checkAssertion(
   policy: ApprovalPolicy,
   approval: Assertion,
@@ -121,13 +143,14 @@ export function checkAssertion(
 }
 
 /**
- * Checks a rejection of the request `id` by the passkeys of this file. A rejection is final: it holds whichever file it names,
- * since the parties put a new one in force at different moments. Returns and throws as {@link checkPersonalApproval}.
+ * Verifies a rejection of the request `id` against the passkeys in `policy`. A rejection is final. It is
+ * valid whichever policy hash it contains, because the parties activate a new policy at different moments.
+ * Returns and throws like {@link checkPersonalApproval}.
  */
 export const checkRejection = (policy: ApprovalPolicy, id: string, rejection: PersonalApproval): PartyName =>
   checkPersonalApproval({ ...policy, hash: rejection.policy }, id, rejection);
 
-/** A passkey's signature that does not count. */
+/** The error for a passkey assertion that fails verification. */
 export class InvalidAssertion extends MpcError {
   constructor(
     person: string,
@@ -142,14 +165,17 @@ const refused = (person: string, problem: string): MpcError => new InvalidAssert
 
 type Encoded = 'clientData' | 'authenticatorData' | 'signature';
 
-/** Throws `FORBIDDEN` for a text that is not the one encoding of its bytes. */
+/** Decodes a base64url field. Throws `FORBIDDEN` if the encoding is not canonical. */
 function bytesOf(approval: Assertion, field: Encoded): Uint8Array {
   const bytes = Buffer.from(approval[field], 'base64url');
   if (bytes.toString('base64url') === approval[field]) return new Uint8Array(bytes);
   throw refused(approval.person, `has sent a ${field} that is not encoded as base64url`);
 }
 
-/** What the browser has signed for: purpose, request and page. Returns the party whose page it was. */
+/**
+ * Checks the client data that the browser has produced: the type of operation, the challenge and the origin.
+ * Returns the party whose console has that origin.
+ */
 function checkClientData(
   person: string,
   wanted: Uint8Array,
@@ -175,13 +201,16 @@ function readClientData(person: string, bytes: Uint8Array): JsonObject {
   }
 }
 
-/** Whether an assertion names this domain. Does not check its signature. */
+/** Whether an assertion was made for the domain `rpId`. The signature is not verified. */
 export const isForDomain = ({ authenticatorData }: Assertion, rpId: string): boolean =>
   Buffer.from(authenticatorData, 'base64url')
     .subarray(0, 32)
     .equals(sha256(new TextEncoder().encode(rpId)));
 
-/** WebAuthn §6.1: hash of the rpId (32 bytes), flags, counter (4), and what extensions say. */
+/**
+ * Checks the authenticator data (WebAuthn §6.1), which consists of the hash of the `rpId` (32 bytes), the
+ * flags (1 byte), a counter (4 bytes) and optional extension data.
+ */
 function checkAuthenticatorData(person: string, data: Uint8Array, rpId: string): void {
   const flags = data[32] ?? 0;
   const has = (flag: number): boolean => (flags & flag) !== 0;

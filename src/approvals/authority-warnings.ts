@@ -1,8 +1,11 @@
-/** What a rule for certificates, CRLs or JWTs gives a requester beyond what it seems to say. */
+/** Warns about rules for certificates, CRLs or JWTs that allow a requester more than they appear to. */
 import { isPattern } from './name-patterns.js';
 import type { Rule } from './policy.js';
 
-/** The kinds of a rule. Without `kind`, those for which its conditions were written. */
+/**
+ * Returns the message types of a rule. If the rule has no `kind`, they are inferred from its other
+ * conditions.
+ */
 function kindsOf(rule: Rule): readonly string[] {
   const { kind, names, purposes, statuses } = rule;
   if (kind !== undefined) return kind;
@@ -13,7 +16,7 @@ function kindsOf(rule: Rule): readonly string[] {
   return (names ?? purposes ?? rule.days ?? rule.minutes) === undefined ? [] : ['certificate'];
 }
 
-/** Sentences that continue the name of the rule. */
+/** Yields the warnings for a rule. Each warning is worded to follow the rule's name. */
 export function* warningsOfAuthority(rule: Rule): Generator<string> {
   const { approvals, ca, names, purposes, days, minutes, forceCommand, extensions } = rule;
   const has = (...kinds: string[]): boolean => kindsOf(rule).some((kind) => kinds.includes(kind));

@@ -1,4 +1,7 @@
-/** The rows of the conditions on calls of contracts: what may be grave, who pays, the function and its arguments. */
+/**
+ * The rule conditions for contract calls: the allowed risk flags, the paying account, the function and its
+ * arguments.
+ */
 import { z } from 'zod';
 import { rule } from '../config/json-file.js';
 import { GRAVE_READING_NAMES } from '../content/grave.js';
@@ -24,7 +27,8 @@ export const allow = condition({
     ofEach(judged, function* ({ grave }) {
       const others = grave.filter((name) => !allowed?.includes(name));
       if (others.length > 0) yield `the rule does not allow ${others.join(', ')}`;
-      // A delegate can do all that the key can do, for ever.
+      // A delegate can do everything that the key can do, with no time limit, so the rule must name the
+      // delegate's contract.
       else if (grave.includes('delegations') && judged.rule.contract === undefined)
         yield 'the rule does not name the contract of the delegation';
     }),
@@ -35,13 +39,19 @@ export const allow = condition({
       (rules.wide.contract !== undefined || !narrow.includes('delegations'))),
 });
 
-/** Any account, or any code. */
+/** The wildcard that matches any account in `account`, or any code in `codeHash`. */
 export const ANY = '*';
 
-/** Typed data that an owner signs for another account, also where the rule does not see its calls. */
+/**
+ * The types of typed data that an owner signs on behalf of a smart account. For these types the key is not
+ * the payer, even if the rule cannot see the inner calls.
+ */
 const FOR_SMART_ACCOUNTS: ReadonlySet<unknown> = new Set(['SafeTx', 'SafeMessage', 'PackedUserOperation']);
 
-/** The limits of a rule are about the key's own money, unless the rule says whose else. */
+/**
+ * The condition on the paying account. A rule covers only the key's own funds, unless this field names other
+ * accounts.
+ */
 export const account = {
   fact: 'account' as const,
   example: text.optional(),
@@ -72,7 +82,7 @@ export const account = {
   }),
 };
 
-/** The functions that a rule without `allow` can meet. */
+/** The functions that a rule without `allow` can match. */
 export const BASIC_FUNCTIONS: readonly string[] = ['transfer', 'transferFrom', 'approve', 'permit'];
 
 const functionName = textField(
@@ -121,7 +131,7 @@ export const codeHash = {
 
 const INTEGER = /^(0|-?[1-9]\d{0,77})$/;
 
-/** Numbers and truth values stand for their texts. */
+/** Converts integers and booleans to strings, so that a policy may write them without quotes. */
 const asText = (value: unknown): unknown =>
   typeof value === 'boolean' || Number.isSafeInteger(value) ? String(value) : value;
 
@@ -141,7 +151,7 @@ const values = z.preprocess(
   z.array(z.string().max(1000)).min(1).max(1000),
 );
 
-/** The values that an argument may have, or a range. */
+/** The allowed values of an argument: a list or a range. */
 type Wanted = string[] | z.output<typeof rangeSchema>;
 
 const range = rangeSchema
@@ -151,7 +161,10 @@ const range = rangeSchema
     rule('has a min above its max', 'correct the numbers'),
   );
 
-/** Not a union, whose error would name no cause. */
+/**
+ * The schema for the allowed values of one argument. It is not a zod union, because the error of a union
+ * would not say what is wrong.
+ */
 const wanted = z.unknown().transform((value, context): Wanted => {
   const isRange = typeof value === 'object' && value !== null && !Array.isArray(value);
   const { data, error } = (isRange ? range : values).safeParse(value, { reportInput: true });
@@ -165,13 +178,19 @@ const argumentName = textField(
   'write for example "receiver", or "order.receiver" for a member; a list has one name, without indices',
 );
 
-/** ABIs differ in the underscores before a name: `_threshold`. */
+/**
+ * Removes leading underscores from each part of an argument name, because ABIs differ in whether they write
+ * `threshold` or `_threshold`.
+ */
 export const plainName = (name: string): string => name.replace(/(^|\.)_+/g, '$1');
 
-/** The plain name of the last member. */
+/** Returns the last part of a dotted argument name, without leading underscores. */
 export const shortName = (name: string): string => plainName(name.slice(name.lastIndexOf('.') + 1));
 
-/** The values of all arguments by their plain names, and by those of their last members. */
+/**
+ * Indexes the values of all arguments under two keys: the {@link plainName} and the {@link shortName} of the
+ * argument.
+ */
 const byPlainName = memoized((given: Arguments): ReadonlyMap<string, readonly string[]> => {
   const lists = new Map<string, (readonly string[])[]>();
   for (const [name, all] of Object.entries(given))
@@ -183,15 +202,21 @@ const byPlainName = memoized((given: Arguments): ReadonlyMap<string, readonly st
 });
 
 /**
- * The values of the argument `name`, or else of all that the name can mean. The requester names the witness of a Permit2 transfer,
- * so a witness called `amount` must not hide `permitted.amount`.
+ * Returns the values of the argument with exactly this name. If there is no such argument, returns the values
+ * of all arguments that the name can refer to.
+ *
+ * An exact match is not enough if `permitted` has a member of the same name. The requester chooses the name
+ * of the witness in a Permit2 transfer, and a witness called `amount` must not hide `permitted.amount`.
  */
 function valuesOf(given: Arguments, name: string): readonly string[] {
   const isExact = Object.hasOwn(given, name) && !Object.hasOwn(given, `permitted.${plainName(name)}`);
   return (isExact ? given[name] : byPlainName(given).get(plainName(name))) ?? [];
 }
 
-/** The values that decide whether all lie in a range: one that is no integer, or else the least and the largest. */
+/**
+ * Returns the values that suffice to check whether all values lie in a range: the first value that is not an
+ * integer if there is one, and otherwise the minimum and the maximum.
+ */
 const extremesOf = memoized((all: readonly string[]): readonly string[] => {
   const other = all.find((value) => !INTEGER.test(value));
   if (other !== undefined) return [other];

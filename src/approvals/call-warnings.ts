@@ -1,4 +1,4 @@
-/** What a rule for calls allows or lacks, and its authors may not have meant. */
+/** Warns about rules for contract calls that allow more or less than their authors probably intended. */
 import type { ChainId, Contract, ListedFunction } from '../content/catalog.js';
 import { signatureOf } from '../content/ethereum/entry.js';
 import { APPROVE_HASH, SAFE_FUNCTIONS } from '../content/ethereum/safe.js';
@@ -10,7 +10,7 @@ import { hasCoin, isForCoin } from './parts.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 import { some } from './wording.js';
 
-/** Sentences that continue the name of the rule. */
+/** Yields the warnings for a rule. Each warning is worded to follow the rule's name. */
 export function* warningsOfCalls(rule: Rule, policy: ApprovalPolicy): Generator<string> {
   const { allow, account, codeHash, contract, kind, asset, value, approvals } = rule;
   const isOfOthers = account?.some((text) => !meansOwn(text, policy.lists));
@@ -39,7 +39,7 @@ export function* warningsOfCalls(rule: Rule, policy: ApprovalPolicy): Generator<
     yield `attaches coin without human approval or a daily limit: perDay counts ${asset} only`;
 }
 
-/** Functions that are read without an entry, at some contracts. */
+/** Functions that can be decoded for some contracts without an entry in `contracts`. */
 const BUILT_IN: ReadonlySet<string> = new Set([
   ...BASIC_FUNCTIONS,
   ...[
@@ -59,14 +59,14 @@ const argumentsOf = memoized((entry: ListedFunction): readonly string[] =>
   Array.from(plainTypesOf(signatureOf(entry).parameters), ([path]) => shortName(path)),
 );
 
-/** A listed function in its contract. */
+/** A function that the policy lists, together with its contract. */
 export interface Entry {
   readonly name: string;
   readonly listed: ListedFunction;
   readonly contract: Contract;
 }
 
-/** The tokens or contracts that meet `chain` and `contract` of the rule. */
+/** Returns the tokens or contracts that match the rule's `chain` and `contract`. */
 function namedBy<T extends { readonly chain: ChainId; readonly address: string }>(
   { chain, contract }: Rule,
   all: readonly T[],
@@ -78,7 +78,7 @@ function namedBy<T extends { readonly chain: ChainId; readonly address: string }
   );
 }
 
-/** The listed functions that meet `allow`, `chain`, `contract` and `function` of the rule. */
+/** Returns the listed functions that match the rule's `allow`, `chain`, `contract` and `function`. */
 export function entriesOf(rule: Rule, policy: ApprovalPolicy): readonly Entry[] {
   if (!rule.allow?.includes('calls') || rule.codeHash !== undefined) return [];
   const wanted = rule.function && new Set(rule.function);
@@ -87,14 +87,20 @@ export function entriesOf(rule: Rule, policy: ApprovalPolicy): readonly Entry[] 
     .filter(({ name }) => wanted?.has(name) ?? true);
 }
 
-/** The address arguments besides the recipient, each with the names by which a rule can restrict it. */
+/**
+ * Returns the address arguments of a function, except the recipient. Each argument is given as the names by
+ * which a rule can restrict it.
+ */
 const addressesOf = memoized((entry: ListedFunction): readonly (readonly string[])[] =>
   [...plainTypesOf(signatureOf(entry).parameters)]
     .filter(([path, type]) => type === 'address' && path !== entry.to?.replaceAll('[]', ''))
     .map(([path]) => [plainName(path), shortName(path)]),
 );
 
-/** A warning of the entries, all with a fixed asset, whose calls may name another token in an argument. */
+/**
+ * Warns if the rule leaves address arguments of these functions unrestricted. All `entries` declare a fixed
+ * asset, but such an argument could select a different token.
+ */
 export function* openAddresses(rule: Rule, entries: readonly Entry[]): Generator<string> {
   const restricted = new Set(Object.keys(rule.arguments ?? {}).map(plainName));
   const open = entries.flatMap(({ name, listed }) =>
@@ -106,7 +112,7 @@ export function* openAddresses(rule: Rule, entries: readonly Entry[]): Generator
     yield `allows any address as ${some(open)}, so a call may move tokens other than the ${entries[0]!.listed.asset} of its entry: add arguments`;
 }
 
-/** Conditions that no entry in `contracts` can meet. */
+/** Warns about conditions that no entry in `contracts` can satisfy. */
 function* warningsOfEntries(rule: Rule, policy: ApprovalPolicy): Generator<string> {
   const { allow, contract, function: called, kind, type } = rule;
   if (!allow?.includes('calls') || type !== undefined || (contract ?? called) === undefined) return;
@@ -114,14 +120,15 @@ function* warningsOfEntries(rule: Rule, policy: ApprovalPolicy): Generator<strin
   const listed = new Set(entries.map(nameOf));
   const unknown = called?.find((name) => !listed.has(name) && !BUILT_IN.has(name));
   if (unknown !== undefined) yield `names the function ${unknown}, which none of its contracts lists`;
-  // Tokens and functions that are built in give facts without an entry.
+  // Calls of tokens and of built-in functions are decoded without an entry, so the checks below do not apply
+  // to them.
   const isToken =
     namedBy(rule, policy.tokens, policy).length > 0 && (called?.some((name) => BUILT_IN.has(name)) ?? true);
   if (entries.length === 0 || isToken || called?.some((name) => !listed.has(name))) return;
   if (kind !== undefined && !kind.includes('ethereum') && rule.account === undefined) return;
   const lacks = (field: 'asset' | 'to'): boolean =>
     rule[field] !== undefined && entries.every((entry) => entry[field] === undefined);
-  // start-warnings.ts covers rules for the coin.
+  // For rules on the native coin, start-warnings.ts already gives this warning.
   if (lacks('asset') && !(isForCoin(rule, policy) && contract !== undefined))
     yield 'names an asset, and no entry of its functions does: add asset and amount to the entry in contracts';
   if (
@@ -130,7 +137,8 @@ function* warningsOfEntries(rule: Rule, policy: ApprovalPolicy): Generator<strin
   )
     yield 'names recipients, and no entry of its functions does: name their argument as "to" in contracts';
   const known = new Set(entries.flatMap(argumentsOf));
-  // The reader adds the arguments of a new Safe's `setup`.
+  // For `createProxyWithNonce`, the decoder adds the arguments of the new Safe's `setup` call, so names
+  // outside the ABI are valid.
   const stranger = Object.keys(rule.arguments ?? {}).find(
     (name) => !known.has(shortName(name)) && !listed.has('createProxyWithNonce'),
   );

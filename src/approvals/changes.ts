@@ -1,4 +1,7 @@
-/** What differs between two approval policies, in words for people who decide on the change. Nothing is left out. */
+/**
+ * Describes the differences between two approval policies in words, for the approvers who decide on the
+ * change. No difference is left out.
+ */
 
 import { plainAddress } from '../content/addresses.js';
 import type { Contract, ListedFunction } from '../content/catalog.js';
@@ -23,7 +26,10 @@ const ofItems =
   (before, after) =>
     itemDifferences(plural, itemsOf(before), itemsOf(after));
 
-/** Says which rules a group or list concerns. `textsOf` gives the texts of a rule that may name one. */
+/**
+ * Returns a function that describes which rules use a given group or list. `textsOf` returns the values of a
+ * rule that may refer to a group or list.
+ */
 function usedBy(
   rules: readonly Rule[],
   textsOf: (rule: Rule) => readonly string[],
@@ -37,7 +43,7 @@ function usedBy(
   };
 }
 
-/** The lists with the name of each item, as the file has them. */
+/** Returns the lists as they are written in the file, including the display name of each item. */
 export function namedLists({ text }: ApprovalPolicy): ReadonlyMap<string, readonly ListItem[]> {
   const { lists = {} } = JSON.parse(text) as { readonly lists?: Record<string, readonly ListItem[]> };
   return new Map(Object.entries(lists));
@@ -62,7 +68,10 @@ const functionWords = ({ abi, asset, amount, to, units = {} }: ListedFunction): 
 
 const contractKey = ({ chain, address }: Contract): string => `${chain} ${address.toLowerCase()}`;
 
-/** The most important section comes first. A section without a row does not compile. */
+/**
+ * The comparison for each section of the policy, with the most important section first. The compiler checks
+ * that no section is missing.
+ */
 const SECTIONS = {
   people: ofItems('people', (policy) =>
     Array.from(policy.people, ([name, person]) => ({
@@ -179,12 +188,12 @@ const SECTIONS = {
   ),
 } satisfies Record<Section, Comparison>;
 
-/** A difference, with the field of the file that it is in. */
+/** A difference, together with the section of the policy in which it occurs. */
 export interface Change extends Difference {
   readonly section: Section | 'file';
 }
 
-/** The list is empty only for the same file. */
+/** Returns all differences between two policies. The result is empty only if their texts are identical. */
 export function changesOf(before: ApprovalPolicy, after: ApprovalPolicy): readonly Change[] {
   const changes = Object.entries<Comparison>(SECTIONS).flatMap(([section, compare]) =>
     Array.from(compare(before, after), (difference) => ({ section: section as Section, ...difference })),
@@ -198,8 +207,9 @@ export const stillSuspended = (person: string): string =>
   `${person} is still suspended, and cannot approve until an operator runs: ecdsa-mpc approvals suspend ${person} --off`;
 
 /**
- * What is dangerous about the change itself, and what the authors of `after` may not have meant, unless it
- * held before. `suspended` are the suspended approvers whom the policy in force does not name.
+ * Returns the warnings for a policy change: the dangers of the change itself, and the warnings about `after`
+ * that did not already apply to `before`. `suspended` lists the suspended approvers who are not in the policy
+ * in force.
  */
 export function newWarnings(
   before: ApprovalPolicy,
@@ -230,7 +240,8 @@ function* dangersOf(before: ApprovalPolicy, after: ApprovalPolicy): Generator<st
   const removed = before.rules.filter((old) => !after.rules.some(({ name }) => name === old.name));
   for (const rule of after.rules) {
     const same = before.rules.find(({ name }) => name === rule.name);
-    // A new rule may be a removed one under another title.
+    // A new rule may be a removed rule under another name, so compare it with the removed rules for the same
+    // operation.
     const olds = same ? [same] : removed.filter(({ operation }) => operation === rule.operation);
     const old = olds.find((each) => fewerIn(rule, each) !== undefined);
     if (old !== undefined)
@@ -244,7 +255,10 @@ function* dangersOf(before: ApprovalPolicy, after: ApprovalPolicy): Generator<st
   }
 }
 
-/** A change as the reading of a request: one line for lists, and all of it with the warnings first. */
+/**
+ * Presents a policy change as the decoded message of a request: a one-line summary for lists, and fields with
+ * all details. The warnings come first.
+ */
 export function readingOfChange(
   changes: readonly Change[],
   warnings: readonly string[],

@@ -1,4 +1,7 @@
-/** What the schema of the approval policy cannot say: names that must lead somewhere, and conditions that need others. */
+/**
+ * The checks of an approval policy that its schema cannot express, such as references that must resolve and
+ * conditions that require other conditions.
+ */
 import { createPublicKey, type KeyObject } from 'node:crypto';
 import { catalogFaults, spellingFaults } from '../config/catalog.js';
 import { type Fault, show } from '../config/json-file.js';
@@ -13,25 +16,29 @@ import { expand, itemsOf, meansOwn } from './comparisons.js';
 import { CONTENT_ROWS, type ConditionName } from './conditions.js';
 import type { ApprovalPolicy, Passkey, Rule, Site } from './policy.js';
 
-/** The people whose approvals count for a rule, each once. */
+/** Returns the approvers whose approvals count for a rule, without duplicates. */
 export const approversOf = ({ of }: Pick<Rule, 'of'>, policy: ApprovalPolicy): readonly string[] =>
   of === undefined ? [...policy.people.keys()] : membersOf(policy, ...of);
 
-/** Computed once, because every test of a file asks for the people of every rule. */
+/**
+ * Expands groups into their members. The result is cached, because every test in a policy needs the approvers
+ * of every rule.
+ */
 const membersOf = memoized(({ groups }: ApprovalPolicy, ...of: string[]) => [
   ...new Set(itemsOf(of, groups)),
 ]);
 
 /**
- * At how many consoles people must approve. One that lies can show its people something else than what they approve, and its
- * party can ask for that, too.
+ * Returns the number of different consoles at which a rule needs approvals. The default is two (or
+ * `approvals`, if that is less), because a compromised console can show approvers one request while they sign
+ * another, and its party can submit that other request itself.
  */
 export const consolesOf = ({ approvals, consoles }: Pick<Rule, 'approvals' | 'consoles'>): number =>
   consoles ?? Math.min(2, approvals);
 
-/** What is wrong with a policy whose fields are as the schema wants them. */
+/** Yields the problems of a policy that has already passed its schema. */
 export function* faultsOf(policy: ApprovalPolicy): Generator<Fault> {
-  // First, because other checks expand the lists.
+  // Check the size first, because the other checks expand the lists.
   yield* sizeFaults(policy);
   yield* consoleFaults(policy);
   if (policy.next !== undefined) yield* consoleFaults(policy.next, 'next.');
@@ -56,8 +63,9 @@ export function* faultsOf(policy: ApprovalPolicy): Generator<Fault> {
 }
 
 /**
- * Most texts and people in all rules, with those of their `@names`. It is enough for a list of 3,000 addresses in every rule. Without
- * a limit, a peer could propose a short file that stands for a hundred million.
+ * The maximum number of values and approvers in all rules together, after lists and groups are expanded. This
+ * is enough for a list of 3,000 addresses in every rule. Without a limit, a peer could propose a short file
+ * that expands to a hundred million values.
  */
 const MAX_NAMED = 300_000;
 
@@ -100,7 +108,7 @@ function* consoleFaults({ rpId, consoles }: Site, prefix = ''): Generator<Fault>
   }
 }
 
-/** Whether browsers send `text` as the origin of pages that can use passkeys of `rpId`. */
+/** Whether `text` is an origin, written as browsers send it, whose pages can use passkeys for `rpId`. */
 export function isOriginOf(rpId: string, text: string): boolean {
   if (!URL.canParse(text)) return false;
   const { origin, hostname, protocol } = new URL(text);
@@ -111,7 +119,10 @@ export function isOriginOf(rpId: string, text: string): boolean {
   );
 }
 
-/** Each passkey belongs to one person: two names with one passkey would count twice. */
+/**
+ * Checks that each passkey has a valid key and is listed only once. A passkey under two names would count as
+ * two approvers.
+ */
 function* passkeyFaults({ people }: ApprovalPolicy): Generator<Fault> {
   const owners = new Map<string, string>();
   for (const [person, { passkeys }] of people)
@@ -132,7 +143,10 @@ function* passkeyFaults({ people }: ApprovalPolicy): Generator<Fault> {
     }
 }
 
-/** The key of a passkey, or `undefined` unless it is a sound one for its algorithm in its usual encoding. */
+/**
+ * Returns the public key of a passkey. Returns undefined if the key is not valid for its algorithm, or is not
+ * in its canonical encoding.
+ */
 export function keyOf({ algorithm, key }: Passkey): KeyObject | undefined {
   const der = Buffer.from(key, 'base64url');
   try {
@@ -145,7 +159,7 @@ export function keyOf({ algorithm, key }: Passkey): KeyObject | undefined {
 }
 
 const FITS: Readonly<Record<Passkey['algorithm'], (key: KeyObject, der: Uint8Array) => boolean>> = {
-  // A compressed point would be a second text for the same key.
+  // The length excludes a compressed point, which would be a second encoding of the same key.
   '-7': ({ asymmetricKeyDetails }, der) =>
     asymmetricKeyDetails?.namedCurve === 'prime256v1' && der.length === 91,
   '-257': ({ asymmetricKeyType, asymmetricKeyDetails: { modulusLength = 0, publicExponent } = {} }) =>
@@ -179,7 +193,9 @@ function* nameFaults({ people, groups, lists }: ApprovalPolicy): Generator<Fault
         };
 }
 
-/** Fields that mean nothing without another one. */
+/**
+ * Finds fields that make no sense in combination with the rest of the rule, such as `client` without `from`.
+ */
 function* needFaults(rule: Rule, field: string): Generator<Fault> {
   const { operation, client, from, approvals, of, consoles, hours } = rule;
   if (hours !== undefined && hours.to <= hours.from)
@@ -188,7 +204,7 @@ function* needFaults(rule: Rule, field: string): Generator<Fault> {
       hint: 'write two rules for hours on both sides of midnight',
     };
   if (operation !== 'sign') {
-    // The schema gives `ca` the value false.
+    // The schema sets `ca` to false by default, so only `true` shows that the author has used this field.
     const useless = CONTENT_ROWS.find(({ field }) =>
       field === 'ca' ? rule.ca : rule[field] !== undefined,
     )?.field;
@@ -223,37 +239,41 @@ function* needFaults(rule: Rule, field: string): Generator<Fault> {
     };
 }
 
-/** Conditions that may name a list. */
+/** The conditions that may refer to a list. */
 const LISTED = CONTENT_ROWS.filter(({ lists }) => lists !== undefined).map(({ field }) => field);
 const ADDRESSES = CONTENT_ROWS.filter(({ lists }) => lists === 'addresses').map(({ field }) => field);
 
-/** Conditions in which `@own` means something. */
+/** The conditions in which `@own` can be used. */
 const WITH_OWN: readonly ConditionName[] = [...ADDRESSES, 'arguments'];
 
 type Fields = { readonly [K in ConditionName]?: unknown };
 
-/** The texts in a field of a rule, or of the request of a test. */
+/** Returns all strings in one field of a rule or of a test's request. */
 const textsOf = (fields: Fields, name: ConditionName): readonly string[] =>
   (name === 'arguments' ? Object.values(fields[name] ?? {}) : [fields[name]])
     .flat()
     .filter((value) => typeof value === 'string');
 
-/** The conditions of a rule that may name a list, with their texts. */
+/** Returns those conditions of a rule that may refer to a list, each with its values. */
 export const listedOf = (rule: Rule): readonly (readonly [name: ConditionName, texts: readonly string[]])[] =>
   LISTED.filter((name) => rule[name] !== undefined).map((name) => [name, textsOf(rule, name)]);
 
 const BITCOINS = ['BTC', 'tBTC'];
 
-/** Whether the rule is about Bitcoin. A token of another chain could have such a symbol. */
+/**
+ * Whether the rule is for Bitcoin. The symbol alone is not enough, because a token on another chain could
+ * also be called BTC.
+ */
 export const isForBitcoin = ({ asset = '', chain }: Rule): boolean =>
   chain === undefined && BITCOINS.includes(asset);
 
-/** Amounts need to say of what. */
+/** Checks that a rule with limits names their asset, and that the asset is known on the rule's chain. */
 function* assetFaults(rule: Rule, field: string, policy: ApprovalPolicy): Generator<Fault> {
   const { asset, chain } = rule;
   const { tokens } = policy;
   if (asset === undefined) {
-    // A fee is in the coin of the chain, whatever the call moves.
+    // Fees are always paid in the chain's native coin, so a fee limit needs no asset if the rule names a
+    // chain.
     const sums = [
       'amount',
       'perDay',
@@ -313,7 +333,7 @@ function* referenceFaults(rule: Rule, field: string, policy: ApprovalPolicy): Ge
   }
 }
 
-/** The operations whose tests can give the key a name. */
+/** The operations whose tests can give the key a new name. */
 const NAMING = OPERATION_NAMES.filter((name) => OPERATION_ROWS[name].keyName === 'set');
 
 function* testFaults({ people, consoles, tests }: ApprovalPolicy): Generator<Fault> {
@@ -337,13 +357,14 @@ function* testFaults({ people, consoles, tests }: ApprovalPolicy): Generator<Fau
     }
 }
 
-/** Addresses with a wrong checksum, wherever they stand. */
+/** Finds addresses with a wrong checksum in lists, tokens, rules and tests. */
 export function* checksumFaults({ lists, tokens, rules, tests }: ApprovalPolicy): Generator<Fault> {
   const namedBy = (fields: readonly ConditionName[]): ReadonlySet<string> =>
     new Set(rules.flatMap((rule) => fields.flatMap((name) => textsOf(rule, name))));
   const [named, namedForAddresses] = [namedBy(LISTED), namedBy(ADDRESSES)];
   for (const [list, items] of lists) {
-    // Base58 has no prefix of its own: in a list of users or subjects, a text such as an id may look like it.
+    // Base58 addresses have no distinctive prefix, so an id in a list of users or subjects may look like one.
+    // In a list that rules use only for such values, check only the items that start with `0x` or `bc1`.
     const isOfTexts = named.has(`@${list}`) && !namedForAddresses.has(`@${list}`);
     for (const [index, item] of items.entries())
       if (!(isOfTexts && !/^(0x|bc1)/i.test(item)) && hasWrongChecksum(item))
@@ -356,7 +377,7 @@ export function* checksumFaults({ lists, tokens, rules, tests }: ApprovalPolicy)
 }
 
 function* addressFaults(fields: Fields, field: string): Generator<Fault> {
-  // A number in an argument may look like an address of Bitcoin.
+  // A number in an argument may look like a Bitcoin address, so only `0x` values are checked in `arguments`.
   for (const name of WITH_OWN)
     for (const address of textsOf(fields, name))
       if ((name !== 'arguments' || address.startsWith('0x')) && hasWrongChecksum(address))

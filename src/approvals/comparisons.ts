@@ -1,4 +1,7 @@
-/** Compares what a condition allows with what a request has: texts, addresses, names and hours. */
+/**
+ * Compares the values that a condition allows with the values of a request: strings, addresses, names and
+ * times of day.
+ */
 import { plainAddress } from '../content/addresses.js';
 import { hasWrongChecksum } from '../content/checksums.js';
 import type { Facts } from '../content/kind.js';
@@ -11,63 +14,93 @@ import { NamePatterns } from './name-patterns.js';
 /** The lists of a policy, or its groups, by name. */
 export type Lists = ReadonlyMap<string, readonly string[]>;
 
-/** The items that `text` stands for: those of the list `@name`, or the text itself. */
+/** Returns the items of the list if `text` has the form `@name`, and otherwise `text` itself. */
 export const expand = (text: string, named: Lists): readonly string[] =>
   text.startsWith('@') ? (named.get(text.slice(1)) ?? []) : [text];
 
-/** The texts of a condition, with the items of a list or the members of a group in place of its `@name`. */
+/**
+ * Returns the values of a condition, with each `@name` replaced by the items of that list or the members of
+ * that group.
+ */
 export const itemsOf = (texts: readonly string[], named: Lists): readonly string[] =>
   texts.flatMap((text) => expand(text, named));
 
-/** Whether `all` allows each text that `some` allows. A missing condition allows every text. */
+/** Whether `all` allows every value that `some` allows. An undefined condition allows every value. */
 export function isSubset(some: readonly string[] | undefined, all: readonly string[] | undefined): boolean {
   if (all === undefined) return true;
   const texts = new Set(all);
   return some?.every((text) => texts.has(text)) ?? false;
 }
 
-/** How a condition is compared with a fact: both become texts that are the same where the condition allows the fact. */
+/**
+ * A way to compare a condition with a decoded field. `allowed` normalises a value of the condition, and
+ * `forms` normalises the value of the field. The two match if the results have a string in common.
+ */
 export interface Comparison {
   readonly allowed: (text: string, lists: Lists) => readonly string[];
   readonly forms: (value: string) => readonly string[];
-  /** The allowed texts may be name patterns, such as `*.example.com`. */
+  /** True if the allowed values may be name patterns, such as `*.example.com`. */
   readonly hasPatterns?: true;
 }
 export const exactly: Comparison = { allowed: (text) => [text], forms: (value) => [value] };
-/** An address with a wrong checksum, which a policy in force may have, allows nothing: it is probably mistyped. */
+/**
+ * Compares addresses. An address with a wrong checksum matches nothing, because it is probably mistyped. A
+ * policy that is already in force may contain such an address.
+ */
 export const asAddress: Comparison = {
   allowed: (text, lists) => (isMistyped(lists, text) ? [] : [plainAddress(text) ?? text]),
   forms: (value) => [plainAddress(value) ?? value],
 };
-/** Computed once for each file, because a hundred rules can name one long list. */
+/**
+ * Whether an address has a wrong checksum. The result is cached per policy, because a hundred rules can refer
+ * to the same long list.
+ */
 const isMistyped = memoized((_file: Lists, text: string) => hasWrongChecksum(text));
-/** Names and their patterns, without regard to the case of texts that have the form `caseless`. */
+/**
+ * Returns a comparison for names and name patterns. Names that match `caseless` are compared
+ * case-insensitively.
+ */
 function asNames(caseless?: RegExp): Comparison {
   const forms = (text: string): readonly string[] => [caseless?.test(text) ? text.toLowerCase() : text];
   return { allowed: forms, forms, hasPatterns: true };
 }
 const asName = asNames();
 const asServerName = asNames(/^[\w*.-]+$/);
-/** In a certificate for clients, a name without a dot may be that of a user. */
+/**
+ * Compares the names in a client certificate. A name without a dot may be a user name, so it stays
+ * case-sensitive.
+ */
 const asHolderName = asNames(/^[\w*-]+\.[\w*.-]+$/);
-/** The name of an SSH server, or its fingerprint. Only a fingerprint and a hashed name have a case. */
+/**
+ * Compares the names or fingerprints of SSH servers. Only fingerprints and hashed names are case-sensitive.
+ */
 export const asHost: Comparison = asNames(/^(?!SHA256:|\|)/);
-/** The site of a login, whose case means nothing. */
+/** Compares the domains of sign-in messages, case-insensitively. */
 export const asSite: Comparison = asNames(/^/);
 
-/** DNS names have no case (RFC 4343). Users and files have. */
+/**
+ * Returns the comparison for the `names` of a message. DNS names are case-insensitive (RFC 4343), while user
+ * names and file names are case-sensitive.
+ */
 export function comparisonOfNames(kind: string, { type, purposes }: Facts): Comparison {
   if (kind === 'ssh-certificate') return type === 'host' ? asServerName : asName;
   if (kind !== 'certificate' && kind !== 'certificate-request') return asName;
   return purposes?.join() === 'serverAuth' ? asServerName : asHolderName;
 }
-/** The value of an argument. Case means nothing in hex, and an address must have the right checksum. */
+/**
+ * Compares the values of call arguments. Hex values are case-insensitive, and an address with a wrong
+ * checksum matches nothing.
+ */
 export const asValue: Comparison = {
   allowed: (text, lists) => (isHex(text) && isMistyped(lists, text) ? [] : asValue.forms(text)),
   forms: (value) => [isHex(value) ? value.toLowerCase() : value],
 };
 const isHex = (text: string): boolean => /^0x[0-9a-fA-F]*$/.test(text);
-/** A certificate for any purpose serves TLS, too. Other purposes must be named: it cannot answer about revocation, for one. */
+/**
+ * Compares certificate purposes. A rule that allows "any purpose" also allows the TLS purposes, because such
+ * a certificate works for TLS. Other purposes must be listed explicitly: for example, such a certificate
+ * cannot sign OCSP responses.
+ */
 export const asPurpose: Comparison = {
   allowed: (text) =>
     purposeName(text) === ANY_PURPOSE ? [ANY_PURPOSE, ...TLS_PURPOSES] : [purposeName(text)],
@@ -75,8 +108,9 @@ export const asPurpose: Comparison = {
 };
 
 /**
- * What each condition allows, with the items of lists. It is put together once: a list can be long, and so can the recipients
- * of a request that nobody has approved yet.
+ * A cache of the values that each condition allows, with lists expanded. Each set is built only once, because
+ * a list can be long, and a request that nobody has approved yet can have many recipients to check against
+ * it.
  */
 const knownBy = memoized((_: Comparison) => new WeakMap<readonly string[], ReadonlySet<string>>());
 
@@ -91,7 +125,7 @@ function allowedBy(condition: readonly string[], lists: Lists, comparison: Compa
 
 const patternsOf = memoized((texts: ReadonlySet<string>) => new NamePatterns(texts));
 
-/** Whether one of the texts of a condition allows `value`. */
+/** Whether one of the values of a condition allows `value`. */
 export function allows(
   condition: readonly string[],
   value: string,
@@ -106,7 +140,10 @@ export function allows(
 
 const seen = new WeakMap<readonly string[], ReadonlySet<string>>();
 
-/** Each value once. All rules judge the same list of recipients, as long as the request waits. */
+/**
+ * Returns `values` without duplicates. The result is cached, because all rules evaluate the same list of
+ * recipients again and again while a request waits.
+ */
 export function distinct(values: readonly string[]): ReadonlySet<string> {
   const once = seen.get(values) ?? new Set(values);
   seen.set(values, once);
@@ -115,7 +152,7 @@ export function distinct(values: readonly string[]): ReadonlySet<string> {
 
 export const NO_LISTS: Lists = new Map();
 
-/** Stands for the account that pays, unless the policy has a list of that name. */
+/** The placeholder for the paying account. A list named `own` in the policy overrides it. */
 export const OWN = '@own';
 
 export const meansOwn = (text: string, lists: Lists): boolean => text === OWN && !lists.has(OWN.slice(1));
@@ -125,7 +162,10 @@ const isOwn = (value: string, own: string | undefined, allowed: readonly string[
   (plainAddress(value) ?? value) === (plainAddress(own) ?? own) &&
   allowed.some((text) => meansOwn(text, lists));
 
-/** `own` is the address for which {@link OWN} stands. */
+/**
+ * Yields a reason if `value` is unknown or is not among the `allowed` values. `own` is the address that
+ * {@link OWN} refers to.
+ */
 export function* mustBeOne(
   title: string,
   value: string | undefined,
@@ -140,7 +180,7 @@ export function* mustBeOne(
     yield `the ${title} ${shown(value)} is not ${allowedText(allowed, lists)}`;
 }
 
-/** What a condition allows, in words that can follow "is not". */
+/** Describes the values that a condition allows, in words that can follow "is not". */
 export function allowedText(allowed: readonly string[], lists: Lists): string {
   if (lists === NO_LISTS || allowed.length > 5 || !allowed.some((text) => text.startsWith('@')))
     return shownAll(allowed);
@@ -151,7 +191,10 @@ export function allowedText(allowed: readonly string[], lists: Lists): string {
     .join(' or ');
 }
 
-/** Tells the first that is not allowed. */
+/**
+ * Like {@link mustBeOne}, but for several values. Yields a reason only for the first value that is not
+ * allowed. An empty list of values also fails.
+ */
 export function* mustAllBe(
   title: string,
   values: readonly string[] | undefined,
@@ -169,18 +212,18 @@ export function* mustAllBe(
     }
 }
 
-/** Texts of others. */
+/** Formats an untrusted string for a message. Anything but a simple word is quoted, escaped and shortened. */
 export const shown = (text: string): string => (/^[-\w.:*/=@]{1,100}$/.test(text) ? text : quoted(text, 60));
 export const shownAll = (texts: readonly string[]): string =>
   texts.length > 5
     ? `${texts.slice(0, 3).map(shown).join(', ')} or any of the rule's ${texts.length - 3} others`
     : texts.map(shown).join(', ');
 
-/** By time zone: to make one takes longer than to judge a request. */
+/** A cache of formatters by time zone. Creating a formatter takes longer than evaluating a request. */
 const clocks = new Map<string, Intl.DateTimeFormat>();
 
 function clockOf(zone: string): Intl.DateTimeFormat {
-  // Otherwise a peer could propose one zone in millions of spellings.
+  // Normalise the case. Otherwise a peer could fill the cache by proposing one zone in millions of spellings.
   const timeZone = zone.toLowerCase();
   const clock =
     clocks.get(timeZone) ??
@@ -195,7 +238,7 @@ function clockOf(zone: string): Intl.DateTimeFormat {
   return clock;
 }
 
-/** Whether `now` is one of these hours at their place. */
+/** Whether `now` is within the given days and hours, in their time zone. */
 export function isWithin({ days, from, to, zone }: Hours, now: Date): boolean {
   const parts = new Map(
     clockOf(zone)

@@ -1,4 +1,7 @@
-/** What a condition of rules is: a row with a schema and a comparison. conditions.ts has the table. */
+/**
+ * Defines what a rule condition is: a schema for its field, and functions that evaluate the field. The table
+ * of all conditions is in conditions.ts.
+ */
 import type { z } from 'zod';
 import type { Catalog } from '../content/catalog.js';
 import type { Facts } from '../content/kind.js';
@@ -15,14 +18,14 @@ import {
 import { oneOf, text } from './fields.js';
 import type { Message, Part, Replaced, SumName, Totals, Viewer } from './parts.js';
 
-/** What conditions see of a request. */
+/** The parts of a request that conditions evaluate. */
 export interface ReadRequest {
   readonly from: PartyName;
   readonly client?: string | undefined;
   readonly operation: string;
-  /** Id of the key, hex. */
+  /** The key id, in hex. */
   readonly key?: string | undefined;
-  /** The name by which this party judges the key: see `namesOf`. */
+  /** The key name against which this party matches rules. See `namesOf`. */
   readonly keyName?: string | undefined;
   readonly messages: readonly Message[];
 }
@@ -45,43 +48,55 @@ export interface Neighbours extends Viewer {
 
 export type { SumName };
 
-/** A request with all that the conditions of one rule judge it by. */
+/** All the input that is needed to evaluate the conditions of one rule for one request. */
 export interface Judged {
   readonly rule: Neighbours;
   readonly request: ReadRequest;
-  /** The parts of the request that the rule is to allow. */
+  /** The parts of the request (messages or inner calls) that the rule must allow. */
   readonly parts: readonly Part[];
-  /** The sums of all parts that count for the rule. */
+  /** Returns the total amount, fee and attached coin of all parts that count for the rule. */
   readonly totals: () => Totals;
   readonly lists: Lists;
   readonly chains: Catalog['chains'];
-  /** Without a time, rules with hours refuse. */
+  /** The current time. If it is undefined, rules with `hours` do not match. */
   readonly now: Date | undefined;
-  /** What counts for a rule in the last 24 hours, as a decimal number. */
+  /** Returns the spend total of a rule over the last 24 hours, as a decimal number. */
   readonly spent: (rule: string, sum: SumName) => string;
-  /** For each message, the group of transactions that it replaces. */
+  /** For each message, the amounts that are already counted for the transactions that it replaces. */
   readonly replaced?: readonly (Replaced | undefined)[] | undefined;
 }
 
-/** A field of rules, whose value is of the type `V`. The value is `undefined` in a rule without the field. */
+/**
+ * A condition, which is one field of a rule. The field's value has the type `V`, and is undefined in a rule
+ * that omits the field.
+ */
 export interface Condition<V, S extends z.ZodType = z.ZodType> {
-  /** The field in a rule. Its description is that of docs/approvals/rules.md. */
+  /** The schema of the field. Its description appears in docs/approvals/rules.md. */
   readonly schema: S;
-  /** The reasons why the request does not meet the condition. What holds for some parts must hold for fewer of them, too. */
+  /**
+   * Returns the reasons why the request does not meet the condition. If the condition holds for a set of
+   * parts, it must also hold for every subset of them.
+   */
   refusals(wanted: V, judged: Judged): Iterable<string>;
-  /** Whether the value `wide` allows all that `narrow` allows. */
+  /** Whether the value `wide` allows everything that the value `narrow` allows. */
   covers(wide: V, narrow: V, rules: { readonly wide: Neighbours; readonly narrow: Neighbours }): boolean;
-  /** The value may name lists of this sort. */
+  /** Set if the value may refer to lists. It says whether those lists hold addresses or other strings. */
   readonly lists?: 'texts' | 'addresses';
-  /** The condition limits what a signature is good for. A kind does not, nor does a contract: it may move any amount. */
+  /**
+   * True if the condition limits what a signature can be used for. A message type or a contract is not such a
+   * limit, because the message may still move any amount.
+   */
   readonly narrowsUse?: true;
 }
 
-/** A row. The types of its functions follow from its schema. */
+/**
+ * Defines a condition. This helper only lets TypeScript infer the types of the condition's functions from its
+ * schema.
+ */
 export const condition = <S extends z.ZodType>(row: Condition<z.output<S>, S>): Condition<z.output<S>, S> =>
   row;
 
-/** The reasons of all parts. */
+/** Runs a check on each part of the request, and yields all reasons. */
 export function* ofEach({ parts }: Judged, refusals: (part: Part) => Iterable<string>): Generator<string> {
   for (const part of parts) yield* refusals(part);
 }
@@ -91,10 +106,13 @@ export const coversTexts = (
   narrow: readonly string[] | undefined,
 ): boolean => isSubset(narrow, wide);
 
-/** The names of the facts whose values are of the type `T`. */
+/** The names of the decoded fields whose values have the type `T`. */
 type FactOf<T> = { [K in keyof Facts]-?: Facts[K] extends T | undefined ? K : never }[keyof Facts];
 
-/** A condition on the texts of a fact. `mustBe` compares the fact with those of the rule; its reasons call the fact `title`. */
+/**
+ * Builds conditions that compare a decoded field with a list of strings in the rule. `mustBe` does the
+ * comparison, and `title` is the name of the field in the reasons.
+ */
 const onTexts =
   <T>(
     example: z.ZodType<T | undefined>,
@@ -118,8 +136,10 @@ const onTexts =
 
 type Against = [allowed: readonly string[], lists: Lists, comparison: Comparison, own: string | undefined];
 
-/** A fact that is one text, which must be among those of the rule. */
+/** Defines a condition on a decoded field with one string, which must be among the rule's values. */
 export const oneText = onTexts<string>(text.optional(), mustBeOne);
 
-/** A fact that is a list of texts, which must all be among those of the rule. */
+/**
+ * Defines a condition on a decoded field with a list of strings, which must all be among the rule's values.
+ */
 export const allTexts = onTexts<readonly string[]>(oneOf(text).optional(), mustAllBe);

@@ -1,6 +1,7 @@
 /**
- * The conditions of rules, one row for each. Schemas, checks, warnings and the judge are all made from these rows, so no rule can have
- * a condition that nothing judges. sentences.ts must have words for each row. A condition does not hold when its fact is not known.
+ * The table of all rule conditions, with one row for each. Schemas, checks, warnings and the evaluation of
+ * rules are all derived from this table, so a rule cannot have a condition that is never evaluated. Each row
+ * also needs a wording in sentences.ts. A condition fails if the decoded field that it checks is unknown.
  */
 
 import { z } from 'zod';
@@ -42,7 +43,7 @@ import { isCancellation } from './solana-chain.js';
 import { messageType, SSH_CONDITIONS } from './ssh-conditions.js';
 import { attachedCoin, dailySum, limitedSum } from './sum-conditions.js';
 
-/** Who asks, for which key, and when. */
+/** The conditions on the requester, the key and the time of a request. */
 export const REQUEST_CONDITIONS = {
   from: condition({
     schema: oneOf(partyName).optional().describe('parties that may submit the request'),
@@ -75,8 +76,10 @@ export const REQUEST_CONDITIONS = {
 };
 
 /**
- * Every fact needs a row of its own name, with the schema by which a test of the policy writes the fact. Only three have none:
- * `days` judges `expires`, `statuses` judges `revokedFrom`, and `host` judges `servers`. Some conditions are about no single fact.
+ * Requires a row for every decoded field. The row has the field's name, and its `example` is the schema for
+ * that field in a policy test. Three fields have no row of their own: `expires` is checked by `days`,
+ * `revokedFrom` by `statuses`, and `servers` by `host`. The conditions in the final record do not belong to a
+ * single decoded field.
  */
 export type ContentConditions = {
   readonly [K in Exclude<keyof Facts, 'expires' | 'revokedFrom' | 'servers'>]: Condition<unknown> & {
@@ -92,7 +95,7 @@ const recipients = allTexts(
   asAddress,
 );
 
-/** What is signed. These conditions are of use in rules for `sign` only. */
+/** The conditions on the content that is signed. They apply only to rules for `sign`. */
 export const CONTENT_CONDITIONS = {
   kind: messageKind,
   path: condition({
@@ -141,7 +144,8 @@ export const CONTENT_CONDITIONS = {
             yield* facts.asset === undefined && facts.function !== undefined && facts.contract !== undefined
               ? [`the asset is not known: the entry of ${shown(facts.function)} in contracts names none`]
               : mustBeOne('asset', facts.asset, [wanted]);
-          // The token of an Ethereum-like chain could be called BTC.
+          // A rule without a chain is for Bitcoin. It must not match a token that is called BTC on an
+          // Ethereum-like chain.
           if (judged.rule.chain === undefined && facts.chain !== undefined)
             yield `the asset is on chain ${facts.chain}, and the rule names none`;
         }),
@@ -198,7 +202,8 @@ export const CONTENT_CONDITIONS = {
           ),
     narrowsUse: true,
   },
-  // A certificate for `*.example.com` passes for every host there, also for the hosts of others. So a rule must ask for that.
+  // A certificate for `*.example.com` is valid for every host in that domain, including hosts that belong to
+  // others. A rule must therefore allow wildcards explicitly.
   wildcards: condition({
     schema: z
       .boolean()
@@ -223,14 +228,15 @@ export const CONTENT_CONDITIONS = {
         .describe(
           'allowed [purposes](../integrations/x509.md#rules-for-certificates) of a non-CA certificate. Default: `serverAuth` and `clientAuth`',
         ),
-      // A CA is exempt: it can issue certificates for every purpose.
+      // A CA certificate is exempt from this check, because a CA can issue certificates for every purpose
+      // anyway.
       refusals: (wanted, judged) =>
         ofEach(judged, ({ facts: { purposes, ca } }) =>
           ca || (wanted === undefined && !purposes?.length)
             ? []
             : mustAllBe('purpose', purposes, wanted ?? TLS_PURPOSES, NO_LISTS, asPurpose),
         ),
-      // A rule without purposes allows those of TLS, and messages that are no certificates.
+      // A rule without `purposes` allows the TLS purposes, and also messages that are not certificates.
       covers: (wide, narrow) =>
         wide === undefined ? isSubset(narrow ?? [], TLS_PURPOSES) : isSubset(narrow, wide),
     }),
@@ -247,7 +253,8 @@ export const CONTENT_CONDITIONS = {
       covers: (wide, narrow) => wide || !narrow,
     }),
   },
-  // Whoever breaks the key can use the certificate. Approvers read of that in the summary.
+  // Anyone who breaks a weak key can use its certificate. Only rules without approvers need this field,
+  // because approvers see a warning in the summary of the request.
   weakKey: {
     fact: 'weakKey',
     example: z.boolean().optional(),
@@ -288,17 +295,17 @@ type Table = Readonly<Record<string, Condition<unknown>>>;
 type Content = typeof CONTENT_CONDITIONS;
 export type ConditionName = keyof typeof REQUEST_CONDITIONS | keyof Content;
 
-/** The rows of a table, each with the name of its field. */
+/** Returns the rows of a table, each with the name of its field. */
 const rowsOf = (table: Table): readonly (Condition<unknown> & { readonly field: ConditionName })[] =>
   Object.entries(table).map(([field, row]) => ({ ...row, field: field as ConditionName }));
 
-/** The conditions of a table as fields of the schema of rules. */
+/** Converts a table of conditions into fields for the schema of a rule. */
 export const ruleShapeOf = <T extends Table>(table: T) =>
   Object.fromEntries(rowsOf(table).map(({ field, schema }) => [field, schema])) as {
     [K in keyof T]: T[K]['schema'];
   };
 
-/** The facts as fields of the request of a test. */
+/** The schemas of the decoded fields, as they are written in the request of a policy test. */
 export const EXAMPLE_FACTS = Object.fromEntries(
   Object.values(CONTENT_CONDITIONS).flatMap((row) => ('fact' in row ? [[row.fact, row.example]] : [])),
 ) as { [K in keyof Content & keyof Facts]: Content[K]['example'] };

@@ -1,4 +1,7 @@
-/** Whether one passkey can work at all consoles (WebAuthn Level 3, §5.1.3). For new addresses: a policy in force always loads. */
+/**
+ * Checks that one passkey can work at all consoles (WebAuthn Level 3, §5.1.3). These checks apply only to new
+ * addresses, so that a policy that is already in force always loads.
+ */
 import { MpcError, type PartyName } from '../core/errors.js';
 import { quoted } from '../core/untrusted.js';
 import { exists, readText } from '../storage/files/files.js';
@@ -6,7 +9,10 @@ import { commonDomain } from './draft.js';
 
 /** Debian, Ubuntu and Fedora keep the Public Suffix List here. */
 const SYSTEM_SUFFIXES = '/usr/share/publicsuffix/public_suffix_list.dat';
-/** Top-level domains and the most usual other public suffixes, for machines without that list. */
+/**
+ * Patterns for top-level domains and the most common other public suffixes, for machines that lack the Public
+ * Suffix List.
+ */
 const USUAL_SUFFIXES = [
   /^[^.]+$/,
   /^(ac|co|com|edu|gov|ne|net|or|org)\.[a-z]{2}$/,
@@ -24,7 +30,9 @@ function isPublicSuffix(domain: string): boolean {
 export const unusableConsole = (why: string, hint: string): MpcError =>
   new MpcError('CONFIG', `passkeys cannot work: ${why}`, { hint });
 
-/** The origin of a console's URL. Throws `CONFIG` if browsers allow no passkeys there. */
+/**
+ * Returns the origin of a console's URL. Throws `CONFIG` if browsers do not allow passkeys at that origin.
+ */
 export function consoleOrigin(party: PartyName, text: string): string {
   const refused = (why: string): MpcError =>
     unusableConsole(
@@ -41,7 +49,10 @@ export function consoleOrigin(party: PartyName, text: string): string {
   return origin;
 }
 
-/** The domain to which passkeys for these consoles are bound. Throws `CONFIG` if there is none. */
+/**
+ * Returns the domain to which passkeys for these consoles are bound. Throws `CONFIG` if the consoles share no
+ * usable domain.
+ */
 export function passkeyDomain(consoles: ReadonlyMap<PartyName, string>): string {
   const hosts = Array.from(consoles, ([party, url]) => new URL(consoleOrigin(party, url)).hostname);
   const domain = commonDomain(hosts);

@@ -1,33 +1,39 @@
-/** Compares the items of one section of two approval policies, and words each difference. changes.ts has the sections. */
+/**
+ * Compares the items in one section of two approval policies, and describes each difference in words. The
+ * sections are defined in changes.ts.
+ */
 import { counted, inQuotes } from './wording.js';
 
-/** One difference between two files. */
+/** One difference between two policies. */
 export interface Difference {
-  /** Such as `adds the person dan`. */
+  /** A short description, such as `adds the person dan`. */
   readonly headline: string;
   readonly is?: 'adds' | 'removes';
   readonly details: readonly string[];
 }
 
-/** An item of a section, such as a person or a rule. */
+/** An item of a section, such as an approver or a rule. */
 export interface Item {
-  /** What finds the item in the other file. */
+  /** The key that identifies the same item in the other policy. */
   readonly key: string;
-  /** Such as `the person dan`. */
+  /** The name of the item in headlines, such as `the person dan`. */
   readonly title: string;
-  /** The item as data. Items differ if these do, whatever their words say. */
+  /** The item's data. Two items differ if their data differs, even if their descriptions are the same. */
   readonly value: unknown;
-  /** One phrase for each thing that the item says. */
+  /** Returns one phrase for each property of the item. */
   readonly phrases: () => readonly string[];
-  /** The item as a whole, if that reads better than its phrases. */
+  /** Returns a description of the whole item, for items where this reads better than the phrases. */
   readonly whole?: () => string;
-  /** What follows from a new item. */
+  /** Returns the consequences of adding the item. */
   readonly effects?: () => readonly string[];
 }
 
 const isSame = (one: unknown, other: unknown): boolean => JSON.stringify(one) === JSON.stringify(other);
 
-/** The texts of `all` that `others` lacks. A text that stands twice must stand twice there, too. */
+/**
+ * Returns the strings of `all` that are not in `others`. Duplicates count: each string in `others` removes
+ * only one occurrence.
+ */
 export function without(all: readonly string[], others: readonly string[]): string[] {
   const counts = new Map<string, number>();
   for (const text of others) counts.set(text, (counts.get(text) ?? 0) + 1);
@@ -38,7 +44,7 @@ export function without(all: readonly string[], others: readonly string[]): stri
   });
 }
 
-/** Items by their keys. Items with the same key are told apart by their order. */
+/** Indexes items by their keys. Items with the same key are distinguished by their order. */
 function byKey(items: readonly Item[]): ReadonlyMap<string, Item> {
   const counts = new Map<string, number>();
   return new Map(
@@ -52,7 +58,10 @@ function byKey(items: readonly Item[]): ReadonlyMap<string, Item> {
 
 const told = ({ whole, phrases }: Item): readonly string[] => (whole === undefined ? phrases() : [whole()]);
 
-/** New, changed and removed items, and then their order. `plural` names the section. */
+/**
+ * Yields the added, changed and removed items, and then any change in their order. `plural` is the name of
+ * the section.
+ */
 export function* itemDifferences(
   plural: string,
   before: readonly Item[],
@@ -84,16 +93,20 @@ function detailsOf(was: Item, item: Item): string[] {
     ...without(old, next).map((phrase) => `no longer: ${phrase}`),
     ...without(next, old).map((phrase) => `new: ${phrase}`),
   ];
-  // The words are the same where only an order or a default differs. Nothing may be hidden, so the data is shown.
+  // The phrases can be identical if only an order or a default value has changed. No change may be hidden
+  // from approvers, so show the raw data in that case.
   if (lines.length === 0)
     lines.push(`written before: ${inQuotes(was.value)}`, `written anew: ${inQuotes(item.value)}`);
   return item.whole === undefined ? lines : [...lines, `in full: ${item.whole()}`];
 }
 
-/** The members of each group, or the items of each list, in words and by its name. */
+/** Maps the name of each group or list to its members or items, formatted for display. */
 export type Sets = ReadonlyMap<string, readonly string[]>;
 
-/** What joins and leaves groups or lists. `effects` says what follows from a new member of one. */
+/**
+ * Yields the differences between groups or between lists, including added and removed members. `effects`
+ * returns the consequences of adding a member to the named group or list.
+ */
 export function* setDifferences(
   noun: 'group' | 'list',
   before: Sets,

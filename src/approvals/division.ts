@@ -1,6 +1,7 @@
 /**
- * Divides the calls of a request among rules, so that each call meets one, and no rule gets more than its limits. Only rules with
- * `allow` take part. A wrapper needs no rule of its own, and no rule can allow a call by naming its wrapper.
+ * Assigns the inner calls of a request to rules, so that each call matches one rule and no rule exceeds its
+ * limits. Only rules with `allow` take part. A wrapper, such as a Safe transaction, needs no rule of its own,
+ * and a rule cannot allow a call by naming its wrapper.
  */
 import type { Judged } from './condition.js';
 import { CONTENT_ROWS } from './conditions.js';
@@ -8,17 +9,19 @@ import { type Part, partsOf, Tally, type Totals, totalsOf } from './parts.js';
 import type { Rule } from './policy.js';
 import { contentRefusals, type Failure, isEmpty } from './refusals.js';
 
-/** What is the same for all rules. */
+/** The input of an evaluation that is the same for all rules. */
 export type Setting = Omit<Judged, 'rule' | 'parts' | 'totals'>;
 
 export interface Division {
-  /** The parts that each rule takes. */
+  /** The parts that are assigned to each rule. */
   readonly shares: ReadonlyMap<Rule, readonly Part[]>;
-  /** The first part that no rule takes, with the reasons of each rule. */
+  /**
+   * The first part that could not be assigned to any rule, with a function that returns each rule's reasons.
+   */
   readonly left?: { readonly part: Part; readonly reasons: (rule: Rule) => Iterable<Failure> } | undefined;
 }
 
-/** A rule with all parts of a request. */
+/** Builds the input for evaluating one rule against all parts of a request. */
 export function judgedBy(rule: Rule, setting: Setting): Judged {
   const parts = partsOf(setting.request.messages, rule);
   let totals: Totals | undefined;
@@ -30,19 +33,29 @@ export const hasDailyLimit = ({ perDay, feesPerDay }: Rule): boolean => (perDay 
 const hasLimit = (rule: Rule): boolean =>
   hasDailyLimit(rule) || (rule.amount ?? rule.fee ?? rule.value) !== undefined;
 
+/**
+ * Assigns the parts of one request to rules. It finds the rules that match each part once, and can then try
+ * different subsets of the rules.
+ */
 export class Divider {
   readonly #parts: readonly Part[];
-  /** The rules that would take each part if it stood alone. */
+  /** For each part, the rules that would allow it if it were the only part. */
   readonly #takers: ReadonlyMap<Part, readonly Rule[]>;
-  /** The conditions of each rule that do not hold for all parts together. The others hold for any of the parts, too. */
+  /**
+   * For each rule, the conditions that fail for all parts together. Only these must be checked again, because
+   * the other conditions also hold for any subset of the parts.
+   */
   readonly #unmet = new Map<Rule, typeof CONTENT_ROWS>();
 
-  /** The conditions of `rules` on who asks, for which key and when, hold. */
+  /**
+   * The caller must already have checked the conditions of `rules` on the requester, the key and the time.
+   */
   constructor(
     rules: readonly Rule[],
     private readonly setting: Setting,
   ) {
-    // A rule without a limit leaves those of others untouched. Names decide the rest: the order of the file means nothing.
+    // Prefer rules without limits, so that the limits of other rules are not used up. Ties are broken by
+    // name, because the order of rules in the file must not matter.
     const rank = (rule: Rule): number => Number(hasLimit(rule)) + Number(hasDailyLimit(rule));
     const sorted = rules.toSorted((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1));
     this.#parts = partsOf(setting.request.messages, { allow: [] });
@@ -58,7 +71,10 @@ export class Divider {
     this.#takers = new Map(this.#parts.map((part) => [part, sorted.filter((rule) => takes(rule, part))]));
   }
 
-  /** Divides among the rules that are `wanted`. The part with the fewest rules chooses first. */
+  /**
+   * Assigns the parts to the rules for which `wanted` returns true. Parts with the fewest matching rules are
+   * assigned first.
+   */
   among(wanted: (rule: Rule) => boolean): Division {
     const choices = this.#parts
       .map((part) => ({ part, rules: this.#takers.get(part)!.filter(wanted) }))
@@ -78,7 +94,7 @@ export class Divider {
     return { shares: shares() };
   }
 
-  /** The parts that `rule` would take if each stood alone. */
+  /** Returns the parts that `rule` would allow if each were the only part. */
   partsFor(rule: Rule): readonly Part[] {
     return this.#parts.filter((part) => this.#takers.get(part)!.includes(rule));
   }

@@ -1,11 +1,14 @@
-/** A draft of the next approval policy: the one in force, or an example. */
+/**
+ * Creates drafts of an approval policy: either a copy of the policy in force, or a first policy with default
+ * rules.
+ */
 import { OPERATION_NAMES, OPERATION_ROWS, type OperationName } from '../config/operations.js';
 import type { Catalog } from '../content/catalog.js';
 import type { PartyName } from '../core/errors.js';
 import { appendAt, setAt, textOf } from './json-edits.js';
 import type { ApprovalPolicy, Passkey } from './policy.js';
 
-/** A passkey that a person has used at two consoles. */
+/** A passkey that an approver has used at two consoles. */
 export interface NewPasskey {
   readonly person: string;
   readonly passkey: Passkey;
@@ -13,10 +16,16 @@ export interface NewPasskey {
 
 const USUAL_PEOPLE = 2;
 
-/** The conditions of both rules for payments. A payment to the key itself replaces a transaction that is stuck. */
+/**
+ * The conditions that both payment rules share. `@own` is allowed because a payment to the key itself is the
+ * way to replace a stuck transaction.
+ */
 const PAYMENT = { operation: 'sign', to: ['@payees', '@own'] };
 
-/** No rule allows a payment beside those that limit it, and no other operation needs fewer people. */
+/**
+ * The default rules for signing. There is deliberately no general rule, because it would also allow payments
+ * without limits. The default rules for managing keys and the policy need as many approvers as these rules.
+ */
 const SIGN_RULES = [
   { name: 'texts and files', operation: 'sign', kind: ['text', 'bytes'] },
   {
@@ -39,11 +48,16 @@ const headOf = (consoles: ReadonlyMap<PartyName, string>) => ({
   people: {},
 });
 
-/** The text of a policy that allows nothing. People enrol under it, and every party comes to the same text. */
+/**
+ * Returns the text of a policy that allows nothing, under which the first approvers enrol. Every party
+ * computes the same text.
+ */
 export const enrolmentDraft = (consoles: ReadonlyMap<PartyName, string>): string =>
   textOf({ ...headOf(consoles), rules: [] });
 
-/** The text of the first file. It has no people yet: they enrol at the consoles that it names. */
+/**
+ * Returns the text of the first policy. It has no approvers yet: they enrol at the consoles that it names.
+ */
 export function firstDraft(
   consoles: ReadonlyMap<PartyName, string>,
   { tokens = [], chains = [], contracts = [], wallets = [] }: Partial<Catalog>,
@@ -73,11 +87,17 @@ function draftRulesOf(operation: OperationName): readonly object[] {
   return draft === null ? [] : [{ name: draft.name, operation, approvals: draft.approvals }];
 }
 
-/** The text of a file that can replace `policy`, with new passkeys and their people. */
+/**
+ * Returns the text of a draft that can replace the given policy, with the new passkeys and their approvers
+ * added.
+ */
 export const nextDraft = ({ text, hash }: ApprovalPolicy, passkeys: readonly NewPasskey[]): string =>
   withPasskeys(setAt(text, ['previous'], hash), passkeys);
 
-/** The text of a draft with new passkeys and their people. The result is not checked: its authors go on with it. */
+/**
+ * Adds new passkeys and their approvers to the text of a draft. The result is not validated, because its
+ * authors are still editing it.
+ */
 export function withPasskeys(draft: string, passkeys: readonly NewPasskey[]): string {
   const { people } = JSON.parse(draft) as { people: Record<string, { passkeys?: Passkey[] }> };
   return passkeys
@@ -87,7 +107,7 @@ export function withPasskeys(draft: string, passkeys: readonly NewPasskey[]): st
 
 const fileOf = (file: object): string => `${textOf(file, '  ')}\n`;
 
-/** The longest domain that all `hosts` are in. */
+/** Returns the longest domain that contains all `hosts`. */
 export function commonDomain(hosts: readonly string[]): string {
   const [first = [], ...others] = hosts.map((host) => host.split('.').reverse());
   const different = first.findIndex((label, index) => others.some((labels) => labels[index] !== label));

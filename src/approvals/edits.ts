@@ -1,9 +1,10 @@
 /**
- * The usual changes of an approval policy, for commands and for the console's forms. Each function takes the text of the policy
- * in force, and returns the checked text of the next one. All that the change does not concern stays as its authors wrote it.
+ * The common changes to an approval policy, used by commands and by the console's forms. Each function takes
+ * the text of the policy in force, and returns the validated text of the next policy. Everything that the
+ * change does not affect stays exactly as its authors wrote it.
  *
- * Each function throws `USAGE` for a change that makes no sense or that leaves a rule impossible, and `CONFIG` when the next file
- * has a fault or a test that fails.
+ * Each function throws `USAGE` if the change makes no sense or makes a rule impossible to satisfy. It throws
+ * `CONFIG` if the next policy is invalid or one of its tests fails.
  */
 
 import { show } from '../config/json-file.js';
@@ -20,7 +21,10 @@ import { parseAcceptedPolicy } from './parse.js';
 import type { ApprovalPolicy, Passkey, Rule } from './policy.js';
 import { titled } from './wording.js';
 
-/** What the text is. A draft is not in force, so it keeps its `previous`: pass `'draft'` for all changes after the first. */
+/**
+ * Whether the text to edit is the policy in force or a draft. Editing a draft leaves its `previous` field
+ * unchanged. When you apply several changes in a row, pass `'draft'` for all but the first.
+ */
 export type Base = 'in force' | 'draft';
 
 export type Edit<Change> = (text: string, change: Change, base?: Base) => string;
@@ -32,7 +36,10 @@ function listing(what: string, names: Iterable<string>): string {
   return `the approval policy has ${text === '' ? `no ${what}` : `these ${what}: ${text}`}`;
 }
 
-/** An edit that sets `previous`, and checks its result. */
+/**
+ * Turns a function that changes a policy's text into an {@link Edit}, which also sets `previous` and
+ * validates the result.
+ */
 export const edit =
   <Change>(apply: (policy: ApprovalPolicy, change: Change) => string): Edit<Change> =>
   (text, change, base = 'in force') => {
@@ -45,7 +52,10 @@ export const edit =
 
 const NEXT = 'the next approval policy';
 
-/** What a rule lacks, if no request can meet it. */
+/**
+ * Returns the reason why no request can ever satisfy a rule (too few approvers or consoles), or undefined if
+ * the rule can be satisfied.
+ */
 export function shortageOf(rule: Rule, policy: ApprovalPolicy): string | undefined {
   const approvers = approversOf(rule, policy);
   const forParty = (party: PartyName): number =>
@@ -71,22 +81,25 @@ function checkPossible(before: ApprovalPolicy, after: ApprovalPolicy): void {
   );
 }
 
-/** Removes the items of the array at `path` that `isGone`. */
+/** Removes from the array at `path` the items for which `isGone` returns true. */
 const without = <T>(text: string, path: Path, items: readonly T[], isGone: (item: T) => boolean): string =>
   items.reduceRight((rest, item, index) => (isGone(item) ? removeAt(rest, [...path, index]) : rest), text);
 
-// People
+// Approvers
 
 export interface NewPerson {
   readonly name: string;
-  /** Passkeys that the person has enrolled. */
+  /** The passkeys that the approver has enrolled. */
   readonly passkeys: readonly Passkey[];
   readonly groups?: readonly string[] | undefined;
-  /** Parties that the person operates. */
+  /** The parties that the approver operates. */
   readonly asks?: readonly PartyName[] | undefined;
 }
 
-/** Adds a person. A person who is there gets the new passkeys, groups and parties beside the old ones. */
+/**
+ * Adds an approver. If the approver already exists, the new passkeys, groups and parties are added to the
+ * existing ones.
+ */
 export const addPerson: Edit<NewPerson> = edit((policy, { name, passkeys, groups = [], asks = [] }) => {
   const known = policy.people.get(name);
   const keys = passkeys
@@ -109,7 +122,10 @@ export const addPerson: Edit<NewPerson> = edit((policy, { name, passkeys, groups
   throw refusal(`${name} is in the approval policy already`, 'name another group, or enrol a new passkey');
 });
 
-/** Removes a person, also from groups and rules. In a test, somebody with the same rights steps in; else the test goes. */
+/**
+ * Removes an approver, also from groups and rules. In each test that names the approver, another approver
+ * with the same permissions is substituted. If there is no such approver, the test is removed.
+ */
 export const removePerson: Edit<{ readonly name: string }> = edit((policy, { name }) => {
   if (!policy.people.has(name))
     throw refusal(`there is no approver ${show(name)}`, listing('approvers', policy.people.keys()));
@@ -117,7 +133,8 @@ export const removePerson: Edit<{ readonly name: string }> = edit((policy, { nam
   const isGone = (each: string): boolean => each === name;
   for (const [group, members] of policy.groups) text = without(text, ['groups', group], members, isGone);
   for (const [index, { name: title, of = [] }] of policy.rules.entries()) {
-    // A rule without `of` is for everybody.
+    // Removing the last name from `of` is an error. The field cannot simply be dropped, because a rule
+    // without `of` accepts every approver.
     if (of.length > 0 && of.every(isGone))
       throw refusal(`a rule could never be met: "${title}" names only ${name}`, 'change the rule first');
     text = without(text, ['rules', index, 'of'], of, isGone);
@@ -137,17 +154,23 @@ export const removePerson: Edit<{ readonly name: string }> = edit((policy, { nam
   return text;
 });
 
-// Payees
+// Recipients
 
 export interface NewPayee {
   readonly address: string;
-  /** What approvers read beside the address. */
+  /** The name that approvers see next to the address. */
   readonly name?: string | undefined;
-  /** May be left out where {@link payeeLists} has at most one. */
+  /**
+   * The list to which the recipient is added. It may be omitted if {@link payeeLists} returns at most one
+   * list.
+   */
   readonly list?: string | undefined;
 }
 
-/** The lists for payees: all but those that rules name only for something else. */
+/**
+ * Returns the lists that can hold recipients: all lists, except those that rules use only in fields other
+ * than `to`.
+ */
 export function payeeLists({ lists, rules }: ApprovalPolicy): readonly string[] {
   const uses = rules.flatMap(listedOf);
   return [...lists.keys()].filter((list) => {
@@ -192,7 +215,8 @@ export const addPayee: Edit<NewPayee> = edit((policy, { address, name, list: nam
       `${address} is in the list ${list} already`,
       'for another name, remove the recipient first',
     );
-  // Approvers read the name, and a removal may go by it.
+  // A name must belong to one address only, because approvers rely on it and a recipient can be removed by
+  // name.
   const namesake = [...policy.names].find(
     ([other, its]) => isSameName(its, name) && !isSameAddress(other, address),
   );
@@ -207,7 +231,7 @@ export const addPayee: Edit<NewPayee> = edit((policy, { address, name, list: nam
 const isSameName = (one?: string, other?: string): boolean =>
   one !== undefined && other !== undefined && normalName(one) === normalName(other);
 
-/** Removes a payee, by address or name, from `list` or from all {@link payeeLists}. */
+/** Removes a recipient, given by address or name, from `list` or by default from all {@link payeeLists}. */
 export const removePayee: Edit<{ readonly payee: string; readonly list?: string | undefined }> = edit(
   (policy, { payee, list: named }) => {
     const isGone = (item: string): boolean =>
@@ -225,7 +249,10 @@ export const removePayee: Edit<{ readonly payee: string; readonly list?: string 
 
 // Tokens and contracts
 
-/** A token or contract, by its address, symbol or name. The chain may be left out where only one has such an entry. */
+/**
+ * Identifies a token or contract by its address, symbol or name. The chain may be omitted if only one chain
+ * has such an entry.
+ */
 export interface EntryName {
   readonly name: string;
   readonly chain?: ChainId | undefined;
@@ -236,7 +263,9 @@ export interface NewContract {
   readonly address: string;
   readonly name: string;
   readonly delegate?: boolean | undefined;
-  /** As in the file: declarations of Solidity, or objects with `abi`. */
+  /**
+   * The functions in the format of the policy file: Solidity declarations, or objects with an `abi` field.
+   */
   readonly functions?: readonly (string | object)[] | undefined;
 }
 
@@ -314,7 +343,10 @@ export function checkParty({ consoles }: ApprovalPolicy, party: PartyName): void
     throw refusal(`there is no party ${show(party)}`, listing('parties', consoles.keys()));
 }
 
-/** Adds the console of a party, so that approvals given there count. A party that is there gets the new address. */
+/**
+ * Adds the console of a party, so that approvals given there count. If the party already exists, its address
+ * is replaced.
+ */
 export const addParty: Edit<{ readonly name: PartyName; readonly console: string }> = edit(
   ({ text, consoles }, { name, console: address }) => {
     const origin = address.replace(/\/$/, '');

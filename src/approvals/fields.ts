@@ -9,7 +9,7 @@ import { isDisplayText } from '../core/display-name.js';
 import { isPartyName } from '../crypto/access/policy.js';
 import { isKeyName } from '../storage/keystore/terms.js';
 
-/** A text that `isFit`. */
+/** Returns the schema of a string for which `isFit` must return true. */
 export const textField = (isFit: (text: string) => boolean, error: string, hint: string) =>
   z.string().refine(isFit, rule(error, hint));
 
@@ -68,7 +68,7 @@ export const count = (least: number) =>
     );
 export const text = z.string().min(1).max(1000);
 
-/** One text, or a list of which one must fit. */
+/** Returns the schema of a list of alternatives. A single string is accepted as a list with one item. */
 export const oneOf = <T extends z.ZodType<string>>(item: T) =>
   z.preprocess((value) => (typeof value === 'string' ? [value] : value), z.array(item).min(1).max(1000));
 

@@ -1,4 +1,7 @@
-/** What a new approval policy must not have, and one in force may: wrong checksums, and tests that fail. */
+/**
+ * Finds flaws in an approval policy: addresses with a wrong checksum, and tests that fail. A new policy with
+ * a flaw is rejected, but a policy that is already in force may keep its flaws.
+ */
 import { type Fault, faultyFile } from '../config/json-file.js';
 import { OPERATION_ROWS } from '../config/operations.js';
 import { isKeyName } from '../storage/keystore/terms.js';
@@ -11,8 +14,8 @@ import type { ApprovalPolicy, PolicyTest } from './policy.js';
 import { type Judgement, judge, type RuleVerdict } from './rules.js';
 
 /**
- * The approval policy that `content` is, for a new file: it must have no flaws. Errors call the file `shown`. Throws `CONFIG`,
- * one line that names the field or test and the fix.
+ * Parses a new approval policy, and checks that it has no flaws. `shown` is the name of the file in error
+ * messages. Throws `CONFIG` with one line that names the field or test and the fix.
  */
 export function readApprovalPolicy(content: string, shown: string): ApprovalPolicy {
   const policy = parseAcceptedPolicy(content, shown);
@@ -26,8 +29,8 @@ export function checkFlawless(policy: ApprovalPolicy, shown: string): void {
 }
 
 /**
- * Addresses with a wrong checksum, and tests that the rules decide otherwise than expected. A file that an earlier version has
- * accepted may have such flaws, and stays in force with them.
+ * Yields the addresses with a wrong checksum, and the tests whose decision differs from the expected one. A
+ * policy that an earlier version has accepted may have such flaws, and stays in force despite them.
  */
 export function* flawsOf(policy: ApprovalPolicy): Generator<Fault> {
   yield* checksumFaults(policy);
@@ -41,7 +44,7 @@ export function* flawsOf(policy: ApprovalPolicy): Generator<Fault> {
   }
 }
 
-/** Why no rule allows the request. Rules for other operations say nothing about that. */
+/** Explains why no rule allows the request. Rules for other operations are irrelevant, and are left out. */
 const explained = ({ rules }: ApprovalPolicy, verdicts: readonly RuleVerdict[], operation: string): string =>
   verdicts
     .filter((_, index) => rules[index]!.operation === operation)
@@ -54,7 +57,7 @@ function judgeTest(
 ): Judgement {
   const { operation, from, client, key, name, kind, path, grave, signer = OWN, ...facts } = request;
   const digests = path?.map((each) => ({ path: pathOf(each) }));
-  // A test calls its key by the name or by the id.
+  // The `key` of a test is either a key name or a key id. A key that is given by its id has no name.
   const stored = key === undefined ? undefined : { name: isKeyName(key) ? key : null };
   const asked = {
     operation,

@@ -1,6 +1,6 @@
 /**
- * A person's freeze of a key, and the lifting of that freeze (docs/operate/incidents.md). Both prove themselves by passkeys: whoever has the
- * approval policy can check them.
+ * An approver's freeze of a key, and the lifting of that freeze (docs/operate/incidents.md). Both are signed
+ * with passkeys, so anyone who has the approval policy can verify them.
  */
 
 import { z } from 'zod';
@@ -21,29 +21,35 @@ import type { Given } from './rules.js';
 
 const { person, ...assertion } = personalAssertion;
 
-/** The name of a freeze. The person is part of it, so that nobody can have another's freeze lifted by using its id. */
+/**
+ * The fields that identify a freeze. They include the approver, so that nobody can get another approver's
+ * freeze lifted by reusing its id.
+ */
 export const freezeNameSchema = z.strictObject({ key: shortId, person, id: shortId });
 export type FreezeName = z.output<typeof freezeNameSchema>;
 
-/** A freeze as it travels and is stored. `policy` is the hash of the approval policy under which the person has signed. */
+/**
+ * A freeze in the form in which it is sent and stored. `policy` is the hash of the approval policy under
+ * which the approver signed it.
+ */
 export const personalFreezeSchema = freezeNameSchema.extend(assertion);
 export type PersonalFreeze = z.output<typeof personalFreezeSchema>;
 
-/** The request that has lifted a freeze, and the approvals of people for it. */
+/** A lifting: the request that lifted a freeze, together with its approvals. */
 export const liftingSchema = freezeNameSchema.extend({
   from: request.from,
   nonce: shortId,
   client: request.client.unwrap().nullable(),
   noteHash: assertion.policy.nullable(),
   approvals: z.array(personalApprovalSchema).min(1).max(64),
-  /** Version 0.3 had none. */
+  /** Liftings from version 0.3 have no gate records. */
   gateRecords: gateRecords.exactOptional(),
 });
 export type Lifting = z.output<typeof liftingSchema>;
 
 export const textOfName = ({ key, person, id }: FreezeName): string => `${key} ${person} ${id}`;
 
-/** What the passkey signs: 32 bytes. */
+/** Returns the 32-byte challenge that the passkey signs for a freeze. */
 export function freezeChallenge({
   key,
   policy,
@@ -55,8 +61,8 @@ export function freezeChallenge({
 }
 
 /**
- * Checks a freeze by the passkeys of this file, whichever file the freeze names: a freeze outlives changes of the file. Throws
- * `FORBIDDEN`, which says what is wrong.
+ * Verifies a freeze against the passkeys in `policy`. The freeze may contain the hash of any policy, because
+ * a freeze survives policy changes. Throws `FORBIDDEN` with the reason if the freeze is invalid.
  */
 export function checkFreeze(policy: ApprovalPolicy, freeze: PersonalFreeze): void {
   try {
@@ -68,13 +74,13 @@ export function checkFreeze(policy: ApprovalPolicy, freeze: PersonalFreeze): voi
   }
 }
 
-/** The line by which a request `unfreeze` names the freeze. */
+/** Returns the item that identifies the freeze in an `unfreeze` request. */
 export function unfreezeItem(name: FreezeName): string {
   const text = textOfName(name);
   return `unfreeze ${hashOfContent(text)} ${text.length}`;
 }
 
-/** The id of the request that has lifted the freeze. */
+/** Computes the id of the request that lifted the freeze. */
 export const requestIdOf = (lifting: Lifting): string =>
   requestId({
     from: lifting.from,
@@ -86,13 +92,16 @@ export const requestIdOf = (lifting: Lifting): string =>
     noteHash: lifting.noteHash ?? undefined,
   });
 
-/** An approval of a lifting that was checked. */
+/** A verified approval of a lifting. */
 export interface CheckedGiven extends Given {
   readonly until: number;
   readonly policy: string;
 }
 
-/** The approvals of a lifting that passkeys of this file have signed, whichever file they name. */
+/**
+ * Returns those approvals of a lifting that were signed with passkeys in `policy`, whichever policy hash they
+ * contain.
+ */
 export function approvalsOf(policy: ApprovalPolicy, lifting: Lifting): readonly CheckedGiven[] {
   const id = requestIdOf(lifting);
   return lifting.approvals.flatMap((approval) => {
@@ -115,7 +124,10 @@ export function unlessForbidden<T>(check: () => T): T | undefined {
   }
 }
 
-/** The audit record of a person's freeze. `parties`: on whose word this party takes a freeze that it cannot check. */
+/**
+ * Builds the audit record of an approver's freeze. If this party cannot verify the freeze itself, `parties`
+ * lists the peers whose reports it relies on.
+ */
 export const freezeRecord = (
   { id, ...signed }: PersonalFreeze,
   parties?: readonly PartyName[],
@@ -127,7 +139,10 @@ export const freezeRecord = (
   parties: parties && [...parties],
 });
 
-/** The audit record of a lifting. `parties`: who has told of a request in which this party has taken no part. */
+/**
+ * Builds the audit record of a lifting. If this party took no part in the `unfreeze` request, `parties` lists
+ * the peers that reported it.
+ */
 export function liftingRecord(lifting: Lifting, parties?: readonly PartyName[]): AuditEventOf<'unfreeze'> {
   const { id, client, noteHash, ...rest } = lifting;
   return {

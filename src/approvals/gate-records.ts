@@ -1,6 +1,7 @@
 /**
- * A gate record is a party's signature that a request has passed its gate. A policy change or an `unfreeze` takes effect only with
- * the records of a majority that includes the initiator. Approvals alone would also fit a request that was then cancelled.
+ * A gate record is a party's signature that confirms that a request has passed the gate at that party. A
+ * policy change or an `unfreeze` takes effect only with the gate records of a majority that includes the
+ * initiator. Approvals alone are not enough, because a request can be cancelled after it was approved.
  */
 import { type ClusterConfig, partiesOf } from '../config/cluster.js';
 import type { PartyName } from '../core/errors.js';
@@ -14,10 +15,12 @@ export { gateRecords as gateRecordsSchema } from '../storage/audit/fields.js';
 export const gateDigest = (id: string): Uint8Array => hash('gate record', [id]);
 
 /**
- * Whether a majority has committed to the request. A record counts only with a current certificate.
+ * Whether a majority of the parties has committed to the request. A gate record counts only if it was signed
+ * with a current certificate.
  *
- * `senders` are the peers that have told this party directly that the request has taken effect there. Their word replaces their
- * own records, and the word of a majority replaces all. That covers renewed certificates, and versions without gate records.
+ * `senders` are the peers that have reported directly to this party that the request has taken effect there.
+ * A peer's report replaces that peer's gate record, and reports from a majority replace all gate records.
+ * This covers renewed certificates, and versions that have no gate records.
  */
 export function isCommittedByMajority(
   { cluster, identity }: { readonly cluster: ClusterConfig; readonly identity: PartyIdentity },
@@ -35,7 +38,7 @@ export function isCommittedByMajority(
   return committed.includes(from) && 2 * committed.length > all.length;
 }
 
-/** The records to keep of those that a peer has sent: one for each party, and no forged ones. */
+/** Filters the gate records that a peer has sent. Keeps at most one for each party, and drops forged ones. */
 export const genuineRecords = (
   identity: PartyIdentity,
   id: string,
@@ -47,7 +50,11 @@ export const genuineRecords = (
       identity.verify(record, gateDigest(id)) !== 'invalid',
   );
 
-/** Checks the gate records in a record of an audit log. A log names neither the CA nor all parties, so issuers and the majority stay unchecked. */
+/**
+ * Checks the gate records in an audit record, and returns the problem if there is one. An audit log names
+ * neither the CA nor all parties, so this function cannot check who issued the certificates, or whether the
+ * signers are a majority.
+ */
 export function faultOfGateRecords(record: AuditRecord): string | undefined {
   if (record.event !== 'approval-policy' && record.event !== 'unfreeze') return undefined;
   const { gateRecords, request = '', from = '', parties: senders = [] } = record;

@@ -1,4 +1,7 @@
-/** The conditions on the server of an SSH login. A rule must name every server that has the login's host key, each by any of its names. */
+/**
+ * The conditions on the server of an SSH login. Several servers may share the login's host key. A rule must
+ * name all of them, and may use any one name of each server.
+ */
 import { isHashed, isHashOf, isHostPattern } from '../content/ssh/host-names.js';
 import { allowedText, allows, asHost, type Comparison, itemsOf, type Lists, shown } from './comparisons.js';
 import { type Judged, ofEach, oneText } from './condition.js';
@@ -6,17 +9,18 @@ import { some } from './wording.js';
 
 const literally: Comparison = { allowed: asHost.allowed, forms: asHost.forms };
 
-/** Whether a rule names a server, which is given as its names with commas between them. */
+/** Whether a rule names a server. `server` is a comma-separated list of the server's names. */
 function isNamed(server: string, wanted: readonly string[], lists: Lists): boolean {
   const isWanted = (name: string): boolean => {
     if (isHashed(name)) return itemsOf(wanted, lists).some((text) => isHashOf(name, text));
-    // A pattern of known_hosts fits names of any depth, so it can stand for more than a pattern of the rule.
+    // A pattern in known_hosts matches names of any depth, so it can cover more hosts than a pattern of the
+    // rule. The rule must therefore contain such a pattern literally.
     return allows(wanted, name, lists, isHostPattern(name) ? literally : asHost);
   };
   return allows(wanted, server, lists, literally) || server.split(',').some(isWanted);
 }
 
-/** A server by its first name. */
+/** Returns the server's first name, for use in messages. */
 const nameOf = (server: string): string =>
   isHashed(server) ? 'one with a hashed name' : shown(server.split(',')[0]!);
 
@@ -32,9 +36,10 @@ function serverCondition<K extends 'host' | 'claimedHost'>(fact: K, title: strin
           yield `the ${title} is not known`;
           return;
         }
-        // A rule may quote a whole line's names, or the fingerprint of a key whose names are all hashed.
+        // A rule may also contain the whole value literally: all names of a known_hosts line, or the
+        // fingerprint of a key whose names are all hashed.
         if (allows(wanted, host, lists, literally)) return;
-        // Tests of the policy and older logs have no `servers`.
+        // Policy tests and older audit logs have no `servers` field.
         const servers = facts.servers ?? host.split(' ');
         const other = servers.find((server) => !isNamed(server, wanted, lists));
         if (other === undefined) return;

@@ -1,15 +1,19 @@
 /**
- * Changes one value in a JSON text, and leaves every other character as it is. People keep the approval policy in their own
- * layout, and compare its versions line by line. All functions take valid JSON in which no object has a name twice.
+ * Changes one value in a JSON text, and leaves every other character as it is. This matters because users
+ * keep the approval policy in their own layout, and compare its versions line by line. All functions expect
+ * valid JSON without duplicate member names.
  */
 import { invariant } from '../core/errors.js';
 import { jsonOf } from '../core/json.js';
 import { asciiOnly } from '../core/untrusted.js';
 
-/** Names of members and places of items, from the top of the text. */
+/** The path from the root to a value, as member names and array indices. */
 export type Path = readonly (string | number)[];
 
-/** A value in the text. `from` is where the name of a member begins, and `start` where the value does. */
+/**
+ * The position of a value in the text. `start` and `end` delimit the value. `from` is the start of the
+ * member's name, and equals `start` for an array item.
+ */
 interface Place {
   readonly key: string | number;
   readonly from: number;
@@ -17,7 +21,7 @@ interface Place {
   readonly end: number;
 }
 
-/** The members or items of the object or array that begins at `start`. */
+/** Returns the positions of the members or items of the object or array that begins at `start`. */
 function childrenOf(text: string, start: number): Place[] {
   const tokens = /"[^"\\]*(?:\\.[^"\\]*)*"|[{}[\],:]|[^\s"{}[\],:]+/g;
   tokens.lastIndex = start + 1;
@@ -53,32 +57,41 @@ function placeOf(text: string, path: Path): Place | undefined {
 const spliced = (text: string, start: number, end: number, insert = ''): string =>
   text.slice(0, start) + insert + text.slice(end);
 
-/** The white space at the beginning of the line that has the position `at`. */
+/** Returns the indentation of the line that contains the position `at`. */
 const indentAt = (text: string, at: number): string =>
   /^[ \t]*/.exec(text.slice(text.lastIndexOf('\n', at) + 1, at))![0];
 
-/** One step of indentation. Empty for a text on one line. */
+/** Returns one level of the text's indentation, or an empty string if the text is on one line. */
 const stepOf = (text: string): string => /\n([ \t]+)\S/.exec(text)?.[1] ?? '';
 
 const STRING = String.raw`"(?:[^"\\]|\\.)*"`;
-/** A display name or title. An argument of a call may be called `name`, too, and is skipped. */
+/**
+ * Matches a `name` member, which holds a display name or a title. The first alternative skips `arguments`
+ * objects, because an argument of a call may also be called `name`.
+ */
 const NAME = new RegExp(
   String.raw`"arguments"\s*:\s*\{(?:${STRING}|[^{}"]|\{[^{}]*\})*\}|("name"[ \t\n]*:[ \t\n]*)(${STRING})`,
   'g',
 );
 
-/** The text with its names blanked out. What is left of an approval policy must be ASCII. */
+/**
+ * Replaces the display names and titles in the text with spaces. The rest of an approval policy must be
+ * ASCII.
+ */
 export const withoutNames = (text: string): string =>
   text.replace(NAME, (all, label?: string, name = '') => (label ? label + ' '.repeat(name.length) : all));
 
-/** JSON for an approval policy, on one line unless there is a `step`. */
+/**
+ * Serialises a value for an approval policy. Non-ASCII characters are escaped, except in display names and
+ * titles. The result is on one line unless `step` gives an indentation.
+ */
 export function textOf(value: unknown, step = '', indent = ''): string {
   const json = JSON.stringify(value, null, step).replaceAll('\n', `\n${indent}`);
   const rest = withoutNames(json);
   return json.replace(/[^\t\n -~]/g, (unit, at: number) => (rest[at] === unit ? asciiOnly(unit) : unit));
 }
 
-/** Adds a last member or item, in the layout of the one before. */
+/** Appends a member or item to an object or array, in the same layout as the previous one. */
 function withLast(text: string, { start, end }: Place, label: string, value: unknown): string {
   const last = childrenOf(text, start).at(-1);
   const step = stepOf(text);
@@ -93,7 +106,7 @@ function withLast(text: string, { start, end }: Place, label: string, value: unk
   return spliced(text, last.end, last.end, `,${space || (step && ' ')}${label}${item}`);
 }
 
-/** Puts `value` at `path`. Objects on the way are made as needed. */
+/** Sets the value at `path`. Missing parent objects are created. */
 export function setAt(text: string, path: Path, value: unknown): string {
   const place = placeOf(text, path);
   if (place !== undefined) return spliced(text, place.start, place.end, textOf(value));
@@ -103,13 +116,13 @@ export function setAt(text: string, path: Path, value: unknown): string {
   return withLast(text, parent, `${textOf(name)}: `, value);
 }
 
-/** Adds `value` to the end of the array at `path`, which is made as needed. */
+/** Appends `value` to the array at `path`. The array is created if it is missing. */
 export function appendAt(text: string, path: Path, value: unknown): string {
   const place = placeOf(text, path);
   return place === undefined ? setAt(text, path, [value]) : withLast(text, place, '', value);
 }
 
-/** Removes the member or item at `path`, which must be there. */
+/** Removes the member or item at `path`, which must exist. */
 export function removeAt(text: string, path: Path): string {
   const parent = placeOf(text, path.slice(0, -1));
   const children = parent === undefined ? [] : childrenOf(text, parent.start);

@@ -1,6 +1,7 @@
 /**
- * The names of keys, as rules judge them. A rule that names a key holds for whichever key has that name. So a key that takes
- * or gives up such a name comes under other rules, and the people who can change the rules must agree.
+ * Determines the key names against which rules are matched. A rule that names a key applies to whichever key
+ * has that name. A key that gains or loses such a name therefore comes under different rules, so the
+ * approvers who can change the rules must agree.
  */
 
 import { OPERATION_ROWS, type OperationName } from '../config/operations.js';
@@ -10,18 +11,20 @@ import type { ApprovalPolicy, Rule } from './policy.js';
 type Name = KeyTerms['name'];
 
 export interface KeyNames {
-  /** The name by which rules judge the key. */
+  /** The key name against which rules are matched. */
   readonly keyName: string | undefined;
-  /** The names that the key takes or gives up. */
+  /** The names that the key gains or loses through the request. */
   readonly names: readonly string[];
 }
 
 /**
- * How this party sees the names in a request. `stored` are its terms of the key, and `after` is the name that the request
- * gives the key: `null` for none, `undefined` where the request leaves names as they are.
+ * Returns the key names of a request, as this party sees them. `stored` holds this party's attributes of the
+ * key. `after` is the name that the request gives the key: `null` for no name, or undefined if the request
+ * does not change the name.
  *
- * A party that gets a share and brings none takes the name from the request. A false name does not get past the holders: a
- * resharing needs enough of them to sign, and each refuses to give new holders another name than its own.
+ * A party that receives a share without already having one takes the name from the request. This is safe
+ * because the existing holders would stop a false name: a resharing needs a quorum of them, and each refuses
+ * to give new holders a name that differs from the one it has stored.
  */
 export function namesOf(
   stored: Pick<KeyTerms, 'name'> | undefined,
@@ -39,13 +42,17 @@ export function namesOf(
 }
 
 /**
- * Whether the rule frees the names of keys that it names itself, as a rule for `delete` may. Such a rule needs nobody else: its
- * authors have agreed that these keys go, and their names with them.
+ * Whether the rule releases the names of keys that it lists explicitly, as a rule for `delete` can. Such a
+ * rule needs no further approvers, because its authors have already agreed that these keys may be deleted and
+ * their names reused.
  */
 export const freesOwnNames = (rule: Rule): boolean =>
   OPERATION_ROWS[rule.operation].keyName === 'freed' && rule.key !== undefined;
 
-/** The names among `names` that need the people of a rule for `approvals`, beside the people of `rule`. */
+/**
+ * Returns those of `names` that some rule mentions. Changing such a name must satisfy a rule for `approvals`,
+ * in addition to `rule`.
+ */
 export function guardedNames(
   { rules }: ApprovalPolicy,
   rule: Rule,

@@ -1,9 +1,15 @@
-/** The condition on the kind of a message, and the kinds that a rule without it does not allow. */
+/**
+ * The condition on the message type. It also defines the message types that a rule allows only if it lists
+ * them explicitly.
+ */
 import { isSubset, mustBeOne } from './comparisons.js';
 import { condition, type Neighbours, ofEach } from './condition.js';
 import { kindName, oneOf } from './fields.js';
 
-/** Whether the `names` or `type` of a rule without a kind were written for certificates or typed data. */
+/**
+ * Whether a rule without `kind` has `names` or `type`. Its authors probably meant certificates or typed data,
+ * so the rule must not match attestations (`dsse`).
+ */
 const isForOthers = ({ names, type }: Neighbours): boolean => (names ?? type) !== undefined;
 
 export const messageKind = condition({

@@ -1,10 +1,17 @@
-/** The conditions on how long a certificate, JWT, CRL or OCSP response is valid. All have the same tolerance for clocks. */
+/**
+ * The conditions on how long a certificate, JWT, CRL or OCSP response is valid. They all have the same
+ * tolerance for clock differences.
+ */
 import { z } from 'zod';
 import { DAY, MINUTE, withoutTolerance } from '../content/duration.js';
 import { condition, ofEach } from './condition.js';
 import { REVOCATION_KINDS } from './revocation-conditions.js';
 
-/** The time until an end, if both are known. Some verifiers take a JWT whose `exp` rounds down to 0 for one without an end. */
+/**
+ * Returns the seconds until `expires`, or undefined if either time is unknown. An expiry of 1 or less also
+ * counts as unknown, because some verifiers treat a JWT whose `exp` rounds down to 0 as one that never
+ * expires.
+ */
 const secondsLeft = (expires: number | undefined, now: Date | undefined): number | undefined =>
   expires === undefined || expires <= 1 || now === undefined ? undefined : expires - now.getTime() / 1000;
 
@@ -28,7 +35,7 @@ export const days = {
       ofEach(judged, function* ({ kind, facts }) {
         if (most === undefined) return;
         const left = secondsLeft(facts.expires, judged.now);
-        // A test of the policy states the days, and no end.
+        // A policy test gives only `days` and no expiry time, so `days` is enough if `expires` is missing.
         if ((facts.expires === undefined ? facts.days : left) === undefined) {
           yield 'the lifetime is not known';
           return;

@@ -1,6 +1,7 @@
 /**
- * The lists of an approval policy, and what approvers read beside their addresses. An item is a text, or an address with a name.
- * A name stands in brackets among the words of this program, so it must not be able to pass for them.
+ * The lists of an approval policy, and the labels that approvers see next to listed addresses. A list item is
+ * either a string or an address with a name. The name is shown in brackets within text that ecdsa-mpc
+ * generates, so it must not be able to imitate that text.
  */
 
 import { z } from 'zod';
@@ -11,10 +12,10 @@ import { isDisplayName, keepsBrackets, skeleton } from '../core/display-name.js'
 import { text, textField } from './fields.js';
 
 const MAX_NAME = 60;
-/** The beginning of an address, also of a shortened one. */
+/** Matches the start of an address, even if the address is shortened. */
 const ADDRESS_START = /0x[0-9a-f]{2}|\b(bc|tb|bcrt)1[0-9a-z]{2}/;
 const LONG_WORD = /[0-9a-z]{26}/i;
-/** What readers write beside an address. */
+/** Matches the labels that the decoders themselves put next to an address. */
 const OWN_WORDS = /\b(in (any|the|a|no) list|(this|derived) key|not listed)\b|^change$|^warning\b/i;
 
 const itemName = textField(
@@ -43,7 +44,10 @@ export const namedItemSchema = z.strictObject({
 
 export type ListItem = string | z.output<typeof namedItemSchema>;
 
-/** One item. A union of the two schemas would not say which field is wrong. */
+/**
+ * The schema of one list item. It is not a zod union, because the error of a union would not say which field
+ * is wrong.
+ */
 export const listItem = z.unknown().transform((input, context): ListItem => {
   const isObject = typeof input === 'object' && input !== null && !Array.isArray(input);
   const { data, error } = (isObject ? namedItemSchema : text).safeParse(input, { reportInput: true });
@@ -55,11 +59,14 @@ type Lists = Readonly<Record<string, readonly ListItem[]>>;
 
 const textOf = (item: ListItem): string => (typeof item === 'string' ? item : item.address);
 
-/** The lists as rules see them: without names. */
+/** Returns the lists without their display names, which is the form that rules use. */
 export const textsIn = (lists: Lists): ReadonlyMap<string, readonly string[]> =>
   new Map(Object.entries(lists).map(([list, items]) => [list, items.map(textOf)]));
 
-/** The items that are addresses, each by `plainAddress` and with its place. */
+/**
+ * Yields the list items that are addresses, each normalised by `plainAddress` and with its position in the
+ * file.
+ */
 function* addressesIn(lists: Lists) {
   for (const [list, items] of Object.entries(lists))
     for (const [index, item] of items.entries()) {
@@ -69,7 +76,10 @@ function* addressesIn(lists: Lists) {
     }
 }
 
-/** What approvers read beside each address: its name in any list, else the first list that has it. */
+/**
+ * Returns the label that approvers see next to each address: the name that any list gives it, or otherwise
+ * the name of the first list that contains it.
+ */
 export function namesIn(lists: Lists): ReadonlyMap<string, string> {
   const names = new Map<string, string>();
   for (const { address, name, list } of addressesIn(lists))
@@ -77,7 +87,7 @@ export function namesIn(lists: Lists): ReadonlyMap<string, string> {
   return names;
 }
 
-/** Addresses with two names, and names with two spellings. */
+/** Finds addresses that have two different names, and names that occur in two Unicode spellings. */
 export function* listFaults(lists: Lists): Generator<Fault> {
   yield* spellingFaults('lists', addressesIn(lists));
   const named = new Map<string, { readonly name: string; readonly field: string }>();

@@ -1,7 +1,8 @@
 /**
- * Moves the consoles to other addresses in two policy changes. The first names the addresses in `next`, where approvers can then
- * enrol passkeys and do nothing else. The second replaces all addresses and passkeys at once. So approvals count at exactly one
- * address of each party at any time, and today's passkeys approve both changes.
+ * Moves the consoles to new addresses in two policy changes. The first change puts the new addresses into
+ * `next`, where approvers can enrol passkeys but do nothing else. The second change replaces all addresses
+ * and passkeys at once. As a result, approvals count at exactly one address of each party at any time, and
+ * both changes are approved with the old passkeys.
  */
 import type { PartyName } from '../core/errors.js';
 import { isOriginOf } from './checks.js';
@@ -13,7 +14,10 @@ import type { ApprovalPolicy, Site } from './policy.js';
 
 const START = 'ecdsa-mpc approvals move-consoles PARTY=URL…';
 
-/** A party that is not named keeps its planned address, or else its present one. */
+/**
+ * Starts a move, or updates its addresses. A party that is not in `urls` keeps its planned address if it has
+ * one, and otherwise its current address.
+ */
 export const startMove: Edit<ReadonlyMap<PartyName, string>> = edit((policy, urls) => {
   const consoles = new Map(
     Array.from(policy.consoles, ([party, origin]) => [party, policy.next?.consoles.get(party) ?? origin]),
@@ -41,11 +45,14 @@ export const cancelMove: Edit<undefined> = edit((policy) => {
 export interface Readiness {
   /** The passkeys that were confirmed at the new addresses. */
   readonly passkeys: readonly NewPasskey[];
-  /** The address that each party reports. It can only hold the move back. */
+  /**
+   * The console address that each party reports. A wrong report can only block the move; it cannot change an
+   * address.
+   */
   readonly served: ReadonlyMap<PartyName, string | undefined>;
 }
 
-/** Refuses while the move would lock out an approver or a console. */
+/** Completes the move. Throws `USAGE` if this would lock out an approver or a console. */
 export const finishMove: Edit<Readiness> = edit((policy, { passkeys, served }) => {
   const { rpId, consoles } = nextOf(policy);
   let text = setAt(removeAt(policy.text, ['next']), ['rpId'], rpId);

@@ -1,25 +1,33 @@
 /**
- * Patterns for names, such as `*.example.com` and `web.*.example.com`. Each `*` between dots, or at an end, stands for exactly one
- * label. Any other `*` is a plain character. So is a `*` alone, which would otherwise allow the user `root`.
+ * Patterns for names, such as `*.example.com` and `web.*.example.com`. A `*` that forms a whole label matches
+ * exactly one label. Any other `*` is a literal character. A pattern that consists only of `*` is also
+ * literal, because it would otherwise allow the user `root`.
  */
 
 const ANY = '*';
 
-/** What a `*` stands for. It takes no `@`, `/` or `:`, which would change what the rest of a name means. */
+/**
+ * The labels that a `*` can match. They contain no `@`, `/` or `:`, because these characters would change the
+ * meaning of the rest of the name.
+ */
 const LABEL = /^[\w-]+$/;
 
-/** A pattern such as `192.168.*.*` means addresses, so its `*` stands for a number. */
+/**
+ * Recognises patterns for IP addresses, such as `192.168.*.*`. In such a pattern, a `*` matches only a
+ * number.
+ */
 const ADDRESS = /^[\d*.]+$/;
 
 export const isPattern = (text: string): boolean => text !== ANY && text.split('.').includes(ANY);
 
-/** Whether a text has a `*` that stands for nothing but itself. */
+/** Whether `text` contains a `*` that is a literal character and not a wildcard. */
 export const hasLiteralAsterisk = (text: string): boolean =>
   text === ANY || text.split('.').some((label) => label !== ANY && label.includes(ANY));
 
 /**
- * Whether a verifier may take a name in a message of this kind for many names. Some accept a `*` anywhere, and OpenSSH also a `?`.
- * The name of an organisation is never a pattern.
+ * Whether a verifier may treat a name in a message of this type as a wildcard. Some verifiers accept a `*`
+ * anywhere in the name, and OpenSSH also accepts a `?`. The name of an organisation (`O` or `OU`) is never a
+ * wildcard.
  */
 export const isWildcard = (name: string, kind: string): boolean =>
   kind === 'ssh-certificate' ? /[*?]/.test(name) : name.includes(ANY) && !/^OU?=/.test(name);
@@ -32,7 +40,10 @@ interface Node {
 
 const newNode = (): Node => ({ next: new Map() });
 
-/** The patterns among some texts. They form a tree of labels, because a list can have thousands and so can a certificate. */
+/**
+ * Matches names against the patterns in a list of strings. The patterns are stored as a tree of labels for
+ * speed, because both a list and a certificate can contain thousands of names.
+ */
 export class NamePatterns {
   readonly #root: Node = newNode();
 
@@ -48,7 +59,10 @@ export class NamePatterns {
     }
   }
 
-  /** A `*` also matches a label that is itself `*`. The condition `wildcards` judges such a name. */
+  /**
+   * Whether a pattern matches `name`. A `*` also matches a label that is itself `*`; the `wildcards`
+   * condition decides whether such a name is allowed.
+   */
   match(name: string): boolean {
     let nodes: readonly Node[] = [this.#root];
     for (const label of name.split('.')) {

@@ -1,6 +1,12 @@
-/** IP networks, as `source-address` of an SSH certificate has them: `10.0.0.0/8`, `2001:db8::/32`, or one address. */
+/**
+ * Parses and compares IP networks as they appear in the `source-address` option of an SSH certificate:
+ * `10.0.0.0/8`, `2001:db8::/32`, or a single address.
+ */
 
-/** The bits that all addresses of a network begin with, after a letter for the version. `undefined` for another text. */
+/**
+ * Returns the network's prefix as a string of bits, preceded by a letter for the IP version. Returns
+ * undefined if the text is not a valid network.
+ */
 function prefixOf(network: string): string | undefined {
   const [, address = '', length] = /^([\da-f:.]{2,45})(?:\/(0|[1-9]\d{0,2}))?$/i.exec(network) ?? [];
   const bits = address.includes(':') ? bitsOfVersion6(address) : bitsOfVersion4(address);
@@ -9,7 +15,10 @@ function prefixOf(network: string): string | undefined {
   return (bits.length === 32 ? 'a' : 'b') + bits.slice(0, count);
 }
 
-/** Only the usual spelling counts: servers read `010.1` as 8.0.0.1. */
+/**
+ * Converts an IPv4 address to bits. Only the standard spelling is accepted, because servers interpret other
+ * spellings in surprising ways: `010.1` means 8.0.0.1.
+ */
 function bitsOfVersion4(address: string): string | undefined {
   const parts = address.split('.');
   if (parts.length !== 4 || !parts.every((part) => /^(?:0|[1-9]\d*)$/.test(part) && Number(part) < 256))
@@ -31,7 +40,10 @@ function bitsOfVersion6(address: string): string | undefined {
 
 export const isNetwork = (text: string): boolean => prefixOf(text) !== undefined;
 
-/** Makes the test whether an address or network lies within one of `networks`. A text that is none lies nowhere, and holds nothing. */
+/**
+ * Returns a function that tests whether an address or network lies within one of `networks`. An invalid
+ * string never matches, on either side of the comparison.
+ */
 export function isInNetworks(networks: readonly string[]): (network: string) => boolean {
   const prefixes = new Set(networks.map(prefixOf));
   return (network) => {

@@ -9,7 +9,10 @@ import type { ApprovalPolicy, Site } from './policy.js';
 
 type Consoles = Pick<Settings, 'console' | 'formerConsole'>;
 
-/** The console of the settings that has the address which `site` names for this party. */
+/**
+ * Returns the configured console, current or former, whose origin is the one that `site` lists for this
+ * party.
+ */
 export const consoleAt = (
   settings: Consoles,
   self: PartyName,
@@ -17,7 +20,10 @@ export const consoleAt = (
 ): ConsoleAddress | undefined =>
   [settings.console, settings.formerConsole].find((each) => each && each.origin === site?.consoles.get(self));
 
-/** Throws `CONFIG` or `FILE` if browsers would refuse the console's address or certificate. Whom they trust is not known here. */
+/**
+ * Throws `CONFIG` or `FILE` if browsers would refuse the console's address or certificate. The issuer is not
+ * checked, because the CAs that browsers trust are not known here.
+ */
 export function checkConsole(self: PartyName, address: ConsoleAddress): void {
   const { hostname, protocol } = new URL(consoleOrigin(self, address.origin));
   if (address.tls === undefined) return;
@@ -34,7 +40,10 @@ export function checkConsole(self: PartyName, address: ConsoleAddress): void {
     throw refused(`is valid only from ${certificate.validFrom} to ${certificate.validTo}`);
 }
 
-/** Why nobody can approve at this party, if the policy names an address that the settings lack. */
+/**
+ * Returns an error if the policy lists a console address for this party that the settings do not have. In
+ * that case nobody can approve at this party.
+ */
 export function consoleMismatch(
   settings: Consoles,
   self: PartyName,
@@ -48,7 +57,10 @@ export function consoleMismatch(
   );
 }
 
-/** The address that a daemon reports to its peers. While they settle on addresses, it reports none that browsers would refuse. */
+/**
+ * Returns the console address that a daemon reports to its peers. While the parties are still agreeing on
+ * addresses (during setup or a move), a new address is not reported if browsers would refuse its certificate.
+ */
 export function reportedOrigin(
   settings: Consoles,
   self: PartyName,

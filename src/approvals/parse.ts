@@ -1,4 +1,7 @@
-/** Reads the text of an approval policy: first by its schema, then by the checks that a schema cannot make. */
+/**
+ * Parses the text of an approval policy. It applies the schema first, and then the checks that a schema
+ * cannot express.
+ */
 
 import { catalogFieldsAt } from '../config/catalog.js';
 import { type FileWords, faultyFile, parseFields, parseJson, within } from '../config/json-file.js';
@@ -47,8 +50,9 @@ const words: FileWords = {
 };
 
 /**
- * The approval policy that `content` is. Errors call the file `shown`. Throws `CONFIG`, one line that names the field and
- * the fix. Does not run the tests of the file: see `readApprovalPolicy` in flaws.ts.
+ * Parses an approval policy, and also verifies its address checksums. `shown` is the name of the file in
+ * error messages. Throws `CONFIG` with one line that names the field and the fix. The policy's tests are not
+ * run; `readApprovalPolicy` in flaws.ts does that.
  */
 export function parseApprovalPolicy(content: string, shown: string): ApprovalPolicy {
   const policy = parseAcceptedPolicy(content, shown);
@@ -57,8 +61,8 @@ export function parseApprovalPolicy(content: string, shown: string): ApprovalPol
 }
 
 /**
- * Parses a file that is or was in force. An earlier version may have accepted it, so its addresses may have wrong
- * checksums.
+ * Parses a policy that is or was in force. Address checksums are not verified, because an earlier version may
+ * have accepted wrong ones.
  */
 export function parseAcceptedPolicy(content: string, shown: string): ApprovalPolicy {
   const file = parseFields(approvalPolicySchema, readJson(content, shown), shown, words);
@@ -83,7 +87,10 @@ export function parseAcceptedPolicy(content: string, shown: string): ApprovalPol
   return policy;
 }
 
-/** JSON that has one meaning only, in ASCII except for names and titles, so that nothing in it looks like something else. */
+/**
+ * Parses the JSON of a policy strictly. It must be unambiguous, and must be ASCII except in names and titles,
+ * so that look-alike characters cannot mislead a reviewer.
+ */
 function readJson(content: string, shown: string): unknown {
   const refuse = (what: string, hint: string) => faultyFile(shown, { what, hint });
   if (Buffer.byteLength(content) > MAX_POLICY_BYTES)

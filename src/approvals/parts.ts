@@ -1,4 +1,7 @@
-/** What a rule judges of a request: its messages, or the calls inside them, and what these move and cost together. */
+/**
+ * Splits a request into the parts that a rule evaluates (its messages, or the calls inside them), and adds up
+ * their amounts and fees.
+ */
 import { larger, unitsOf } from '../content/amount.js';
 import type { Catalog, ChainId } from '../content/catalog.js';
 import { coinOf } from '../content/ethereum/assets.js';
@@ -7,7 +10,7 @@ import type { Facts, Reading } from '../content/kind.js';
 import { memoized } from '../core/memoized.js';
 import type { Path } from '../crypto/curve/derivation.js';
 
-/** A message as it was read. */
+/** A decoded message. */
 export interface Message
   extends Pick<Reading, 'facts' | 'basicFacts' | 'grave' | 'calls' | 'signer' | 'change' | 'consumes'> {
   readonly kind: string;
@@ -21,17 +24,23 @@ export interface Part {
   readonly grave: readonly GraveReading[];
   /** The address of the account that pays. */
   readonly own: string | undefined;
-  /** Of all keys that sign the message or get its change. Empty: not known. */
+  /**
+   * The derivation paths of all keys that sign the message or receive its change. The list is empty if the
+   * paths are unknown.
+   */
   readonly paths: readonly Path[];
-  /** The place of the message in the request. Its parts share one fee. */
+  /** The index of the message in the request. All parts of one message share one fee. */
   readonly message: number;
-  /** The place of the call in the message. */
+  /** The index of the call in the message, or undefined if the part is a whole message. */
   readonly call: number | undefined;
-  /** Parts with the same purse share their attached coin. */
+  /**
+   * The id of the native coin that is attached to the call. Parts with the same id share that coin, so it
+   * counts only once.
+   */
   readonly purse: string;
 }
 
-/** The fields of a rule that decide how it sees a part. */
+/** The fields of a rule that determine how a request is split into parts and how the parts are added up. */
 export interface Viewer {
   readonly name?: string;
   readonly allow?: readonly GraveReading[] | undefined;
@@ -63,32 +72,41 @@ const viewOf = memoized((messages: readonly Message[], view: 'basic' | 'whole') 
 );
 
 /**
- * The parts that a rule judges. A rule without `allow` sees no calls inside a message, and only its basic facts: the rule's
- * authors may never have heard of the others.
+ * Returns the parts that a rule evaluates. A rule without `allow` sees no inner calls, and only the basic
+ * decoded fields of each message, because its authors may not have known that the other fields exist.
  */
 export const partsOf = (messages: readonly Message[], { allow }: Viewer): readonly Part[] =>
   viewOf(messages, allow === undefined ? 'basic' : 'whole');
 
-/** Whether the asset of a rule is the coin of its chain. */
+/** Whether the asset of a rule is the native coin of its chain. */
 export const isForCoin = ({ chain, asset }: Viewer, catalog: Pick<Catalog, 'chains'>): boolean =>
   chain !== undefined && asset !== undefined && asset === coinOf(chain, catalog);
 
 export const hasCoin = ({ value = '0' }: Facts): boolean => /[1-9]/.test(value);
 
-/** The two sums that a rule can have over a day. */
+/** The two totals for which a rule can have a daily limit. */
 export type SumName = 'amount' | 'fee';
 export type Summed = SumName | 'value';
 type Daily = Readonly<Record<SumName, bigint>>;
 const daily = (of: (sum: SumName) => bigint): Daily => ({ amount: of('amount'), fee: of('fee') });
 const ZERO = daily(() => 0n);
 
-/** Sums in the units of `unitsOf`. `undefined`: a part lacks the fact. */
+/**
+ * The totals of some parts, in the units of `unitsOf`. A total is undefined if one of the parts lacks that
+ * field.
+ */
 export interface Totals extends Readonly<Record<Summed, bigint | undefined>> {
-  /** The part of each sum that a daily limit counts already, for transactions that these replace. */
+  /**
+   * The portion of each total that must not count towards the daily limit again, because it is already
+   * counted for transactions that these parts replace.
+   */
   readonly counted: Daily;
 }
 
-/** What a rule has counted for a group of transactions that replace each other. All messages of a group share one function. */
+/**
+ * Returns the amount or fee that a rule has already counted for a group of transactions that replace each
+ * other. All messages of a group share the same function object, so the function also identifies the group.
+ */
 export type Replaced = (rule: string, sum: SumName) => bigint;
 
 interface TallySetting extends Pick<Catalog, 'chains'> {
@@ -106,7 +124,7 @@ const unitsIn = memoized((facts: Facts, name: Summed): bigint => unitsOf(facts[n
 export class Tally {
   #totals: Totals = { amount: 0n, fee: 0n, value: 0n, counted: ZERO };
   readonly #messages = new Map<number, Daily>();
-  /** The largest sums of a message in each group of replacements. */
+  /** For each group of replacements, the largest amount and the largest fee of any one message. */
   readonly #largest = new Map<Replaced, Daily>();
   readonly #purses = new Map<string, Purse>();
 
@@ -119,7 +137,7 @@ export class Tally {
     return this.#totals;
   }
 
-  /** The totals if `part` were added. */
+  /** Returns the totals that would result from adding `part`, without adding it. */
   with(part: Part): Totals {
     return this.#after(part).totals;
   }
@@ -166,7 +184,10 @@ export class Tally {
     return { amount: amount + unitsIn(facts, 'amount'), value: larger(value, unitsIn(facts, 'value')) };
   }
 
-  /** Attached coin counts as moved, whatever the arguments say. */
+  /**
+   * Returns the amount that counts as spent. In a rule for the native coin, this is at least the attached
+   * coin, whatever the call's arguments say.
+   */
   #moved({ amount, value }: Purse): bigint {
     return isForCoin(this.rule, this.setting) ? larger(amount, value) : amount;
   }

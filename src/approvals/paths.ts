@@ -1,8 +1,11 @@
-/** Patterns for the paths of derived keys, by which rules and clients are restricted. */
+/**
+ * Patterns for the paths of derived keys. Rules and client permissions use them to restrict which derived
+ * keys may sign.
+ */
 import { isPath, MAX_PATH_LENGTH, type Path } from '../crypto/curve/derivation.js';
 import { textField } from './fields.js';
 
-/** The key itself, as BIP-32 writes it. */
+/** The path of the key itself, in BIP-32 notation. */
 const ROOT = 'm';
 
 const stepsOf = (pattern: string): readonly string[] => (pattern === ROOT ? [] : pattern.split('/'));
@@ -17,7 +20,10 @@ export const pathPattern = textField(
   'write for example "0/5", "7/*" for all keys below 7, or "m" for the key itself',
 );
 
-/** `*` stands for one step, and at the end for one or more. */
+/**
+ * Whether `path` matches `pattern`. A `*` matches one step, or one or more steps if it is at the end of the
+ * pattern.
+ */
 function fits(pattern: string, path: Path): boolean {
   const steps = stepsOf(pattern);
   const hasLength = steps.at(-1) === '*' ? path.length >= steps.length : path.length === steps.length;
@@ -29,5 +35,5 @@ export const isAtPath = (patterns: readonly string[], path: Path): boolean =>
 
 export const pathText = (path: Path): string => path.join('/') || ROOT;
 
-/** The path that a pattern without `*` stands for. */
+/** Converts a pattern that contains no `*` into a path. */
 export const pathOf = (pattern: string): Path => stepsOf(pattern).map(Number);

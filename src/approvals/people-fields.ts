@@ -1,4 +1,7 @@
-/** Schemas of approvers and their passkeys. Clients of a daemon load these without the rules. */
+/**
+ * The schemas of approvers and their passkeys. They have their own file, so that clients of a daemon can load
+ * them without loading the rules.
+ */
 import { z } from 'zod';
 import { personalApprovalSchema } from './assertion.js';
 import type { Passkey } from './policy.js';
@@ -13,7 +16,10 @@ export const passkeyField: z.ZodType<Passkey> = z.strictObject({
   key: z.string().regex(/^[\w-]{1,1024}$/),
 });
 
-/** The first use of a new passkey at a console: `proof` is an approval of `enrolmentId`. */
+/**
+ * The first use of a new passkey at a console. `proof` is an approval of the passkey's `enrolmentId`, signed
+ * with that passkey.
+ */
 export const firstUse = z.strictObject({
   person: personField,
   passkey: passkeyField,

@@ -1,11 +1,14 @@
 /**
- * What the daemons tell each other about people beside the approval policy, and the file that keeps it.
+ * Tracks the enrolment of new passkeys that are not yet in the approval policy. The daemons exchange this
+ * information, and each stores it in `people.json`.
  *
- * New passkeys: the party at whose console one was made offers it to all; the person uses it at the console of a second
- * party, which confirms it to all. So no party alone can pass off a passkey of its own as somebody else's.
+ * The party at whose console a passkey was created offers the passkey to all parties. The approver then uses
+ * it at the console of a second party, which confirms it to all. So no single party can enrol its own passkey
+ * under an approver's name.
  *
- * A name is only a claim of whoever enrols. So each party also tells whether its operator has invited the passkey. That word can
- * be withdrawn, and never comes back. Without it, commands take the passkey only by its fingerprint.
+ * Anyone who enrols can claim any name. Each party therefore also reports whether its operator has invited
+ * the passkey. An invitation can be withdrawn, and a withdrawal is permanent. Commands accept an uninvited
+ * passkey only if they are given its fingerprint.
  */
 import { z } from 'zod';
 import { toHex } from '../core/bytes.js';
@@ -22,7 +25,10 @@ import type { ApprovalPolicy, Passkey } from './policy.js';
 
 export { firstUse, passkeyField, personField };
 
-/** A suspension as versions up to 0.3 have stored it. `times` counts its repetitions; `lifted` and `ignored` are by this party's operator. */
+/**
+ * A suspension as versions up to 0.3 stored it. `times` counts how often it was repeated. The states `lifted`
+ * and `ignored` were set by this party's operator.
+ */
 const suspensionSchema = z.strictObject({
   person: personField,
   by: z.string(),
@@ -33,23 +39,32 @@ const suspensionSchema = z.strictObject({
 export const PEOPLE_FILE = 'people.json';
 const MAX_BYTES = 16 * 1024 * 1024;
 
-/** Most first uses of new passkeys that are known at a time, of each party. */
+/** The maximum number of first uses of new passkeys that are stored for each party. */
 const MAX_USES = 100;
-/** Their largest size together. The first uses of 64 parties fill at most half of the file. */
+/**
+ * The maximum total size of one party's first uses. With this limit, 64 parties fill at most half of the
+ * file.
+ */
 const MAX_USES_BYTES = 128 * 1024;
 
-/** What a person proves with a new passkey: an approval of this id is the proof. 64 hex digits, also for people to compare. */
+/**
+ * Returns the fingerprint of a new passkey, as 64 hex digits. The approver proves possession of the passkey
+ * by signing an approval of this id. Approvers and operators also compare the fingerprint by eye.
+ */
 export const enrolmentId = (person: string, { id, algorithm, key }: Passkey): string =>
   toHex(hash('enrolment', [person, id, BigInt(-algorithm), key]));
 
-/** `invited` is missing in the files of versions up to 0.4, which let every signed-in approver enrol under any name. */
+/**
+ * A first use as it is stored. `invited` is missing in files from versions up to 0.4, which let every
+ * signed-in approver enrol under any name.
+ */
 const storedUse = firstUse.extend({ invited: z.boolean().optional() });
 export type FirstUse = z.output<typeof storedUse>;
 
-/** First uses of a passkey, by the party at whose console they were. */
+/** The first uses of passkeys, grouped by the party at whose console they took place. */
 const usesField = z.record(z.string(), z.array(storedUse));
 
-/** The file in the state folder. */
+/** The schema of `people.json` in the state folder. */
 export const peopleSchema = z.strictObject({
   version: z.literal(3),
   uses: usesField,
@@ -61,7 +76,10 @@ const secondVersion = peopleSchema
   .extend({ version: z.literal(2) })
   .transform((file): PeopleFile => ({ ...file, version: 3 }));
 
-/** Version 1 has whom each party has suspended, and for whom the operator has lifted that. */
+/**
+ * Converts a file of version 1, which lists the approvers that each party has suspended, and those whose
+ * suspension the operator has lifted.
+ */
 const firstVersion = z
   .strictObject({
     version: z.literal(1),
@@ -91,14 +109,18 @@ interface PeopleContext {
 export interface Enrolment {
   readonly person: string;
   readonly passkey: Passkey;
-  /** {@link enrolmentId}. */
+  /** The passkey's {@link enrolmentId}. */
   readonly fingerprint: string;
-  /** The parties at whose consoles the person has used it, the first one first. */
+  /** The parties at whose consoles the approver has used the passkey, starting with the first. */
   readonly seenAt: readonly PartyName[];
-  /** Whether the operators of all these parties have invited it, and no proposal with it has been rejected. */
+  /**
+   * Whether the operators of all these parties have invited the passkey, and no proposal that contained it
+   * has been rejected.
+   */
   readonly invited: boolean;
 }
 
+/** The stored enrolments of new passkeys at one party. */
 export class People {
   readonly #context: PeopleContext;
   readonly #folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>;
@@ -116,7 +138,10 @@ export class People {
     this.#suspensions = file?.suspensions ?? [];
   }
 
-  /** New passkeys that no approval policy names yet: all, or those of one domain. */
+  /**
+   * Returns the new passkeys that are not in the approval policy yet. If `rpId` is given, only passkeys for
+   * that domain are returned.
+   */
   enrolments(rpId?: string): readonly Enrolment[] {
     const all = new Map<string, Enrolment>();
     for (const [party, uses] of this.#uses)
@@ -130,28 +155,30 @@ export class People {
     return [...all.values()];
   }
 
-  /** The first uses at the console of this party, for a peer that may not know them. */
+  /** The first uses at this party's console, to be sent to a peer that may have missed them. */
   get usesHere(): readonly FirstUse[] {
     return this.#uses.get(this.#context.self) ?? [];
   }
 
   /**
-   * Notes that `party` has seen a person use a new passkey at its console. Returns the fingerprint. Throws `FORBIDDEN` when
-   * the proof does not hold, or was given at the console of another party.
+   * Records that an approver has used a new passkey at the console of `party`, and returns the passkey's
+   * fingerprint. Throws `FORBIDDEN` if the proof is invalid, or was given at the console of another party.
    */
   addUse(policy: ApprovalPolicy, party: PartyName, use: FirstUse): string {
     const { person, passkey, proof } = use;
     const fingerprint = enrolmentId(person, passkey);
     const before = this.#uses.get(party) ?? [];
     if (before.some((each) => enrolmentId(each.person, each.passkey) === fingerprint)) {
-      // This party may have missed the rejection that the other one has seen.
+      // The use is already known, but the sender may have withdrawn the invitation after a rejection that
+      // this party missed.
       if (!use.invited) this.withdrawInvitations(new Set([fingerprint]));
       return fingerprint;
     }
     if (keyOf(passkey) === undefined)
       throw new MpcError('FORBIDDEN', `the new passkey of ${person} has no valid public key`);
     const people = new Map([[person, { passkeys: [passkey], asks: [] }]]);
-    // A move can outlast several policies, and every party must learn its passkeys.
+    // For a passkey of the consoles' new domain, accept the policy hash in the proof. The policy can change
+    // several times during a move, and every party must still learn the new passkeys.
     const site =
       policy.next && !isForDomain(proof, policy.rpId) ? { ...policy.next, hash: proof.policy } : policy;
     const console = checkPersonalApproval({ ...policy, ...site, people }, fingerprint, proof);
@@ -161,20 +188,27 @@ export class People {
     return fingerprint;
   }
 
-  /** The passkeys with these fingerprints no longer count as invited. Returns the changed first uses at this party's console. */
+  /**
+   * Marks the passkeys with these fingerprints as not invited. Returns those changed first uses that took
+   * place at this party's console.
+   */
   withdrawInvitations(fingerprints: ReadonlySet<string>): readonly FirstUse[] {
     const isMeant = ({ person, passkey, invited = false }: FirstUse): boolean =>
       invited && fingerprints.has(enrolmentId(person, passkey));
     if (![...this.#uses.values()].flat().some(isMeant)) return [];
     const withdrawn = (use: FirstUse): FirstUse => (isMeant(use) ? { ...use, invited: false } : use);
     const own = this.usesHere.filter(isMeant).map(withdrawn);
-    // The withdrawal holds in this daemon even if the file cannot be written.
+    // Update the memory first, so that the withdrawal takes effect in this daemon even if the file cannot be
+    // written.
     this.#uses = new Map(Array.from(this.#uses, ([party, uses]) => [party, uses.map(withdrawn)]));
     this.#write();
     return own;
   }
 
-  /** Hands the suspensions of an earlier version to `store`, and then takes them out of the file. */
+  /**
+   * Passes the suspensions that an earlier version stored here to `store`, and then removes them from the
+   * file.
+   */
   moveSuspensions(store: (suspensions: PeopleFile['suspensions']) => void): void {
     if (this.#suspensions.length === 0) return;
     store(this.#suspensions);
@@ -182,7 +216,10 @@ export class People {
     this.#write();
   }
 
-  /** This file is in force. The passkeys that it names are not new. */
+  /**
+   * Call this when a policy takes effect. It removes the enrolments of the passkeys that the policy contains,
+   * because they are not new any more.
+   */
   begin({ people, hash }: ApprovalPolicy): void {
     const count = (): number => [...this.#uses.values()].flat().length;
     const before = count();
@@ -190,7 +227,8 @@ export class People {
       !people.get(person)?.passkeys.some(({ id }) => id === passkey.id);
     this.#uses = new Map(Array.from(this.#uses, ([party, uses]) => [party, uses.filter(isNew)]));
     if (count() < before) this.#write();
-    // The first draft takes all invited passkeys. A setup that starts over must not inherit those of other policies.
+    // The policy has lost all its approvers, so the setup is starting over. The first draft includes all
+    // invited passkeys automatically, so withdraw the invitations that were given under other policies.
     if (this.#hasApprovers && people.size === 0) {
       const stale = [...this.#uses.values()].flat().filter(({ proof }) => proof.policy !== hash);
       this.withdrawInvitations(new Set(stale.map(({ person, passkey }) => enrolmentId(person, passkey))));
@@ -209,7 +247,10 @@ export class People {
   }
 }
 
-/** The oldest uses make room, uninvited ones first: otherwise a signed-in approver could push out the passkeys of others. */
+/**
+ * Appends a first use, and drops the oldest uses if a limit is exceeded. Uninvited uses are dropped first,
+ * because otherwise a signed-in approver could push out the passkeys of others.
+ */
 function withUse(before: readonly FirstUse[], use: FirstUse): readonly FirstUse[] {
   const kept = [...before];
   while (kept.length >= MAX_USES || JSON.stringify([...kept, use]).length > MAX_USES_BYTES) {

@@ -1,7 +1,20 @@
 /**
- * `approvals.json`, the approval policy: which people must approve what. It is the same file at every daemon. Its rules
- * are permissions: each suffices alone, their order means nothing, and what no rule allows is refused. docs/approvals/approvers.md
- * describes the file; rules.ts judges requests by it.
+ * The schema and types of `approvals.json`, the approval policy, which says who must approve what. Every
+ * daemon has the same file. Its rules are permissions: any one rule is enough to allow a request, their order
+ * does not matter, and anything that no rule allows is denied. docs/approvals/approvers.md describes the
+ * file.
+ *
+ * This folder parses, checks, edits and evaluates the approval policy. Its main files are:
+ *
+ * - Parsing and validation: parse.ts, checks.ts, flaws.ts and warnings.ts.
+ * - Evaluation of a request: rules.ts, with the table of conditions in conditions.ts. parts.ts and
+ *   division.ts handle inner calls.
+ * - Daily limits: spending.ts, spend-entries.ts and replacements.ts.
+ * - Passkeys: assertion.ts verifies approvals, freeze.ts verifies freezes, and people.ts tracks enrolments.
+ * - Policy changes: draft.ts, edits.ts and move.ts create them. changes.ts and sentences.ts describe them in
+ *   words.
+ * - Offline verification of audit logs: recorded-approvals.ts, recorded-conditions.ts and
+ *   recorded-freezes.ts.
  */
 import { z } from 'zod';
 import { catalogShape } from '../config/catalog.js';
@@ -37,10 +50,13 @@ import { pathPattern } from './paths.js';
 
 export const APPROVALS_FILE = 'approvals.json';
 export const MAX_POLICY_BYTES = 128 * 1024;
-/** Also most tests. Each is judged by all rules, when a peer proposes the file. */
+/**
+ * The maximum number of rules, and also of tests. The limit bounds the work when a peer proposes a policy,
+ * because each test is evaluated against all rules.
+ */
 export const MAX_RULES = 100;
 
-// The schema. Its descriptions are those of docs/approvals/approvers.md and docs/approvals/rules.md.
+// The schemas. Their descriptions appear in docs/approvals/approvers.md and docs/approvals/rules.md.
 
 export const passkeySchema = z.strictObject({
   id: base64url.describe('credential id, base64url'),
@@ -61,7 +77,10 @@ export const personSchema = z.strictObject({
 
 const { hours, ...askerShape } = ruleShapeOf(REQUEST_CONDITIONS);
 
-/** The fields of a rule that are no conditions. A new condition needs a row in conditions.ts, or nothing would judge it. */
+/**
+ * The fields of a rule that are not conditions. Do not add a new condition here: it needs a row in
+ * conditions.ts, or it would never be evaluated.
+ */
 type OtherField = 'name' | 'operation' | 'approvals' | 'of' | 'consoles';
 
 export const ruleSchema = z.strictObject({
@@ -80,20 +99,23 @@ export const ruleSchema = z.strictObject({
     ),
 } satisfies Record<ConditionName | OtherField, z.ZodType>);
 
-/** The request of a test has at most one message, whose facts stand beside what every request has. */
+/**
+ * The sample request of a test. It has at most one message, whose decoded fields are written next to the
+ * general fields of the request.
+ */
 export const testRequestSchema = z.strictObject({
   operation: z.enum(RULE_OPERATIONS),
   from: partyName,
   client: personName.optional(),
   key: keyName.optional(),
-  /** What the request wants to call the key. */
+  /** The new name that the request gives the key. */
   name: textField(
     isKeyName,
     'is not a name for a key',
     'use lower-case letters, digits and hyphens',
   ).optional(),
   kind: kindName.optional(),
-  /** Of all keys that sign or get change. */
+  /** The derivation paths of all keys that sign or receive change. */
   path: oneOf(
     pathPattern.refine((path) => !path.includes('*'), rule('is a pattern', 'write one path, such as "7/0"')),
   ).optional(),
@@ -167,33 +189,36 @@ export const approvalPolicySchema = z.strictObject({
 
 export type Passkey = Readonly<z.output<typeof passkeySchema>>;
 export type Person = Readonly<z.output<typeof personSchema>>;
-/** A permission. Each condition that is there must hold for every message of a request. */
+/**
+ * A rule, which grants a permission. Each condition that the rule has must hold for every message of a
+ * request.
+ */
 export type Rule = Readonly<z.output<typeof ruleSchema>>;
-/** An example of a request, with the decision that the rules must come to. */
+/** A sample request, with the decision that the rules are expected to reach. */
 export type PolicyTest = Readonly<z.output<typeof testSchema>>;
 
-/** A domain of passkeys with its consoles. */
+/** A passkey domain and the consoles in that domain. */
 export type Site = Pick<ApprovalPolicy, 'rpId' | 'consoles'>;
 
-/** A read and checked file. */
+/** A parsed and validated approval policy. */
 export interface ApprovalPolicy extends Catalog {
   /** The file, byte for byte. */
   readonly text: string;
-  /** H("approval policy"; text), 64 hex digits. */
+  /** The hash H("approval policy"; text), as 64 hex digits. */
   readonly hash: string;
-  /** The hash of the file that this one replaces. */
+  /** The hash of the policy that this policy replaces. */
   readonly previous: string | null;
   readonly rpId: string;
-  /** The origin of each console by its party. */
+  /** The origin of each party's console. */
   readonly consoles: ReadonlyMap<PartyName, string>;
-  /** See move.ts. */
+  /** The domain and addresses to which the consoles are moving. See move.ts. */
   readonly next?: Site | undefined;
   readonly people: ReadonlyMap<string, Person>;
   readonly groups: ReadonlyMap<string, readonly string[]>;
   readonly lists: ReadonlyMap<string, readonly string[]>;
-  /** What approvers read beside each address of the lists, by `plainAddress`. */
+  /** The label that approvers see next to each listed address. The keys are normalised by `plainAddress`. */
   readonly names: ReadonlyMap<string, string>;
-  /** The recipients that rules name by their address. */
+  /** The recipient addresses that rules contain directly, and not through a list. */
   readonly payees: ReadonlySet<string>;
   readonly rules: readonly Rule[];
   readonly tests: readonly PolicyTest[];

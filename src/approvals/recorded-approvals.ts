@@ -1,7 +1,8 @@
 /**
- * Checks again, offline, what the audit log of a party says of people. Each approval must be signed by the passkey of the person,
- * for the id of the recorded request. Where the approval policy decides, each approved request must meet a rule, with enough
- * approvals. docs/operate/audit.md says what a rewritten log can still claim.
+ * Verifies offline the approvals in a party's audit log. Each approval must be signed with the approver's
+ * passkey, for the id of the recorded request. While the approval policy decides, each approved request must
+ * match a rule and have enough approvals. docs/operate/audit.md explains what a rewritten log can still
+ * claim.
  */
 
 import { isForPeopleOnly, isLot, ruleOperationOf } from '../config/operations.js';
@@ -18,7 +19,7 @@ import { faultOfFreeze } from './recorded-freezes.js';
 import { judgeApprovals, type RuleJudgement, withNames } from './rules.js';
 import { titled } from './wording.js';
 
-/** One approval that was checked again. */
+/** An approval from the log that has been verified. */
 interface Given extends Pick<PersonalApproval, 'person' | 'until' | 'policy'> {
   readonly console: PartyName;
   readonly liftings: readonly string[];
@@ -39,35 +40,47 @@ interface RecordedDecision extends Pick<AuditEventOf<'decided'>, 'id' | 'by' | '
   readonly approvers?: readonly string[];
 }
 
-/** An open request. */
+/** A request that is open at the current position in the log. */
 interface Open {
   readonly request: ToldRequest['request'];
   readonly given: Given[];
   keyNames: ToldRequest['keyNames'];
   read?: AuditEventOf<'facts'> | undefined;
-  /** Whether the approval policy has decided, and whether facts were recorded, all the time since the request came. */
+  /**
+   * `needsPolicy` is true if the approval policy has been deciding ever since the request arrived. `hasFacts`
+   * is true if the log has recorded decoded fields for all that time.
+   */
   needsPolicy: boolean;
   hasFacts: boolean;
   rejectedBy?: string;
   isApproved?: boolean;
 }
 
-/** What one log has told so far. Its files must come in order. */
+/**
+ * Verifies the records of one audit log, and keeps the state that earlier records have established. The log's
+ * files must be passed in order.
+ */
 export class RecordedApprovals {
   #policy: ApprovalPolicy | undefined;
   readonly #policies = new Map<string, ApprovalPolicy>();
   #settings: Partial<Pick<AuditEventOf<'opened'>, 'approval' | 'facts'>> = {};
   readonly #ids = new RecordedIds();
   readonly #open = new Map<string, Open>();
-  /** By approver and party: the latest lifting of a suspension since the daemon's start. A crash may lose the record of a later one. */
+  /**
+   * For each approver and party, the latest lifting of a suspension since the daemon started. Liftings from
+   * before a restart are not used, because a crash may have lost the record of a later lifting.
+   */
   readonly #liftings = new Map<string, Map<PartyName, string>>();
-  /** The hash of the last record, and whether all records before it were given. */
+  /**
+   * `#last` is the hash of the previous record. `#isWhole` is true if the log has been read without gaps from
+   * its first record.
+   */
   #last: string | undefined;
   #isWhole = false;
   #format = 1;
   #version: string | undefined;
 
-  /** What is wrong with the record, in words. */
+  /** Processes the next record. Returns a description of its problem, or undefined if it is valid. */
   faultOf(record: AuditRecord): string | undefined {
     if (record.event === 'opened' || record.event === 'continued') {
       this.#begin(record);
@@ -98,7 +111,7 @@ export class RecordedApprovals {
   #take(record: AuditRecord, open: Open | undefined): string | undefined {
     switch (record.event) {
       case 'continued':
-        // What is in force comes next.
+        // A new file of the log begins. The records that follow repeat the policy in force.
         this.#policy = undefined;
         return undefined;
       case 'opened':
@@ -168,20 +181,27 @@ export class RecordedApprovals {
     for (const party of ignored) liftings.delete(party);
   }
 
-  /** A log that has an approval policy and names no approval mode is judged by that policy. */
+  /**
+   * Whether the approval policy decides on requests. If the log records no approval mode, the policy decides
+   * whenever there is one.
+   */
   #decidesByPolicy(): boolean {
     const { approval } = this.#settings;
     return approval === undefined ? this.#policy !== undefined : approval === 'policy';
   }
 
-  /** A daemon checks a rejection by a file of its own, which need not be the one that the rejection names. */
+  /**
+   * Whether `decided` is a valid rejection under any policy in the log. All policies are tried, because a
+   * daemon verifies a rejection against its own policy, which may differ from the one that the rejection
+   * names.
+   */
   #isRejection(id: string, decided: PersonalApproval): boolean {
     return (
       decided.decision === 'rejected' && [...this.#policies.values()].some((each) => holds(each, id, decided))
     );
   }
 
-  /** Throws `FORBIDDEN` when the approval does not hold. */
+  /** Checks an `approval` record. Throws `FORBIDDEN` if the approval fails verification. */
   #faultOfApproval(
     { id, ...approval }: AuditEventOf<'approval'>,
     open: Open | undefined,
@@ -192,7 +212,8 @@ export class RecordedApprovals {
       return undefined;
     }
     const policy = this.#policies.get(hash);
-    // Otherwise the file may stand in an earlier part of the log, which was not given. The approval does not count any more.
+    // An unknown policy is an error only if the log is complete. Otherwise the policy may be in an earlier
+    // part of the log that was not provided. That policy has been replaced since, so the approval is ignored.
     if (policy === undefined)
       return this.#isWhole
         ? `has a decision of ${person} that no approval policy of the log proves`
@@ -209,7 +230,10 @@ export class RecordedApprovals {
       : `has a rejection of ${id} that no passkey of ${person} in the approval policy has signed`;
   }
 
-  /** A request may use the approval of a lot only if that lot names it, and stands approved. */
+  /**
+   * Checks a request that relies on the approval of a batch operation. The batch operation must include the
+   * request, and must still be open and approved.
+   */
   #faultOfLot(open: Open | undefined): string | undefined {
     if (open?.request.lot === undefined) return undefined;
     const { id, from, operation, lot: lotId, lotProof = [] } = open.request;
@@ -223,7 +247,10 @@ export class RecordedApprovals {
       : `approves ${id} by the batch ${lotId}, which does not name it`;
   }
 
-  /** A gate record that names a rule is judged like a decision, by the approvals of the approvers that it names. */
+  /**
+   * Checks a `signing` or `committed` record, which a party writes at the gate. If the record names a rule,
+   * it is checked like a decision, and only the approvals of the approvers that it lists are counted.
+   */
   #faultOfGate(record: AuditRecord & { event: 'signing' | 'committed' }, open: Open): string | undefined {
     const { event, id, rule, approvers = [] } = record;
     if (event === 'signing' && open.rejectedBy !== undefined)
@@ -297,7 +324,8 @@ export class RecordedApprovals {
     if (request === undefined || before === undefined) return undefined;
     if (policy.previous !== before.hash)
       return 'has an approval policy that does not follow the one before it';
-    // The report lists such a policy as installed.
+    // An operator may accept a policy without approvals in these cases. The report then lists the policy as
+    // installed.
     const isByOperator =
       this.#settings.approval === 'manual' || (!this.#decidesByPolicy() && before.people.size === 0);
     if (isByOperator && approvals.length === 0) return undefined;
@@ -316,10 +344,13 @@ export class RecordedApprovals {
   }
 }
 
-/** Whether the request is of format 4 or later. Earlier formats tell too little for some checks. */
+/** Whether the request was recorded in format 4 or later. Earlier formats lack the data for some checks. */
 const hasId = ({ request }: Open): boolean => request.nonce !== undefined;
 
-/** A request without a note and without facts has no record of them. */
+/**
+ * Collects the recorded data of an open request. A request with neither a note nor decoded fields has no
+ * `facts` record, so a missing record counts as an empty one while the log records decoded fields.
+ */
 const toldOf = (
   { request, keyNames, hasFacts, read }: Open,
   format: number,

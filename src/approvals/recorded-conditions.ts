@@ -1,6 +1,7 @@
 /**
- * Judges the conditions of rules again, as far as an audit log tells of the request. So a signature cannot be put under a rule
- * that needs fewer people. The sums of a day are not judged.
+ * Evaluates the conditions of rules again, using the data that an audit log has about the request. This
+ * detects a signature that is attributed to a rule which needs fewer approvers but does not match. Daily
+ * spend totals are not checked.
  */
 import type { GraveReading } from '../content/grave.js';
 import { type RecordedReading, unpackCalls } from '../storage/audit/facts.js';
@@ -11,26 +12,44 @@ import { hasCoin, isForCoin, type Message, type Part, partsOf, totalsOf } from '
 import { pathOf } from './paths.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 
-/** What a log tells of an open request. */
+/** The data that an audit log has about an open request. */
 export interface ToldRequest {
-  /** Of the record that decides. */
+  /** The log format of the record that contains the decision. */
   readonly format: number;
-  /** Of the program that wrote that record. `undefined`: its start is in a file that was not given. */
+  /**
+   * The version of ecdsa-mpc that wrote that record. It is undefined if the daemon's start is in a log file
+   * that was not provided.
+   */
   readonly version: string | undefined;
   readonly request: AuditEventOf<'requested' | 'carried'>;
-  /** The names that its key has had since it was asked for. `undefined`: a part of that time is in a file that was not given. */
+  /**
+   * All names that the key has had since the request arrived. The field is undefined if a part of that time
+   * is in a log file that was not provided.
+   */
   readonly keyNames: readonly (string | undefined)[] | undefined;
-  /** What this party has read in its messages. `undefined`: the log has not recorded facts all the time. */
+  /**
+   * The fields that this party decoded from the request's messages. The field is undefined if the log did not
+   * record decoded fields during the whole request.
+   */
   readonly read: Pick<AuditEventOf<'facts'>, 'facts' | 'readings' | 'omitted' | 'onlyArguments'> | undefined;
 }
 
-/** A busy daemon records its decision a moment after it has judged. */
+/**
+ * The maximum delay that is assumed between evaluating a request and recording the decision, because a busy
+ * daemon writes the record a little later.
+ */
 const RECORDING_MILLIS = 60_000;
 
-/** A batch can have many calls, each with a reason of its own. */
+/**
+ * The maximum number of reasons to report. A batch of calls can be long, and each call can have its own
+ * reason.
+ */
 const MAX_REASONS = 20;
 
-/** Why the request did not meet the conditions of `rules`, which allow it together, at `time`. Empty if it may have. */
+/**
+ * Returns the reasons why the request did not meet the conditions of `rules` at `time`. These are the rules
+ * that, according to the log, allowed it together. The result is empty if the request may have met them.
+ */
 export function unmetConditions(
   rules: readonly Rule[],
   { lists, chains }: ApprovalPolicy,
@@ -56,15 +75,16 @@ export function unmetConditions(
   return [...new Set(reasons)].slice(0, MAX_REASONS);
 }
 
-/** Whether the log has all that the condition `field` judges. */
+/** Whether the log has all the data that is needed to evaluate the condition `field`. */
 const canJudge = (field: string, read: ToldRequest['read']): boolean =>
   field === 'kind' ||
   (read !== undefined &&
     (read.omitted === undefined || (read.onlyArguments === true && field !== 'arguments')));
 
 /**
- * The log does not tell which of several rules has taken which call. But each call needs some rule, and each rule must have room
- * for the calls that no other takes.
+ * Evaluates the conditions on the signed content. If several rules allowed the request together, the log does
+ * not record which rule allowed which call. Two things can still be checked: each call must match some rule,
+ * and each rule's limits must cover the calls that no other rule matches.
  */
 function unmetByContent(
   rules: readonly Rule[],
@@ -96,7 +116,10 @@ function unmetByContent(
   );
 }
 
-/** Version 0.3 took attached coin for the asset of a call, if the rule named the contract. Its decisions are no faults. */
+/**
+ * Reproduces the behaviour of version 0.3, so that its decisions are not reported as errors. If a rule named
+ * the contract, that version treated the attached coin as the asset of the call.
+ */
 const asInFormat4 = (part: Part, rule: Rule, setting: Setting): Part =>
   rule.contract !== undefined && isForCoin(rule, setting) && hasCoin(part.facts)
     ? { ...part, facts: { asset: rule.asset, amount: '0', ...part.facts } }
@@ -105,13 +128,19 @@ const asInFormat4 = (part: Part, rule: Rule, setting: Setting): Part =>
 const mayBeBefore05 = (version: string | undefined): boolean =>
   version === undefined || /^0\.[0-4]\./.test(version);
 
-/** Version 0.4 took only a name that begins with `*.` for a wildcard. Its decisions are no faults. */
+/**
+ * Reproduces the behaviour of version 0.4, so that its decisions are not reported as errors. That version
+ * treated a name as a wildcard only if it began with `*.`.
+ */
 const asInVersion04 = (part: Part): Part => ({
   ...part,
   facts: { names: part.facts.names?.filter((name) => name.startsWith('*.')) },
 });
 
-/** A message as the judge saw it. A log may name any word as grave, and no rule allows an unknown one. */
+/**
+ * Rebuilds a message from the log, in the form in which the rules evaluated it. The log may contain any
+ * string as a risk flag. Casting it is safe, because no rule allows an unknown flag.
+ */
 function messageOf(item: string, facts: Message['facts'] = {}, reading: RecordedReading = {}): Message {
   const [kind = '', , , path = 'm'] = item.split(' ');
   const { grave, signer, paths = [path], change, basicFacts } = reading;

@@ -1,4 +1,4 @@
-/** Checks again, offline, what an audit log says of the freezes of people and of their liftings. */
+/** Verifies offline the audit records of approvers' freezes and of their liftings. */
 import type { AuditRecord } from '../storage/audit/record.js';
 import { approvalsOf, checkFreeze, liftingSchema, personalFreezeSchema, requestIdOf } from './freeze.js';
 import type { ApprovalPolicy } from './policy.js';
@@ -6,13 +6,17 @@ import { judgeApprovals } from './rules.js';
 
 type Of<E extends AuditRecord['event']> = Extract<AuditRecord, { event: E }>;
 
-/** What is wrong with the record, in words. `policy` is the file in force. Throws `FORBIDDEN` for a false signature. */
+/**
+ * Returns a description of the record's problem, or undefined if it is valid. `policy` is the policy that was
+ * in force. Throws `FORBIDDEN` for an invalid signature.
+ */
 export function faultOfFreeze(
   policy: ApprovalPolicy | undefined,
   record: Of<'freeze' | 'unfreeze'>,
 ): string | undefined {
   if (record.by === 'operator') return undefined;
-  // The party could not check this freeze either.
+  // The party could not verify this freeze and accepted it on the reports of peers, so it cannot be verified
+  // here either.
   if (record.event === 'freeze' && record.parties !== undefined) return undefined;
   if (policy === undefined) return `is ${record.event} by people, and no approval policy is in force`;
   return record.event === 'freeze' ? faultOfSignature(policy, record) : faultOfLifting(policy, record);

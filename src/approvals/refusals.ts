@@ -1,4 +1,7 @@
-/** Why a rule refuses, and how far it is from allowing. Of thirty rules, the reasons of the nearest are those that help. */
+/**
+ * Explains why a rule does not match a request, and measures how close it is to matching. In a policy with
+ * thirty rules, only the reasons of the closest rules help the requester.
+ */
 
 import { ruleOperationOf } from '../config/operations.js';
 import { asAddress, distinct, mustBeOne } from './comparisons.js';
@@ -10,11 +13,11 @@ export interface Failure {
   readonly reason: string;
   /** The field of the rule that is not met. */
   readonly field: ConditionName | 'operation' | 'approvals';
-  /** A recipient that the rule would allow if it were on this list. */
+  /** A recipient that the rule would allow if the address were added to the given list. */
   readonly payee?: { readonly address: string; readonly list: string } | undefined;
 }
 
-/** The refusals by the conditions on who asks for what, for which key and when. */
+/** Yields the failed conditions on the operation, the requester, the key and the time. */
 export function* requestRefusals(rule: Rule, judged: Judged): Generator<Failure> {
   if (ruleOperationOf(judged.request.operation) !== rule.operation) {
     yield { field: 'operation', reason: `the rule is for ${rule.operation}` };
@@ -24,7 +27,7 @@ export function* requestRefusals(rule: Rule, judged: Judged): Generator<Failure>
     for (const reason of refusals(rule[field], judged)) yield { field, reason };
 }
 
-/** The refusals by the conditions on what is signed. */
+/** Yields the failed conditions on the content that is signed. */
 export function* contentRefusals(rule: Rule, judged: Judged, rows = CONTENT_ROWS): Generator<Failure> {
   for (const { field, refusals } of rows) {
     let isFirst = true;
@@ -47,16 +50,24 @@ function unlistedPayee({ to }: Rule, { parts, lists }: Judged): Failure['payee']
 export const isEmpty = (refusals: Iterable<unknown>): boolean =>
   refusals[Symbol.iterator]().next().done === true;
 
-/** A batch can have a thousand calls, each with a reason of its own. */
+/**
+ * The maximum number of reasons for one rule. A batch can have a thousand calls, each with its own reason.
+ */
 const MAX_REASONS = 20;
 
-/** A rule that fails by one of these fields is about other requests. */
+/**
+ * The fields that define what a rule is about. If one of them fails, the rule was written for a different
+ * sort of request.
+ */
 const SUBJECT: ReadonlySet<Failure['field']> = new Set([
   ...(['kind', 'chain', 'asset', 'account', 'function', 'contract', 'type'] as const),
   ...(['codeHash', 'domain', 'user', 'namespace', 'issuer'] as const),
 ]);
 
-/** The sums of a rule for another asset say nothing. */
+/**
+ * The fields that set limits. Their failures are not reported if the rule is for another asset or chain,
+ * because they would be meaningless.
+ */
 const SUMS: ReadonlySet<Failure['field']> = new Set([
   'amount',
   'perDay',
@@ -65,20 +76,27 @@ const SUMS: ReadonlySet<Failure['field']> = new Set([
   'value',
 ] as const);
 
-/** `isAimed`: the rule names the contract of the request, so it is about the request even if the asset is not known. */
+/**
+ * Returns how much a failed field adds to a rule's distance from the request. `isAimed` is true if the rule
+ * names the request's contract. Such a rule is about this request even if the asset is unknown.
+ */
 function weightOf(field: Failure['field'], isAimed: boolean): number {
-  // Clients read refusals, and must learn nothing of the rules for other keys.
+  // An infinite distance hides the rule. Clients see these reasons, and must learn nothing about the rules
+  // for other keys.
   if (field === 'operation' || field === 'key') return Number.POSITIVE_INFINITY;
   if (field === 'kind') return 2 * MAX_REASONS;
   if (field === 'allow') return isAimed ? 1 : 5;
   return SUBJECT.has(field) && !(isAimed && field === 'asset') ? MAX_REASONS : 1;
 }
 
-/** In how many ways a rule at this distance is about other requests. Another kind counts twice. */
+/**
+ * Converts a rule's distance into the number of failed {@link SUBJECT} fields. A different message type
+ * counts twice.
+ */
 export const remoteness = (distance: number): number => Math.floor(distance / MAX_REASONS);
 
 export interface Explanation {
-  /** The first failures, each reason once. */
+  /** The first failures of the rule, without duplicate reasons. */
   readonly failures: readonly Failure[];
   readonly distance: number;
 }

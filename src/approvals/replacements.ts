@@ -1,9 +1,13 @@
 /**
- * Groups of transactions of which the chain can take only one: all of them consume one nonce, or one Bitcoin input. For each rule, a
- * group counts its largest amount and its largest fee, from the time of the newest.
+ * Tracks groups of transactions that replace each other. All transactions in a group use the same nonce or
+ * the same Bitcoin input, so the chain can accept only one of them. For each rule, a group counts once
+ * towards the spend totals: with its largest amount and its largest fee, from the time of its newest
+ * transaction.
  *
- * A day may have a million groups, so they are in the journal. A changed group is also written with the spend totals until the
- * journal has been synced: no crash leaves a group that the totals do not contain. A lost group only makes a replacement count in full.
+ * There may be a million groups in a day, so they are stored in the journal. The spend totals are always
+ * written first, so a crash never leaves a group in the journal that the totals do not contain. Until the
+ * journal has been synced, a changed group is also written to the file of the spend totals. If a group is
+ * lost, the only effect is that a replacement counts in full.
  */
 import { z } from 'zod';
 import { unitsOf } from '../content/amount.js';
@@ -11,27 +15,39 @@ import { MpcError } from '../core/errors.js';
 import type { Table } from '../storage/journal/journal.js';
 import { DAY_MILLIS, type Entry, entrySchema, isSameAccount } from './spend-entries.js';
 
-/** Older members are merged into one, which cannot be taken back. */
+/**
+ * The maximum number of members in a group. Beyond it, the oldest members are merged into one, whose amounts
+ * cannot be taken back any more.
+ */
 const MAX_MEMBERS = 64;
 
 const memberSchema = z.strictObject({ name: z.string(), entries: z.array(entrySchema) });
 type Member = z.output<typeof memberSchema>;
 
 export const groupSchema = z.strictObject({
-  /** Where the journal has the group. */
+  /** The key under which the journal stores the group. */
   key: z.string(),
-  /** What all members consume. Conflicts are not transitive. */
+  /**
+   * The nonces or inputs that all members use. A new member must use one of these, because conflicts are not
+   * transitive: two transactions that each conflict with a third may both be valid.
+   */
   common: z.array(z.string()),
-  /** The oldest first. */
+  /** The transactions of the group, oldest first. */
   members: z.array(memberSchema),
 });
 export type Group = z.output<typeof groupSchema>;
 
-/** By nonce or input: a group, or its key. */
+/**
+ * The value that the journal stores for a nonce or input: either the group itself, or the key under which the
+ * group is stored.
+ */
 export const storedGroupSchema = z.union([groupSchema, z.string()]);
 export type GroupTable = Pick<Table<Group | string>, 'get' | 'put'>;
 
-/** What the members add to the spend totals. */
+/**
+ * Returns the entries that a group adds to the spend totals: for each rule and asset, the largest amount with
+ * the latest time.
+ */
 export function countedOf({ members }: Pick<Group, 'members'>): Entry[] {
   const counted: Entry[] = [];
   for (const entry of members.flatMap(({ entries }) => entries)) {
@@ -49,6 +65,10 @@ export function join(group: Group, member: Member): void {
     members.unshift({ name: '', entries: countedOf({ members: members.splice(0, 2) }) });
 }
 
+/**
+ * Finds and stores groups of replacements. It keeps changed groups in memory until the journal has been
+ * synced.
+ */
 export class Replacements {
   readonly #table: GroupTable | undefined;
   readonly #unsynced = new Map<string, Group>();
@@ -58,8 +78,8 @@ export class Replacements {
   }
 
   /**
-   * The group of each transaction, as a copy that the caller may change. Transactions that replace each other get the same object.
-   * A stored group is used only while it `isCounted`.
+   * Returns the group of each transaction, as a copy that the caller may change. Transactions that replace
+   * each other get the same object. A stored group is used only if `isCounted` returns true for it.
    */
   groupsOf(
     transactions: readonly (readonly string[] | undefined)[],
@@ -85,18 +105,24 @@ export class Replacements {
     });
   }
 
-  /** A copy of the group. */
+  /** Returns a copy of the group with this key. */
   get(key: string): Group | undefined {
     const stored = this.#read(key);
     return typeof stored === 'object' ? structuredClone(stored) : undefined;
   }
 
-  /** The groups to write with the spend totals when these change. Of two with one key, the later one is valid. */
+  /**
+   * Returns the groups that must be written together with the spend totals: those that the journal has not
+   * synced yet, and the `changed` ones. If two groups have the same key, the later one is valid.
+   */
   unsyncedWith(changed: readonly Group[]): Group[] {
     return [...this.#unsynced.values(), ...changed];
   }
 
-  /** Takes groups that the spend totals on the disk contain. Call the result after the journal's next sync. */
+  /**
+   * Puts groups into the journal. The spend totals on disk must already contain them. Call the returned
+   * function after the journal's next sync.
+   */
   store(groups: readonly Group[]): () => void {
     for (const group of groups) this.#unsynced.set(group.key, group);
     for (const group of groups) {

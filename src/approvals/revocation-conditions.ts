@@ -1,17 +1,20 @@
-/** The condition on revocation lists and OCSP answers. */
+/** The condition on the certificate statuses in CRLs and OCSP responses. */
 import { z } from 'zod';
 import { STATUSES } from '../content/x509/statuses.js';
 import { isSubset, shownAll } from './comparisons.js';
 import { condition, type Neighbours, ofEach } from './condition.js';
 import { oneOf } from './fields.js';
 
-/** The kinds, and what reasons call their messages. */
+/** The message types for revocation, each with the name that is used for it in reasons. */
 export const REVOCATION_KINDS: ReadonlyMap<string, string> = new Map([
   ['crl', 'CRL'],
   ['ocsp', 'OCSP response'],
 ]);
 
-/** Whether a rule may have been written for certificates or tokens, by authors who have not thought of revocation. */
+/**
+ * Whether a rule may have been written for certificates or JWTs, by authors who did not think of revocation.
+ * Such a rule must not match CRLs or OCSP responses.
+ */
 const isForOthers = ({ kind, days, minutes }: Neighbours, wanted: readonly string[] | undefined): boolean =>
   kind === undefined && wanted === undefined && (days ?? minutes) !== undefined;
 
@@ -40,7 +43,8 @@ export const statuses = {
         const other = facts.statuses?.find((each) => !isSubset([each], wanted));
         if (facts.statuses === undefined) yield 'the statuses are not known';
         else if (other !== undefined) yield `the status ${other} is not ${shownAll(wanted)}`;
-        // The author chooses every date in the message, so only the clock tells whether a revocation holds.
+        // The requester chooses every date in the message, so only this party's clock can show whether a
+        // revocation is already in effect.
         else if (!wanted.includes('good') && isAhead(facts.revokedFrom, judged.now))
           yield 'a revocation is dated in the future, and some clients treat the certificate as valid until then';
       }),

@@ -1,6 +1,7 @@
 /**
- * Judges requests by the rules of the approval policy. A rule refuses a request when one of its conditions does not hold,
- * or cannot be judged because something is not known. Otherwise it allows the request, once enough people have approved.
+ * Evaluates requests against the rules of the approval policy. A rule refuses a request if one of its
+ * conditions fails, or cannot be evaluated because a value is unknown. Otherwise the rule allows the request
+ * as soon as enough approvers have approved it.
  */
 
 import { DIGITS, decimal } from '../content/amount.js';
@@ -23,43 +24,52 @@ import {
   requestRefusals,
 } from './refusals.js';
 
-/** What rules see of a request. An `ApprovalRequest` with the names of its key is one. */
+/**
+ * The parts of a request that rules evaluate. An `ApprovalRequest` together with the names of its key fits
+ * this type.
+ */
 export interface JudgedRequest extends ReadRequest {
-  /** The names that the key takes or gives up by the request. */
+  /** The names that the key gains or loses through the request. */
   readonly names?: readonly string[] | undefined;
-  /** The parties that take part. The request stands at their consoles only. */
+  /** The parties that take part. The request is shown only at their consoles. */
   readonly parties?: readonly PartyName[] | undefined;
 }
 
-/** An approval that was checked, and whose time is not over. */
+/** An approval that has been verified and has not expired. */
 export interface Given {
   readonly person: string;
   readonly console: PartyName;
 }
 
 export interface Circumstances extends Pick<Judged, 'now' | 'spent' | 'replaced'> {
-  /** People whose approvals do not count. */
+  /** The suspended approvers, whose approvals do not count. */
   readonly suspended?: ReadonlySet<string> | undefined;
 }
 
 export interface RuleVerdict {
   readonly rule: string;
   readonly state: 'allows' | 'waits' | 'refuses';
-  /** What it waits for, or why it refuses, in plain words. */
+  /** Descriptions of what the rule is waiting for, or of why it refuses the request. */
   readonly reasons: readonly string[];
-  /** How many approvals it waits for, who can give them, and which of the reasons says so. */
+  /**
+   * The number of approvals that are still missing, the approvers who can give them, and the entry of
+   * `reasons` that says so.
+   */
   readonly missing?: { approvals: number; people: string[]; reason: string };
 }
 
-/** What has to be counted before anything is signed. */
+/** An amount that must be added to the spend totals before anything is signed. */
 export interface Count {
   readonly rule: string;
-  /** Default: the amount. */
+  /** The total to which the amount is added. The default is `amount`. */
   readonly sum?: SumName | undefined;
   readonly amount: string;
-  /** The most that the rule allows in 24 hours. */
+  /** The rule's limit for this total in 24 hours. */
   readonly perDay: string;
-  /** Of a transaction that can be replaced: its place in the request, and its nonce or inputs. */
+  /**
+   * For a transaction that can be replaced, `message` is its index in the request, and `consumes` is its
+   * nonce or its inputs.
+   */
   readonly message?: number | undefined;
   readonly consumes?: readonly string[] | undefined;
 }
@@ -70,38 +80,45 @@ export interface Judgement {
   readonly rule?: string | undefined;
   /** The rule that allows the request, or the rules that allow its calls together. */
   readonly rules: readonly string[];
-  /** Where those rules have limits per day. */
+  /** The amounts to count, for those of `rules` that have daily limits. */
   readonly counts: readonly Count[];
   readonly verdicts: readonly RuleVerdict[];
-  /** The rules that come nearest to allowing the request, the nearest first. Never a rule for another key or operation. */
+  /**
+   * The rules that come closest to allowing the request, closest first. Rules for another key or operation
+   * are never included.
+   */
   readonly nearest: readonly { readonly rule: string; readonly failures: readonly Failure[] }[];
-  /** The key for which a lot is not approved. */
+  /** For a batch operation: the key for which it is not approved. */
   readonly key?: string;
-  /** The people whose approvals have counted for `rules`, and for the names that rules guard. */
+  /** The approvers whose approvals counted for `rules`, or for changing a key name that rules mention. */
   readonly approvers: readonly string[];
-  /** People who could still approve the request. */
+  /** The approvers who could still approve the request. */
   readonly people: readonly string[];
 }
 
-/** A request with all that it is judged by. */
+/** A request together with all the input for evaluating it. */
 interface Case extends Circumstances {
   readonly policy: ApprovalPolicy;
   readonly request: JudgedRequest;
   readonly given: readonly Given[];
 }
 
-/** What decides whether enough people have approved. */
+/** The input for deciding whether a rule has enough approvals. */
 interface ApprovalsCase extends Pick<Case, 'policy' | 'given' | 'suspended'> {
   readonly request: Pick<JudgedRequest, 'from' | 'parties'>;
 }
 
+/**
+ * Evaluates a request against all rules of the policy, given the approvals so far. The request is approved if
+ * one rule allows it, or if several rules together allow all its inner calls.
+ */
 export function judge(
   policy: ApprovalPolicy,
   request: JudgedRequest,
   given: readonly Given[],
   { now, spent, suspended, replaced }: Circumstances,
 ): Judgement {
-  // Each rule asks for its sums once for each call of the request.
+  // Cache the spend totals, because each rule looks them up once for every call in the request.
   const once = memoized((_: JudgedRequest, rule: string, sum: SumName) => spent(rule, sum));
   const asked: Case = {
     policy,
@@ -115,11 +132,12 @@ export function judge(
   const met = policy.rules
     .filter((rule) => isEmpty(refusals(rule, asked)))
     .map((rule): Verdict => ({ rule, ...judgePeople(rule, asked) }));
-  // Finding all reasons of the other rules costs more than deciding, and few callers read them for an approved request.
+  // The reasons of the other rules are computed only on demand. Finding them costs more than the decision
+  // itself, and few callers need them for an approved request.
   const explained = (): Verdict[] =>
     policy.rules.map((rule) => met.find((each) => each.rule === rule) ?? { rule, ...judgeBy(rule, asked) });
   const allowing = met.filter(({ state }) => state === 'allows').map(({ rule }) => rule);
-  // A rule without a limit per day leaves those of others untouched.
+  // Prefer a rule without a daily limit, so that the limits of other rules are not used up.
   const chosen = allowing.find((rule) => !hasDailyLimit(rule)) ?? allowing[0];
   if (chosen !== undefined)
     return approvedBy([[chosen, partsOf(request.messages, chosen)]], met, asked, explained);
@@ -130,10 +148,10 @@ export function judge(
     : notApproved(judged);
 }
 
-/** A rule whose conditions do not hold has an `Explanation`. */
+/** The result of evaluating one rule. It includes an `Explanation` if the rule's conditions fail. */
 export interface RuleJudgement extends Omit<RuleVerdict, 'rule'>, Partial<Explanation> {
   readonly people: readonly string[];
-  /** Of a rule that allows. */
+  /** If the rule allows the request: the approvers whose approvals counted. */
   readonly approvers?: readonly string[];
 }
 type Verdict = RuleJudgement & { readonly rule: Rule };
@@ -157,7 +175,10 @@ const refusing = ({ failures, distance }: Explanation): RuleJudgement => ({
   people: [],
 });
 
-/** What a rule counts of its parts. Each transaction is counted by itself, since another may replace it. */
+/**
+ * Returns the amounts that a rule adds to its spend totals for these parts. Each transaction gets a separate
+ * count, because another transaction may replace it later.
+ */
 function countsOf(rule: Rule, parts: readonly Part[], { request, policy }: Case): Count[] {
   if (!hasDailyLimit(rule)) return [];
   const tallies = new Map<number | undefined, Tally>();
@@ -210,7 +231,8 @@ function notApproved(judged: readonly Verdict[]): Judgement {
   const sorted = judged
     .filter(({ distance = 0 }) => Number.isFinite(distance))
     .toSorted((a, b) => (a.distance ?? 0) - (b.distance ?? 0));
-  // A rule that differs in one way, such as its function, may still be the rule that the asker had in mind.
+  // Also list rules that differ in one essential field, such as the function, because the requester may have
+  // had such a rule in mind.
   const most = Math.max(1, remoteness(sorted[0]?.distance ?? 0));
   const nearest = sorted.filter(({ distance = 0 }) => remoteness(distance) <= most);
   return {
@@ -224,7 +246,10 @@ function notApproved(judged: readonly Verdict[]): Judgement {
   };
 }
 
-/** Judges a request whose calls may meet different rules. `whole` is what each rule says of all calls together. */
+/**
+ * Evaluates a request whose inner calls may match different rules. `whole` holds each rule's verdict on all
+ * calls together.
+ */
 function judgeCalls(asked: Case, whole: readonly Verdict[]): Judgement {
   const setting = settingOf(asked);
   const people = new Map(
@@ -257,7 +282,7 @@ function judgeCalls(asked: Case, whole: readonly Verdict[]): Judgement {
   return approvedBy([...now.shares], judged, asked);
 }
 
-/** Such as `call 2`, or `call 2 of message 1`. */
+/** Describes the position of a part, such as `call 2` or `call 2 of message 1`. */
 function placeOf({ message, call }: Part, { request }: Case): string {
   if (call === undefined) return `message ${message + 1}`;
   return request.messages.length === 1 ? `call ${call + 1}` : `call ${call + 1} of message ${message + 1}`;
@@ -277,17 +302,21 @@ const settingOf = ({ policy: { lists, chains }, request, now, spent, replaced }:
   spent,
 });
 
-/** Why the conditions of `rule` do not hold. */
+/** Yields the failed conditions of `rule`. */
 function* refusals(rule: Rule, asked: Case): Generator<Failure> {
   const judged = judgedBy(rule, settingOf(asked));
   yield* requestRefusals(rule, judged);
   if (rule.operation !== 'sign' || asked.request.operation !== 'sign') return;
-  // Every condition would hold for each of no messages.
+  // Refuse a request without messages explicitly, because every condition on the content would be trivially
+  // true for it.
   if (judged.parts.length === 0) yield { field: 'kind', reason: 'there is nothing to sign' };
   yield* contentRefusals(rule, judged);
 }
 
-/** A rule without `allow` may refuse only since it sees too little. Its own reasons would then mislead. */
+/**
+ * Detects a rule that refuses only because it has no `allow` field, and therefore sees only a part of the
+ * decoded message. Returns an explanation that says so, because the rule's normal reasons would mislead.
+ */
 function lackOfAllow(rule: Rule, asked: Case): Explanation | undefined {
   const { messages } = asked.request;
   if (rule.allow !== undefined || !messages.some(({ basicFacts, calls }) => basicFacts ?? calls))
@@ -307,7 +336,7 @@ function judgeBy(rule: Rule, asked: Case): RuleJudgement {
   return judgePeople(rule, asked);
 }
 
-/** The verdict of a rule whose conditions hold. */
+/** Returns the verdict of a rule whose conditions hold, which depends only on the approvals. */
 function judgePeople(rule: Rule, asked: Case): RuleJudgement {
   const own = judgeApprovals(rule, asked);
   const names = guardedNames(asked.policy, rule, asked.request.names);
@@ -317,8 +346,9 @@ function judgePeople(rule: Rule, asked: Case): RuleJudgement {
 }
 
 /**
- * What a rule says (`own`) where the key takes or gives up `names`, which rules mention. That changes what those rules
- * allow, as a change of the file does. So a rule for `approvals` must agree, too; `judgeChange` asks one.
+ * Adjusts a rule's verdict (`own`) for a request in which the key gains or loses `names` that rules mention.
+ * Such a request changes what those rules allow, just as a policy change does. A rule for `approvals` must
+ * therefore allow it too. `judgeChange` evaluates one such rule.
  */
 export function withNames(
   own: RuleJudgement,
@@ -346,7 +376,10 @@ export function withNames(
   return { ...own, state: 'waits', reasons: [...own.reasons, ...reasons], people };
 }
 
-/** Whether enough people have approved, at enough consoles. All conditions hold. */
+/**
+ * Decides whether enough approvers have approved, at enough consoles. The caller must already have checked
+ * the rule's conditions.
+ */
 export function judgeApprovals(
   rule: Rule,
   { policy, request, given, suspended }: ApprovalsCase,
@@ -399,11 +432,12 @@ export function judgeApprovals(
 }
 
 /**
- * How many approvals there are of which no two share a person or a console: the largest matching. By the theorem of Konig,
- * that is also the least number of bad people and lying consoles that could have brought about all of `given`.
+ * Returns the largest number of approvals of which no two share an approver or a console. This is a maximum
+ * matching between approvers and consoles. By Konig's theorem, it is also the smallest number of dishonest
+ * approvers and compromised consoles that could have produced all approvals in `given`.
  */
 export function independent(given: readonly Given[]): number {
-  /** The person to whom each console is given. */
+  /** The approver to whom each console is currently matched. */
   const owners = new Map<PartyName, string>();
   const find = (person: string, tried: Set<PartyName>): boolean =>
     given.some((each) => {

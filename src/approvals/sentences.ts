@@ -1,4 +1,7 @@
-/** A rule as a sentence for people who know no JSON. The compiler sees to it that every condition has words. */
+/**
+ * Describes a rule in English, for approvers who do not read JSON. The compiler checks that every condition
+ * has a wording.
+ */
 
 import type { RuleOperation } from '../config/operations.js';
 import { plainAddress } from '../content/addresses.js';
@@ -15,7 +18,7 @@ import { isPattern } from './name-patterns.js';
 import type { ApprovalPolicy, Rule } from './policy.js';
 import { capital, counted, joined, separated, some, word } from './wording.js';
 
-/** A rule in its file. */
+/** A rule together with the policy that contains it. */
 interface Place {
   readonly rule: Rule;
   readonly policy: ApprovalPolicy;
@@ -72,11 +75,14 @@ const TOLERANCE = ` (plus ${durationText(CLOCK_TOLERANCE)} for clock differences
 
 const OWN_ADDRESS = "the key's own address";
 
-/** What `@own` means among recipients and arguments. */
+/** Returns the wording for `@own` in recipients and arguments. */
 const payerOf = ({ rule }: Place): string =>
   rule.account === undefined ? OWN_ADDRESS : 'the account that pays';
 
-/** Texts that may name lists, or be `@own`. Addresses have their names. */
+/**
+ * Describes a list of alternatives, each of which may be a value, a reference to a list, or `@own`. Addresses
+ * are shown with their labels.
+ */
 const listed = (texts: readonly string[], { policy }: Place, item = 'one', own = OWN_ADDRESS): string =>
   joined(
     texts.map((text) => {
@@ -89,20 +95,20 @@ const listed = (texts: readonly string[], { policy }: Place, item = 'one', own =
     'or',
   );
 
-/** The words for a fact that must be one of some texts. */
+/** Builds the wording for a decoded field that must have one of the given values. */
 const is =
   (subject: string) =>
   (texts: readonly string[], place: Place): string =>
     `${subject} is ${listed(texts, place)}`;
 
-/** The same for a name, whose texts may be patterns. */
+/** Like {@link is}, but for a name, whose allowed values may be patterns. */
 const isCalled =
   (subject: string) =>
   (texts: readonly string[], place: Place): string =>
     is(subject)(texts, place) +
     (itemsOf(texts, place.policy.lists).some(isPattern) ? ' (* is one label)' : '');
 
-/** What the amounts of a rule are counted in. */
+/** Returns the unit in which the amounts or the fees of a rule are given. */
 export const unitOf = (rule: Rule, policy: ApprovalPolicy, sum: 'amount' | 'fee'): string =>
   sum === 'fee' && rule.chain !== undefined ? coinName(rule.chain, policy) : word(rule.asset ?? 'coins');
 
@@ -111,7 +117,7 @@ const money = (amount: string, { rule, policy }: Place, sum: 'amount' | 'fee'): 
 
 type Words<K extends ConditionName> = (value: NonNullable<Rule[K]>, place: Place) => string;
 
-/** Conditions that stand at the beginning of the sentence, in this order. */
+/** The wordings of the conditions that appear at the beginning of the sentence, in this order. */
 const LEADING = {
   asset: (asset) => word(asset),
   chain: (chain, { policy }) => `on ${chainText(chain, policy)}`,
@@ -121,7 +127,7 @@ const LEADING = {
   perDay: (most, place) => `up to ${money(most, place, 'amount')} in 24 hours`,
 } satisfies { readonly [K in ConditionName]?: Words<K> };
 
-/** Conditions that widen a rule: "The rule also allows …". */
+/** The wordings of the conditions that widen a rule. They follow "The rule also allows …". */
 const WIDENING = {
   allow: (names) =>
     names.length === 0
@@ -132,7 +138,7 @@ const WIDENING = {
   wildcards: () => 'certificates for wildcards',
 } satisfies { readonly [K in ConditionName]?: Words<K> };
 
-/** All other conditions: "Only if …". */
+/** The wordings of all other conditions. They follow "Only if …". */
 const CLAUSES = {
   from: (parties) => `${either(parties)} asks`,
   client: (clients) => `the client is ${either(clients)}`,
@@ -184,14 +190,14 @@ const CLAUSES = {
   readonly [K in Exclude<ConditionName, keyof typeof LEADING | keyof typeof WIDENING>]: Words<K>;
 };
 
-/** The words of the conditions in `table` that the rule has. */
+/** Returns the wording of each condition in `table` that the rule has. */
 const wordsIn = (table: { readonly [K in ConditionName]?: Words<K> }, place: Place): string[] =>
   Object.entries(table).flatMap(([field, words]) => {
     const value = place.rule[field as ConditionName];
     return value === undefined || value === false ? [] : [words(value as never, place)];
   });
 
-/** Who must approve. `hasMembers`: with the people for whom groups stand. */
+/** Describes who must approve. If `hasMembers` is true, the members of groups are listed too. */
 function peopleOf({ rule, policy }: Place, hasMembers: boolean): string {
   const { approvals, of } = rule;
   if (approvals === 0) return 'no human approval';
@@ -210,11 +216,11 @@ const actionOf = ({ operation, asset }: Rule): string =>
 
 /** A rule in words. */
 export interface RuleWords {
-  /** What the rule is about, and who must approve. */
+  /** The main sentence, which says what the rule is about and who must approve. */
   readonly sentence: string;
-  /** All that must hold beside that. */
+  /** The further conditions that must hold. */
   readonly onlyIf: readonly string[];
-  /** What other rules do not allow. */
+  /** The things that this rule allows although they are denied by default. */
   readonly also: readonly string[];
 }
 
@@ -224,7 +230,7 @@ export function wordsOfRule(rule: Rule, policy: ApprovalPolicy): RuleWords {
   const [onlyIf, also] = [wordsIn(CLAUSES, place), wordsIn(WIDENING, place)];
   const { amount: atATime, perDay: aDay, ...object } = LEADING;
   const limits = joined(wordsIn({ amount: atATime, perDay: aDay }, place));
-  // What a rule leaves open matters as much as what it names.
+  // Also state what the rule leaves unrestricted, because that matters as much as its conditions.
   const open = [
     operation === 'sign' && key === undefined && 'with any key',
     asset !== undefined && to === undefined && 'to anybody',
@@ -240,7 +246,7 @@ export function wordsOfRule(rule: Rule, policy: ApprovalPolicy): RuleWords {
   return { sentence: capital([...subject, ...open].join(' ')) + needs, onlyIf, also };
 }
 
-/** All of a rule as running text. */
+/** Returns the complete description of a rule as one paragraph. */
 export function textOfRule(rule: Rule, policy: ApprovalPolicy): string {
   const { sentence, onlyIf, also } = wordsOfRule(rule, policy);
   return [
@@ -250,7 +256,9 @@ export function textOfRule(rule: Rule, policy: ApprovalPolicy): string {
   ].join(' ');
 }
 
-/** One phrase for each thing that a rule says, by which two versions of the rule are compared. */
+/**
+ * Returns one phrase for each property of a rule. The phrases are used to compare two versions of the rule.
+ */
 export function phrasesOfRule(rule: Rule, policy: ApprovalPolicy): string[] {
   const place = { rule, policy };
   const asset = (name: string): string => `the asset is ${word(name)}`;

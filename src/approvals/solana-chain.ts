@@ -1,4 +1,7 @@
-/** What rules about Solana imply: their chain, where nothing else can be meant, and the cancellation of their payments. */
+/**
+ * Two things that rules for Solana imply: the chain, if no other chain can be meant, and the permission to
+ * cancel their payments.
+ */
 
 import type { Catalog, ChainId } from '../content/catalog.js';
 import { SOLANA } from '../content/solana/address.js';
@@ -11,8 +14,9 @@ interface Fields {
 }
 
 /**
- * `fields` with the chain `solana`, if that is their only kind, or if no other chain has their asset. Files of earlier versions are
- * never meant: they have no such kind, and no asset without a chain but those of Bitcoin.
+ * Sets the missing `chain` of a rule or test request to `solana` if that is its only message type, or if it
+ * has no message type and its asset exists only on Solana. Policies from earlier versions are never affected:
+ * they cannot contain that message type, and their only assets without a chain are those of Bitcoin.
  */
 export function withSolanaChain<T extends Fields>(fields: T, catalog: Pick<Catalog, 'tokens' | 'chains'>): T {
   const { kind = [], chain, asset } = fields;
@@ -31,6 +35,9 @@ export function withSolanaChain<T extends Fields>(fields: T, catalog: Pick<Catal
 const SOLANA_COIN = { chain: SOLANA, symbol: 'SOL' };
 const BITCOINS = ['BTC', 'tBTC'].map((symbol) => ({ chain: undefined, symbol }));
 
-/** Whether a transaction only advances a nonce. That cancels a durable payment of any asset to any recipient. */
+/**
+ * Whether a transaction only advances a durable nonce. Such a transaction cancels a pending payment that uses
+ * the nonce, whatever the asset and recipient of that payment.
+ */
 export const isCancellation = ({ facts, grave }: Part): boolean =>
   grave.includes('durable-nonces') && facts.to?.length === 0;

@@ -1,4 +1,6 @@
-/** The entries of the spend totals, and the rules for which each counts. */
+/**
+ * The entries that make up the spend totals, and the logic that decides for which rules each entry counts.
+ */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
 import { DIGITS, decimal, unitsOf } from '../content/amount.js';
@@ -11,26 +13,32 @@ import type { ApprovalPolicy, Rule } from './policy.js';
 export const DAY_MILLIS = 24 * 60 * 60 * 1000;
 
 export const entrySchema = z.strictObject({
-  /** The title of the rule. */
+  /** The name of the rule. */
   rule: z.string(),
-  /** See `Account`. Entries from version 1 have neither. */
+  /**
+   * For `asset` and `conditions`, see {@link Account}. Entries from version 1 of the file have neither field.
+   */
   asset: z.string().optional(),
   conditions: z.string().optional(),
-  /** When the entry ends: milliseconds since 1970. */
+  /**
+   * The end of the entry's time slot, in milliseconds since 1970. The entry counts for 24 hours after this
+   * time.
+   */
   until: z.int(),
   amount: z.string().regex(/^\d+(\.\d+)?$/),
 });
 export type Entry = Readonly<z.output<typeof entrySchema>>;
 
-/** A rule, as entries know it. */
+/** The properties by which entries are matched to a rule. */
 interface Account {
   readonly rule: string;
   /**
-   * `BTC`, or the chain and then its coin or the address of a token: a token stays the same under another symbol. For fees, `BTC`
-   * or the chain, and then {@link FEES}.
+   * The asset: either `BTC`, or the chain followed by its native coin or by a token's address. The address is
+   * used so that a token keeps its totals if its symbol changes. For fees, the value is `BTC` or the chain,
+   * followed by {@link FEES}.
    */
   readonly asset: string;
-  /** A hash of all of the rule but its title. It shows that a rule has got another title. */
+  /** A hash of all fields of the rule except its name. It is used to detect that a rule has been renamed. */
   readonly conditions: string;
   readonly hasLimit: boolean;
 }
@@ -39,14 +47,15 @@ const FEES = ' (fees)';
 
 const sumIn = ({ asset }: Entry): SumName => (asset?.endsWith(FEES) ? 'fee' : 'amount');
 
-/** The rules that can have the sum, by their titles. */
+/** Returns the rules that can have a total of this type (amount or fee), indexed by name. */
 export const accountsOf = memoized(
   ({ rules, tokens }: ApprovalPolicy, sum: SumName): ReadonlyMap<string, Account> => {
     const assetOf = ({ chain, asset = '' }: Omit<Rule, 'name'>): string => {
       if (sum === 'fee') return `${chain ?? asset}${FEES}`;
       if (chain === undefined) return asset;
       const token = tokens.find((each) => each.chain === chain && each.symbol === asset);
-      // The coin of a listed chain, too, stays the same under another symbol.
+      // The native coin of a chain that the policy lists is always called `coin` here, so that it also keeps
+      // its totals if its symbol changes.
       return `${chain} ${token?.address.toLowerCase() ?? coinOf(chain) ?? 'coin'}`;
     };
     const describe = ({ name, ...conditions }: Rule): Account => ({
@@ -67,7 +76,9 @@ export function accountOf(policy: ApprovalPolicy, rule: string, sum: SumName): A
   return account;
 }
 
-/** Whether the rule that has made `entry` is still in the file, under its title and with a limit. */
+/**
+ * Whether the rule that created `entry` is still in the policy, with the same name and with a daily limit.
+ */
 function hasRule(entry: Entry, policy: ApprovalPolicy): boolean {
   const accounts = accountsOf(policy, sumIn(entry));
   const titled = accounts.get(entry.rule);
@@ -75,13 +86,17 @@ function hasRule(entry: Entry, policy: ApprovalPolicy): boolean {
   if (entry.asset === undefined) return true;
   if (titled.asset !== entry.asset) return false;
   const isSame = ({ conditions }: Account): boolean => conditions === entry.conditions;
-  // Other conditions mean that the rule was edited, unless it stands under another title.
+  // If the conditions differ, the rule was edited and keeps its entries. The exception is when another rule
+  // has the old conditions: then the original rule was renamed.
   return isSame(titled) || ![...accounts.values()].some(isSame);
 }
 
 const unitsIn = memoized(({ amount }: Entry): bigint => unitsOf(amount));
 
-/** An entry counts for its rule. If that rule is gone or renamed, it counts for every rule that may be about its asset. */
+/**
+ * Returns the spend total of a rule. An entry counts for the rule that created it. If that rule was removed
+ * or renamed, the entry counts for every rule that may be about the same asset.
+ */
 export function spentIn(
   entries: readonly Entry[],
   policy: ApprovalPolicy,
@@ -117,7 +132,7 @@ function withChange(entries: readonly Entry[], change: Entry, sign: bigint): rea
     : others;
 }
 
-/** One entry for each slot. */
+/** Merges the entries that have the same time slot, rule, asset and conditions. */
 export const merged = (entries: readonly Entry[]): readonly Entry[] =>
   entries.reduce<readonly Entry[]>((all, each) => withChange(all, each, 1n), []);
 

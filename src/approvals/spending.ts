@@ -1,3 +1,8 @@
+/**
+ * The spend totals that enforce daily limits, stored in `spending.json`. An amount is reserved in memory
+ * while its session runs. It is written to the file at the gate, before the `signing` record and before this
+ * party's partial signature is sent.
+ */
 import { z } from 'zod';
 import { DIGITS, decimal, sumOf, unitsOf } from '../content/amount.js';
 import { MpcError } from '../core/errors.js';
@@ -28,30 +33,44 @@ export const SPENDING_FILE = 'spending.json';
 export const MAX_BYTES = 16 * 1024 * 1024;
 const VERSION = 4;
 
-/** Amounts of so many milliseconds are one entry, which counts until all of it is 24 hours old. */
+/**
+ * The length of a time slot. All amounts in one slot form one entry, which counts until the whole slot is 24
+ * hours old.
+ */
 const SLOT_MILLIS = 10 * 60 * 1000;
 
-/** An entry that ends more than this in the future was made by a wrong clock, or is read by one. */
+/**
+ * If an entry's slot ends further in the future than this, the clock was wrong when the entry was created, or
+ * is wrong at present.
+ */
 const AHEAD_MILLIS = 60 * 60 * 1000;
-/** Totals are computed for the beginning of each minute. */
+/** Totals are computed as of the beginning of each minute, and cached for that minute. */
 const CACHE_MILLIS = 60 * 1000;
 
-/** `noticed`: when the entry was found to be in the future. */
+/**
+ * An entry of this party. If the entry was found to lie in the future, `noticed` is the time of that
+ * discovery.
+ */
 const ownEntrySchema = entrySchema.extend({ noticed: z.int().optional() });
 type OwnEntry = Readonly<z.output<typeof ownEntrySchema>>;
 
-/** What one request has added to an entry, or as a member of a group of replacements. */
+/**
+ * These two schemas record what one request has added to the totals: either an amount in an entry, or a
+ * member of a group of replacements.
+ */
 const additionSchema = entrySchema.extend({ id: z.string() });
 const membershipSchema = z.strictObject({ id: z.string(), group: z.string(), member: z.string() });
 type Addition = Readonly<z.output<typeof additionSchema | typeof membershipSchema>>;
 
-/** The file in the state folder. */
+/** The schema of `spending.json` in the state folder. */
 export const spendingSchema = z.strictObject({
   version: z.literal(VERSION),
   entries: z.array(ownEntrySchema),
-  /** The parts of `entries` whose record `signing` was not in the audit log yet when the file was written. */
+  /**
+   * The additions to `entries` whose `signing` record was not yet in the audit log when the file was written.
+   */
   unrecorded: z.array(z.union([membershipSchema, additionSchema])),
-  /** The groups of replacements that the journal may lack. */
+  /** The groups of replacements that may not have been synced to the journal yet. */
   groups: z.array(groupSchema),
 });
 const thirdSchema = z.strictObject({
@@ -65,29 +84,34 @@ const firstSchema = z.strictObject({
   entries: z.array(entrySchema.omit({ asset: true, conditions: true })),
 });
 
-/** Amounts that have been counted. */
+/** A handle for amounts that have been added to the spend totals. */
 export interface Counted {
-  /** The records `signing` of the requests are on the disk, and so is the journal. */
+  /** Call this once the `signing` records of the requests and the journal have been synced to disk. */
   readonly recorded: () => void;
   /**
-   * Takes the amounts back, because no share has left, but those of the requests that `isKept`. If that cannot be written, they
-   * stay counted. Call it at most once.
+   * Removes the amounts from the totals again, for use when no partial signature was sent. The amounts of
+   * requests for which `isKept` returns true stay counted. If the file cannot be written, all amounts stay
+   * counted. Call this at most once.
    */
   readonly takeBack: (isKept?: (id: string) => boolean) => void;
 }
 
-/** The amount of the request `id`. */
+/** An amount to count, with the id of its request. */
 export interface RequestCount extends Count {
   readonly id: string;
 }
 
-/** What counting some amounts would change. */
+/** The changes to entries and groups that counting some amounts would cause. */
 interface Plan extends Changes {
   readonly additions: Addition[];
   readonly groups: readonly Group[];
 }
 
-/** Either time of an entry from the future may be right, so it counts for a day from each. */
+/**
+ * Whether an entry counts at `time`. Normally it counts until a day after `until`. For an entry that was
+ * found in the future, it is unknown which clock was right, so it counts for a day from `noticed`, and again
+ * for a day from `until`.
+ */
 const countsAt = ({ until, noticed }: OwnEntry, time: number): boolean =>
   time < until + DAY_MILLIS &&
   (noticed === undefined || time < noticed + DAY_MILLIS || time >= until - AHEAD_MILLIS);
@@ -95,22 +119,32 @@ const countsAt = ({ until, noticed }: OwnEntry, time: number): boolean =>
 const unitsFor = (entries: readonly Entry[], account: Pick<Entry, 'rule' | 'asset'>): bigint =>
   entries.reduce((sum, each) => (isSameAccount(each, account) ? sum + unitsOf(each.amount) : sum), 0n);
 
+/** The spend totals of this party over the last 24 hours, for each rule and asset. */
 export class Spending {
   readonly #folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>;
   #entries: readonly OwnEntry[];
   readonly #replacements: Replacements;
-  /** A payment is judged many times, and a day has 144 entries for each total. */
+  /**
+   * A cache of the totals for the current minute. It is needed because a payment is evaluated many times, and
+   * each total consists of up to 144 entries per day.
+   */
   #totals: { time: number; of: (policy: ApprovalPolicy, rule: string, sum: SumName) => string } | undefined;
   readonly #unrecorded = new Set<Addition>();
-  /** The amounts of running sessions that have not reached the gate. */
+  /** The amounts that are reserved by running sessions which have not reached the gate yet. */
   readonly #reserved = new Set<readonly Entry[]>();
-  /** After the loss of the state folder: what peers have told, and until when all limits count as used up. */
+  /**
+   * These two fields are used after the state folder was lost. `#inherited` holds the entries that peers have
+   * reported. Until the time `#unknownUntil`, all limits count as used up.
+   */
   #inherited: readonly Entry[] = [];
   #unknownUntil = 0;
 
   /**
-   * Throws `FILE` when the file in the state folder cannot be read. `isUnsigned` tells whether the audit log has a request open
-   * without a record `signing`. The amount of such a request is taken back: the request counts again if it is signed.
+   * Loads the spend totals. Throws `FILE` if the file in the state folder cannot be read.
+   *
+   * `isUnsigned` returns true if a request is open in the audit log and has no `signing` record. No partial
+   * signature was sent for such a request, so its amount is taken back. It is counted again if the request is
+   * signed later.
    */
   constructor(
     folder: Pick<SecretFolder, 'path' | 'read' | 'replace'>,
@@ -127,7 +161,7 @@ export class Spending {
       this.#takeBack(file.unrecorded.filter(({ id }) => isUnsigned(id)));
   }
 
-  /** What counts for `rule` of the 24 hours before `now`, as a decimal number. */
+  /** Returns the spend total of `rule` for the 24 hours before `now`, as a decimal number. */
   spent(policy: ApprovalPolicy, rule: string, now: Date, sum: SumName = 'amount'): string {
     if (now.getTime() < this.#unknownUntil) {
       const limit = policy.rules.find(({ name }) => name === rule)?.[sum === 'fee' ? 'feesPerDay' : 'perDay'];
@@ -141,7 +175,7 @@ export class Spending {
     return this.#totals.of(policy, rule, sum);
   }
 
-  /** For each message, what is counted already of the transactions that it replaces. */
+  /** For each message, returns the amounts that are already counted for the transactions that it replaces. */
   replacedBy(
     policy: ApprovalPolicy,
     messages: readonly Pick<Count, 'consumes'>[],
@@ -158,7 +192,7 @@ export class Spending {
     return this.#reserved.size > 0;
   }
 
-  /** {@link spent}, together with all reservations. */
+  /** Like {@link spent}, but includes all reservations. */
   spentOrReserved(policy: ApprovalPolicy, rule: string, now: Date, sum: SumName): string {
     const spent = this.spent(policy, rule, now, sum);
     return this.hasReservations
@@ -166,21 +200,30 @@ export class Spending {
       : spent;
   }
 
-  /** Keeps amounts from other requests until the result is disposed. A restart ends all sessions, so nothing is written. */
+  /**
+   * Reserves amounts, so that other requests cannot use them until the result is disposed. Reservations are
+   * not written to disk, because a restart ends all sessions.
+   */
   reserve(policy: ApprovalPolicy, counts: readonly RequestCount[], now: Date): Disposable {
     const entries = this.#excessOf(policy, counts, now);
     if (entries.length > 0) this.#reserved.add(entries);
     return { [Symbol.dispose]: () => void this.#reserved.delete(entries) };
   }
 
-  /** Counts `entries` beside this party's own. Until the time `unknownUntil` every limit counts as used up. */
+  /**
+   * Counts the `entries` that peers have reported, in addition to this party's own. Until the time
+   * `unknownUntil`, every limit counts as used up.
+   */
   inherit(entries: readonly Entry[], unknownUntil: number): void {
     this.#inherited = entries;
     this.#totals = undefined;
     this.#unknownUntil = unknownUntil;
   }
 
-  /** This party's own entries that count, for a peer. If there are more than `most`, those of a rule become one. */
+  /**
+   * Returns this party's own entries that still count, to be sent to a recovering peer. If there are more
+   * than `most`, the entries of each rule are merged into one.
+   */
   recent(now: Date, most: number, agreed = now.getTime()): readonly Entry[] {
     const time = now.getTime();
     const entries = this.#entries
@@ -191,7 +234,10 @@ export class Spending {
       : merged(entries.map((each) => ({ ...each, until: time }))).slice(0, most);
   }
 
-  /** Whether the limits of their rules allow all of these amounts together, beside the reserved ones. */
+  /**
+   * Whether all these amounts together fit within the daily limits of their rules, on top of the amounts that
+   * are already spent or reserved.
+   */
   allows(policy: ApprovalPolicy, counts: readonly RequestCount[], now: Date): boolean {
     const excess = this.#excessOf(policy, counts, now);
     return counts.every(({ rule, sum = 'amount', perDay }) => {
@@ -203,8 +249,9 @@ export class Spending {
   }
 
   /**
-   * Counts amounts, durably, and drops the entries that have expired at the time `settled`, too. Throws `FILE` when they cannot be
-   * written; then nothing must be signed.
+   * Adds amounts to the totals, and writes them durably. Also drops the entries that have expired both at
+   * `now` and at the time `settled`. Throws `FILE` if the file cannot be written; in that case the caller
+   * must not sign.
    */
   count(
     policy: ApprovalPolicy,
@@ -233,7 +280,11 @@ export class Spending {
     };
   }
 
-  /** Lets entries from the future count for a day from `time`, so that a wrong clock does not block a limit for weeks. */
+  /**
+   * Marks entries that lie in the future, so that they count for a day from `time`. Otherwise an entry that
+   * was created with a wrong clock could block a limit for weeks. Also drops marked entries that have
+   * expired.
+   */
   followClock(time: number, settled = 0): void {
     const isNew = ({ until, noticed }: OwnEntry): boolean =>
       noticed === undefined && until > time + AHEAD_MILLIS;
@@ -288,7 +339,10 @@ export class Spending {
     return plan;
   }
 
-  /** By how much the amounts would raise each total. */
+  /**
+   * Returns by how much these amounts would raise each total. For a replacement, this can be less than its
+   * amount.
+   */
   #excessOf(policy: ApprovalPolicy, counts: readonly RequestCount[], now: Date): readonly Entry[] {
     const { added, removed } = this.#plan(policy, counts, now);
     const accounts = counts.map(({ rule, sum = 'amount' }) => accountOf(policy, rule, sum));
@@ -314,7 +368,10 @@ export class Spending {
     this.#tryToWrite(changed(this.#entries, { added: groups.flatMap(countedOf), removed }), groups);
   }
 
-  /** For changes that only lower the totals. */
+  /**
+   * Writes the file, and ignores a failure. Use this only for changes that lower the totals, where a failed
+   * write is on the safe side.
+   */
   #tryToWrite(entries: readonly OwnEntry[], groups: readonly Group[]): void {
     try {
       this.#write(entries, groups, []);
@@ -323,7 +380,10 @@ export class Spending {
     }
   }
 
-  /** Returns what {@link Replacements.store} returns. */
+  /**
+   * Writes the file, and then puts the groups into the journal. Returns the callback of
+   * {@link Replacements.store}.
+   */
   #write(entries: readonly OwnEntry[], groups: readonly Group[], additions: readonly Addition[]): () => void {
     const unrecorded = [...this.#unrecorded, ...additions];
     const file = { version: VERSION, entries, unrecorded, groups: this.#replacements.unsyncedWith(groups) };

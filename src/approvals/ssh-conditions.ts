@@ -9,7 +9,10 @@ import { isInNetworks, isNetwork } from './networks.js';
 
 const KIND = 'ssh-certificate';
 
-/** Whether a rule may have been written for X.509, tokens or typed data, by authors who have not thought of SSH. */
+/**
+ * Whether a rule may have been written for X.509, JWTs or typed data, by authors who did not think of SSH.
+ * Such a rule must not match SSH certificates.
+ */
 const isForOthers = (rule: Neighbours): boolean =>
   (rule.names ?? rule.days ?? rule.type) !== undefined &&
   (rule.kind ?? rule.criticalOptions ?? rule.forceCommand ?? rule.sourceAddress ?? rule.extensions) ===
@@ -23,7 +26,10 @@ const anyType = oneText(
   'type of typed data, of the predicate of an [attestation](../integrations/releases.md#rules), or of an [SSH certificate](../integrations/ssh.md#rules-for-certificates): `user`, which is the default, or `host`',
 );
 
-/** The holder of a host certificate can pass for a server, so a rule must ask for that type. */
+/**
+ * The `type` condition. A rule must list the type `host` explicitly, because the holder of an SSH host
+ * certificate can impersonate a server.
+ */
 export const messageType = {
   ...anyType,
   ...condition({
@@ -44,11 +50,14 @@ export const messageType = {
   }),
 };
 
-/** `name` in a rule stands for the option with any value, and `name=value` for that value alone. */
+/**
+ * Compares certificate options. In a rule, `name` matches the option with any value, and `name=value` matches
+ * only that value.
+ */
 const asOption: Comparison = { allowed: (option) => [option], forms: (option) => [option, nameOf(option)] };
 const nameOf = (option: string): string => option.split('=', 1)[0]!;
 
-/** One text, or a list, which may be empty. */
+/** The schema of a single string or a list of strings. The list may be empty. */
 const options = z
   .preprocess((value) => (typeof value === 'string' ? [value] : value), z.array(text).max(1000))
   .optional();
@@ -65,7 +74,10 @@ const USE_DAYS = 'limit the validity by days or minutes, such as "days": 1 or "m
 const USE_OPTIONS =
   'name what a certificate must have in criticalOptions, forceCommand or sourceAddress, and what it may have in extensions';
 
-/** What to write in the place of fields that rules do not have, by the words of SSH. */
+/**
+ * Returns a hint for an unknown rule field that is named after an SSH term, such as `principals`. The hint
+ * says which field to use instead.
+ */
 export function hintForSshWord(field: string): string | undefined {
   if (/^(principal|user|host(name)?)s$|^principal$/i.test(field))
     return 'write the principals of a certificate as names; a login has user and host';
@@ -87,7 +99,8 @@ export const SSH_CONDITIONS = {
           const had = new Set(criticalOptions.flatMap((option) => asOption.forms(option)));
           const lacking = wanted.find((option) => !had.has(option));
           if (lacking !== undefined) yield `the critical option ${shown(lacking)} is missing`;
-          // Nobody here knows what another option makes a server do.
+          // Any unusual option must be named in the rule, because ecdsa-mpc cannot know what it makes a
+          // server do.
           const named = new Set([...USUAL_CRITICAL_OPTIONS, ...wanted.map(nameOf)]);
           const other = criticalOptions.map(nameOf).find((name) => !named.has(name));
           if (other !== undefined) yield `the rule does not name the critical option ${shown(other)}`;

@@ -1,4 +1,7 @@
-/** Warnings that a daemon also logs for the policy in force: rules that allow less than in version 0.3, and limits that may not hold. */
+/**
+ * The warnings that a daemon also logs for the policy in force. They cover rules that allow less than they
+ * did in version 0.3, and limits that may not be effective.
+ */
 import { coinOf, tokenAt } from '../content/ethereum/assets.js';
 import { FACTORY } from '../content/ethereum/deployment.js';
 import { signatureOf } from '../content/ethereum/entry.js';
@@ -38,7 +41,10 @@ function* ofRule(rule: Rule, policy: ApprovalPolicy): Generator<string> {
   yield* openAddresses(rule, ofCoin);
 }
 
-/** Whether calls have an asset, by their entry or because the function is built in. A wrapper needs none. */
+/**
+ * Whether calls of this function have a known asset, either from their entry or because the function is built
+ * in. Also true for a wrapper function, which needs no asset.
+ */
 function hasAsset({ name, listed, contract }: Entry, context: ApprovalPolicy): boolean {
   const { chain, address } = contract;
   if (listed.asset !== undefined || WRAPPERS.has(signatureOf(listed).selector)) return true;

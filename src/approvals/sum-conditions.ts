@@ -1,4 +1,4 @@
-/** The rows of the conditions that limit a sum: over one request, or over a day. */
+/** The conditions that limit amounts, fees and attached coin, either per request or per day. */
 import { DIGITS, decimal, unitsOf } from '../content/amount.js';
 import { condition, type Judged, ofEach, type SumName } from './condition.js';
 import { amount } from './fields.js';
@@ -20,7 +20,7 @@ function* mustNotExceed(fact: Summed, most: string | undefined, judged: Judged):
   else if (sum > unitsOf(most)) yield `the ${TITLES[fact]} ${decimal(sum, DIGITS)} is above ${most}`;
 }
 
-/** A fact that is an amount, whose sum over the whole request is limited. */
+/** Defines a condition that limits the total amount or fee of one request. */
 export const limitedSum = <K extends SumName>(fact: K, description: string) => ({
   fact,
   example: amount.optional(),
@@ -31,7 +31,7 @@ export const limitedSum = <K extends SumName>(fact: K, description: string) => (
   }),
 });
 
-/** The limit of a fact's sum over 24 hours. */
+/** Defines a condition that limits the total amount or fee over 24 hours. */
 export const dailySum = (fact: SumName, description: string) =>
   condition({
     schema: amount.optional().describe(description),
@@ -45,11 +45,14 @@ export const dailySum = (fact: SumName, description: string) =>
           yield `the ${fact} ${decimal(sum, DIGITS)} would make ${decimal(total, DIGITS)} in 24 hours, above ${most}`;
       }
     },
-    // Each rule has a sum of its own.
+    // Each rule has its own spend total, so one daily limit never makes another redundant.
     covers: (wide) => wide === undefined,
   });
 
-/** The limits of a rule for a token say nothing of coin. So such a rule allows none beside the token, unless it says how much. */
+/**
+ * The `value` condition. The limits of a token rule do not count native coin, so such a rule allows no
+ * attached coin unless `value` sets a maximum.
+ */
 export const attachedCoin = {
   fact: 'value' as const,
   example: amount.optional(),

@@ -1,10 +1,13 @@
-/** An approval policy in sentences: what each rule allows, and who takes part in it. */
+/** Summarises an approval policy in sentences: what each rule allows, and who can approve under it. */
 import { memoized } from '../core/memoized.js';
 import { approversOf } from './checks.js';
 import type { ApprovalPolicy } from './policy.js';
 import { textOfRule } from './sentences.js';
 
-/** Lines for a terminal: two for each rule, then one for each person. `mark` stands before each title. */
+/**
+ * Returns lines for a terminal: two for each rule, and then one for each approver. `mark` is put before the
+ * name of each rule.
+ */
 export const summaryOf = (policy: ApprovalPolicy, mark = ''): string[] => [
   ...policy.rules.flatMap((rule) => [mark + rule.name, `  ${textOfRule(rule, policy)}`]),
   ...Array.from(
@@ -13,7 +16,7 @@ export const summaryOf = (policy: ApprovalPolicy, mark = ''): string[] => [
   ),
 ];
 
-/** The titles of the rules for which the approval of a person counts. */
+/** Returns the names of the rules under which this approver's approval counts. */
 export const rulesOf = (person: string, policy: ApprovalPolicy): string[] =>
   approversByRule(policy).flatMap(([name, people]) => (people.has(person) ? [name] : []));
 

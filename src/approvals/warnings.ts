@@ -1,4 +1,4 @@
-/** What an approval policy allows and its authors may not have meant. */
+/** Warns about parts of an approval policy that its authors probably did not intend. */
 
 import { OPERATION_ROWS } from '../config/operations.js';
 import { isKeyName } from '../storage/keystore/terms.js';
@@ -16,7 +16,10 @@ import { titled, word } from './wording.js';
 
 export const NO_PEOPLE = 'people is empty: nobody can approve anything';
 
-/** Sentences for people, without full stops. Takes little time, also for a file that a peer proposes. */
+/**
+ * Yields the warnings for a policy, as sentences without full stops. This function is fast enough to run on
+ * any policy that a peer proposes.
+ */
 export function* warningsOf(policy: ApprovalPolicy): Generator<string> {
   const hasPeople = policy.people.size > 0;
   if (!hasPeople) yield NO_PEOPLE;
@@ -25,7 +28,7 @@ export function* warningsOf(policy: ApprovalPolicy): Generator<string> {
   const people = new Map(policy.rules.map((rule) => [rule, new Set(approversOf(rule, policy))]));
   for (const rule of policy.rules) {
     const warnings = [
-      // The first file has neither people nor payees yet.
+      // The first policy has no approvers and no recipients yet, so do not warn that its rules cannot be met.
       ...(hasPeople || rule.approvals === 0 ? warningsOfUnmet(rule, policy) : []),
       ...warningsOfPayments(rule, policy),
       ...warningsOfCalls(rule, policy),
@@ -46,7 +49,7 @@ export function* warningsOf(policy: ApprovalPolicy): Generator<string> {
   if (hasPeople) yield* warningsOfChanges(policy);
 }
 
-/** Names that eyes take for one another. */
+/** Warns about approver names that look alike. */
 function* namesakes(names: readonly string[]): Generator<string> {
   const seen = new Map<string, string>();
   for (const name of names) {
@@ -75,7 +78,10 @@ function* warningsOfUnmet(rule: Rule, policy: ApprovalPolicy): Generator<string>
       yield `allows nothing: ${texts.join(', ')} is empty`;
 }
 
-/** Whether a message under the rule can cost a fee. Of typed data, only a user operation at a listed EntryPoint does. */
+/**
+ * Whether a message under the rule can incur a fee. The only typed data with a fee is a user operation at a
+ * listed EntryPoint.
+ */
 function hasFees(
   { function: called, type, kind, allow }: Rule,
   { contracts, lists }: ApprovalPolicy,
@@ -110,7 +116,10 @@ function* warningsOfPayments(rule: Rule, policy: ApprovalPolicy): Generator<stri
 
 const IMAGE_SIGNATURE = 'https://sigstore.dev/cosign/sign/v1';
 
-/** `cosign verify` looks only at the key and the digest of an attestation, and not at its type or names. */
+/**
+ * Warns if a rule for attestations can be used to sign container images. `cosign verify` checks only the key
+ * and the digest of an attestation, and ignores its type and names.
+ */
 function* warningsOfAttestations(rule: Rule, policy: ApprovalPolicy): Generator<string> {
   const signsImages = ({ kind, type, names }: Rule): boolean =>
     (kind?.includes('dsse') ?? false) &&
@@ -149,7 +158,7 @@ function* warningsOfSsh({
 
 function* warningsOfPatterns(rule: Rule, { lists }: ApprovalPolicy): Generator<string> {
   for (const field of ['names', 'host', 'claimedHost', 'domain'] as const) {
-    // With `wildcards`, the author may want a certificate for just that text.
+    // If `wildcards` is set, the author may want a certificate for exactly that string.
     if (field === 'names' && rule.wildcards) continue;
     const text = itemsOf(rule[field] ?? [], lists).find(hasLiteralAsterisk);
     if (text !== undefined)
@@ -169,7 +178,7 @@ function* warningsWithoutPeople(rule: Rule): Generator<string> {
     yield 'has no limit, and needs no human approval';
 }
 
-/** The rules for signing that need more people and may be for the same key, the strictest first. */
+/** Returns the rules for `sign` that need more approvers and may apply to the same key, strictest first. */
 function stricterThan({ key, approvals }: Rule, { rules }: ApprovalPolicy): readonly Rule[] {
   const keys = key && new Set(key);
   return rules
@@ -185,7 +194,10 @@ function* warningsOfBypass(rule: Rule, policy: ApprovalPolicy): Generator<string
   if (strictest !== undefined) yield `needs fewer approvers than "${strictest.name}", and they can ${danger}`;
 }
 
-/** {@link warningsOfChanges} has stronger words for changes of the file. */
+/**
+ * Warns about a rule that can be satisfied at a single console. Rules for policy changes are skipped, because
+ * {@link warningsOfChanges} has a stronger warning for them.
+ */
 function* warningsOfOneConsole(rule: Rule): Generator<string> {
   const { unseen, bypass } = OPERATION_ROWS[rule.operation];
   const canHarm = rule.operation === 'sign' || unseen !== null || bypass !== null;
@@ -193,19 +205,28 @@ function* warningsOfOneConsole(rule: Rule): Generator<string> {
     yield 'can be met at one console: a compromised console could disguise an approval as a sign-in';
 }
 
-/** Whether two conditions may be about the same key. The file does not say which name an id has. */
+/**
+ * Whether two `key` conditions may refer to the same key. The policy does not say which name belongs to an
+ * id, so any name may match any id.
+ */
 function mayMeet(some: ReadonlySet<string>, others: readonly string[]): boolean {
   const forms = (keys: Iterable<string>): ReadonlySet<boolean> => new Set(Array.from(keys, isKeyName));
   const [own, other] = [forms(some), forms(others)];
   return others.some((key) => some.has(key)) || [...own].some((isName) => other.has(!isName));
 }
 
-/** Whether a rule says what may be signed. Recipients alone do not: they could be sent anything. */
+/**
+ * Whether a rule restricts what may be signed. Restricting only the recipients is not enough, because
+ * anything could be sent to them.
+ */
 const hasContent = (rule: Rule): boolean =>
   (rule.kind ?? rule.codeHash) !== undefined ||
   listedOf(rule).some(([field]) => field !== 'to' && field !== 'account');
 
-/** Who can change the file can do everything else. */
+/**
+ * Warns about missing or weak rules for policy changes. Approvers who can change the policy can also do
+ * everything else.
+ */
 function* warningsOfChanges({ rules }: ApprovalPolicy): Generator<string> {
   const changes = rules.filter(({ operation }) => operation === 'approvals');
   if (changes.length === 0)
@@ -220,7 +241,7 @@ function* warningsOfChanges({ rules }: ApprovalPolicy): Generator<string> {
   }
 }
 
-/** Whether `wide` allows whatever `narrow` allows, with no more approvals. */
+/** Whether `wide` allows everything that `narrow` allows, without needing more approvals. */
 function isWithin(narrow: Rule, wide: Rule, people: ReadonlyMap<Rule, ReadonlySet<string>>): boolean {
   const rules = { wide, narrow };
   return (

@@ -1,7 +1,10 @@
 /**
- * Bundles: what the machine that holds the CA's key gives each party, so that it can run. A bundle holds the certificate of the CA,
- * that of the party unless it was made elsewhere, and the cluster file, in which the certificates of all parties are pinned. It is not
- * secret. The cluster file is the same for all: parties that compare its SHA-256 know that nobody has exchanged anything on its way.
+ * Creates and installs bundles. A bundle is the file that the machine with the CA's key gives to each party,
+ * so that the party can run. It contains the CA's certificate, the party's certificate (unless that was
+ * issued elsewhere), and the cluster file with the certificates of all parties pinned.
+ *
+ * A bundle is not secret. The cluster file is the same in all bundles, so the parties can compare its SHA-256
+ * to verify that nothing was replaced in transit.
  */
 import { createHash } from 'node:crypto';
 import { resolve } from 'node:path';
@@ -16,13 +19,13 @@ import { certificateIn, readCertificate } from './files.js';
 import { type InstalledCertificate, install } from './install.js';
 import { asidePath } from './requests.js';
 
-/** A file NAME.bundle. */
+/** The schema of a `NAME.bundle` file. */
 export const bundleSchema = z.strictObject({
   version: z.literal(1),
   party: z.string(),
   /** Text of the cluster file. */
   cluster: z.string(),
-  /** PEM, as is the next. */
+  /** The CA's certificate in PEM. The next field is the party's certificate, also in PEM. */
   ca: z.string(),
   certificate: z.string().nullable(),
 });
@@ -38,7 +41,7 @@ const words = {
 const sha256 = (text: string): string => createHash('sha256').update(text).digest('hex');
 
 export interface MadeBundles {
-  /** One for each party, or none while certificates are missing. */
+  /** The paths of the bundles, one for each party. The list is empty if certificates are missing. */
   readonly bundles: readonly string[];
   /** The parties whose certificates are not known. */
   readonly missing: readonly PartyName[];
@@ -47,22 +50,23 @@ export interface MadeBundles {
 }
 
 /**
- * Writes the bundles of all parties into the folder `folder`, once the certificates of all are known: they are here, or the cluster
- * file has their fingerprints. Replaces earlier bundles.
+ * Writes the bundles of all parties into `folder`, and replaces earlier bundles. Writes nothing until the
+ * certificates of all parties are known. A certificate is known if it is on this machine or the cluster file
+ * has its fingerprint.
  */
 export function makeBundles(cluster: ClusterConfig, folder = '.'): MadeBundles {
   const ca = readCertificate(cluster, cluster.caCertPath);
   const certificates = new Map(
     cluster.parties.flatMap(({ name, certPath }) => {
       const certificate = exists(certPath) ? readCertificate(cluster, certPath) : undefined;
-      // One of an earlier CA does not count.
+      // Ignore a certificate that an earlier CA has issued.
       return certificate?.verify(ca.publicKey) ? [[name, certificate] as const] : [];
     }),
   );
   const missing = cluster.parties
     .filter(({ name, fingerprint }) => !certificates.has(name) && fingerprint === undefined)
     .map(({ name }) => name);
-  // As its user has written it, but for the fingerprints.
+  // Start from the raw JSON, so that the fields stay as the user wrote them and only the fingerprints change.
   const file = parseJson(readText(cluster.path), displayPath(cluster.path)) as {
     parties: { name: PartyName }[];
   };
@@ -111,9 +115,12 @@ export interface InstalledBundle extends InstalledCertificate {
 }
 
 /**
- * Puts the certificates and the cluster file of a bundle in force, after checking that its party can run with them here. Files
- * that they replace get the time into their names. After an interruption it can be run again. `self` may leave the party to the
- * bundle. Throws `CONFIG`, `CERTIFICATE` or `USAGE`, and changes nothing, for a faulty bundle or that of another party or CA.
+ * Installs the certificates and the cluster file of a bundle, after checking that the bundle's party can run
+ * with them on this machine. Replaced files are kept with a timestamp in their names. It is safe to run this
+ * again after an interruption. If `self` is omitted, the party is taken from the bundle.
+ *
+ * Throws `CONFIG`, `CERTIFICATE` or `USAGE`, and changes nothing, if the bundle is invalid or belongs to
+ * another party or CA.
  */
 export function installBundle(
   clusterPath: string,
@@ -124,12 +131,13 @@ export function installBundle(
   const shown = displayPath(resolve(file));
   const bundle = parseFields(bundleSchema, parseJson(readText(file), shown), shown, words);
   const present = loadCluster(clusterPath);
-  // The errors of parseCluster would name the file that is in force.
+  // Check the JSON syntax first, because an error from `parseCluster` would name the installed cluster file
+  // and not the bundle.
   parseJson(bundle.cluster, `the cluster file in ${shown}`);
   const cluster = parseCluster(bundle.cluster, clusterPath);
   if (self !== undefined && self !== bundle.party)
     throw new MpcError('USAGE', `${shown} is not for ${self}`, { hint: `install ${self}.bundle` });
-  // Otherwise a bundle could replace any file, or bring a CA of its own.
+  // The paths must not change. Otherwise a bundle could overwrite any file, or introduce its own CA.
   if (!isDeepStrictEqual(pathsIn(cluster, bundle.party), pathsIn(present, bundle.party)))
     throw new MpcError(
       'CONFIG',
@@ -162,12 +170,12 @@ export function installBundle(
   };
 }
 
-/** The files that a party replaces. */
+/** Returns the paths of the TLS files that installing a bundle may write at a party. */
 function pathsIn(cluster: ClusterConfig, party: PartyName): readonly string[] {
   const { certPath, keyPath } = clusterParty(cluster, party);
   return [cluster.caCertPath, certPath, keyPath];
 }
 
-/** What a cluster file says besides the fingerprints of certificates. */
+/** Returns the content of a cluster file without the certificate fingerprints, for comparison. */
 const withoutPins = (text: string): string =>
   JSON.stringify(JSON.parse(text, (field, value) => (field === 'fingerprint' ? undefined : value)));

@@ -11,7 +11,7 @@ import { closingHint, isOpenToOthers } from '../storage/files/private.js';
 export const certificateError = (message: string, hint: string, cause?: unknown): MpcError =>
   new MpcError('CERTIFICATE', message, { hint, cause });
 
-/** What users read and compare of a party's certificate. */
+/** The details of a party's certificate that are shown to users for comparison. */
 export interface CertificateFacts {
   readonly party: PartyName;
   /** The path of the file. */
@@ -34,11 +34,16 @@ export const certificateFacts = (
   caFingerprint: fingerprintOf(authority),
 });
 
-/** A command of this program for this cluster, as the user types it. */
+/**
+ * Formats an ecdsa-mpc command for this cluster as the user would type it, with `--config` if that is needed.
+ */
 export const invocation = (cluster: ClusterConfig, command: string): string =>
   `\`ecdsa-mpc ${command}${cluster.path === resolve('cluster.json') ? '' : ` --config ${displayPath(cluster.path)}`}\``;
 
-/** The CA's key: `rootCA-key.pem` beside `rootCA.pem`. Its holder can admit parties to the cluster. */
+/**
+ * Returns the path of the CA's key, such as `rootCA-key.pem` next to `rootCA.pem`. Anyone who has this key
+ * can admit parties to the cluster.
+ */
 export const caKeyPath = (cluster: ClusterConfig): string =>
   `${cluster.caCertPath.replace(/\.(pem|crt|cer)$/, '')}-key.pem`;
 
@@ -50,20 +55,22 @@ const belongsTo = (cluster: ClusterConfig, path: string): boolean =>
     ...cluster.parties.flatMap(({ certPath, keyPath }) => [certPath, keyPath]),
   ].includes(path);
 
-/** How to replace the file at `path`. This program never does that by itself. */
+/**
+ * Returns a hint on how to replace the file at `path`. ecdsa-mpc never replaces an invalid file by itself.
+ */
 const replaceHint = (cluster: ClusterConfig, path: string): string =>
   belongsTo(cluster, path)
     ? `delete ${displayPath(path)} and run ${invocation(cluster, 'certs')} on the machine that holds the CA's key`
     : `have ${invocation(cluster, 'certs sign')} issue another on the machine that holds the CA's key`;
 
-/** How the party `name` gets its next certificate. */
+/** Returns a hint on how the party `name` can renew its certificate. */
 export const renewHint = (cluster: ClusterConfig, name: PartyName): string =>
   `renew the certificate: ${invocation(cluster, `certs request --self ${name}`)} here, \`certs sign\` on the machine that holds the CA's key, \`certs install\` here`;
 
-/** A certificate's date as `2027-03-01`. */
+/** Formats a certificate's date as `2027-03-01`. */
 export const certificateDate = (text: string): string => new Date(text).toISOString().slice(0, 10);
 
-/** The one certificate in the PEM file at `path`. Throws `CERTIFICATE`. */
+/** Reads the PEM file at `path`, which must contain exactly one certificate. Throws `CERTIFICATE`. */
 export function readCertificate(cluster: ClusterConfig, path: string): X509Certificate {
   const pem = readPem(path, {
     code: 'CERTIFICATE',
@@ -72,7 +79,10 @@ export function readCertificate(cluster: ClusterConfig, path: string): X509Certi
   return certificateIn(pem, displayPath(path), replaceHint(cluster, path));
 }
 
-/** The one certificate in `pem`, which errors call `shown`. Throws `CERTIFICATE`. */
+/**
+ * Parses `pem`, which must contain exactly one certificate. `shown` is its name in error messages. Throws
+ * `CERTIFICATE`.
+ */
 export function certificateIn(pem: string, shown: string, hint: string): X509Certificate {
   const count = pem.split('-----BEGIN CERTIFICATE-----').length - 1;
   if (count !== 1) throw certificateError(`${shown} holds ${count} certificates, not one`, hint);
@@ -83,7 +93,10 @@ export function certificateIn(pem: string, shown: string, hint: string): X509Cer
   }
 }
 
-/** Returns `certificate`. Throws unless the fields decode that OpenSSL decodes only on demand. */
+/**
+ * Returns `certificate` after accessing the fields that OpenSSL decodes lazily. If one of them is malformed,
+ * the error is thrown here and not at a later use.
+ */
 function decoded(certificate: X509Certificate): X509Certificate {
   const { publicKey, validFrom, validTo } = certificate;
   for (const date of [validFrom, validTo]) certificateDate(date);
@@ -106,7 +119,7 @@ function checkDates(path: string, certificate: X509Certificate, now: Date, expir
 const weakKey = (path: string, hint: string): MpcError =>
   certificateError(`${displayPath(path)} has an RSA key of less than 2048 bits`, hint);
 
-/** Throws `CERTIFICATE` unless `authority` is a root CA certificate in force at `now`. */
+/** Throws `CERTIFICATE` unless `authority` is a root CA certificate that is valid at `now`. */
 export function checkAuthority(cluster: ClusterConfig, authority: X509Certificate, now: Date): void {
   const path = cluster.caCertPath;
   const hint = replaceHint(cluster, path);
@@ -119,7 +132,10 @@ export function checkAuthority(cluster: ClusterConfig, authority: X509Certificat
   if (isWeak(authority.publicKey)) throw weakKey(path, hint);
 }
 
-/** Throws `CERTIFICATE` unless peers will accept `certificate` at `now` as the one of `party`. */
+/**
+ * Throws `CERTIFICATE` unless peers will accept `certificate` as the certificate of `party` at the time
+ * `now`.
+ */
 export function checkPartyCertificate(
   cluster: ClusterConfig,
   party: ClusterParty,
@@ -157,7 +173,10 @@ export function checkPartyCertificate(
     );
 }
 
-/** The private key in the PEM file at `path`, which nobody but its owner may read. Throws `CERTIFICATE`. */
+/**
+ * Reads the private key in the PEM file at `path`. Throws `CERTIFICATE` if the key is invalid or other users
+ * can access the file.
+ */
 export function readPrivateKey(
   cluster: ClusterConfig,
   path: string,

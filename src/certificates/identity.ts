@@ -1,9 +1,15 @@
 /**
- * The TLS identity of a party: its certificate and key and the CA's certificate. They are checked before any socket is
- * opened, because a failed handshake explains little.
+ * Loads the TLS identity of a party: its certificate, its key and the CA's certificate. These files are
+ * checked before any socket is opened, because the error of a failed handshake explains little.
  *
- * A party *is* the one name of the cluster among the DNS names of its certificate. The common name and the host mean
- * nothing: a party that moves to another host keeps its certificate.
+ * A certificate identifies a party by its DNS names, exactly one of which must be the name of a party in the
+ * cluster. The common name and the host are ignored, so a party that moves to another host keeps its
+ * certificate.
+ *
+ * This folder creates, checks and installs the TLS certificates of the parties. files.ts reads and checks the
+ * files, and issue.ts builds certificates and CSRs. trial-ca.ts creates all certificates on one machine.
+ * requests.ts, bundle.ts and install.ts implement the procedure in which each party keeps its key on its own
+ * machine.
  */
 
 import type { X509Certificate } from 'node:crypto';
@@ -19,10 +25,13 @@ import {
   readPrivateKey,
 } from './files.js';
 
-/** Checked TLS files of one party. */
+/** The validated TLS files of one party. */
 export interface Identity {
   readonly name: PartyName;
-  /** PEM: the CA's certificate, this party's certificate, and this party's private key. */
+  /**
+   * The next three fields are in PEM: the CA's certificate, this party's certificate, and this party's
+   * private key.
+   */
   readonly ca: string;
   readonly cert: string;
   readonly key: string;
@@ -36,7 +45,10 @@ export interface Identity {
   readonly sign: PartyIdentity['sign'];
 }
 
-/** The identity of the party `self`, checked at `now`. Throws `CERTIFICATE`, or `USAGE` for an unknown name. */
+/**
+ * Loads the identity of the party `self`, and checks that it is valid at `now`. Throws `CERTIFICATE`, or
+ * `USAGE` for an unknown party name.
+ */
 export function loadIdentity(cluster: ClusterConfig, self: PartyName, now = new Date()): Identity {
   const party = clusterParty(cluster, self);
   const authority = readCertificate(cluster, cluster.caCertPath);

@@ -1,4 +1,4 @@
-/** A party's own certificate: installs it with its key, and checks how long it is valid. */
+/** Installs a party's own certificate and key, and checks how long the certificate remains valid. */
 import { X509Certificate } from 'node:crypto';
 import { dirname, resolve } from 'node:path';
 import { type ClusterConfig, type ClusterParty, clusterParty } from '../config/cluster.js';
@@ -30,13 +30,14 @@ import { asidePath, nextKeyPath } from './requests.js';
 
 export interface InstalledCertificate extends CertificateFacts {
   readonly key: string;
-  /** The new names of the certificate and the key that were replaced. */
+  /** The paths to which the replaced certificate and key were moved. */
   readonly kept: readonly string[];
 }
 
 /**
- * Installs the certificate in `file` for the party `self`, and its key if `certs request --new-key` has made one. The files
- * that they replace get the time into their names. After an interruption it can be run again.
+ * Installs the certificate in `file` for the party `self`. Also installs its key, if `certs request
+ * --new-key` has created one. Replaced files are kept with a timestamp in their names. It is safe to run this
+ * again after an interruption.
  *
  * Throws `CERTIFICATE` and changes nothing unless the party can run with this certificate.
  */
@@ -51,14 +52,19 @@ export function installCertificate(
   return install(cluster, self, { path, certificate: readCertificate(cluster, path), authority }, now);
 }
 
-/** A certificate that was read from the file `path`, and that of the CA that has issued it. */
+/**
+ * A certificate that was read from the file `path`, together with the certificate of the CA that issued it.
+ */
 interface Issued {
   readonly path: string;
   readonly certificate: X509Certificate;
   readonly authority: X509Certificate;
 }
 
-/** Installs a certificate that was read, and the CA's certificate where there is none. */
+/**
+ * Installs a certificate that has already been read. Also installs the CA's certificate if the party has none
+ * yet.
+ */
 export function install(
   cluster: ClusterConfig,
   self: PartyName,
@@ -81,7 +87,8 @@ export function install(
     makeFolder(dirname(cluster.caCertPath));
     writeNewFile(cluster.caCertPath, authority.toString(), PUBLIC);
   }
-  // The certificate comes first: writing it can fail on a full disk. Renaming the key needs no space.
+  // Install the certificate before the key. Writing the certificate can fail on a full disk, while renaming
+  // the key needs no space.
   if (!holdsAlready(party.certPath, certificate, cluster)) {
     const aside = asidePath(party.certPath, now);
     kept.push(putInPlace(party.certPath, certificate.toString(), PUBLIC, aside));
@@ -96,8 +103,8 @@ export function install(
 }
 
 /**
- * The key file of `certificate`. That is the next key if one waits, otherwise the key in use. Throws `CERTIFICATE` when the
- * certificate is for another key.
+ * Returns the path of the private key for `certificate`: the new key if one is waiting to be installed, and
+ * otherwise the key in use. Throws `CERTIFICATE` if the certificate is for another key.
  */
 function keyOf(
   cluster: ClusterConfig,
@@ -123,24 +130,25 @@ function keyOf(
   );
 }
 
-/** Whether this very certificate is at `path` already. */
+/** Whether exactly this certificate is already stored at `path`. */
 function holdsAlready(path: string, certificate: X509Certificate, cluster: ClusterConfig): boolean {
   try {
     return exists(path) && readCertificate(cluster, path).raw.equals(certificate.raw);
   } catch {
-    // The file is something else, and will be set aside.
+    // The file is not a valid certificate. The caller moves it aside.
     return false;
   }
 }
 
 export interface OwnCertificate extends CertificateFacts {
-  /** Whole days left. */
+  /** The number of whole days until the certificate expires. */
   readonly days: number;
 }
 
 /**
- * The certificate of the party `self`. Throws `CERTIFICATE` when it or the CA's expires within `withinDays` days, and for
- * everything that would keep the party from starting now.
+ * Checks the certificate of the party `self`, and returns its details. Throws `CERTIFICATE` if this
+ * certificate or the CA's certificate expires within `withinDays` days, or if any problem with the TLS files
+ * would keep the party from starting.
  */
 export function checkOwnCertificate(
   cluster: ClusterConfig,
@@ -158,7 +166,7 @@ export function checkOwnCertificate(
     if (daysLeft(of) < withinDays)
       throw certificateError(`${displayPath(path)} expires on ${certificateDate(of.validTo)}`, hint);
   };
-  // A certificate cannot be renewed beyond the end of its CA.
+  // Check the CA first, because renewing a certificate cannot extend it beyond the expiry of its CA.
   checkLeft(
     cluster.caCertPath,
     authority,

@@ -1,6 +1,6 @@
 /**
- * Makes CA certificates, certificates of parties, and requests for them (PKCS#10), all with P-256, ECDSA and SHA-256. All
- * fields of a certificate come from here and from the cluster file.
+ * Creates CA certificates, party certificates and CSRs (PKCS#10), all with P-256, ECDSA and SHA-256. All
+ * fields of a certificate come from this file and from the cluster file.
  */
 import { createHash, createPublicKey, type KeyObject, webcrypto, type X509Certificate } from 'node:crypto';
 import type { Extension } from '@peculiar/x509';
@@ -12,7 +12,7 @@ export const DAY_MILLIS = 24 * 60 * 60 * 1_000;
 const CA_DAYS = 3_650;
 /** How long a party's certificate is valid unless the user says otherwise. */
 export const PARTY_DAYS = 825;
-/** Certificates are valid from a moment in the past on, so that machines with a slow clock accept them. */
+/** Certificates are backdated by this much, so that machines with a slow clock accept them. */
 const CLOCK_SKEW_MILLIS = 60 * 60 * 1_000;
 
 const P256 = { name: 'ECDSA', namedCurve: 'P-256' } as const;
@@ -24,16 +24,19 @@ export interface Signer {
   readonly key: KeyObject;
 }
 
-/** Whether `key`, private or public, is a P-256 key: the only kind that this program makes and signs. */
+/**
+ * Whether `key`, private or public, is a P-256 key. This is the only type of TLS key that ecdsa-mpc creates
+ * and certifies.
+ */
 export const isP256 = (key: KeyObject): boolean => key.asymmetricKeyDetails?.namedCurve === 'prime256v1';
 
 /**
- * DER of a P-256 public key (RFC 5480 §2) up to its coordinates: the length of all, the curve by its name, the point
- * uncompressed.
+ * The DER encoding of a P-256 public key (RFC 5480 §2) without its coordinates. It fixes the total length, a
+ * named curve and an uncompressed point.
  */
 const P256_PREFIX = fromHex('3059301306072a8648ce3d020106082a8648ce3d03010703420004')!;
 
-/** Whether a SubjectPublicKeyInfo has a P-256 key in the form that this program makes. */
+/** Whether a SubjectPublicKeyInfo contains a P-256 key in the encoding that ecdsa-mpc generates. */
 export const isPlainP256 = (spki: Uint8Array): boolean =>
   equalBytes(spki.subarray(0, P256_PREFIX.length), P256_PREFIX);
 
@@ -41,11 +44,12 @@ export const isPlainP256 = (spki: Uint8Array): boolean =>
 export const keyFingerprint = (key: KeyObject): string =>
   createHash('sha256').update(publicDer(key)).digest('hex');
 
-/** The self-signed certificate of a CA with this private key, PEM. */
+/** Creates the self-signed certificate of a CA with this private key, in PEM. */
 export async function issueAuthority(key: KeyObject, now: Date): Promise<string> {
   const x509 = await loadX509();
   const publicKey = await webPublicKey(key);
-  // Each CA has its own subject. So a certificate of another CA has an unknown issuer, not a bad signature.
+  // Each CA gets its own subject, so that a certificate from another CA fails with "unknown issuer" and not
+  // with "bad signature".
   const subject = `CN=ecdsa-mpc CA ${keyFingerprint(key).slice(0, 8)}`;
   return issue({
     subject,
@@ -62,7 +66,10 @@ export async function issueAuthority(key: KeyObject, now: Date): Promise<string>
   });
 }
 
-/** The certificate of `party` for `key`, private or public, as PEM. It expires with the CA at the latest. */
+/**
+ * Issues the certificate of `party` for `key` (private or public), in PEM. The certificate never expires
+ * later than the CA's certificate.
+ */
 export async function issueParty(
   party: ClusterParty,
   key: KeyObject,
@@ -92,7 +99,7 @@ export async function issueParty(
   });
 }
 
-/** A request for the certificate of the party `name`, signed with its private key, PEM. */
+/** Creates a CSR for the party `name`, signed with the party's private key, in PEM. */
 export async function issueRequest(name: PartyName, key: KeyObject): Promise<string> {
   const x509 = await loadX509();
   const request = await x509.Pkcs10CertificateRequestGenerator.create({
@@ -104,16 +111,19 @@ export async function issueRequest(name: PartyName, key: KeyObject): Promise<str
   return `${request.toString('pem')}\n`;
 }
 
-/** The extension by which a request asks for the name of a party. */
+/** Builds the extension in which a CSR asks for the name of a party. */
 export const nameExtension = (name: PartyName, x509: X509Library) =>
   new x509.SubjectAlternativeNameExtension([{ type: 'dns', value: name }]);
 
 const subjectOf = (name: PartyName): string => `CN=${name}`;
 
-/** Whether a host of the cluster file is an IP address, and no name. */
+/** Whether a host in the cluster file is an IP address and not a DNS name. */
 export const isIpAddress = (host: string): boolean => host.includes(':') || /^[\d.]+$/.test(host);
 
-/** The party's name, the host that its peers dial, and this machine, for applications on it. */
+/**
+ * Returns the subject alternative names of a party: its name, the host that its peers connect to, and the
+ * loopback names and addresses for applications on the same machine.
+ */
 function alternativeNames({ name, host }: ClusterParty): { type: 'dns' | 'ip'; value: string }[] {
   const isIp = isIpAddress(host);
   const names = new Set([name, 'localhost', ...(isIp ? [] : [host])]);
@@ -126,7 +136,9 @@ function alternativeNames({ name, host }: ClusterParty): { type: 'dns' | 'ip'; v
 
 export type X509Library = typeof import('@peculiar/x509');
 
-/** @peculiar/x509, loaded here only: it takes half a second. */
+/**
+ * Loads @peculiar/x509. It is imported only here and only on demand, because loading it takes half a second.
+ */
 export async function loadX509(): Promise<X509Library> {
   await import('reflect-metadata');
   return import('@peculiar/x509');
@@ -142,11 +154,12 @@ interface Issuance {
   readonly extensions: Extension[];
 }
 
-/** A signed certificate with a random serial number, as PEM. */
+/** Creates a signed certificate with a random serial number, in PEM. */
 async function issue({ signingKey, ...fields }: Issuance): Promise<string> {
   const x509 = await loadX509();
   const serial = randomBytes(16);
-  // RFC 5280 §4.1.2.2: positive, and DER puts no zero byte before it.
+  // The serial number must be positive (RFC 5280 §4.1.2.2). Fixing the top two bits also means that DER needs
+  // no leading zero byte.
   serial[0] = (serial[0]! & 0x3f) | 0x40;
   const certificate = await x509.X509CertificateGenerator.create({
     ...fields,

@@ -1,7 +1,7 @@
 /**
- * Certificates for keys that never leave their machines. A party makes its key and a request (PKCS#10), and the holder of
- * the CA's key signs the request. The request proves possession of the key, and names the party by exactly one DNS name.
- * Nothing else in it gets into the certificate.
+ * Issues certificates for keys that never leave their machines. A party creates its key and a CSR (PKCS#10),
+ * and the holder of the CA's key signs the CSR. The CSR proves possession of the key, and identifies the
+ * party by exactly one DNS name. Nothing else in the CSR is copied into the certificate.
  */
 import { createPublicKey, type KeyObject, verify, X509Certificate } from 'node:crypto';
 import { dirname, join, resolve } from 'node:path';
@@ -46,15 +46,18 @@ import {
 } from './issue.js';
 import { newKey } from './trial-ca.js';
 
-// The party's machine
+// The steps on the party's machine
 
-/** Where the next key of `party` waits for its certificate. `certs install` installs both. */
+/**
+ * Returns the path at which the new key of `party` is kept until its certificate arrives. `certs install`
+ * then installs both.
+ */
 export const nextKeyPath = (party: ClusterParty): string => `${party.keyPath}.new`;
 
 export interface RequestOptions {
-  /** Where to write the request. Default: NAME.csr beside the certificate. */
+  /** The path to which the CSR is written. The default is NAME.csr next to the certificate. */
   readonly out?: string | undefined;
-  /** Make a new key for it. The key in use stays until `certs install`. */
+  /** Whether to create a new key for the CSR. The current key stays in use until `certs install` is run. */
   readonly newKey?: boolean | undefined;
 }
 
@@ -62,13 +65,13 @@ export interface MadeRequest {
   readonly party: PartyName;
   readonly request: string;
   readonly key: { readonly path: string; readonly outcome: 'made' | 'kept' };
-  /** The {@link keyFingerprint} of the key. Both sides compare it. */
+  /** The {@link keyFingerprint} of the key. The operators of the party and of the CA compare it. */
   readonly publicKey: string;
 }
 
 /**
- * Makes a request for the certificate of the party `self`, and its key if there is none. Replaces an earlier request, and no
- * other file. Throws `CERTIFICATE` for a faulty key, `FILE`, or `USAGE`.
+ * Creates a CSR for the party `self`, and also its key if there is none. It replaces an earlier CSR, but
+ * never any other file. Throws `CERTIFICATE` for an invalid key, `FILE`, or `USAGE`.
  */
 export async function makeRequest(
   cluster: ClusterConfig,
@@ -98,13 +101,16 @@ function readOwnKey(cluster: ClusterConfig, party: ClusterParty, path: string): 
   return key;
 }
 
-/** How a PEM file of this kind begins. Some versions of OpenSSL, and `openssl req -newhdr`, write NEW. */
+/**
+ * The header line of each type of PEM file. Some versions of OpenSSL, and `openssl req -newhdr`, add the word
+ * NEW to the header of a CSR.
+ */
 const BEGIN = {
   CERTIFICATE: /-----BEGIN CERTIFICATE-----/,
   'CERTIFICATE REQUEST': /-----BEGIN (?:NEW )?CERTIFICATE REQUEST-----/,
 } as const;
 
-/** Whether there is a PEM file of this kind at `path`. Throws `FILE` for any other file. */
+/** Whether there is a PEM file of this type at `path`. Throws `FILE` if a different file is there. */
 function holds(path: string, kind: keyof typeof BEGIN): boolean {
   if (!exists(path)) return false;
   if (BEGIN[kind].test(readPem(path))) return true;
@@ -113,33 +119,37 @@ function holds(path: string, kind: keyof typeof BEGIN): boolean {
   });
 }
 
-// The CA's machine
+// The steps on the CA's machine
 
 export interface SignOptions {
   /** Where to write the certificate. Default: the party's `cert` in the cluster file. */
   readonly out?: string | undefined;
   readonly days?: number | undefined;
-  /** The {@link keyFingerprint} that the party has told over another channel. */
+  /** The expected {@link keyFingerprint}, which the party has sent over another channel. */
   readonly publicKey?: string | undefined;
 }
 
 export interface SignedCertificate extends CertificateFacts {
-  /** `kept`: the request had been signed before. */
+  /** The outcome is `kept` if a suitable certificate already existed, and no new one was issued. */
   readonly outcome: 'made' | 'kept';
-  /** The new name of the certificate that was replaced. */
+  /** The path to which the replaced certificate was moved. */
   readonly kept?: string | undefined;
   readonly publicKey: string;
 }
 
-/** A request that was signed before is signed again when fewer days are left. Users renew certificates for the last thirty. */
+/**
+ * An existing certificate is issued again if it has no more than this many days left. The margin is needed
+ * because users renew certificates during their last thirty days.
+ */
 const RENEWED_DAYS = 60;
 
 /**
- * Signs the requests in `files` with the cluster's CA. Only the party that a request names and its key get into the
- * certificate. An earlier certificate gets the time into its name. One for the same key and host stays, unless it is about
- * to expire or the options ask for another.
+ * Signs the CSRs in `files` with the cluster's CA. Only the party's name and the public key are taken from a
+ * CSR. A replaced certificate is kept with a timestamp in its name. An existing certificate for the same key
+ * and host is not replaced, unless it is about to expire or the options ask for a different one.
  *
- * Throws `CERTIFICATE` and writes nothing for a faulty request or CA. Throws `FILE` when a file cannot be read or written.
+ * Throws `CERTIFICATE` and writes nothing if a CSR or the CA is invalid. Throws `FILE` if a file cannot be
+ * read or written.
  */
 export async function signRequests(
   cluster: ClusterConfig,
@@ -208,7 +218,10 @@ function certificateFor(
     : undefined;
 }
 
-/** `path` with the time before its ending: the new name of a file that is replaced. A name that is taken gets a number. */
+/**
+ * Returns the path to which a replaced file is moved: `path` with a timestamp before its extension. A number
+ * is added if that name is already taken.
+ */
 export function asidePath(path: string, now: Date): string {
   const time = now.toISOString().replace(/[-:]|\.\d+/g, '');
   for (let count = 1; ; count++) {
@@ -217,7 +230,10 @@ export function asidePath(path: string, now: Date): string {
   }
 }
 
-/** The CA of this cluster. Throws `CERTIFICATE` unless it is in force and can sign. */
+/**
+ * Loads the certificate and key of the cluster's CA. Throws `CERTIFICATE` unless the CA is valid at `now` and
+ * can sign.
+ */
 function loadSigner(cluster: ClusterConfig, now: Date): Signer {
   const certPath = cluster.caCertPath;
   const keyPath = caKeyPath(cluster);
@@ -243,7 +259,10 @@ function loadSigner(cluster: ClusterConfig, now: Date): Signer {
   return { certificate, key };
 }
 
-/** Throws `CERTIFICATE` when the request's key is not the one that the party has told, or when it is the CA's. */
+/**
+ * Throws `CERTIFICATE` if the key in a CSR does not have the fingerprint that the party has sent, or if it is
+ * the CA's own key.
+ */
 function checkKey(
   cluster: ClusterConfig,
   file: string,
@@ -265,13 +284,13 @@ function checkKey(
     );
 }
 
-/** Who asks for a certificate, for which public key. */
+/** The party and the public key of a verified CSR. */
 interface PartyRequest {
   readonly party: ClusterParty;
   readonly key: KeyObject;
 }
 
-/** The request in `file`, which proves possession of the key. */
+/** Reads the CSR in `file`, and verifies its signature, which proves possession of the key. */
 async function readRequest(cluster: ClusterConfig, file: string): Promise<PartyRequest> {
   const path = resolve(file);
   const shown = displayPath(path);
@@ -308,27 +327,30 @@ async function readRequest(cluster: ClusterConfig, file: string): Promise<PartyR
   return { party: wish.party, key };
 }
 
-/** DER of an AlgorithmIdentifier up to its last byte, and that byte with its hash: ecdsa-with-SHA… (RFC 5758 §3.2). */
+/**
+ * `ECDSA_WITH` is the DER encoding of the AlgorithmIdentifier ecdsa-with-SHA… (RFC 5758 §3.2) without its
+ * last byte. `HASHES` maps that last byte to the hash function.
+ */
 const ECDSA_WITH = Uint8Array.of(0x30, 0x0a, 6, 8, 0x2a, 0x86, 0x48, 0xce, 0x3d, 4, 3);
 const HASHES: Readonly<Record<number, string>> = { 2: 'sha256', 3: 'sha384', 4: 'sha512' };
 
 /**
- * Whether a request (RFC 2986 §4.2) is signed by ECDSA with `key`, and is DER to the last byte. The library's own check
- * misses altered tags and lengths, and bytes after the request.
+ * Whether a CSR (RFC 2986 §4.2) has a valid ECDSA signature by `key`, and is strict DER up to its last byte.
+ * The library's own check is not used, because it misses altered tags and lengths, and trailing bytes.
  */
 export function isSignedRequest(request: Uint8Array, key: KeyObject): boolean {
   const [info, algorithm, bits, ...more] = sequenceOf(request) ?? [];
   if (info === undefined || algorithm === undefined || bits === undefined || more.length > 0) return false;
-  // A bit string without unused bits.
+  // The signature must be a BIT STRING without unused bits.
   if (bits.tag !== 0x03 || bits.content[0] !== 0) return false;
   const hash = HASHES[algorithm.whole.at(-1)!];
   if (hash === undefined || !equalBytes(algorithm.whole.subarray(0, -1), ECDSA_WITH)) return false;
   return verify(hash, info.whole, key, bits.content.subarray(1));
 }
 
-/** The party that a request asks for. */
+/** The names that a CSR asks for, and the party that they identify, if any. */
 interface Wish {
-  /** All names in the request, for people. Not trusted. */
+  /** The names in the CSR, formatted for error messages. They are untrusted. */
   readonly names: string;
   readonly party: ClusterParty | undefined;
 }
@@ -344,7 +366,7 @@ function wishOf(request: Pkcs10CertificateRequest, cluster: ClusterConfig, x509:
     ),
     ...commonNames.map((name) => `common name ${quoted(name, 80)}`),
   ];
-  // Compare the DER: the library might ignore some of the names.
+  // Compare the raw DER, because the library might ignore some of the names.
   const isWished = ({ name }: ClusterParty): boolean =>
     alternatives.length === 1 &&
     equalBytes(new Uint8Array(alternatives[0]!.value), new Uint8Array(nameExtension(name, x509).value)) &&

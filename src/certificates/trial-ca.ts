@@ -1,6 +1,7 @@
 /**
- * Makes the TLS certificates of a cluster: a CA and one certificate per party, all P-256. Valid files stay as they are.
- * Missing ones are made with the existing CA. Faulty ones are reported and never replaced: they may be the only copy.
+ * Creates the TLS certificates of a cluster: a CA and one certificate per party, all with P-256. Valid files
+ * are left as they are, and missing certificates are issued by the existing CA. Invalid files are reported
+ * but never replaced, because they may be the only copy.
  */
 import { createPrivateKey, generateKeyPairSync, type KeyObject, X509Certificate } from 'node:crypto';
 import { dirname } from 'node:path';
@@ -19,7 +20,10 @@ import {
 } from './files.js';
 import { isP256, issueAuthority, issueParty } from './issue.js';
 
-/** One file of the cluster after {@link makeCertificates}. `absent`: a private key that is kept on another machine. */
+/**
+ * One file of the cluster after {@link makeCertificates} has run. The outcome `absent` means a private key
+ * that is kept on another machine.
+ */
 export interface CertificateFile {
   readonly path: string;
   readonly outcome: 'made' | 'kept' | 'absent';
@@ -27,7 +31,7 @@ export interface CertificateFile {
   readonly validTo?: Date | undefined;
 }
 
-/** A certificate and its key, as far as they are here. */
+/** A certificate and its key. Each is undefined if its file is not on this machine. */
 interface Pair {
   readonly certPath: string;
   readonly keyPath: string;
@@ -35,15 +39,18 @@ interface Pair {
   readonly key: KeyObject | undefined;
 }
 
-/** Calls `action`. Returns `undefined` when that throws `CERTIFICATE`, and notes the error. */
+/**
+ * Calls `action` and returns its result. If `action` throws `CERTIFICATE`, the error is collected and the
+ * result is undefined.
+ */
 type Attempt = <T>(action: () => T) => T | undefined;
 
 /**
- * Makes the missing certificates and keys of `cluster`. A second run changes nothing. A certificate without its key stays,
- * because parties keep their keys on their own machines.
+ * Creates the missing certificates and keys of `cluster`. A second run changes nothing. A certificate whose
+ * key is missing is left as it is, because parties keep their keys on their own machines.
  *
- * Throws `CERTIFICATE` and writes nothing when an existing file is expired, mismatched or unreadable, or when a certificate
- * is missing and the CA's key is not here. Throws `FILE` when a file cannot be written.
+ * Throws `CERTIFICATE` and writes nothing if an existing file is expired, mismatched or unreadable, or if a
+ * certificate is missing and the CA's key is not on this machine. Throws `FILE` if a file cannot be written.
  */
 export async function makeCertificates(
   cluster: ClusterConfig,
@@ -63,8 +70,8 @@ export async function makeCertificates(
 }
 
 /**
- * Makes only the CA of `cluster`, unless it is here already. Throws like {@link makeCertificates}, and when there are
- * certificates of parties, which another CA must have issued.
+ * Creates only the CA of `cluster`, unless it already exists. Throws like {@link makeCertificates}. Also
+ * throws if the CA is missing but party certificates exist, because another CA must have issued them.
  */
 export async function makeAuthorityAlone(
   cluster: ClusterConfig,
@@ -76,7 +83,7 @@ export async function makeAuthorityAlone(
   return describe(found, await complete(found, (key) => issueAuthority(key, now)));
 }
 
-/** Throws `CERTIFICATE` when the CA exists but cannot sign the certificate missing at `path`. */
+/** Throws `CERTIFICATE` if the CA exists but cannot issue the certificate that is missing at `path`. */
 function checkAbleToSign(cluster: ClusterConfig, authority: Pair, path: string): void {
   if (authority.certificate === undefined) return;
   const keyPath = displayPath(authority.keyPath);
@@ -92,7 +99,7 @@ function checkAbleToSign(cluster: ClusterConfig, authority: Pair, path: string):
     );
 }
 
-/** What has become of the two files of a pair. */
+/** Reports for the certificate and the key of a pair whether each was created, kept or is absent. */
 function describe(before: Pair, after: Pair): CertificateFile[] {
   const outcome = (old: unknown, present: unknown) =>
     old !== undefined ? 'kept' : present !== undefined ? 'made' : 'absent';
@@ -107,7 +114,7 @@ function describe(before: Pair, after: Pair): CertificateFile[] {
   ];
 }
 
-/** Checks everything that exists already. Throws one `CERTIFICATE` error that names all faulty files. */
+/** Checks all files that already exist. Throws one `CERTIFICATE` error that names all invalid files. */
 function inspect(
   cluster: ClusterConfig,
   now: Date,
@@ -123,7 +130,7 @@ function inspect(
     }
   };
   const authority = inspectAuthority(cluster, now, attempt);
-  // With a faulty CA all certificates look faulty.
+  // Stop here if the CA is invalid, because all party certificates would then appear invalid too.
   if (faults.length > 0) throw allFaults(faults);
   const parties = cluster.parties.map((party) => ({
     party,
@@ -141,7 +148,7 @@ function inspect(
   return { authority, parties };
 }
 
-/** The CA's certificate and key, if they are here. */
+/** Reads and checks the CA's certificate and key, if they exist. */
 const inspectAuthority = (cluster: ClusterConfig, now: Date, attempt: Attempt): Pair =>
   inspectPair(
     cluster,
@@ -150,7 +157,7 @@ const inspectAuthority = (cluster: ClusterConfig, now: Date, attempt: Attempt): 
     attempt,
   );
 
-/** The certificate and key at these paths, if they are here. */
+/** Reads and checks the certificate and key at these paths, if they exist. */
 function inspectPair(
   cluster: ClusterConfig,
   { certPath, keyPath }: Pick<Pair, 'certPath' | 'keyPath'>,
@@ -191,7 +198,10 @@ function allFaults(faults: readonly MpcError[]): MpcError {
   );
 }
 
-/** Makes the certificate of a pair if it is missing, and its key unless an interrupted run has left that. */
+/**
+ * Creates the certificate of a pair if it is missing. The key is created too, unless an interrupted run has
+ * already written it.
+ */
 async function complete(pair: Pair, issue: (key: KeyObject) => Promise<string>): Promise<Pair> {
   if (pair.certificate !== undefined) return pair;
   const key = pair.key ?? newKey(pair.keyPath);
@@ -201,7 +211,7 @@ async function complete(pair: Pair, issue: (key: KeyObject) => Promise<string>):
   return { ...pair, key, certificate: new X509Certificate(pem) };
 }
 
-/** Makes a P-256 key and writes it to `path` (PKCS#8, readable by its owner only). */
+/** Creates a P-256 key and writes it to `path` (PKCS#8, readable only by its owner). */
 export function newKey(path: string): KeyObject {
   const { privateKey } = generateKeyPairSync('ec', {
     namedCurve: 'P-256',

@@ -1,12 +1,15 @@
-/** The functions of a contract in a file of another tool: a JSON ABI, an answer of Etherscan, an artifact of a compiler. */
+/**
+ * Extracts the functions of a contract from a file of another tool: a JSON ABI, an Etherscan response or a
+ * compiler artifact.
+ */
 import { MAX_NESTING, parseSignature } from '../content/ethereum/signature.js';
 import { MpcError } from '../core/errors.js';
 import { faultyFile, parseJson, show } from './json-file.js';
 
 export interface Declarations {
-  /** Those that change state, as the list of contracts takes them. */
+  /** The declarations of the functions that change state, in the format of the `contracts` list. */
   readonly functions: readonly string[];
-  /** What the user should know about the file. */
+  /** Remarks about the file, to be shown to the user. */
   readonly remarks: readonly string[];
 }
 
@@ -15,7 +18,10 @@ type Fields = Readonly<Record<string, unknown>>;
 const fieldsOf = (value: unknown): Fields =>
   typeof value === 'object' && value !== null ? (value as Fields) : {};
 
-/** Throws `CONFIG` unless `json` has an ABI. `shown` is the name of the file. */
+/**
+ * Returns the function declarations in `json`. Throws `CONFIG` if it contains no ABI. `shown` is the name of
+ * the file in messages.
+ */
 export function declarationsIn(json: unknown, shown: string): Declarations {
   const functions = new Map<string, string>();
   const remarks: string[] = [];
@@ -39,7 +45,7 @@ export function declarationsIn(json: unknown, shown: string): Declarations {
   return { functions: [...functions.values()], remarks };
 }
 
-/** Most objects and texts around an ABI. */
+/** The maximum number of objects and JSON strings in which an ABI may be nested. */
 const MAX_WRAPPERS = 5;
 
 function abiIn(json: unknown, shown: string): readonly unknown[] {
@@ -48,7 +54,7 @@ function abiIn(json: unknown, shown: string): readonly unknown[] {
     throw faultyFile(shown, { what: `Etherscan has answered ${show(result)}`, hint: 'fetch the ABI again' });
   let value = json;
   for (let step = 0; step <= MAX_WRAPPERS; step += 1) {
-    // Etherscan's `getsourcecode` answers with a list of one contract.
+    // Etherscan's `getsourcecode` returns a list that contains one contract.
     const { abi, ABI, result, output } = fieldsOf(Array.isArray(value) ? value[0] : value);
     const inner = abi ?? ABI ?? result ?? output;
     if (inner !== undefined) value = inner;
@@ -61,7 +67,7 @@ function abiIn(json: unknown, shown: string): readonly unknown[] {
   });
 }
 
-/** ethers and viem also write an item as its declaration. */
+/** Whether a value looks like an ABI item. ethers and viem also allow an item to be a declaration string. */
 const isItem = (item: unknown): boolean =>
   typeof item === 'string'
     ? item.includes('(')
@@ -80,7 +86,10 @@ function declarationOf(item: unknown): string {
   return `function ${word(name, /^[\w$]+$/)}${parametersOf(inputs, 0)}`;
 }
 
-/** A part of a declaration. The file may be anybody's, so no part may bring others with it. */
+/**
+ * Validates a name or type that goes into a declaration. The file is untrusted, so a value must not be able
+ * to inject further syntax.
+ */
 function word(value: unknown, form: RegExp): string {
   if (typeof value === 'string' && form.test(value)) return value;
   throw new MpcError('CONFIG', `has ${show(value)} in the place of a name or type`);

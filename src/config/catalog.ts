@@ -1,4 +1,7 @@
-/** The fields by which cluster.json and the approval policy list what readers know. */
+/**
+ * The catalog: the tokens, chains, contracts and wallets that the message decoders know. Both cluster.json
+ * and the approval policy have these fields.
+ */
 
 import type { z } from 'zod';
 import type { Catalog } from '../content/catalog.js';
@@ -10,7 +13,7 @@ import type { Fault } from './json-file.js';
 import { tokenList, tokenSchema } from './token-list.js';
 import { walletFaults, walletList, walletSchema } from './wallet-list.js';
 
-/** The fields, for the schema of a file. `remark` ends each description. */
+/** Returns the catalog's fields for the schema of a file. `remark` is appended to each description. */
 export const catalogShape = (remark = '') =>
   ({
     tokens: tokenList
@@ -29,13 +32,19 @@ export const catalogShape = (remark = '') =>
 
 const ITEMS = { tokens: tokenSchema, chains: chainSchema, contracts: contractSchema, wallets: walletSchema };
 
-/** The fields of the object at `path` of a file, if that object belongs to the catalog. */
+/**
+ * Returns the field names of the object at the given path in a file, or undefined if that object is not part
+ * of the catalog.
+ */
 export function catalogFieldsAt([field, , part]: readonly PropertyKey[]): string[] | undefined {
   if (typeof field !== 'string' || !Object.hasOwn(ITEMS, field)) return undefined;
   return Object.keys((part === 'functions' ? functionSchema : ITEMS[field as keyof Catalog]).shape);
 }
 
-/** What the schemas cannot say. Checksums of tokens are apart: an approval policy in force may have wrong ones. */
+/**
+ * Yields the problems of a catalog that its schemas cannot detect. Token checksums are checked separately,
+ * because an approval policy in force may have wrong ones.
+ */
 export function* catalogFaults(catalog: Catalog): Generator<Fault> {
   for (const field of ['chains', 'contracts', 'wallets'] as const)
     yield* spellingFaults(field, catalog[field]);
@@ -44,7 +53,7 @@ export function* catalogFaults(catalog: Catalog): Generator<Fault> {
   yield* walletFaults(catalog.wallets);
 }
 
-/** Names that look the same, and are not. */
+/** Finds names that look the same but have different Unicode spellings. */
 export function* spellingFaults(
   field: string,
   items: Iterable<{ readonly name?: string | undefined }>,

@@ -1,4 +1,4 @@
-/** The list of chains that an organisation keeps, beside those that are built in. */
+/** The list of chains that an organisation adds to the built-in ones. */
 
 import { z } from 'zod';
 import type { Catalog, ChainId } from '../content/catalog.js';
@@ -8,7 +8,10 @@ import { isPrintable } from '../core/untrusted.js';
 import { type Fault, rule, show } from './json-file.js';
 import { symbolSchema } from './token-list.js';
 
-/** The name of a chain or contract is shown without quotes. An ASCII name in a policy in force may have any brackets. */
+/**
+ * The schema for the name of a chain or contract. The name is shown without quotes, so its brackets must be
+ * balanced. ASCII names are exempt, because a policy in force may contain such a name with any brackets.
+ */
 export const nameSchema = z
   .string()
   .refine(
@@ -27,7 +30,10 @@ export const chainSchema = z.strictObject({
 
 export const chainList = z.array(chainSchema);
 
-/** Rules and approvers know an asset by its symbol, so no symbol of a chain may change or have two meanings. */
+/**
+ * Checks the listed chains. Rules and approvers identify an asset by its symbol, so a chain must not redefine
+ * a built-in coin, and no symbol may have two meanings on one chain.
+ */
 export function* chainFaults({ chains, tokens }: Pick<Catalog, 'chains' | 'tokens'>): Generator<Fault> {
   const coins = new Map<ChainId, string>();
   for (const [index, { chain, coin }] of chains.entries()) {

@@ -1,6 +1,12 @@
 /**
- * `cluster.json`: the parties, their addresses and certificates, and how they compute. The file is parsed once, into a
- * {@link ClusterConfig} with absolute paths and all defaults.
+ * Parses `cluster.json`, which lists the parties, their addresses and certificates, and the cryptographic
+ * parameters. The file is parsed once, into a {@link ClusterConfig} with absolute paths and all defaults
+ * filled in.
+ *
+ * This folder parses and validates the configuration files that users write. settings.ts handles
+ * `settings.json`, with endpoint-settings.ts and notification-settings.ts for parts of it. catalog.ts
+ * combines the lists of tokens, chains, contracts and wallets. operations.ts lists the operations that
+ * settings and rules can name, and json-file.ts turns schema errors into messages for the user.
  */
 
 import { dirname, normalize, resolve } from 'node:path';
@@ -32,19 +38,22 @@ import { tokenFaults } from './token-list.js';
 
 export interface ClusterParty {
   readonly name: PartyName;
-  /** IP address without brackets, or DNS name. The party listens there, and its peers dial it. */
+  /**
+   * An IP address without brackets, or a DNS name. The party listens on this host, and its peers connect to
+   * it.
+   */
   readonly host: string;
   readonly port: number;
-  /** `host:port`, an IPv6 host in brackets. */
+  /** The address as `host:port`, with an IPv6 host in brackets. */
   readonly address: string;
   readonly certPath: string;
-  /** Each machine needs only the key of its own party. */
+  /** The path of the party's private TLS key. Each machine needs only the key of its own party. */
   readonly keyPath: string;
   /** SHA-256 of the party's certificate (DER), 64 lower-case hex digits. Pins the certificate. */
   readonly fingerprint?: string | undefined;
 }
 
-/** A cluster file, read and checked. Its parties are in the order of the file. */
+/** A parsed and validated cluster file. Its parties are sorted by name. */
 export interface ClusterConfig extends Catalog {
   /** Absolute path of the cluster file. */
   readonly path: string;
@@ -53,15 +62,23 @@ export interface ClusterConfig extends Catalog {
   readonly curve: CurveName;
   readonly security: SecurityBits;
   readonly multiplication: Multiplication['name'];
-  /** The policy of the file, or all parties together. */
+  /** The signing policy from the file. By default, all parties must sign together. */
   readonly policy: Policy;
-  /** Whether the file gave a policy. */
+  /** Whether the file specifies a signing policy. */
   readonly policyGiven: boolean;
-  /** What the lists of the approval policy call addresses, where that policy decides. */
+  /**
+   * The labels that the lists of the approval policy give to addresses. Set only if the approval policy
+   * decides on requests.
+   */
   readonly names?: ReadonlyMap<string, string> | undefined;
-  /** The recipients that the rules of that policy name outside its lists. */
+  /**
+   * The recipient addresses that the rules of the approval policy contain directly, and not through a list.
+   */
   readonly payees?: ReadonlySet<string> | undefined;
-  /** Absolute path of the list of SSH servers, and their names by fingerprint. */
+  /**
+   * `knownHostsPath` is the absolute path of the list of SSH servers. `hosts` maps the fingerprints of their
+   * host keys to their names.
+   */
   readonly knownHostsPath?: string | undefined;
   readonly hosts: ReadonlyMap<string, string>;
 }
@@ -85,19 +102,19 @@ function parseHost(text: string): string | undefined {
   }
   const host = text.toLowerCase();
   const topLabel = host.slice(host.lastIndexOf('.') + 1);
-  // Some resolvers take a name whose last label has only digits for an IPv4 address.
+  // Reject a name whose last label has only digits, because some resolvers treat it as an IPv4 address.
   return z.hostname().safeParse(host).success && !/^\d*$/.test(topLabel) ? host : undefined;
 }
 
 export interface Address {
-  /** Without brackets. */
+  /** The host, without the brackets of an IPv6 address. */
   readonly host: string;
   readonly port: number;
   /** Host and port, as text. */
   readonly address: string;
 }
 
-/** Host and port of `host:port` or `[ipv6]:port`, or `undefined`. */
+/** Parses `host:port` or `[ipv6]:port`. Returns undefined if the text is not a valid address. */
 export function parseListenAddress(text: string): Address | undefined {
   const [, hostText, portText] = /^(.*):([1-9]\d{0,4})$/.exec(text) ?? [];
   const host = hostText === undefined ? undefined : parseHost(hostText);
@@ -106,10 +123,12 @@ export function parseListenAddress(text: string): Address | undefined {
   return { host, port, address: `${host.includes(':') ? `[${host}]` : host}:${port}` };
 }
 
-/** Hosts that stand for all addresses of a machine. */
+/** The wildcard hosts, which mean all addresses of a machine. */
 const ALL: readonly string[] = ['0.0.0.0', '::'];
 
-/** Host and port of an address that peers can dial, or `undefined`. */
+/**
+ * Parses an address that peers can connect to. Returns undefined for an invalid address or a wildcard host.
+ */
 export function parseAddress(text: string): Address | undefined {
   const address = parseListenAddress(text);
   return address === undefined || ALL.includes(address.host) ? undefined : address;
@@ -156,7 +175,8 @@ const partySchema = z.strictObject({
 });
 
 /**
- * The file. crypto/access/policy.ts parses `policy`. docs/reference/cli.md is generated from the descriptions.
+ * The schema of the cluster file. The `policy` field is parsed by crypto/access/policy.ts. The descriptions
+ * are used to generate docs/reference/cli.md.
  */
 export const clusterSchema = z.strictObject({
   ca_cert: pathField.describe('certificate of the CA that issued the certificates of all parties, PEM'),
@@ -208,7 +228,7 @@ const words: FileWords = {
   documentation: 'docs/reference/cli.md',
 };
 
-/** The first value that two fields share. `values` are [field, value] pairs. */
+/** Returns a problem for the first value that occurs in two fields. `values` are [field, value] pairs. */
 function duplicate(values: readonly (readonly [string, string])[]): Fault | undefined {
   const seen = new Map<string, string>();
   for (const [field, value] of values) {
@@ -237,7 +257,8 @@ function crossCheck(file: z.output<typeof clusterSchema>): Fault | undefined {
       ]),
     ]);
   if (repeated !== undefined) return repeated;
-  // The party's certificate names its host, too. The certificate would then name two parties.
+  // A party's certificate also names its host. If the host were another party's name, the certificate would
+  // name two parties.
   for (const party of parties)
     if (parties.some((other) => other !== party && other.name === party.address.host))
       return {
@@ -247,7 +268,7 @@ function crossCheck(file: z.output<typeof clusterSchema>): Fault | undefined {
   return undefined;
 }
 
-/** The policy of the file, or all parties together. Throws `CONFIG`. */
+/** Parses the signing policy of the file. By default, all parties must sign together. Throws `CONFIG`. */
 function readPolicy(json: unknown, names: readonly PartyName[], shown: string): Policy {
   if (json === undefined) return allOf(names);
   try {
@@ -258,19 +279,19 @@ function readPolicy(json: unknown, names: readonly PartyName[], shown: string): 
   }
 }
 
-/** Values of the command line that override the cluster file. */
+/** Command-line options that override the cluster file. */
 export interface ClusterOverrides {
   readonly multiplication?: Multiplication['name'];
 }
 
 /**
- * Reads the cluster file at `path`. Paths in it are relative to its folder. Throws `CONFIG`, one line that names the field
- * and the fix, or `FILE` when the file cannot be read.
+ * Reads the cluster file at `path`. Paths in the file are relative to its folder. Throws `CONFIG` with one
+ * line that names the field and the fix, or `FILE` if the file cannot be read.
  */
 export const loadCluster = (path: string, overrides: ClusterOverrides = {}): ClusterConfig =>
   parseCluster(readText(resolve(path), { hint: 'name the cluster file with --config' }), path, overrides);
 
-/** The cluster file with the content `text`, as it would be at `path`. Throws like {@link loadCluster}. */
+/** Parses `text` as if it were the cluster file at `path`. Throws like {@link loadCluster}. */
 export function parseCluster(text: string, path: string, overrides: ClusterOverrides = {}): ClusterConfig {
   const absolute = resolve(path);
   const shown = displayPath(absolute);
@@ -278,7 +299,7 @@ export function parseCluster(text: string, path: string, overrides: ClusterOverr
   const [fault = crossCheck(file)] = [...tokenFaults(file.tokens), ...catalogFaults(file)];
   if (fault !== undefined) throw faultyFile(shown, fault);
   const fromFile = (name: string): string => resolve(dirname(absolute), name);
-  // Each party's file may list the parties in its own order.
+  // Sort by name, because the files of different parties may list the parties in different orders.
   const parties = file.parties.toSorted((a, b) => (a.name < b.name ? -1 : 1));
   const knownHostsPath = file.known_hosts === undefined ? undefined : fromFile(file.known_hosts);
   return {
@@ -311,8 +332,9 @@ export const partiesOf = ({ parties }: Pick<ClusterConfig, 'parties'>): readonly
   parties.map(({ name }) => name);
 
 /**
- * Throws `FILE` if another user can change the cluster file, or the certificates and the key of the party `self`. They
- * decide who can ask its daemon to sign.
+ * Throws `FILE` if another user can change the cluster file, the CA's certificate, the list of known hosts,
+ * or the certificate or key of the party `self`. These files determine who can ask the party's daemon to
+ * sign.
  */
 export function checkClusterUnalterable(cluster: ClusterConfig, self: PartyName): void {
   const { certPath, keyPath } = clusterParty(cluster, self);

@@ -1,4 +1,4 @@
-/** The list of contracts that an organisation keeps, each with the functions that may be called. */
+/** The list of contracts that an organisation uses, each with the functions whose calls can be decoded. */
 
 import { z } from 'zod';
 import type { Catalog, Contract } from '../content/catalog.js';
@@ -45,7 +45,10 @@ export const contractSchema = z.strictObject({
 
 export const contractList = z.array(contractSchema);
 
-/** A contract is found by chain and address, so each is listed once. No contract may pass for a token by its name. */
+/**
+ * Checks the listed contracts. A contract is looked up by chain and address, so it must be listed only once.
+ * Its name must not imitate the symbol of a token at another address.
+ */
 export function* contractFaults(catalog: Omit<Catalog, 'wallets'>, prefix?: string): Generator<Fault> {
   const owners = new Map<string, string>();
   const symbols = new Map(

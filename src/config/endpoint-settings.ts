@@ -1,4 +1,4 @@
-/** The settings that open the endpoints of a daemon: monitor, API, console, ssh-agent and PKCS#11. */
+/** The settings that enable the endpoints of a daemon: monitor, API, console, ssh-agent and PKCS#11. */
 
 import { resolve } from 'node:path';
 import { z } from 'zod';
@@ -24,13 +24,13 @@ const listenField = (example: string) =>
     .describe(`\`HOST:PORT\` to listen on, such as \`${example}\``);
 
 const isLoopback = (address: string): boolean =>
-  // A faulty address has its own error.
+  // Treat an invalid address as loopback here, because another check already reports it.
   ['127.0.0.1', '::1'].includes(parseListenAddress(address)?.host ?? '::1');
 
 const needsTls = (otherwise: string) =>
   rule('would be served without TLS to other machines', `use a loopback address, or ${otherwise}`);
 
-/** Replaces the text of a checked `address` by its host and port. */
+/** Adds the parsed host and port of an `address` that has already been validated. */
 const withAddress = <T extends { address: string }>(fields: T) => ({
   ...fields,
   ...parseListenAddress(fields.address)!,
@@ -82,7 +82,7 @@ export const apiSchema = z
   .refine(({ address, tls }) => tls || isLoopback(address), needsTls('leave out "tls"'))
   .transform(withAddress);
 
-/** Whether browsers allow passkeys at an origin: over HTTPS, or on their own machine. */
+/** Whether browsers allow passkeys at an origin. It must use HTTPS, or be `localhost`. */
 function isConsoleOrigin(text: string): boolean {
   if (!URL.canParse(text)) return false;
   const { origin, protocol, hostname } = new URL(text);

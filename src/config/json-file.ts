@@ -1,38 +1,43 @@
-/** JSON files that users write. An error is one line that names the field and the fix. */
+/**
+ * Parses and validates JSON files that users write. Each error is one line that names the field and the fix.
+ */
 
 import type { z } from 'zod';
 import { MpcError } from '../core/errors.js';
 import { checkFieldsOnce, fieldName } from '../core/json.js';
 import { jsonSlip } from '../core/json-slips.js';
 
-/** What is wrong with a file, beginning with the field, and what to do about it. */
+/** A problem in a file. `what` describes it, beginning with the field, and `hint` says how to fix it. */
 export interface Fault {
   readonly what: string;
   readonly hint: string;
 }
 
-/** Texts for one kind of file. */
+/** The parts of error messages that depend on the type of file. */
 export interface FileWords {
-  /** The fields of the object at `path`. */
+  /** Returns the names of the fields that the object at `path` may have. */
   readonly fieldsAt: (path: readonly PropertyKey[]) => readonly string[];
-  /** What to write in the place of an unknown field, where its meaning can be guessed. */
+  /** Returns a hint on what to write instead of an unknown field, if the user's intention can be guessed. */
   readonly insteadOf?: (path: readonly PropertyKey[], field: string) => string | undefined;
-  /** For a list or text that is too short or too long. */
+  /** Describes a list or string that is too short or too long. */
   readonly size: (field: string, issue: z.core.$ZodIssueTooSmall | z.core.$ZodIssueTooBig) => Fault;
-  /** Where the file is described. */
+  /** The path of the page that documents the file. */
   readonly documentation: string;
 }
 
-/** Message and hint of a check in a schema. */
+/** Builds the error message and hint for a check in a zod schema. */
 export const rule = (error: string, hint: string) => ({ error, params: { hint } });
 
-/** A value of the file as text, shortened. */
+/** Formats a value from the file for an error message, shortened to 60 characters. */
 export function show(value: unknown): string {
   const text = jsonOf(value);
   return text.length > 60 ? `${text.slice(0, 57).replace(/\p{Cs}$/u, '')}…` : text;
 }
 
-/** A value as JSON. JSON.parse reads deeper nesting than JSON.stringify can write. */
+/**
+ * Serialises a value as JSON. This can fail, because `JSON.parse` accepts deeper nesting than
+ * `JSON.stringify` can write.
+ */
 function jsonOf(value: unknown): string {
   try {
     return JSON.stringify(value) ?? 'nothing';
@@ -41,7 +46,7 @@ function jsonOf(value: unknown): string {
   }
 }
 
-/** Explains an issue of zod to the user. */
+/** Converts a zod issue into a message and a hint for the user. */
 function describeIssue(issue: z.core.$ZodIssue, words: FileWords): Fault {
   const field = fieldName(issue.path) || 'the file';
   switch (issue.code) {
@@ -73,7 +78,10 @@ function describeIssue(issue: z.core.$ZodIssue, words: FileWords): Fault {
   }
 }
 
-/** The JSON value of `text`. Throws `CONFIG` with the line at which it is not JSON, or the field that stands twice. */
+/**
+ * Parses `text` as JSON. Throws `CONFIG` with the line of a syntax error, or with the name of a duplicate
+ * field.
+ */
 export function parseJson(text: string, shown: string): unknown {
   const value = valueIn(text, shown);
   checkFieldsOnce(text, shown, 'CONFIG');
@@ -87,7 +95,8 @@ function valueIn(text: string, shown: string): unknown {
     const message = String(error instanceof Error ? error.message : error).replace(/\s+/g, ' ');
     const position = /at position (\d+)/.exec(message)?.[1];
     const line = position === undefined ? undefined : text.slice(0, Number(position)).split('\n').length;
-    // V8 quotes the text around some errors, and a URL may be a secret.
+    // V8 quotes the text around some errors. Remove that quotation if the file contains a URL, because a URL
+    // may be a secret.
     const reason = text.includes('://') ? message.replace(/(, )?(\.{3})?".*/, '') : message;
     throw new MpcError('CONFIG', `${shown}${line === undefined ? '' : `:${line}`}: not valid JSON`, {
       hint: `correct the syntax (${jsonSlip(text) ?? reason})`,
@@ -98,18 +107,24 @@ function valueIn(text: string, shown: string): unknown {
 export const faultyFile = (shown: string, { what, hint }: Fault): MpcError =>
   new MpcError('CONFIG', `${shown}: ${what}`, { hint });
 
-/** `error` about something in a file, with the name of the file. */
+/** Returns a `CONFIG` error that puts the name of the file before the message of the given error. */
 export const within = (shown: string, { message, hint, cause }: MpcError): MpcError =>
   new MpcError('CONFIG', `${shown}: ${message}`, { hint, cause });
 
-/** The fields of a file by its `schema`. Throws `CONFIG` that names the first faulty field. */
+/**
+ * Validates the JSON of a file against `schema`, and returns its fields. Throws `CONFIG` with the first
+ * invalid field.
+ */
 export function parseFields<T>(schema: z.ZodType<T>, json: unknown, shown: string, words: FileWords): T {
   const parsed = judge(schema, json, shown, words);
   if (!parsed.success) throw faultyFile(shown, describeIssue(parsed.error.issues[0]!, words));
   return parsed.data;
 }
 
-/** The result of zod. It throws for some values, such as an object in place of a list whose length is no number. */
+/**
+ * Runs zod, and converts its exceptions into `CONFIG` errors. zod throws for some values, for example if it
+ * expects a list and gets an object whose `length` is not a number.
+ */
 function judge<T>(schema: z.ZodType<T>, json: unknown, shown: string, words: FileWords) {
   try {
     return schema.safeParse(json, { reportInput: true });

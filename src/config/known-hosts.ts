@@ -1,8 +1,10 @@
-/** The names of SSH servers by their keys, from a file `known_hosts` as OpenSSH writes it (sshd(8)). */
+/**
+ * Reads the names and host keys of SSH servers from a `known_hosts` file in the format of OpenSSH (sshd(8)).
+ */
 import { fingerprintOf } from '../content/ssh/wire.js';
 import { unwrapped } from '../core/saved-text.js';
 
-/** How many fields a public key of each type has, its type included. */
+/** The number of fields in the encoding of each type of public key, including the field for the type. */
 const FIELDS: ReadonlyMap<string, number> = new Map([
   ['ssh-ed25519', 2],
   ['ssh-rsa', 3],
@@ -12,12 +14,17 @@ const FIELDS: ReadonlyMap<string, number> = new Map([
   ['ecdsa-sha2-nistp521', 3],
 ]);
 
-/** Most lines of one wrapped entry: enough for RSA with 8192 bits in lines of 40 characters. */
+/**
+ * The maximum number of lines over which one entry may be wrapped. This is enough for an 8192-bit RSA key in
+ * lines of 40 characters.
+ */
 const MAX_LINES = 40;
 
 /**
- * The names of each key by its fingerprint, as `ssh-keygen -l` prints it. Each line gives its names as they are written, with spaces
- * between the lines. The fingerprint of an authority or a revoked key stands after its marker, as in `@revoked SHA256:…`.
+ * Maps the fingerprint of each host key, as `ssh-keygen -l` prints it, to the names of its servers. The names
+ * of each line are kept as they are written, and those of several lines are joined with spaces. For a
+ * certificate authority or a revoked key, the map key starts with the line's marker, as in `@revoked
+ * SHA256:…`.
  */
 export function parseKnownHosts(text: string): ReadonlyMap<string, string> {
   const hosts = new Map<string, string>();
@@ -45,7 +52,10 @@ export function parseKnownHosts(text: string): ReadonlyMap<string, string> {
   return hosts;
 }
 
-/** The key at the start of `text`, which is its type and its base64. A key's own fields tell where it ends. */
+/**
+ * Decodes the public key at the start of `text`, which consists of the key type followed by base64. The
+ * length prefixes inside the key show where it ends. Returns undefined if there is no complete key.
+ */
 function wholeKey(text: string): Buffer | undefined {
   const [, type = '', digits = ''] = /^([a-z0-9-]+)(AAAA[A-Za-z0-9+/]*)/.exec(text) ?? [];
   const fields = FIELDS.get(type);

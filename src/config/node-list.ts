@@ -1,4 +1,7 @@
-/** The Ethereum nodes that the settings name. The URL of a node may hold an API key, so no error quotes it. */
+/**
+ * The list of Ethereum nodes in the settings. The URL of a node may contain an API key, so no error message
+ * quotes it.
+ */
 import { z } from 'zod';
 
 const nodeSchema = z.strictObject({
@@ -18,7 +21,10 @@ function isNodeUrl(text: unknown): boolean {
   return (protocol === 'https:' || protocol === 'http:') && port !== '0';
 }
 
-/** The faults whose usual error would quote a URL. */
+/**
+ * Finds the problems for which the standard error message would quote a URL, and describes them without the
+ * URL.
+ */
 function faultOf(value: unknown): string | undefined {
   if (!Array.isArray(value)) return 'is not a list';
   const nodes = value as readonly (Partial<NodeAddress> | null)[];

@@ -1,4 +1,7 @@
-/** The settings for notifications. The URL of a chat webhook is a secret, so it has a file of its own, and no error quotes it. */
+/**
+ * The settings for notifications. The URL of a chat webhook is a secret, so it is kept in a separate file,
+ * and no error message quotes it.
+ */
 import { z } from 'zod';
 import { MpcError } from '../core/errors.js';
 import { type Output, pathField } from './setting-fields.js';
@@ -32,7 +35,10 @@ const hasUrl = (value: unknown, depth = 3): boolean =>
         .flat()
         .some((each) => hasUrl(each, depth - 1));
 
-/** Throws `CONFIG` for a URL that the error of a later check would quote. The arguments of a script may have one. */
+/**
+ * Throws `CONFIG` if a notification setting contains a URL. This runs before the schema, whose error would
+ * quote the URL. The arguments of the `notify` script may contain URLs.
+ */
 export function refuseInlineUrl(json: unknown, shown: string): void {
   const { notifications, notifyEvents, notify } = Object(json) as Record<string, unknown>;
   const fields = { notifications, notifyEvents, notify: Array.isArray(notify) ? notify[0] : notify };

@@ -1,26 +1,39 @@
 /**
- * The operations, as settings.json and approvals.json know them. Both files are read without the code in party/operations, so
- * the names stand here. The compiler holds each operation to its row.
+ * The table of operations, with the properties that settings.json and approvals.json need. The table is here
+ * because both files are parsed without loading the code in party/operations. The compiler checks that each
+ * operation's implementation agrees with its row.
  */
 import { GRAVE_READING_NAMES, type GraveReading } from '../content/grave.js';
 
 interface Row {
-  /** Whether `"auto"` and programs reject the operation unless `approveAlso` names it. */
+  /**
+   * Whether the approval mode `"auto"` and approval hooks reject the operation unless `approveAlso` lists it.
+   */
   readonly needsPerson: boolean;
   /**
-   * The operation has no rules of its own, and is judged by those for this other one. With `approvals`, people decide in every
-   * approval mode. Otherwise the operation is a lot of requests for the other one.
+   * Set if the operation has no rules of its own, and the rules of this other operation apply to it. If the
+   * value is `approvals`, approvers decide in every approval mode. Otherwise the operation is a batch
+   * operation that consists of requests for the other operation.
    */
   readonly judgedAs?: 'approvals' | 'refresh' | 'reshare';
   /** Whether a rule for the operation can name a key. */
   readonly hasKey: boolean;
-  /** What a request does to the name of its key. */
+  /** The effect of a request on the name of its key. */
   readonly keyName: 'kept' | 'set' | 'set at new holders' | 'freed';
-  /** The rule for the operation in the first draft of approvals.json. `null`: the draft has no general rule for it. */
+  /**
+   * The rule for the operation in the first draft of approvals.json, or `null` if the draft has no general
+   * rule for it.
+   */
   readonly draft: { readonly name: string; readonly approvals: number } | null;
-  /** The harm of a rule that needs no person: "the rule … without a person's approval". `null`: no warning. */
+  /**
+   * The warning for a rule that needs no approver. It completes the sentence "the rule … without human
+   * approval". With `null`, there is no warning.
+   */
   readonly unseen: string | null;
-  /** How the people of a rule can get around those who approve a key's signatures: "they can …". `null`: they cannot. */
+  /**
+   * How the approvers of this operation can bypass the approvers of a key's signatures. It completes the
+   * sentence "they can …". The value is `null` if they cannot.
+   */
   readonly bypass: string | null;
 }
 
@@ -31,16 +44,17 @@ const ROWS = {
     needsPerson: false,
     hasKey: true,
     keyName: 'kept',
-    // The draft has several rules, each for some kinds: one for all would defeat their limits.
+    // The draft has several rules for specific message types instead, because a general rule would defeat
+    // their limits.
     draft: null,
-    // The warnings depend on the conditions of the rule.
+    // The warnings for `sign` depend on the conditions of the rule.
     unseen: null,
     bypass: null,
   },
   keygen: {
     needsPerson: false,
     hasKey: false,
-    // A new key has no name to give up, and a pending key that is completed keeps its name.
+    // A new key has no previous name to lose, and a pending key keeps its name when it is completed.
     keyName: 'kept',
     draft: { name: 'new keys', approvals: 2 },
     unseen: null,
@@ -91,7 +105,7 @@ const ROWS = {
     hasKey: false,
     keyName: 'kept',
     draft: { name: 'changes of this file', approvals: 2 },
-    // A rule without a person is an error.
+    // No warning is needed, because a rule for this operation without approvers is an error.
     unseen: null,
     bypass: null,
   },
@@ -119,15 +133,15 @@ export type RuleOperation = {
   [N in OperationName]: RowOf<N> extends { judgedAs: string } ? never : N;
 }[OperationName];
 
-/** The operation whose rules judge a request for `operation`. */
+/** Returns the operation whose rules apply to a request for `operation`. */
 export const ruleOperationOf = (operation: string): string =>
   OPERATION_ROWS[operation as OperationName]?.judgedAs ?? operation;
 
-/** Whether people decide on the operation in every approval mode. */
+/** Whether approvers decide on the operation in every approval mode. */
 export const isForPeopleOnly = (operation: string): boolean =>
   OPERATION_ROWS[operation as OperationName]?.judgedAs === 'approvals';
 
-/** Whether the operation asks for one approval of many requests. */
+/** Whether the operation is a batch operation, in which one approval covers many requests. */
 export const isLot = (operation: string): operation is 'refresh-all' | 'reshare-all' =>
   ruleOperationOf(operation) !== operation && !isForPeopleOnly(operation);
 
@@ -135,7 +149,10 @@ export const RULE_OPERATIONS = OPERATION_NAMES.filter(
   (name): name is RuleOperation => ruleOperationOf(name) === name,
 );
 
-/** A value of `approveAlso`: bare digests, a grave reading, an operation that needs a person, or whole lots. */
+/**
+ * A value of `approveAlso`: raw digests, whole batch operations, a risk flag, or an operation that needs
+ * human approval by default.
+ */
 export type Grave =
   | 'digests'
   | 'lots'

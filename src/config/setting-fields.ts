@@ -1,11 +1,13 @@
-/** The kinds of field that several settings share: times and paths. */
+/** The field schemas that several settings share: durations and paths. */
 
 import { resolve } from 'node:path';
 import { z } from 'zod';
 import { MAX_DURATION_MILLIS, MAX_PERIOD_DAYS, parseDuration, parsePeriod } from '../core/duration.js';
 import { rule } from './json-file.js';
 
-/** The output of the schema that a function makes for a folder. Paths in the output are absolute. */
+/**
+ * The output type of a schema that a function builds for a given folder. Paths in the output are absolute.
+ */
 export type Output<F extends (folder: string) => z.ZodType> = Readonly<z.output<ReturnType<F>>>;
 
 export const millisField = (parse: (text: string) => number | undefined, hint: string) =>
@@ -21,23 +23,23 @@ export const durationField = millisField(
   `write for example "24h", "90m" or "30s", at most "${Math.floor(MAX_DURATION_MILLIS / 3_600_000)}h"`,
 );
 
-/** For how long something is kept. */
+/** The schema of a retention period, such as `7d`. */
 export const periodField = millisField(
   parsePeriod,
   `write for example "7d" or "36h", at most "${MAX_PERIOD_DAYS}d"`,
 );
 
-/** The same, where something may be kept for ever, or not at all. */
+/** Like {@link periodField}, but also accepts `forever` and zero. */
 export const keepingField = millisField(
   (text) =>
     /^for ?ever$/.test(text) ? Number.POSITIVE_INFINITY : /^0[smhd]?$/.test(text) ? 0 : parsePeriod(text),
   `write "forever", "0d" or for example "90d", at most "${MAX_PERIOD_DAYS}d"`,
 );
 
-/** A path or an argument for the system. */
+/** The schema of a path or an argument that is passed to the operating system. */
 export const systemText = z
   .string()
   .refine((text) => !text.includes('\0'), rule('holds a zero character', 'remove it'));
 
-/** A path, relative to `folder`. */
+/** Returns the schema of a path that is resolved relative to `folder`. */
 export const pathField = (folder: string) => systemText.min(1).transform((path) => resolve(folder, path));

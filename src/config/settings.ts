@@ -1,10 +1,12 @@
 /**
- * `settings.json`: how the daemon of one party works on its machine, and which requests of other parties it approves. The
- * file is optional, because every field has a default. Each setting is declared once: its schema checks the field,
- * describes it for docs/reference/cli.md, and makes the value and the type that the daemon uses.
+ * Parses `settings.json`, which configures the daemon of one party and determines which requests of other
+ * parties it approves. The file is optional, because every field has a default. Each setting is declared
+ * once: its schema validates the field, describes it for docs/reference/cli.md, and produces the value and
+ * the type that the daemon uses.
  *
- * Whoever can change this file, or a program that it names, decides what gets signed. So the daemon uses them only if nobody
- * but this user and root can change them: see {@link checkUnalterable}.
+ * Anyone who can change this file, or an executable that it names, can decide what gets signed. The daemon
+ * therefore uses these files only if nobody but its own user and root can change them. See
+ * {@link checkUnalterable}.
  */
 
 import { dirname, join, resolve } from 'node:path';
@@ -42,26 +44,32 @@ export type {
   SshAgentPlace,
 } from './endpoint-settings.js';
 
-/** A settings file, read and checked. `path` names the file, if there is one. `warnings` name likely mistakes. */
+/**
+ * Parsed and validated settings. `path` is the path of the file, if there is one. `warnings` describes likely
+ * mistakes.
+ */
 export type Settings = ReturnType<typeof settingsOf> & {
   readonly path?: string;
   readonly warnings?: string[];
 };
 
 /**
- * Who decides on requests: the user (`manual`), nobody (`auto`), a program, or the approval policy. Only the policy decides on
- * this party's own requests.
+ * The approval mode, which says who decides on requests: the operator (`manual`), nobody (`auto`), an
+ * approval hook, or the approval policy. Only the approval policy also decides on this party's own requests.
  */
 export type ApprovalRule = Readonly<z.output<typeof ruleField>> | ApprovalCommand;
 export type ApprovalCommand = Output<typeof commandSchema>;
 export type BackupPlace = Output<typeof backupSchema>;
 
-/** A program of the user that the daemon runs: see daemon/approvals/program.ts. */
+/**
+ * An executable that the user provides and the daemon runs, such as an approval hook. See
+ * daemon/approvals/program.ts.
+ */
 export interface UserProgram {
-  /** Absolute path. */
+  /** The absolute path of the executable. */
   readonly program: string;
   readonly args: readonly string[];
-  /** The working folder of the program: the folder of the settings. */
+  /** The working directory of the executable, which is the folder of the settings file. */
   readonly folder: string;
   readonly timeoutMillis: number;
 }
@@ -71,7 +79,10 @@ export interface SettingsSource {
   readonly stateFolder: string;
   /** The file that `--settings` names. Default: `settings.json` in the state folder, if there is one. */
   readonly file?: string | undefined;
-  /** The caller replaces `backup.to` or does not use it, so that file is not checked. */
+  /**
+   * True to skip the check of the recovery key in `backup.to`, because the caller replaces that file or does
+   * not use it.
+   */
   readonly replacesRecoveryKey?: boolean;
 }
 
@@ -79,7 +90,7 @@ export const SETTINGS_FILE = 'settings.json';
 export const CONTROL_SOCKET = 'control.sock';
 const MAX_PRESIGNATURES = 1024;
 const MAX_ARGUMENTS = 64;
-/** How long the program of `notify` may take. */
+/** The time limit for the `notify` script. */
 const NOTIFY_MILLIS = 30_000;
 
 const ruleField = z
@@ -90,7 +101,7 @@ const ruleField = z
   )
   .transform((by) => ({ by }));
 
-/** A program and its arguments. */
+/** The schema of a command line: an executable and its arguments. */
 const programField = z
   .tuple([systemText.min(1)], systemText)
   .refine(
@@ -122,7 +133,10 @@ const backupSchema = (folder: string) =>
       ),
   });
 
-/** The schema of a settings file in `folder`. A file whose `approval` is an object has {@link commandSchema} for that field. */
+/**
+ * Returns the schema of a settings file in `folder`. If the file's `approval` is an object,
+ * {@link commandSchema} is used for that field instead.
+ */
 export const settingsSchema = (folder: string) =>
   z.strictObject({
     approval: ruleField
@@ -248,16 +262,19 @@ function fieldsAt(schema: z.ZodType, path: readonly PropertyKey[]): string[] {
   return Object.keys(object.properties ?? {});
 }
 
-/** Whether `approval` is an object. Errors then speak of a command. */
+/**
+ * Whether `approval` is an object. It is then validated as an approval hook, so that errors refer to the
+ * fields of a hook.
+ */
 function isCommanded(json: unknown): boolean {
   const approval: unknown = (json as { approval?: unknown } | null)?.approval;
   return typeof approval === 'object' && approval !== null && !Array.isArray(approval);
 }
 
 /**
- * The settings of a party, or the defaults when there is no file and none was named. Paths in the file are relative to its
- * folder. Throws `CONFIG`, one line that names the field and the fix, or `FILE` when the file cannot be read or other users
- * can change it.
+ * Loads the settings of a party. Returns the defaults if no file was named and the default file does not
+ * exist. Paths in the file are relative to its folder. Throws `CONFIG` with one line that names the field and
+ * the fix, or `FILE` if the file cannot be read or other users can change it.
  */
 export function loadSettings(
   { stateFolder, file, replacesRecoveryKey }: SettingsSource,
@@ -282,7 +299,7 @@ export function loadSettings(
   return warnings.length > 0 ? { path, warnings, ...settings } : { path, ...settings };
 }
 
-/** Periods such as "3m", whose author may have meant months. */
+/** Warns about periods such as "3m", which mean minutes although their author may have meant months. */
 const minuteWarnings = (json: Record<string, unknown>): string[] =>
   ['refreshEvery', 'keepResults', 'keepMessages'].flatMap((field) => {
     const value = json[field];
@@ -292,7 +309,10 @@ const minuteWarnings = (json: Record<string, unknown>): string[] =>
       : [];
   });
 
-/** One setting, for a command that needs no other. Other fields may be invalid, and programs may be missing. */
+/**
+ * Loads a single setting, for a command that needs no other. This works even if other fields are invalid or
+ * the executables that they name are missing.
+ */
 export const loadSetting = <F extends 'control' | 'backup' | 'approval' | 'notifications'>(
   source: SettingsSource,
   field: F,
@@ -301,7 +321,10 @@ export const loadSetting = <F extends 'control' | 'backup' | 'approval' | 'notif
 const withOnly = (json: unknown, field: string): unknown =>
   json instanceof Object && !Array.isArray(json) ? { [field]: Reflect.get(json, field) } : json;
 
-/** Whoever can change this file gets the shares. */
+/**
+ * Throws `FILE` if the public recovery key is missing or other users can change it. Anyone who can replace
+ * this file can have the shares backed up to their own key.
+ */
 function checkRecoveryKey(path: string): void {
   if (!exists(path))
     throw new MpcError('FILE', `${displayPath(path)} does not exist`, {
@@ -335,7 +358,10 @@ function settingsOf(json: unknown, path: string, stateFolder: string) {
   } as const;
 }
 
-/** The default address of a party's console. Each party has its own port, for people who use several consoles. */
+/**
+ * Returns the default address of a party's console. Each party gets a different port, so that an approver can
+ * use several consoles on one machine.
+ */
 export function usualConsole(
   parties: readonly PartyName[],
   self: PartyName,
@@ -344,7 +370,7 @@ export function usualConsole(
   return { address: `127.0.0.1:${port}`, origin: `http://localhost:${port}` };
 }
 
-/** Throws `CONFIG` for a program that {@link checkUserProgram} refuses. */
+/** Like {@link checkUserProgram}, but throws `CONFIG` with the name of the setting. */
 function checkNamedProgram(program: UserProgram, shown: string): void {
   try {
     checkUserProgram(program);
@@ -355,8 +381,9 @@ function checkNamedProgram(program: UserProgram, shown: string): void {
 }
 
 /**
- * Throws `FILE` unless the program can be run and nobody else can change it. The same holds for each argument that is a
- * file, such as a script for an interpreter. The program must check the other files that it reads.
+ * Throws `FILE` unless the executable can be run and no other user can change it. Each argument that is a
+ * file, such as a script for an interpreter, must also be protected from other users. The executable itself
+ * must check any other files that it reads.
  */
 export function checkUserProgram({ program, args, folder }: UserProgram): void {
   checkUnalterable(program);

@@ -1,6 +1,7 @@
 /**
- * The list of tokens that an organisation keeps. A token is found by chain and address, and named by its symbol: both are
- * unique, and no symbol is that of the chain's own coin, because a rule or an approver would mistake the token for the coin.
+ * The list of tokens that an organisation uses. A token is looked up by chain and address, and is shown by
+ * its symbol, so both must be unique on a chain. A token must not have the symbol of the chain's native coin,
+ * because a rule or an approver would mistake the token for the coin.
  */
 
 import { z } from 'zod';
@@ -23,7 +24,10 @@ export const symbolSchema = z
     rule('is not a symbol', 'use 1 to 16 letters and digits'),
   );
 
-/** The id of a chain, or `solana` in any case. Not a union, whose error would name no cause. */
+/**
+ * The schema of a chain id, or of `solana` in upper or lower case. It is not a zod union, because the error
+ * of a union would not say what is wrong.
+ */
 export const chainId = z.unknown().transform((input, context): ChainId => {
   if (typeof input === 'string' && /^sol(ana)?$/i.test(input)) return SOLANA;
   const { data, error } = z.int().min(1).safeParse(input, { reportInput: true });
@@ -38,7 +42,10 @@ export const tokenSchema = z.strictObject({
   decimals: z.int().min(0).max(77).describe('number of decimal places'),
 });
 
-/** A token of Solana may call its address `mint`, and needs no chain: no other chain has such addresses. */
+/**
+ * Normalises the entry of a Solana token. Such an entry may write `mint` instead of `address`, and may omit
+ * the chain, because no other chain has addresses of that form.
+ */
 function withUsualFields(entry: unknown): unknown {
   if (typeof entry !== 'object' || entry === null) return entry;
   if ('mint' in entry && !('address' in entry)) {
@@ -52,14 +59,17 @@ const mintSchema = z
   .string()
   .refine(isSolanaAddress, rule('is not the address of a mint', 'write its 32 bytes in base58'));
 
-/** The chain says which form the address has. */
+/** The schema of a token, with a check that the address has the right format for its chain. */
 const checkedToken = tokenSchema.check(({ value: { chain, address }, issues }) => {
   const { error } = (chain === SOLANA ? mintSchema : addressSchema).safeParse(address, { reportInput: true });
   for (const issue of error?.issues ?? [])
     issues.push({ ...issue, path: ['address'] } as z.core.$ZodRawIssue);
 });
 
-/** The list in a file, for its schema. List tokens of ERC-20 only: the same calls move the items of collections. */
+/**
+ * The schema of the token list in a file. On Ethereum, only ERC-20 tokens may be listed: NFT collections have
+ * the same calls, but those move items and not amounts.
+ */
 export const tokenList = z
   .array(z.preprocess(withUsualFields, checkedToken))
   .refine(
@@ -70,13 +80,16 @@ export const tokenList = z
     ),
   );
 
-/** The fault of an address with a wrong checksum, which stands at `field` of a file. */
+/** Builds the problem for an address with a wrong checksum in `field` of a file. */
 export const checksumFault = (field: string, address: string): Fault => ({
   what: `${field} ${show(address)} has a wrong checksum`,
   hint: 'a character is probably wrong: copy the address again from its source',
 });
 
-/** Tokens whose addresses have a wrong checksum. The schema lets them pass: an approval policy in force may have some. */
+/**
+ * Finds tokens whose addresses have a wrong checksum. The schema accepts them, because an approval policy in
+ * force may contain some.
+ */
 export function* tokenFaults(tokens: readonly Token[]): Generator<Fault> {
   for (const [index, { address }] of tokens.entries())
     if (hasWrongChecksum(address)) yield checksumFault(`tokens[${index}].address`, address);

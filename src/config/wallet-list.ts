@@ -25,12 +25,15 @@ export const walletSchema = z.strictObject({
     ),
 });
 
-/** The list in a file, for its schema. Descriptors are judged apart: an error of a schema would repeat a private key. */
+/**
+ * The schema of the wallet list in a file. Descriptors are validated separately, because a schema error would
+ * quote the descriptor, which may contain a private key.
+ */
 export const walletList = z.array(
   z.preprocess((item) => (typeof item === 'string' ? { descriptor: item } : item), walletSchema),
 );
 
-/** Descriptors that cannot be read. */
+/** Finds descriptors that cannot be parsed, and checks the number of wallets. */
 export function* walletFaults(wallets: readonly Wallet[]): Generator<Fault> {
   if (wallets.length > MAX_WALLETS)
     yield {

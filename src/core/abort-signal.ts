@@ -20,13 +20,14 @@ export function whenAborted(signal: AbortSignal | undefined, act: (reason: MpcEr
 
 export interface CombinedSignal extends Disposable {
   readonly signal: AbortSignal;
-  /** Aborts it, and none of its sources. */
+  /** Aborts the combined signal, but none of its sources. */
   readonly abort: (reason: MpcError) => void;
 }
 
 /**
- * A signal that is aborted with the first of `sources`, for the same reason. Disposing it removes its listeners from the
- * sources. `AbortSignal.any` would leave them there, and a source may live for months.
+ * Returns a signal that is aborted as soon as any of `sources` is aborted, with the same reason. Disposing it
+ * removes its listeners from the sources. `AbortSignal.any` is not used, because it would leave the listeners
+ * there, and a source may live for months.
  */
 export function anyOf(...sources: readonly (AbortSignal | undefined)[]): CombinedSignal {
   const controller = new AbortController();

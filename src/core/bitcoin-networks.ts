@@ -1,6 +1,9 @@
-/** The names of the Bitcoin networks that a key can belong to. content/networks.ts says how each writes addresses. */
+/**
+ * The names of the Bitcoin networks that a key can belong to. The address formats of each network are in
+ * content/networks.ts.
+ */
 
-/** The network of every key that names no other. */
+/** The default network of a key. */
 export const MAIN_NETWORK = 'mainnet';
 
 export const TEST_NETWORKS = ['testnet', 'testnet4', 'signet', 'regtest'] as const;
@@ -10,7 +13,7 @@ export const NETWORK_NAMES = [MAIN_NETWORK, ...TEST_NETWORKS] as const;
 export type NetworkName = (typeof NETWORK_NAMES)[number];
 export type TestNetwork = (typeof TEST_NETWORKS)[number];
 
-/** What Bitcoin Core and wallets call the same networks. */
+/** Other names that Bitcoin Core and wallets use for these networks. */
 const ALIASES: ReadonlyMap<string, NetworkName> = new Map([
   ['main', 'mainnet'],
   ['bitcoin', 'mainnet'],
@@ -18,13 +21,18 @@ const ALIASES: ReadonlyMap<string, NetworkName> = new Map([
   ['testnet3', 'testnet'],
 ]);
 
-/** The network that a user means by `text`, in any case. */
+/**
+ * Returns the network with the name or alias `text`, ignoring case. Returns undefined for an unknown name.
+ */
 export function networkNamed(text: string): NetworkName | undefined {
   const word = text.toLowerCase();
   return NETWORK_NAMES.find((name) => name === word) ?? ALIASES.get(word);
 }
 
-/** Requests and records name only a test network. So those of a main key stay the same in all versions. */
+/**
+ * The `network` field of requests and records. It is present only for a test network, so that the requests
+ * and records of a mainnet key are the same in all versions.
+ */
 export interface OnNetwork {
   readonly network?: TestNetwork;
 }

@@ -29,7 +29,7 @@ function parseHex(hex: string): Uint8Array {
   return bytes;
 }
 
-/** Reads and writes integers in `bytes`. */
+/** Returns a `DataView` of `bytes`, for reading and writing integers. */
 export const viewOf = ({ buffer, byteOffset, length }: Uint8Array): DataView =>
   new DataView(buffer, byteOffset, length);
 
@@ -47,7 +47,7 @@ export function concatBytes(...parts: readonly Uint8Array[]): Uint8Array {
 export const equalBytes = (a: Uint8Array, b: Uint8Array): boolean =>
   a.length === b.length && timingSafeEqual(a, b);
 
-/** Each of `values` once, in bytewise order. */
+/** Returns `values` without duplicates, sorted bytewise. */
 export function sortedUnique(values: readonly Uint8Array[]): Uint8Array[] {
   const sorted = [...values].sort(Buffer.compare);
   return sorted.filter((value, k) => k === 0 || !equalBytes(value, sorted[k - 1]!));
@@ -84,7 +84,7 @@ export function bitLength(value: bigint): number {
   return (hex.length - 1) * 4 + (32 - Math.clz32(Number.parseInt(hex.charAt(0), 16)));
 }
 
-/** The result of `act`, which takes `owned` over. If it fails, `owned` is disposed. */
+/** Runs `act`, which takes ownership of `owned`, and returns its result. Disposes `owned` if `act` fails. */
 export async function disposeOnFailure<T>(owned: Disposable, act: () => Promise<T>): Promise<T> {
   try {
     return await act();
@@ -117,12 +117,12 @@ export class Secret implements Disposable {
     return new Secret(randomBytes(length));
   }
 
-  /** `value` as `length` big-endian bytes. The BigInt itself cannot be wiped. */
+  /** Creates a secret from `value`, as `length` big-endian bytes. The BigInt itself cannot be wiped. */
   static fromBigint(value: bigint, length: number): Secret {
     return new Secret(bigintToBytes(value, length));
   }
 
-  /** How many secrets in this thread are not disposed. For tests. */
+  /** The number of secrets in this thread that have not been disposed. Tests use it to find leaks. */
   static get live(): number {
     return Secret.#live;
   }

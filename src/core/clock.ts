@@ -1,26 +1,38 @@
 import { whenAborted } from './abort-signal.js';
 
-/** Time, as a party and its daemon see it: given from outside, so that tests can drive it. */
+/** The source of time for a party and its daemon. It is injected, so that tests can control it. */
 export interface Clock {
-  /** The time of day. */
+  /** Returns the wall-clock time. */
   now(): Date;
-  /** Milliseconds of a clock that only goes forward. */
+  /** Returns the milliseconds of a monotonic clock. */
   millis(): number;
-  /** Calls `act` after so many milliseconds, unless the timer is disposed before. It keeps no process alive. */
+  /**
+   * Calls `act` after `millis` milliseconds, unless the returned timer is disposed first. The timer does not
+   * keep the process alive.
+   */
   after(millis: number, act: () => void): Disposable;
-  /** Of a clock that may doubt its time: see {@link boundsOf}. */
+  /**
+   * Implemented only by a clock whose time can be uncertain. Use {@link boundsOf} to read the bounds of any
+   * clock.
+   */
   bounds?(): TimeBounds;
 }
 
-/** The time of day, for what must not expire too soon. Milliseconds since 1970. */
+/**
+ * Cautious estimates of the wall-clock time, which keep a wrong clock from making anything expire too soon.
+ * All values are milliseconds since 1970.
+ */
 export interface TimeBounds {
-  /** The time that peers have confirmed. Requests and spend totals expire by it. */
+  /** The time that peers have confirmed. It determines when requests and spend totals expire. */
   readonly agreed: number;
-  /** The same, but after a step of all clocks the earlier time. Results and other stored values expire by it. */
+  /**
+   * Like `agreed`, but shortly after all clocks have jumped, this is the earlier of the old and the new time.
+   * It determines when results and other stored values expire.
+   */
   readonly earliest: number;
-  /** A lifetime that begins now counts from this time. */
+  /** The latest plausible time. A lifetime that begins at this moment is counted from it. */
   readonly latest: number;
-  /** What ends before this time may be deleted. */
+  /** Data that has expired before this time may be deleted. */
   readonly settled: number;
 }
 
@@ -39,7 +51,7 @@ export const systemClock: Clock = {
   },
 };
 
-/** Resolves after so many milliseconds. Rejects with the reason of `signal`. */
+/** Resolves after `millis` milliseconds. If `signal` is aborted first, rejects with its reason. */
 export function pause(clock: Clock, millis: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     const timer = clock.after(millis, () => {

@@ -28,14 +28,16 @@ export type Plain =
 const MAX_DEPTH = 8;
 
 /**
- * Most values in a message, with all its lists, maps and keys. A value of one byte can take hundreds of bytes of memory, so a limit
- * on bytes is not enough. No honest message has more than 6,000.
+ * The maximum number of values in a message, counting all its lists, maps and keys. A value that is encoded
+ * in one byte can take hundreds of bytes of memory, so a limit on bytes is not enough. No honest message has
+ * more than 6,000 values.
  */
 const MAX_VALUES = 16_384;
 
 /**
- * The input is not a canonical encoding, or does not fit its schema. The caller knows who sent it and whom to blame.
- * `reason` may quote the input, for example a map key. So control characters are replaced and the length is limited.
+ * The error for input that is not a canonical encoding or does not fit its schema. It names no culprit,
+ * because only the caller knows who sent the input. `reason` may quote the input, for example a map key, so
+ * its control characters are replaced and its length is limited.
  */
 export class UndecodableError extends Error {
   constructor(reason: string) {
@@ -44,10 +46,14 @@ export class UndecodableError extends Error {
   }
 }
 
-/** `value` in canonical CBOR. cborg sorts keys as RFC 7049 does, which is the same order for texts, and twice as fast. */
+/**
+ * Encodes `value` in canonical CBOR. By default cborg sorts keys as in RFC 7049. For string keys this gives
+ * the same order as RFC 8949, and is twice as fast.
+ */
 export function encode(value: Plain): Uint8Array {
   const bytes = cborg.encode(value);
-  // It may be a view of Node's shared buffer pool, which must not be kept or transferred.
+  // Copy the result if it is a view of Node's shared buffer pool, because the pool must not be retained or
+  // transferred.
   return bytes.length === bytes.buffer.byteLength ? bytes : new Uint8Array(bytes);
 }
 
@@ -61,11 +67,12 @@ const DECODING: cborg.DecodeOptions = {
 /** Checks each value as it is read, before objects are built from it. Throws {@link UndecodableError}. */
 class PlainTokenizer extends cborg.Tokenizer {
   #valuesLeft: number;
-  /** The lists and maps around the next value, and how many values each of them still lacks. */
+  /** The lists and maps that enclose the next value, each with the number of values that it still expects. */
   readonly #open: { readonly isMap: boolean; lacks: number }[] = [];
 
   constructor(bytes: Uint8Array, maxValues: number) {
-    // Decoded byte strings must be copies, and `slice` of a Buffer does not copy.
+    // Pass a plain `Uint8Array`, because decoded byte strings must be copies and `slice` of a `Buffer` does
+    // not copy.
     super(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length), DECODING);
     this.#valuesLeft = maxValues;
   }
@@ -81,7 +88,8 @@ class PlainTokenizer extends cborg.Tokenizer {
     while (this.#open.at(-1)?.lacks === 0) this.#open.pop();
     const around = this.#open.at(-1);
     const isKey = around?.isMap && around.lacks % 2 === 0;
-    // V8 takes such a key for the index of an array, and makes room for all lower ones: 12 kB for {"999": 0}.
+    // V8 treats a key of digits as an array index, and allocates memory for all lower indices: 12 kB for
+    // {"999": 0}.
     if (isKey && typeof value === 'string' && /^\d+$/.test(value))
       throw new UndecodableError('has a key of digits only');
     // zod silently drops this key from a record, which would give the record a second encoding.
@@ -94,7 +102,10 @@ class PlainTokenizer extends cborg.Tokenizer {
     return token;
   }
 
-  /** cborg drops U+FEFF at the start of a text. Such a text could be encoded and stored, and never be decoded. */
+  /**
+   * Restores a U+FEFF at the start of a string, which cborg drops. Without this, such a string could be
+   * encoded and stored, but would fail the check for canonical encoding when it is decoded.
+   */
   #keepByteOrderMark(token: cborg.Token, start: number): void {
     const { data } = this;
     const minor = data[start]! & 31;
@@ -105,8 +116,9 @@ class PlainTokenizer extends cborg.Tokenizer {
 }
 
 /**
- * The plain data that `bytes` encode. Throws {@link UndecodableError} when they are longer than `maxBytes`, have more than
- * `maxValues` values, or are not a canonical encoding. Only a party's own sealed files need more values than the default.
+ * Decodes `bytes` into plain data. Throws {@link UndecodableError} if the input is longer than `maxBytes`,
+ * has more than `maxValues` values, or is not a canonical encoding. Only a party's own encrypted files need
+ * more values than the default.
  */
 export function decode(bytes: Uint8Array, maxBytes: number, maxValues = MAX_VALUES): Plain {
   if (bytes.length > maxBytes)
@@ -123,7 +135,10 @@ export function decode(bytes: Uint8Array, maxBytes: number, maxValues = MAX_VALU
   }
 }
 
-/** What {@link encode} was given, for bytes that this party has sealed itself. They need no check and no limit. */
+/**
+ * Decodes the output of {@link encode} without checks or limits. Use it only for bytes that this party has
+ * encrypted and authenticated itself.
+ */
 export const decodeOwn = ({ buffer, byteOffset, length }: Uint8Array): unknown =>
   cborg.decode(new Uint8Array(buffer, byteOffset, length));
 
@@ -162,20 +177,26 @@ export const integerField = (bits: number) =>
   );
 
 /**
- * A list of exactly `length` items. Read-only for the type checker only: zod's `readonly()` freezes any input, even if it
- * is not a list, and throws a TypeError for a byte string.
+ * A list of exactly `length` items. It is read-only for the type checker only. zod's `readonly()` is not
+ * used, because it freezes any input, even one that is not a list, and throws a TypeError for a byte string.
  */
 export const listField = <T extends z.ZodType>(
   item: T,
   length: number,
 ): z.ZodType<readonly z.output<T>[], readonly z.input<T>[]> => z.array(item).length(length);
 
-/** `schema`, compiled by zod at the first call. That takes milliseconds, and pays for what is parsed for every signature. */
+/**
+ * Returns `schema` compiled by zod, and caches the result. Compiling takes milliseconds, which is worthwhile
+ * for schemas that are used for every signature.
+ */
 export const compiled = memoized((schema: z.ZodType) => z.compile(schema)) as <S extends z.ZodType>(
   schema: S,
 ) => S;
 
-/** The value that `bytes` encode, checked by `schema`. Throws {@link UndecodableError}, also where {@link decode} does. */
+/**
+ * Decodes `bytes` and validates the value against `schema`. Throws {@link UndecodableError} if the value does
+ * not fit, or if {@link decode} fails.
+ */
 export function decodeAs<S extends z.ZodType>(
   schema: S,
   bytes: Uint8Array,
@@ -189,8 +210,9 @@ export function decodeAs<S extends z.ZodType>(
 }
 
 /**
- * The result of zod. For some data of a wrong type, such as bytes instead of a list, zod throws instead of reporting an
- * issue. An {@link MpcError} comes from a field of ours and is passed on.
+ * Validates `value` with zod. For some data of the wrong type, such as bytes instead of a list, zod throws
+ * instead of reporting an issue; this becomes an {@link UndecodableError}. An {@link MpcError} comes from one
+ * of this project's own field schemas, and is rethrown.
  */
 function parse<S extends z.ZodType>(schema: S, value: Plain) {
   const path = misplacedBytes(schema, value);
@@ -204,13 +226,14 @@ function parse<S extends z.ZodType>(schema: S, value: Plain) {
   }
 }
 
-/** The encoding of `value` by `schema`. Throws when `value` does not fit. */
+/** Encodes `value` according to `schema`. Throws if `value` does not fit. */
 export const encodeAs = <S extends z.ZodType>(schema: S, value: z.output<S>): Uint8Array =>
   encode(z.encode(schema, value) as Plain);
 
 /**
- * {@link encodeAs} for a value that is plain data already, so that `schema` only checks it. zod compiles checks, and not
- * encodings: for the frames and messages of a signature, this saves about 6 % of the daemons' CPU.
+ * A faster {@link encodeAs} for a value that is already plain data, so that `schema` only has to validate it.
+ * zod can compile validation, but not encoding. For the frames and messages of a signature, this saves about
+ * 6 % of the daemons' CPU time.
  */
 export const encodePlain = <T extends Plain>(schema: z.ZodType<T>, value: T): Uint8Array =>
   encode(compiled(schema).parse(value));

@@ -1,6 +1,6 @@
 /**
- * Bytes that come in parts, in one buffer of less than twice their length. A list of the parts would cost a hundred times their
- * length if a sender makes each part one byte.
+ * Collects bytes that arrive in chunks into one buffer, which is less than twice as long as the data. A list
+ * of the chunks would use a hundred times the size of the data if a sender sent one byte per chunk.
  */
 export class CollectedBytes {
   #buffer = new Uint8Array(0);
@@ -10,7 +10,7 @@ export class CollectedBytes {
     return this.#length;
   }
 
-  /** All that was added, without a copy. */
+  /** All bytes that were added so far, as a view and not a copy. */
   get bytes(): Uint8Array {
     return this.#buffer.subarray(0, this.#length);
   }
@@ -26,7 +26,7 @@ export class CollectedBytes {
     this.#length = length;
   }
 
-  /** All that was added. Nothing of it stays here. */
+  /** Returns all bytes that were added so far, and empties the collector. */
   take(): Uint8Array {
     const { bytes } = this;
     this.#buffer = new Uint8Array(0);

@@ -1,12 +1,18 @@
-/** Lets asynchronous code wait until a condition on shared state is true, or for a free place. */
+/**
+ * Lets asynchronous code wait until a condition on shared state is true, or until a semaphore has a free
+ * slot.
+ */
 import { whenAborted } from './abort-signal.js';
 
 export class Condition {
   readonly #waiting = new Set<() => void>();
 
   /**
-   * Resolves when `isTrue` returns true. Calls it now and after each {@link changed}. Rejects with the signal's reason.
-   * To wait for a free resource and take it, take it inside `isTrue`: after that, another waiter may already have it.
+   * Resolves when `isTrue` returns true. It calls `isTrue` immediately and after each {@link changed}. If
+   * `signal` is aborted, it rejects with the signal's reason.
+   *
+   * To wait for a free resource, acquire the resource inside `isTrue`. By the time the promise resolves,
+   * another waiter could already have taken it.
    */
   async until(isTrue: () => boolean, signal: AbortSignal): Promise<void> {
     for (;;) {
@@ -16,7 +22,10 @@ export class Condition {
     }
   }
 
-  /** Resolves at the next {@link changed}. This takes little memory, for waits of which there may be thousands. */
+  /**
+   * Resolves at the next call of {@link changed}. This uses little memory, so it suits cases with thousands
+   * of waiters.
+   */
   next(): Promise<void> {
     return new Promise((resolve) => {
       const wake = (): void => {
@@ -46,7 +55,9 @@ export class Condition {
   }
 }
 
-/** Lets at most so many users in at a time. The rest wait, the longest waiting first. */
+/**
+ * Limits the number of concurrent users of a resource. Further users wait for a slot, in order of arrival.
+ */
 export class Semaphore {
   #places: number;
   #free: number;
@@ -57,19 +68,22 @@ export class Semaphore {
     this.#free = places;
   }
 
-  /** Whether nobody has a place, or waits for one. */
+  /** Whether no slot is held and nobody is waiting for one. */
   get isUnused(): boolean {
     return this.#free === this.#places;
   }
 
-  /** From now on there are so many places. Whoever has one keeps it. */
+  /** Changes the number of slots. Users who already hold a slot keep it. */
   resize(places: number): void {
     this.#free += places - this.#places;
     this.#places = places;
     this.#letIn();
   }
 
-  /** A place until it is disposed. Rejects with the signal's reason. */
+  /**
+   * Waits for a slot, which is held until the result is disposed. If `signal` is aborted first, rejects with
+   * its reason.
+   */
   async enter(signal: AbortSignal): Promise<Disposable> {
     signal.throwIfAborted();
     if (this.#free > 0) this.#free -= 1;
@@ -102,7 +116,7 @@ export class Semaphore {
     this.#letIn();
   }
 
-  /** Wakes nobody who finds no place: thousands may wait. */
+  /** Wakes only as many waiters as there are free slots, because thousands may be waiting. */
   #letIn(): void {
     for (const next of this.#waiting) {
       if (this.#free <= 0) return;

@@ -1,10 +1,13 @@
-/** As much DER (X.690) as is needed to find and to wrap the signed part of a certificate, a request or a revocation list. */
+/**
+ * A minimal DER (X.690) parser and encoder. It is just enough to extract and to wrap the signed part of a
+ * certificate, a CSR or a CRL.
+ */
 import { concatBytes } from './bytes.js';
 
 export interface DerElement {
   readonly tag: number;
   readonly content: Uint8Array;
-  /** With tag and length. */
+  /** The complete encoding, including tag and length. */
   readonly whole: Uint8Array;
 }
 
@@ -22,7 +25,7 @@ export function sequenceOf(der: Uint8Array): readonly DerElement[] | undefined {
   return elements;
 }
 
-/** The element with that tag whose content is `parts`. */
+/** Encodes an element with the given tag, whose content is the concatenation of `parts`. */
 export function element(tag: number, ...parts: readonly Uint8Array[]): Uint8Array {
   const content = concatBytes(...parts);
   const digits: number[] = [];
@@ -31,7 +34,10 @@ export function element(tag: number, ...parts: readonly Uint8Array[]): Uint8Arra
   return concatBytes(Uint8Array.of(tag, ...length), content);
 }
 
-/** The element at the beginning of `der`, of definite, shortest length and less than 16 MiB. */
+/**
+ * Parses the element at the beginning of `der`. Returns undefined unless the element is complete, is shorter
+ * than 16 MiB, and has a definite length in its shortest encoding.
+ */
 export function firstElement(der: Uint8Array): DerElement | undefined {
   const [tag, first] = der;
   if (tag === undefined || first === undefined) return undefined;

@@ -1,33 +1,46 @@
 /**
- * Which display names and titles are valid, and when two are the same. All parties must agree on that, so characters are listed by
- * number: Unicode's classes differ between versions of Node.js. untrusted.ts decides how a valid name is shown.
+ * Defines which display names and titles are valid, and when two of them count as the same. All parties must
+ * agree on this, so characters are listed by code point: Unicode's character classes differ between versions
+ * of Node.js. untrusted.ts decides how a valid name is shown.
  */
 
 const anyOf = (ranges: string): string => `[${ranges.replace(/(\w+)\s*/g, '\\u{$1}')}]`;
 
-/** Control, direction, invisible and private characters, unusual spaces, and what is left of a wrong encoding. */
+/**
+ * The forbidden characters: control, text direction, invisible and private-use characters, unusual spaces,
+ * and the remains of a wrong encoding.
+ */
 const FORBIDDEN =
   anyOf(`0-1f 7f-9f ad 34f 61c 115f-1160 1680 17b4-17b5 180b-180f 2000-200b 200e-200f 2028-202e 205f-206f
   2800 3164 d800-f8ff fdd0-fdef fe00-fe0d feff ffa0 fff0-ffff 1bca0-1bca3 1d159 1d173-1d17a e0000-10ffff`);
-/** Persian, Indic scripts and emoji need joiners and variation selectors. */
+/**
+ * Joiners and variation selectors. They are allowed in some positions, because Persian, Indic scripts and
+ * emoji need them.
+ */
 const JOINER = anyOf('200c-200d fe0e-fe0f');
 const HIDDEN = new RegExp(
   `${FORBIDDEN}|(?<!${anyOf('a9 ae 620-dff 203c-3299 fe0f 1f000-1faff')})${JOINER}(?!\\u20e3)`,
   'gu',
 );
 
-/** Escapes what no name may contain, in the same way on every machine. */
+/** Escapes the characters that no name may contain. The result is the same on every machine. */
 export const withoutHidden = (text: string): string =>
   text.replace(HIDDEN, (hidden) => `\\u{${hidden.codePointAt(0)!.toString(16)}}`);
 
-/** `max` counts UTF-16 code units, each of which takes at most three bytes. */
+/**
+ * Whether `text` is not empty, is at most `max` long, and has no forbidden characters. `max` counts UTF-16
+ * code units, each of which takes at most three bytes in UTF-8.
+ */
 export const isDisplayText = (text: string, max: number): boolean =>
   text !== '' && text.length <= max && text.search(HIDDEN) < 0;
 
 export const isDisplayName = (text: string, max: number): boolean =>
   isDisplayText(text, max) && !/^\s|\s\s|\s$/.test(text);
 
-/** What normalisation changes or moves. All are assigned in Unicode 14, so their normal forms are fixed for ever (UAX 15, section 3). */
+/**
+ * The characters that normalisation changes or reorders. All of them are assigned in Unicode 14, so their
+ * normal forms will never change (UAX 15, section 3).
+ */
 const STABLE =
   anyOf(`a0-374 37a-37e 384-38a 38c 38e-390 3aa-4f9 587 591-5c7 610-6ed 711-74a 7eb-7f3 7fd-82d 859-85b 898-95f 9bc 9cb-9cd 9dc-9dd
   9df 9fe a33 a36 a3c a4d a59-a5b a5e abc acd b3c b48 b4b-b4d b5c-b5d b94 bca-bcd c3c c48 c4d c55-c56 cbc-cc0 cc7-cc8 cca-ccd
@@ -42,22 +55,31 @@ const STABLE =
   115ba-115bb 11938 1d15e-1d1c0 2f800-2fa1d`);
 const [STABLE_RUN, JOINERS] = [new RegExp(`${STABLE}+`, 'gu'), new RegExp(JOINER, 'gu')];
 
-/** The same for names that differ only by normalisation (NFKD) or by joiners. */
+/**
+ * Normalises a name. Two names give the same result if they differ only in their Unicode normalisation (NFKD)
+ * or in joiners.
+ */
 export const normalName = (name: string): string =>
   name.replace(JOINERS, '').replace(STABLE_RUN, (run) => run.normalize('NFKD'));
 
-/** Each group begins with an ASCII character, for which the others can pass. */
+/** Groups of look-alike characters. Each group begins with the ASCII character that the others resemble. */
 const LOOK_ALIKES: readonly string[] =
   `(❨❪❲⟮⦅⦗⸨〔﴾ )❩❫❳⟯⦆⦘⸩〕﴿ aаАαΑɑ bВΒЬ cсСᴄ dԁ eеЕΕ gɡԌց hһНΗհ iіІιΙıɩ kкКκΚ lӏӀǀ
   mМΜ nΝո oоОοΟօᴏ pрРρΡ rг sѕЅꜱ tтТτΤ uսՍ vνѵᴠ wԝԜᴡ xхХΧ× yуУүγΥ`.split(/\s+/);
 
-/** The name as a hasty reader sees it, for comparisons with ASCII: in lower case, and without accents and look-alikes. */
+/**
+ * Reduces a name to what a hasty reader would see, for comparison with ASCII text. It converts to lower case,
+ * removes accents and replaces look-alike characters.
+ */
 export const skeleton = (name: string): string =>
   normalName(name)
     .replace(/[A-Z]/g, (letter) => letter.toLowerCase())
     .replace(/[\u0300-\u036f]/g, '')
     .replace(/[^ -~]/g, (other) => LOOK_ALIKES.find((group) => group.includes(other))?.[0] ?? other);
 
-/** Whether each bracket is closed, and none is closed that the name has not opened. */
+/**
+ * Whether all round brackets in the name, including their look-alikes, come in matching pairs that are not
+ * nested.
+ */
 export const keepsBrackets = (name: string): boolean =>
   !/[()]/.test(skeleton(name).replace(/\([^()]*\)/g, ''));

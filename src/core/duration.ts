@@ -1,13 +1,15 @@
-/** Durations as Go writes them: `90s`, `2m`, `1m30s`, `1.5h`, `250ms`. */
+/** Parses and formats durations in the syntax of Go: `90s`, `2m`, `1m30s`, `1.5h`, `250ms`. */
 
 const UNIT_MILLIS = { h: 3_600_000, m: 60_000, s: 1_000, ms: 1 } as const;
 
-/** Longest duration in milliseconds. With more than 2^31 − 1, Node's timers fire at once. */
+/**
+ * The maximum duration in milliseconds. Node's timers fire immediately if the delay is more than 2^31 − 1.
+ */
 export const MAX_DURATION_MILLIS = 2 ** 31 - 1;
 
 /**
- * The milliseconds of a Go duration in hours, minutes, seconds and milliseconds: a whole number, 1 … `maxMillis`.
- * `undefined` for any other text, and out of that range.
+ * Parses a Go duration with the units `h`, `m`, `s` and `ms`, and returns it as whole milliseconds. Returns
+ * undefined if the text is invalid or the result is not between 1 and `maxMillis`.
  */
 export function parseDuration(text: string, maxMillis = MAX_DURATION_MILLIS): number | undefined {
   if (!/^(\d+(\.\d+)?(h|ms|m|s))+$/.test(text)) return undefined;
@@ -20,16 +22,19 @@ export function parseDuration(text: string, maxMillis = MAX_DURATION_MILLIS): nu
 
 const DAY_MILLIS = 24 * UNIT_MILLIS.h;
 
-/** Most days for which something can be kept. */
+/** The maximum retention period in days. */
 export const MAX_PERIOD_DAYS = 36_500;
 
-/** The milliseconds of a time for which something is kept: days such as `7d`, or a Go duration. It may be too long for a timer. */
+/**
+ * Parses a retention period into milliseconds. It is either a number of days, such as `7d`, or a Go duration.
+ * The result may be too long for a timer.
+ */
 export function parsePeriod(text: string): number | undefined {
   const days = /^(\d+(?:\.\d+)?)d$/.exec(text)?.[1];
   return parseDuration(days === undefined ? text : `${24 * Number(days)}h`, MAX_PERIOD_DAYS * DAY_MILLIS);
 }
 
-/** A duration for people: `85ms`, `1.4s`, `38s`, `1m30s`, `125m`. */
+/** Formats a duration for display: `85ms`, `1.4s`, `38s`, `1m30s`, `125m`. */
 export function formatDuration(millis: number): string {
   if (millis < 999.5) return `${Math.round(millis)}ms`;
   if (millis < 9_950) return `${(millis / 1_000).toFixed(1)}s`;
@@ -39,7 +44,7 @@ export function formatDuration(millis: number): string {
   return `${Math.floor(seconds / 60)}m${rest === 0 ? '' : `${rest}s`}`;
 }
 
-/** A period for people: whole days or hours where it has such, as in `30d`. */
+/** Formats a period for display, in whole days or hours if possible, as in `30d`. */
 export function formatPeriod(millis: number): string {
   if (millis % DAY_MILLIS === 0) return `${millis / DAY_MILLIS}d`;
   return millis % UNIT_MILLIS.h === 0 ? `${millis / UNIT_MILLIS.h}h` : formatDuration(millis);

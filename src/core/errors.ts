@@ -1,8 +1,16 @@
 /**
- * The program's only error class, its stable codes, and the exit status of each code.
+ * The main error class of ecdsa-mpc, its stable codes, and the exit status of each code. There are four kinds
+ * of failure: wrong input from the user (usage, configuration, certificate, file, backup), a peer that is
+ * absent, a peer that lies or disagrees, and a bug in ecdsa-mpc.
  *
- * There are four kinds of failure: wrong input from the user (usage, configuration, certificate, file, backup), a peer
- * that is absent, a peer that lies or disagrees, and a bug in this program.
+ * This folder holds the basic utilities that all other layers use. Its main files are:
+ *
+ * - Bytes and encodings: bytes.ts (including wipeable secrets), codec.ts (canonical CBOR), der.ts and
+ *   json.ts.
+ * - Hashing for the protocols: transcript.ts.
+ * - Time and concurrency: clock.ts, duration.ts, condition.ts and abort-signal.ts.
+ * - Safe display of untrusted text: untrusted.ts and display-name.ts.
+ * - Tolerant reading of files that users have saved: saved-text.ts, saved-pem.ts and saved-passphrase.ts.
  */
 
 /** A party's name, as in `cluster.json`. */
@@ -56,10 +64,13 @@ export const exitStatus = (code: ErrorCode): number => ERROR_CODES[code].exit;
 export interface MpcErrorDetails {
   /** What the user should do, as one imperative clause. */
   readonly hint?: string | undefined;
-  /** Parties that are provably at fault or, for TIMEOUT, UNREACHABLE and PEER_LEFT, did not answer. Empty: nobody can be named. */
+  /**
+   * The parties that are provably at fault or, for `TIMEOUT`, `UNREACHABLE` and `PEER_LEFT`, did not answer.
+   * The list is empty if no party can be named.
+   */
   readonly culprits?: readonly PartyName[];
   readonly cause?: unknown;
-  /** The id of a request that may go on in spite of the error. */
+  /** The id of a request that may still continue despite the error. */
   readonly request?: string | undefined;
 }
 
@@ -88,7 +99,7 @@ export class MpcError extends Error {
   }
 }
 
-/** Throws `BUG` unless `condition` holds. Only for conditions that no input can break. */
+/** Throws `BUG` unless `condition` holds. Use it only for conditions that no input can break. */
 export function invariant(condition: unknown, message: string): asserts condition {
   if (!condition) throw new MpcError('BUG', message);
 }
@@ -109,7 +120,7 @@ export interface ErrorDescription {
   readonly request?: string | undefined;
 }
 
-/** What users and scripts see of an error: everything except its cause and stack. */
+/** Returns the parts of an error that users and scripts see: everything except its cause and stack. */
 export const describeError = (error: MpcError): ErrorDescription => ({
   code: error.code,
   message: error.message,

@@ -1,7 +1,10 @@
-/** Cuts JSON into the texts of its parts. A part that is passed on as text keeps the digits that `JSON.parse` would round. */
+/**
+ * Splits a JSON text into the texts of its parts, without parsing them. A part that is passed on as text
+ * keeps the digits of large numbers, which `JSON.parse` would round.
+ */
 import { endOfString, jsonOf } from './json.js';
 
-/** The texts between the commas and colons of the outermost list or object. `text` is valid JSON. */
+/** Splits the outermost array or object at its commas and colons. `text` must be valid JSON. */
 function piecesOf(text: string): string[] {
   const pieces: string[] = [];
   let [depth, start] = [0, 0];
@@ -22,11 +25,16 @@ function piecesOf(text: string): string[] {
   return pieces[0] === '' ? [] : pieces;
 }
 
-/** The entries of a list; `undefined` for any other value. `text` is valid JSON. */
+/**
+ * Returns the texts of an array's items, or undefined if `text` is not an array. `text` must be valid JSON.
+ */
 export const entriesIn = (text: string): string[] | undefined =>
   text.trimStart().startsWith('[') ? piecesOf(text) : undefined;
 
-/** The fields of an object; `undefined` for any other value. `text` is valid JSON, in which no field stands twice. */
+/**
+ * Returns the texts of an object's fields by name, or undefined if `text` is not an object. `text` must be
+ * valid JSON without duplicate fields.
+ */
 export function fieldsIn(text: string): Map<string, string> | undefined {
   if (!text.trimStart().startsWith('{')) return undefined;
   const pieces = piecesOf(text);
@@ -35,5 +43,5 @@ export function fieldsIn(text: string): Map<string, string> | undefined {
   return fields;
 }
 
-/** The value of a part. */
+/** Parses the text of one part. */
 export const valueIn = (part: string): unknown => jsonOf(part, 'the JSON', 'USAGE');

@@ -1,6 +1,12 @@
-/** Why a text that a person has saved is no JSON. The words never quote the text, which may be a secret. */
+/**
+ * Explains why a hand-edited text is not valid JSON. The explanations never quote the text, because it may
+ * contain a secret.
+ */
 
-/** A string, to its end or to the end of its line; or a mark that JSON does not have. */
+/**
+ * Matches either a string, up to its closing quote or the end of its line, or characters that JSON does not
+ * allow outside strings.
+ */
 const TOKEN = /"(?:[^"\\\n]|\\.)*("?)|\/[/*]|#|['‘’“”„]|,\s*[}\]]|[\0\ufffd]|\u00a0/g;
 
 const SLIPS: readonly (readonly [RegExp, string])[] = [
@@ -12,7 +18,10 @@ const SLIPS: readonly (readonly [RegExp, string])[] = [
   [/^/, 'other quotes than "'],
 ];
 
-/** The first usual slip in `text`, such as "line 3 has a comment, and JSON allows none", if there is one. */
+/**
+ * Describes the first common mistake in `text`, such as "line 3 has a comment, and JSON allows none". Returns
+ * undefined if it finds none.
+ */
 export function jsonSlip(text: string): string | undefined {
   for (const { 0: token, 1: end, index } of text.matchAll(TOKEN)) {
     if (end === '"') continue;

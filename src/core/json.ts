@@ -1,16 +1,16 @@
 /**
- * Reads JSON that others have written. RFC 8259 leaves open what a field means that stands twice in one object: some programs
- * take the first value, and `JSON.parse` takes the last. So such a text is refused.
+ * Parses untrusted JSON, and rejects duplicate fields. RFC 8259 does not define the meaning of a field that
+ * occurs twice in one object: some parsers use the first value, while `JSON.parse` uses the last.
  */
 import { type ErrorCode, MpcError } from './errors.js';
 import { printable } from './untrusted.js';
 
-/** The way to a value: names of fields, and places in lists. */
+/** The path from the root to a value, as field names and array indices. */
 export type JsonPath = readonly (string | number)[];
 
 /**
- * The value of `text`, or `undefined` when it is not JSON. Throws an error with `code` when a field stands twice. `source` is
- * what that error calls the text.
+ * Parses `text`, and returns undefined if it is not JSON. Throws an error with `code` if it has a duplicate
+ * field. `source` is the name of the text in that error.
  */
 export function jsonOf(text: string, source: string, code: ErrorCode): unknown {
   let value: unknown;
@@ -23,7 +23,10 @@ export function jsonOf(text: string, source: string, code: ErrorCode): unknown {
   return value;
 }
 
-/** Throws an error with `code` that names `source` and the field when a field stands twice in `text`, which is valid JSON. */
+/**
+ * Throws an error with `code` if `text` has a duplicate field. The message names `source` and the field.
+ * `text` must be valid JSON.
+ */
 export function checkFieldsOnce(text: string, source: string, code: ErrorCode): void {
   const path = fieldTwice(text);
   if (path === undefined) return;
@@ -32,16 +35,17 @@ export function checkFieldsOnce(text: string, source: string, code: ErrorCode): 
   });
 }
 
-/** An object or a list that has begun, and the field or the place in it that is being read. */
+/** An object or array that the scanner is inside, with the current field name or index. */
 interface Level {
-  /** Of an object: its names so far. */
+  /** For an object: the field names seen so far. */
   names: Set<string> | undefined;
   at: string | number;
 }
 
 /**
- * The first field that stands a second time in its object. `text` is valid JSON. Two names are the same if `fold` makes the
- * same of them, however they are escaped. Takes a time that is linear in the length of `text`.
+ * Returns the path of the first duplicate field, or undefined if there is none. `text` must be valid JSON.
+ * Names are compared after unescaping them and applying `fold`. The running time is linear in the length of
+ * `text`.
  */
 export function fieldTwice(
   text: string,
@@ -49,7 +53,7 @@ export function fieldTwice(
 ): JsonPath | undefined {
   const levels: Level[] = [];
   const path = (): JsonPath => levels.map((each) => each.at);
-  /** Where the last string begins and ends. Before a colon it is a name. */
+  /** The start and end of the most recent string. If a colon follows, that string is a field name. */
   let [start, end] = [0, 0];
   for (let at = 0; at < text.length; at += 1) {
     const mark = text[at];
@@ -75,7 +79,7 @@ export function fieldTwice(
   return undefined;
 }
 
-/** Where the quote stands that ends the string which begins at `start`. */
+/** Returns the position of the closing quote of the string that begins at `start`. */
 export function endOfString(text: string, start: number): number {
   for (let end = text.indexOf('"', start + 1); end >= 0; end = text.indexOf('"', end + 1)) {
     let backslashes = 0;
@@ -85,7 +89,7 @@ export function endOfString(text: string, start: number): number {
   return text.length;
 }
 
-/** `parties[2].address` of `['parties', 2, 'address']`. */
+/** Formats a path. For example, `['parties', 2, 'address']` becomes `parties[2].address`. */
 export const fieldName = (path: readonly PropertyKey[]): string =>
   path.reduce<string>(
     (name, key) =>
@@ -93,7 +97,7 @@ export const fieldName = (path: readonly PropertyKey[]): string =>
     '',
   );
 
-/** So many steps at the end of a path are shown. */
+/** The maximum number of steps of a path that an error shows, counted from the end. */
 const MAX_SHOWN = 8;
 
 function shownPath(path: JsonPath): string {

@@ -1,8 +1,8 @@
-/** Keeps what is costly to make and always the same, such as the schemas of messages. */
+/** Caches values that are expensive to compute and never change, such as the schemas of messages. */
 
 /**
- * `make`, which makes its result for an object and a key only once. The results live as long as the object, so there must be
- * few keys.
+ * Wraps `make`, so that it computes its result only once for each object and key. The results are kept as
+ * long as the object is alive, so the number of different keys must be small.
  */
 export function memoized<O extends object, K extends readonly (string | number)[], T>(
   make: (of: O, ...key: K) => T,

@@ -1,6 +1,7 @@
 /**
- * zod takes a byte string for an object with one key per byte. It accepts an empty one as an empty map, and refusing a megabyte
- * takes it most of a second. So decoded CBOR is searched for such byte strings before zod sees it.
+ * Searches decoded CBOR for byte strings in places where a schema expects a map, before zod sees the data.
+ * zod treats a byte string as an object with one key per byte. It would accept an empty byte string as an
+ * empty map, and would need most of a second to reject one of a megabyte.
  */
 import type { z } from 'zod';
 
@@ -44,7 +45,7 @@ function within(value: object, schemaAt: (key: string) => Schema | null | undefi
   return undefined;
 }
 
-/** The options that zod would try. */
+/** Returns the options of a union that zod would try for `value`. */
 function optionsFor(
   { options, discriminator }: { readonly options: readonly Schema[]; readonly discriminator?: string },
   value: Fields,

@@ -1,6 +1,12 @@
-/** Finds misspelt options where unknown names must be passed over, because released programs may give some. */
+/**
+ * Detects misspelt options in calls where unknown names cannot simply be rejected, because existing
+ * applications may pass some.
+ */
 
-/** The option of a lasting request that `name` seems to mean, such as `idempotencyKey` for `idempotency_key`. */
+/**
+ * Returns the option of a durable request that `name` seems to mean, such as `idempotencyKey` for
+ * `idempotency_key`.
+ */
 export function optionMeantBy(name: string): 'idempotencyKey' | 'detach' | 'note' | undefined {
   const letters = name.toLowerCase().replace(/[^a-z]/g, '');
   if (/i[dn]{1,2}e?[mn]?pot|^idem|^i.{3,7}t[ae]ncy(?:key)?$/.test(letters)) return 'idempotencyKey';

@@ -1,9 +1,13 @@
 /**
- * Modules that a command loads at their first use, and a daemon in advance. Later the files on disk may be those of another
- * version, or no descriptor may be left, and Node.js never retries a failed import.
+ * Registers modules that a command loads on first use, but a daemon loads in advance. A daemon cannot rely on
+ * a later import: by then the files on disk may belong to another version, or no file descriptor may be free,
+ * and Node.js never retries a failed import.
  */
 
-/** Which daemons need a module: all, those with a key for Bitcoin or Ethereum, or those with a key for certificates. */
+/**
+ * The daemons that need a module: all daemons, those with a key for Bitcoin or Ethereum, or those with a key
+ * for certificates.
+ */
 export type Need = 'always' | 'chains' | 'x509';
 
 const modules: { readonly need: Need; readonly load: () => Promise<unknown> }[] = [];
@@ -16,7 +20,10 @@ export function onDemand<T>(need: Need, importer: () => Promise<T>): () => Promi
   return load;
 }
 
-/** Loads the modules with this need, including those that they declare in turn. */
+/**
+ * Loads all modules that are registered for `need`, including those that get registered while these are
+ * loading.
+ */
 export async function preload(need: Need): Promise<void> {
   for (const each of modules) if (each.need === need) await each.load();
 }

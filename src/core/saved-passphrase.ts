@@ -1,6 +1,7 @@
 /**
- * What a passphrase may have been before an editor saved it. State folders are encrypted under {@link cleanPassphrase}, so its
- * result for a given file must never change.
+ * Recovers the intended passphrase from a file whose encoding or white space an editor may have changed.
+ * State folders are encrypted with the result of {@link cleanPassphrase}, so that result must never change
+ * for a given file.
  */
 import { isUtf8 } from 'node:buffer';
 import { concatBytes, equalBytes, Secret } from './bytes.js';
@@ -8,7 +9,10 @@ import { encodingOf, isSavedText, savedBytes, trimmedLine } from './saved-text.j
 
 const LF = 0x0a;
 
-/** A passphrase in UTF-8, without empty lines and spaces around lines. Binary data stays as it is. The caller disposes it. */
+/**
+ * Converts a passphrase to UTF-8, and removes empty lines and the spaces around each line. Binary data is
+ * left as it is. The caller must dispose the result.
+ */
 export function cleanPassphrase(given: Secret): Secret {
   using text = decoded(given);
   if (text === undefined) return given.clone();
@@ -16,7 +20,10 @@ export function cleanPassphrase(given: Secret): Secret {
   return joined(lines.filter((line) => line.length > 0));
 }
 
-/** The passphrases to try in place of `given`, each once: first the bytes as they are. All are wiped when the loop ends. */
+/**
+ * Yields the variants of `given` that should be tried, without duplicates and starting with the unchanged
+ * bytes. All variants are wiped when the loop ends.
+ */
 export function* passphraseForms(given: Secret): Generator<Secret> {
   const forms = [given.clone(), cleanPassphrase(given), ...withSpaces(given), ...fromLatin1(given)];
   try {
@@ -26,21 +33,28 @@ export function* passphraseForms(given: Secret): Generator<Secret> {
   }
 }
 
-/** The passphrase in UTF-8 with LF, or `undefined` when it is no text. */
+/** Converts the passphrase to UTF-8 with LF line ends. Returns undefined if it is not text. */
 function decoded({ bytes }: Secret): Secret | undefined {
-  // Whoever takes the last newline off a file in UTF-16BE leaves half a character.
+  // If the last newline byte was stripped from a UTF-16BE file, half a character remains. Try adding that
+  // byte back.
   using mended = Secret.own(concatBytes(bytes, Uint8Array.of(LF)));
   const saved = bytes.length % 2 === 1 && encodingOf(mended.bytes) === 'UTF-16BE' ? mended.bytes : bytes;
   return isSavedText(saved) ? Secret.own(savedBytes(saved)) : undefined;
 }
 
-/** The passphrase with its spaces, which count in an Ethereum keystore and in a state folder of an earlier version. */
+/**
+ * Returns the variant that keeps the spaces around lines. These spaces are significant in an Ethereum
+ * keystore and in a state folder from an earlier version.
+ */
 function withSpaces(given: Secret): Secret[] {
   using text = decoded(given);
   return text === undefined ? [] : [joined(linesOf(text.bytes).filter((line) => line.length > 0))];
 }
 
-/** The passphrase of a file that Windows has saved as "ANSI" in western Europe. */
+/**
+ * Returns the variant for a file that Windows has saved as "ANSI" in western Europe, by decoding it as
+ * Latin-1.
+ */
 function fromLatin1(given: Secret): Secret[] {
   const { bytes } = given;
   if (isUtf8(bytes) || encodingOf(bytes) !== 'UTF-8') return [];
@@ -50,7 +64,7 @@ function fromLatin1(given: Secret): Secret[] {
   return isSavedText(wide.bytes) ? [cleanPassphrase(wide)] : [];
 }
 
-/** The lines of `text`, not copies. */
+/** Splits `text` into lines, which are views and not copies. */
 function linesOf(text: Uint8Array): Uint8Array[] {
   const lines: Uint8Array[] = [];
   let start = 0;

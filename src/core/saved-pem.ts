@@ -1,16 +1,25 @@
-/** PEM (RFC 7468) as people save it: indented, quoted in a mail, wrapped anew, or on one line in a password manager. */
+/**
+ * Repairs PEM (RFC 7468) that users have saved in a changed form: indented, quoted in an email, rewrapped, or
+ * joined into one line by a password manager.
+ */
 import { forgetLastMatch, unwrapped } from './saved-text.js';
 
 const DASHES = '-----';
 /** The header of a key that OpenSSL has encrypted in its traditional form (RFC 1421). */
 const ENCRYPTED = /^\s*Proc-Type:\s*4,ENCRYPTED\s+DEK-Info:\s*(\S+)/;
 
-/** Mail quotes lines with `>`. JSON and environment files write line ends as `\n`. */
+/**
+ * Matches leftovers of line breaks: the `>` with which email quotes a line, and the escaped `\n` or `\r` of
+ * JSON and environment files.
+ */
 const BREAKS = />|\\[nr]/g;
 
 const isBlank = (text: string): boolean => text.replace(BREAKS, '').trim() === '';
 
-/** `text` with each PEM block as OpenSSL writes it. All else stays, also a block that is not whole. */
+/**
+ * Rewrites each PEM block in `text` in the form that OpenSSL writes. All other text is kept, including
+ * incomplete blocks.
+ */
 export function savedPem(text: string): string {
   const parts = text.split(DASHES);
   let pem = isBlank(parts[0]!) && parts.length > 1 ? '' : parts[0]!;
@@ -29,7 +38,10 @@ export function savedPem(text: string): string {
   return pem;
 }
 
-/** The block whose three parts stand between the dashes, or `undefined` when they are none. */
+/**
+ * Builds a PEM block from the three parts between its dashes. Returns undefined if the parts do not form a
+ * valid block.
+ */
 function blockOf(begin: string, content: string, end: string): string | undefined {
   const label = /^BEGIN ([A-Z0-9 ]+)$/.exec(begin.replace(/\s+/g, ' '))?.[1];
   if (label === undefined || unwrapped(end) !== unwrapped(`END ${label}`)) return undefined;

@@ -1,7 +1,9 @@
 /**
- * The one reader for text that people save. Editors, shells and mail change the encoding and the line ends of a file, and
- * wrap or indent its lines. Secrets pass through here: no function throws, so no error can quote one, and every copy in
- * bytes is wiped. Strings cannot be wiped.
+ * The single place that decodes text files which users have saved. Editors, shells and email change the
+ * encoding and the line ends of a file, and wrap or indent its lines.
+ *
+ * These functions also handle secrets. None of them throws, so no error can quote a secret, and every
+ * temporary byte array is wiped. Strings cannot be wiped.
  */
 import { isUtf8 } from 'node:buffer';
 import { fromHex, viewOf } from './bytes.js';
@@ -11,7 +13,10 @@ const REPLACEMENT = 0xfffd;
 
 export type Encoding = 'UTF-8' | 'UTF-16LE' | 'UTF-16BE';
 
-/** The encoding of a text. UTF-16 without a byte order mark shows by its zero bytes, which no text in UTF-8 has. */
+/**
+ * Detects the encoding of a text. UTF-16 without a byte order mark is recognised by its zero bytes, which do
+ * not occur in UTF-8 text.
+ */
 export function encodingOf(saved: Uint8Array): Encoding {
   if (saved[0] === 0xff && saved[1] === 0xfe) return 'UTF-16LE';
   if (saved[0] === 0xfe && saved[1] === 0xff) return 'UTF-16BE';
@@ -21,14 +26,15 @@ export function encodingOf(saved: Uint8Array): Encoding {
     if (saved[at + 1] === 0) little += 1;
     if (saved[at] === 0) big += 1;
   }
-  // A few zeros are damage in UTF-8. In UTF-16 each ASCII character has one, always on the same side.
+  // A few zero bytes indicate damaged UTF-8. In UTF-16, every ASCII character has a zero byte, always on the
+  // same side.
   if (Math.abs(little - big) * 8 < saved.length) return 'UTF-8';
   return little > big ? 'UTF-16LE' : 'UTF-16BE';
 }
 
 /**
- * A text as UTF-8 with LF as its line end and without byte order marks. The result is always a new array, which the
- * caller can wipe. Lines keep their numbers and their spaces.
+ * Converts a text to UTF-8 with LF line ends and without byte order marks. The result is always a new array,
+ * which the caller can wipe. Line numbers and spaces are preserved.
  */
 export function savedBytes(saved: Uint8Array): Uint8Array {
   const encoding = encodingOf(saved);
@@ -36,7 +42,7 @@ export function savedBytes(saved: Uint8Array): Uint8Array {
   let length = 0;
   for (let at = 0; at < text.length; at += 1) {
     const byte = text[at]!;
-    // Files that were joined have a mark at the start of a later line, too.
+    // Skip a byte order mark at the start of any line, because concatenated files can have one in the middle.
     if (
       byte === 0xef &&
       text[at + 1] === 0xbb &&
@@ -50,7 +56,7 @@ export function savedBytes(saved: Uint8Array): Uint8Array {
   return length === text.length ? text : firstOf(text, length);
 }
 
-/** {@link savedBytes} as a string. Bytes that are no text become U+FFFD. */
+/** Like {@link savedBytes}, but returns a string. Invalid bytes become U+FFFD. */
 export function savedText(saved: Uint8Array): string {
   const bytes = savedBytes(saved);
   const text = new TextDecoder().decode(bytes);
@@ -69,7 +75,10 @@ export function isSavedText(saved: Uint8Array): boolean {
   return isText;
 }
 
-/** A line without a byte order mark and the spaces around it: a part of `line`, not a copy. */
+/**
+ * Returns `line` without a byte order mark and without surrounding spaces. The result is a view and not a
+ * copy.
+ */
 export function trimmedLine(line: Uint8Array): Uint8Array {
   let start = line[0] === 0xef && line[1] === 0xbb && line[2] === 0xbf ? 3 : 0;
   let end = line.length;
@@ -79,8 +88,9 @@ export function trimmedLine(line: Uint8Array): Uint8Array {
 }
 
 /**
- * Turns a text that comes in pieces into UTF-8 with LF. The first piece tells the encoding. Not for secrets: UTF-16 passes
- * through strings. A byte order mark is left to {@link trimmedLine}.
+ * Returns a function that converts the chunks of a stream to UTF-8 with LF line ends. The encoding is
+ * detected from the first chunk. Do not use it for secrets, because UTF-16 is converted through strings. A
+ * byte order mark is not removed here; {@link trimmedLine} does that.
  */
 export function savedPieces(): (piece: Uint8Array) => Uint8Array {
   let encoding: Encoding | undefined;
@@ -102,16 +112,25 @@ export function savedPieces(): (piece: Uint8Array) => Uint8Array {
 /** V8 keeps the text of the last match of any regular expression alive. This replaces that text, which may be a secret. */
 export const forgetLastMatch = (): void => void /^/.test('');
 
-/** `text` without any white space, also without the invisible characters that web pages and mail put into long words. */
+/**
+ * Removes all white space from `text`, and also the invisible characters that web pages and email insert into
+ * long words.
+ */
 export const unwrapped = (text: string): string => text.replace(/[\s\u00ad\u200b-\u200d\u2060]+/g, '');
 
-/** The bytes of hex in either case, with or without `0x`, on any number of lines. `undefined` for other or empty text. */
+/**
+ * Decodes hex in upper or lower case, with or without `0x`, on any number of lines. Returns undefined if the
+ * text is empty or is not hex.
+ */
 export function savedHex(text: string): Uint8Array | undefined {
   const digits = unwrapped(text).replace(/^0x/i, '');
   return digits === '' ? undefined : fromHex(digits);
 }
 
-/** The bytes of base64 or base64url, with or without padding, on any number of lines. `undefined` for other or empty text. */
+/**
+ * Decodes base64 or base64url, with or without padding, on any number of lines. Returns undefined if the text
+ * is empty or is not base64.
+ */
 export function savedBase64(text: string): Uint8Array | undefined {
   const padded = unwrapped(text);
   const digits = padded.length % 4 === 0 ? padded.replace(/==?$/, '') : padded;

@@ -1,4 +1,7 @@
-/** The transaction of a request of `eth_sendTransaction`: docs/integrations/json-rpc.md. This file imports nothing, since the SDK's types name it. */
+/**
+ * The status of a transaction that was requested with `eth_sendTransaction` (docs/integrations/json-rpc.md).
+ * This file has no imports, because the SDK's public types refer to it.
+ */
 
 export const TRANSACTION_STATES = [
   'queued',
@@ -15,13 +18,13 @@ export interface SentTransaction {
   readonly hash: string;
   readonly nonce: number;
   readonly state: TransactionState;
-  /** The hash of the transaction that the chain has taken instead. */
+  /** The hash of the transaction that was mined instead of this one. */
   readonly replacedBy?: string | undefined;
-  /** The daemon no longer sends the transaction, but it can still be mined. */
+  /** True if the daemon has stopped sending the transaction. It can still be mined. */
   readonly stopped?: true | undefined;
-  /** The lower nonce for which the transaction waits, and the request that has it. */
+  /** The lower nonce that this transaction is waiting for, and the request that uses that nonce. */
   readonly behind?: { readonly nonce: number; readonly request?: string | undefined } | undefined;
-  /** The error with which the node has answered the latest attempt. */
+  /** The error that the node returned for the latest attempt to send the transaction. */
   readonly nodeError?: string | undefined;
 }
 
@@ -30,7 +33,7 @@ export const behindText = ({ nonce, request }: NonNullable<SentTransaction['behi
     ? `waits for the nonce ${nonce}, which this daemon is not sending: if that nonce is free, the next transaction without a nonce takes it`
     : `waits behind the request ${request}, which has the nonce ${nonce}`;
 
-/** The transaction in one line, and a further line for each remark. */
+/** Formats the transaction as one line, followed by one line for each remark. */
 export const transactionLines = ({
   hash,
   nonce,

@@ -1,4 +1,4 @@
-/** The error for the first digits of an id that several requests begin with. */
+/** The error for an id prefix that matches several requests. */
 import { MpcError } from './errors.js';
 
 const LISTED = 5;

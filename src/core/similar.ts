@@ -1,10 +1,13 @@
-/** Finds the name that somebody has meant by a typing error. */
+/** Suggests the name that a user probably meant when they mistyped it. */
 
 /** Longer words get no suggestion, so that a comparison is always quick. */
 const MAX_LENGTH = 80;
 const MAX_SUGGESTIONS = 3;
 
-/** How many letters must be added, dropped, changed or swapped to make `b` of `a`. */
+/**
+ * Returns the edit distance: the number of letters that must be inserted, deleted, changed or swapped to turn
+ * `a` into `b`.
+ */
 function distance(a: string, b: string): number {
   const rows = [Array.from({ length: b.length + 1 }, (_, at) => at)];
   for (let i = 1; i <= a.length; i++) {
@@ -19,7 +22,10 @@ function distance(a: string, b: string): number {
   return rows[a.length]![b.length]!;
 }
 
-/** The names that are nearest to `typed`, if they are near; else the names that begin with it. */
+/**
+ * Returns the names that are most similar to `typed`. If no name is similar enough, returns the names that
+ * begin with `typed`.
+ */
 export function similarNames(typed: string, names: readonly string[]): string[] {
   const word = typed.toLowerCase();
   if (word.length > MAX_LENGTH || names.includes(typed)) return [];
@@ -30,7 +36,9 @@ export function similarNames(typed: string, names: readonly string[]): string[] 
   return [...new Set(near.length > 0 ? near : begun)].slice(0, MAX_SUGGESTIONS);
 }
 
-/** The beginning of a hint, "did you mean sign? ", or nothing. */
+/**
+ * Returns the beginning of a hint, such as "did you mean sign? ", or an empty string if no name is similar.
+ */
 export function didYouMean(typed: string, names: readonly string[]): string {
   const similar = similarNames(typed, names);
   return similar.length === 0 ? '' : `did you mean ${similar.join(' or ')}? `;

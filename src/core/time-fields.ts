@@ -11,8 +11,8 @@ export const dateField = z.iso.datetime({ precision: 3 });
 export const timeField = z.int().min(0).max(MAX_TIME);
 
 /**
- * A {@link timeField} that is checked only on receipt. Version 0.3.0 stored signed times of any size. They cannot be changed, and
- * relaying one must not fail.
+ * A {@link timeField} whose upper limit is checked only on receipt, and not on sending. Version 0.3.0 stored
+ * signed times of any size. The signature prevents changing such a time, and relaying it must not fail.
  */
 export const signedTimeField = z.codec(z.int().min(0), z.int().min(0), {
   decode: (millis, { issues }) => {

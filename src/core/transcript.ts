@@ -19,13 +19,16 @@ export interface SignedField {
  */
 export type Field = Uint8Array | string | bigint | SignedField | readonly Field[];
 
-/** Short fields are collected here, because a call of OpenSSL costs more than hashing one. They may be secret, and are wiped. */
+/**
+ * A buffer that collects short fields, because a call into OpenSSL costs more than hashing such a field. The
+ * fields may be secret, so the buffer is wiped after use.
+ */
 const collected = Buffer.alloc(4096);
 
-/** The longest left_encode or right_encode. */
+/** The maximum length of the output of `left_encode` or `right_encode`. */
 const LENGTH_BYTES = 7;
 
-/** The input of one hash. There is one at a time. */
+/** Writes the input of one hash. All instances share one buffer, so only one may be in use at a time. */
 class Input {
   readonly #hash: Hash;
   #end = 0;
@@ -44,7 +47,10 @@ class Input {
     }
   }
 
-  /** left_encode and right_encode of SP 800-185 §2.3.1: the value in minimal bytes, with their number before or after. */
+  /**
+   * Writes `left_encode` or `right_encode` of SP 800-185 §2.3.1: the value in as few bytes as possible,
+   * preceded or followed by the number of those bytes.
+   */
   length(value: number, side: 'left' | 'right'): void {
     if (this.#end + LENGTH_BYTES > collected.length) this.flush();
     let bytes = 1;
@@ -95,7 +101,7 @@ export function hash(tag: string, fields: readonly Field[], length = 32): Uint8A
   } finally {
     input.flush();
   }
-  // The hash may be secret, too.
+  // Copy the digest and wipe the original, because the hash may also be secret.
   const digest = shake.digest();
   const output = new Uint8Array(digest);
   digest.fill(0);

@@ -1,17 +1,18 @@
 /**
- * Makes text from others safe to show: on a terminal, in a log, in a mail, in an answer of an API.
+ * Makes untrusted text safe to show on a terminal, in a log, in an email or in an API response.
  *
- * Identifiers and signed content become printable ASCII: {@link printable}, {@link visible}. Notes, reasons, names and titles keep
- * their letters: {@link legible}. Every other character becomes `\u{…}` with its code point in hex, or `\u{…*N}` for N of them. So
- * do spaces that a reader could miss: several in a row, and spaces at the beginning or end of a line.
+ * Identifiers and signed content are reduced to printable ASCII ({@link printable}, {@link visible}). Notes,
+ * reasons, names and titles keep their letters in any script ({@link legible}). Every other character is
+ * escaped as `\u{…}` with its code point in hex, or as `\u{…*N}` for N repetitions. Spaces that a reader
+ * could miss are escaped too: several spaces in a row, and spaces at the beginning or end of a line.
  */
 
 const QUOTE_MAX = 300;
 
-/** Characters that are replaced. */
+/** Matches the characters that are escaped. */
 const HIDDEN = / {2,}|^ | $|[^ -~]+/gu;
 
-/** `characters` as code points. Stops when the result is longer than `max`. */
+/** Escapes `characters` as code points. Stops once the result is longer than `max`. */
 function spelled(characters: string, max = Number.POSITIVE_INFINITY): string {
   let text = '';
   for (let at = 0; at < characters.length && text.length <= max; ) {
@@ -27,8 +28,9 @@ function spelled(characters: string, max = Number.POSITIVE_INFINITY): string {
 }
 
 /**
- * `text` for use inside a line of ours, in at most `max` characters; a longer one ends with `...`. A text that has been
- * through this function before does not change, so that messages can be passed on from party to party.
+ * Escapes `text` for use inside a line of ecdsa-mpc's own output. Text that exceeds `max` characters is cut
+ * and ends with `...`. Applying this function again changes nothing, so messages can be passed on from party
+ * to party.
  */
 export function printable(text: string, max = QUOTE_MAX): string {
   let safe = '';
@@ -49,11 +51,17 @@ function shortened(safe: string, max: number): string {
   return `${safe.slice(0, cut).replace(/\\u\{[^}]*$|\ufe0f?\u200d?\p{Cs}?$/u, '')}...`;
 }
 
-/** A text with room for so many characters is cut between words, unless the last word is very long. */
+/**
+ * If the length limit is at least `SENTENCE`, text is cut between words, unless the last word is longer than
+ * `LONGEST_WORD`.
+ */
 const SENTENCE = 200;
 const LONGEST_WORD = 70;
 
-/** The scripts that may share a word (UTS 39, section 5.2). Those that put no spaces around Latin words include Latin. */
+/**
+ * The combinations of scripts that may occur in one word (UTS 39, section 5.2). Scripts that put no spaces
+ * around Latin words are combined with Latin.
+ */
 const SCRIPTS: readonly string[] = (
   'Latn+Hani+Hira+Kana Latn+Hani+Hang Latn+Hani+Bopo Latn+Thai Latn+Laoo Latn+Khmr Cyrl Grek Armn Geor Hebr Arab Thaa ' +
   'Deva Beng Guru Gujr Orya Taml Telu Knda Mlym Sinh Tibt Mymr Ethi Syrc Nkoo Adlm Tfng Cans Cher Mong Olck Mtei Yiii'
@@ -63,29 +71,40 @@ const SCRIPTS: readonly string[] = (
 const ONE_SCRIPT = new RegExp(SCRIPTS.map((each) => `^[${each}\\p{sc=Zyyy}\\p{sc=Zinh}]+$`).join('|'), 'u');
 const WORD = /[\p{L}\p{M}\p{Nd}\p{Nl}\p{Join_Control}]+/gu;
 
-/** Excludes characters that are drawn as nothing, and the mathematical copies of the alphabet. */
+/** A lookahead that excludes invisible characters and the mathematical variants of the alphabet. */
 const SEEN = String.raw`(?![\p{DI}\u2800\u303f\ufffc\u{1d159}\u{1d400}-\u{1d7ff}])`;
 const EMOJI = String.raw`(?=\P{Cn})\p{ExtPict}[\ufe0e\ufe0f\p{EMod}]?`;
-/** What is shown as it is, or else a run of one character. A letter has few marks, and a joiner only in Arabic and Indic scripts. */
+/**
+ * Matches either a sequence that can be shown unchanged or, in the capture group, a character to escape
+ * together with its repetitions. A letter may have only a few combining marks, and may be followed by a
+ * joiner only in Arabic and Indic scripts.
+ */
 const SHOWN_OR_NOT = new RegExp(
   String.raw`[\d#*]\ufe0f?\u20e3|${EMOJI}(?:\u200d${EMOJI}){0,3}|${SEEN}[\p{N}\p{P}\p{S} \xa0\u202f\u3000]|` +
     String.raw`${SEEN}\p{L}\p{Mc}?(?:${SEEN}\p{M}){0,4}(?:(?<=[\u0620-\u0dff])\p{Join_Control})?|(.)\1{0,9999}`,
   'gsu',
 );
-/** Spaces that a reader could miss, and the marks with which this program reports results. */
+/**
+ * Matches spaces that a reader could miss, and the check marks and crosses with which ecdsa-mpc reports
+ * results.
+ */
 const MISLEADING = /[✓✗]+|[ \xa0\u202f\u3000]{2,}|^[ \xa0\u202f\u3000]|[ \xa0\u202f\u3000]$/g;
 
 export const isPrintable = (text: string): boolean => !/[^ -~]/.test(text);
 
-/** Escapes hidden characters, piles of marks and words that mix scripts. Leaves spaces as they are. */
+/**
+ * Escapes hidden characters, long runs of combining marks, and words that mix scripts. Spaces are left as
+ * they are.
+ */
 export const withLetters = (text: string): string =>
   text
     .replace(WORD, (word) => (ONE_SCRIPT.test(word) ? word : printable(word, Number.POSITIVE_INFINITY)))
     .replace(SHOWN_OR_NOT, (all, hidden?: string) => (hidden === undefined ? all : spelled(all)));
 
 /**
- * {@link printable} for human text in any language, and for lines that contain such text. A word that mixes scripts is marked by
- * its escapes: `p\u{430}ypal`. The result depends on the Unicode version of Node.js, so never hash or compare it.
+ * Like {@link printable}, but for human-written text in any language, and for lines that contain such text. A
+ * word that mixes scripts is escaped so that it is noticed: `p\u{430}ypal`. The result depends on the Unicode
+ * version of Node.js, so never hash or compare it.
  */
 export function legible(text: string, max = QUOTE_MAX): string {
   if (isPrintable(text)) return printable(text, max);
@@ -93,17 +112,20 @@ export function legible(text: string, max = QUOTE_MAX): string {
   return shortened(withLetters(start.replace(MISLEADING, (found) => spelled(found))), max);
 }
 
-/** {@link visible} for human text. */
+/** Like {@link visible}, but for human-written text in any language. */
 export const legibleLines = (text: string): string =>
   text
     .replaceAll('\\u{', '\\u{5c}u{')
     .replace(/(?<=\n)\n+(?=\n)|[^\n]+/g, (line) => legible(line, Number.POSITIVE_INFINITY));
 
-/** A quotation within a text, or else a quotation mark without a partner. */
+/** Matches either a complete quotation inside a text or, in the capture group, an unpaired quotation mark. */
 const INNER_QUOTES = /[“„”][\p{L}\p{N}][^“”]*(?<!\s)[“”]|([“”])/gu;
 const LIKE_QUOTE = /[ʺ˝ˮ˶᳓‟″‶❝❞〃〝〞＂🙶🙷]|\u05f4(?!\p{sc=Hebr})/gu;
 
-/** {@link quoted} for human text. Look-alikes of the double quote cannot end the quotation either. */
+/**
+ * Like {@link quoted}, but for human-written text. Look-alikes of the double quote are escaped, so that they
+ * cannot seem to end the quotation.
+ */
 export function quotedText(text: string, max = QUOTE_MAX): string {
   const inner = text
     .replaceAll('"', "'")
@@ -113,31 +135,46 @@ export function quotedText(text: string, max = QUOTE_MAX): string {
 }
 
 const RTL = String.raw`[\u0590-\u08ff\ufb1d-\ufdff\ufe70-\ufefc\u{10800}-\u{10fff}\u{1e800}-\u{1efff}][\p{M}\p{Join_Control}]*`;
-/** A right-to-left phrase. It includes no amount with its unit and no address, because those have Latin letters. */
+/**
+ * Matches a right-to-left phrase. The phrase never includes an amount with its unit or an address, because
+ * those contain Latin letters.
+ */
 const RTL_PHRASE = new RegExp(`${RTL}(?:[^A-Za-z"()\n]*${RTL})?(?:[^A-Za-z"(),;:\n]+(?=[")]|$))?`, 'gu');
 
-/** Puts left-to-right marks around right-to-left phrases, so that they reorder nothing beside them. The last step before display. */
+/**
+ * Puts left-to-right marks around right-to-left phrases, so that they cannot reorder the text next to them.
+ * This must be the last step before display.
+ */
 export const isolated = (line: string): string => line.replace(RTL_PHRASE, '\u200e$&\u200e');
 
 /**
- * A line of this program, ready for a terminal. Texts of others in it are escaped already; this is the last check, for what was
- * forgotten. A line may pass twice.
+ * Prepares a line of ecdsa-mpc's output for a terminal. Untrusted text in the line should already be escaped,
+ * so this is a last defence in case that was forgotten. It is safe to apply this function twice.
  */
 export const terminalSafe = (line: string): string =>
   isPrintable(line) ? line : isolated(withLetters(line.replaceAll('\u200e', '')));
 
-/** `value` as JSON in printable ASCII: a terminal shows it as it is, and all programs read the same. */
+/**
+ * Serialises `value` as JSON in printable ASCII, which a terminal shows unchanged and all parsers read in the
+ * same way.
+ */
 export const asciiJson = (value: unknown): string => asciiOnly(JSON.stringify(value));
 
 /** JSON text with everything beyond printable ASCII escaped. */
 export const asciiOnly = (json: string): string =>
   json.replace(/[^ -~]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
 
-/** {@link printable} text in double quotes. Double quotes in it become single ones, so that it cannot end the quotation. */
+/**
+ * Puts {@link printable} text in double quotes. Double quotes in the text become single quotes, so that the
+ * text cannot end the quotation.
+ */
 export const quoted = (text: string, max = QUOTE_MAX): string =>
   `"${printable(text.replaceAll('"', "'"), max)}"`;
 
-/** Two different texts, {@link quoted}. Long ones begin shortly before their first difference, so that it is visible. */
+/**
+ * Applies {@link quoted} to two different texts. Long texts are shown from shortly before their first
+ * difference, so that the difference is visible.
+ */
 export function quotedPair(first: string, second: string, max = QUOTE_MAX): readonly [string, string] {
   const [one, other] = [
     printable(first, Number.POSITIVE_INFINITY),
@@ -155,27 +192,28 @@ export function quotedPair(first: string, second: string, max = QUOTE_MAX): read
 const HIDDEN_IN_LINES = /(?<=\n)\n+(?=\n)| {2,}|^ | $|[^ -~\n]+/gmu;
 
 /**
- * All of `text`, for a person who decides on it. May have several lines. Different texts always look different: a `\u{` in
- * the text itself becomes `\u{5c}u{`. Line breaks are kept, but several empty lines in a row are replaced by their number,
- * so that they cannot push the rest off the screen.
+ * Escapes `text` without shortening it, for an approver who decides on it. Different texts always look
+ * different, because a `\u{` in the text itself becomes `\u{5c}u{`. Line breaks are kept, but several empty
+ * lines in a row are replaced by their number, so that they cannot push the rest of the text off the screen.
  */
 export const visible = (text: string): string =>
   text.replaceAll('\\u{', '\\u{5c}u{').replace(HIDDEN_IN_LINES, (hidden) => spelled(hidden));
 
-/** The width of a usual terminal. */
+/** The width of a typical terminal. */
 export const WIDTH = 80;
 
 /**
- * {@link visible} text as lines of at most `width` characters that cannot be mistaken for ours. Each begins with `indent`
- * and a mark: `| ` for a new line of the text, `> ` for the rest of a long line.
+ * Formats {@link visible} text as lines of at most `width` characters that cannot be mistaken for ecdsa-mpc's
+ * own output. Each line begins with `indent` and a marker: `| ` for a new line of the text, or `> ` for the
+ * continuation of a long line.
  */
 export const block = (text: string, indent: string, width = WIDTH): string[] =>
   text.split('\n').flatMap((line) => folded(line, `${indent}| `, `${indent}> `, width));
 
 /**
- * Breaks a line into parts of at most `width` columns, so that the terminal does not break it at a place that its author
- * chose. The first part begins with `first`, the others with `next`. If the line is broken at a space, the space starts the
- * next part.
+ * Breaks a line into parts of at most `width` columns. Otherwise the terminal would wrap the line at a
+ * position that the author of the text could choose. The first part begins with `first`, and the others with
+ * `next`. If the line is broken at a space, the space starts the next part.
  */
 export function folded(line: string, first: string, next: string, width = WIDTH): string[] {
   const parts: string[] = [];
@@ -192,7 +230,10 @@ export function folded(line: string, first: string, next: string, width = WIDTH)
   }
 }
 
-/** The length of the start of `text` that fits into `columns`. Characters that may be wide count twice, and marks stay with their letter. */
+/**
+ * Returns the length of the longest prefix of `text` that fits into `columns`. Characters that may be wide
+ * count twice, and combining marks stay with their letter.
+ */
 function fitting(text: string, columns: number): number {
   if (isPrintable(text.slice(0, columns + 1))) return columns;
   let used = 0;

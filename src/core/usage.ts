@@ -4,7 +4,10 @@ export interface Usage {
   readonly limit: number;
 }
 
-/** The usage of the owner who is refused first, where each owner gets at most as much as stays free. */
+/**
+ * Returns the usage of the largest user of a shared resource, who is the first to be refused. Each user may
+ * take at most as much as remains free afterwards, so that user's limit is half of what the others leave.
+ */
 export function fullestShare(ofOwners: readonly number[], limit: number): Usage {
   const used = Math.max(0, ...ofOwners);
   const others = ofOwners.reduce((sum, each) => sum + each, -used);

@@ -1,4 +1,4 @@
-/** An error as one line, for logs and reports. */
+/** Formats an error and its hint as one line, for logs and reports. */
 import type { MpcError } from './errors.js';
 
 export const withHint = ({ message, hint }: Pick<MpcError, 'message' | 'hint'>): string =>
