@@ -1,4 +1,7 @@
-/** Files refuse an address with a wrong checksum, and say where it stands. */
+/**
+ * Tests that configuration files with a wrong address checksum are rejected, and that the error names the
+ * field.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
@@ -23,7 +26,7 @@ const example = (fields: object) => ({
   expect: 'rejected',
 });
 
-test('an approval policy with a wrong checksum is refused, wherever the address stands', () => {
+test('rejects an approval policy with a wrong checksum in any field that holds an address', () => {
   const places: readonly (readonly [string, string, (file: PolicyFile) => unknown])[] = [
     ['lists.payees[1]', MISTYPED, ({ lists }) => lists.payees!.push(MISTYPED)],
     ['lists.payees[1]', BECH32, ({ lists }) => lists.payees!.push(BECH32)],
@@ -47,7 +50,7 @@ test('an approval policy with a wrong checksum is refused, wherever the address 
   }
 });
 
-test('addresses in one case are accepted, and so are other texts that look like Base58', () => {
+test('accepts single-case addresses, and other strings that only look like Base58', () => {
   const text = textWith(({ lists, rules }) => {
     lists.payees!.push(MISTYPED.toLowerCase(), `0x${MISTYPED.slice(2).toUpperCase()}`);
     lists.machines = ['1f3a9c27d4e85b61a2c4d6e8f1357b9d'];
@@ -56,7 +59,7 @@ test('addresses in one case are accepted, and so are other texts that look like 
   assert.equal(readApprovalPolicy(text, 'approvals.json').text, text);
 });
 
-test('in a policy in force, an address with a wrong checksum allows nothing, and the rest of its list does', () => {
+test('in a policy in force, an address with a wrong checksum matches nothing, but the rest of its list works', () => {
   const text = textWith((file) => {
     file.lists.payees!.push(MISTYPED);
     file.rules = [rule({ to: '@payees', approvals: 0 })];
@@ -73,7 +76,7 @@ test('in a policy in force, an address with a wrong checksum allows nothing, and
   assert.deepEqual(decisions, ['approved', 'rejected', 'rejected']);
 });
 
-test('a cluster file with a wrong checksum in its tokens is refused', () => {
+test('rejects a cluster file with a wrong checksum in a token address', () => {
   const read = (address: string) => {
     const parties = ['alice', 'bob'].map((name, index) => ({
       name,

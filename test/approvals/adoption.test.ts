@@ -19,7 +19,7 @@ const ALL = Object.entries(PEOPLE).map(([name, device]) => enrolled(name, device
 const text = JSON.stringify(policyFile());
 const { hash } = readApprovalPolicy(text, 'approvals.json');
 
-test('two parties must vouch for the passkeys of an offer', () => {
+test('accepts an offered policy only if two parties vouch for its passkeys', () => {
   const alone = [{ peer: 'alice', text, hash }, { peer: 'bob' }];
   assert.equal(sortOffers(alone, ALL).fit[0]?.hash, hash);
   const once = [...ALL.slice(0, 2), enrolled('cleo', PEOPLE.cleo, [])];
@@ -31,7 +31,7 @@ test('two parties must vouch for the passkeys of an offer', () => {
   assert.equal(sortOffers([...alone, { peer: 'charlie', text, hash }], []).fit.length, 1);
 });
 
-test('an offer that is faulty, or has no people, is not fit', () => {
+test('rejects an offered policy that is invalid or has no approvers', () => {
   const empty = JSON.stringify({ ...policyFile(), people: {}, groups: { treasury: [] } });
   const { fit, doubts } = sortOffers(
     [
@@ -44,7 +44,7 @@ test('an offer that is faulty, or has no people, is not fit', () => {
   assert.match(doubts.join('\n'), /of alice.*not valid JSON\nthe approval policy of bob has no approvers/);
 });
 
-test('of several passkeys under one name, only the one that the operator names is taken', () => {
+test('if an approver has several new passkeys, selects only the one that the operator names', () => {
   const [ann, other] = [ALL[0]!, enrolled('ann', new Authenticator())];
   assert.deepEqual(passkeysOf('ann', [ann, { ...other, confirmedAt: [] }], []), [ann]);
   assert.throws(() => passkeysOf('ann', [ann, other], []), /2 new passkeys have the name ann/);
@@ -52,7 +52,7 @@ test('of several passkeys under one name, only the one that the operator names i
   assert.throws(() => checkChosen([other.fingerprint], [ann]), /no new passkey/);
 });
 
-test('an uninvited passkey is taken only by its fingerprint', () => {
+test('selects an uninvited passkey only by its fingerprint', () => {
   for (const invited of [false, undefined]) {
     const ann = { ...ALL[0]!, invited };
     assert.throws(() => passkeysOf('ann', [ann], []), /the new passkey of ann may be somebody else's/);
@@ -61,7 +61,7 @@ test('an uninvited passkey is taken only by its fingerprint', () => {
   }
 });
 
-test('only the first approvers enter a draft without their names, each with one invited passkey', () => {
+test('a draft automatically includes only the first approvers, and only those with one invited passkey', () => {
   const others = [
     enrolled('cleo', new Authenticator()),
     enrolled('dora', new Authenticator(), []),

@@ -39,7 +39,7 @@ function refused(approval: PersonalApproval, reason: RegExp, id = ID, under = po
   );
 }
 
-test('a passkey of each algorithm approves, and the console is told by its origin', () => {
+test('accepts a passkey of each algorithm, and identifies the console by its origin', () => {
   for (const [person, authenticator] of Object.entries(PEOPLE)) {
     const approval = approve({ origin: CONSOLES.bob }, authenticator, { person });
     assert.equal(checkPersonalApproval(policy, ID, approval), 'bob');
@@ -49,7 +49,7 @@ test('a passkey of each algorithm approves, and the console is told by its origi
   assert.equal(checkPersonalApproval(policy, ID, rejection), 'alice');
 });
 
-test('an approval counts for one request, decision, time and approval policy', () => {
+test('an approval is valid for only one request, decision, expiry and approval policy', () => {
   const approval = approve();
   refused(approval, /has signed another request/, 'ac'.repeat(32));
   refused({ ...approval, decision: 'rejected' }, /has signed another request, decision or time/);
@@ -81,7 +81,7 @@ test('every field of an approval is checked', () => {
   }
 });
 
-test('the passkey was asked by a console, and by nobody else', () => {
+test("rejects an assertion that was not requested by a console's own page", () => {
   refused(
     approve({ origin: 'http://localhost:9009' }),
     /asked by "http:\/\/localhost:9009", which is not a console/,
@@ -93,12 +93,12 @@ test('the passkey was asked by a console, and by nobody else', () => {
   refused(approve({ clientData: { crossOrigin: 'false' } }), /inside the page of another server/);
   refused(approve({ clientData: { topOrigin: CONSOLES.alice } }), /inside the page of another server/);
   refused(approve({ clientData: { type: 'webauthn.create' } }), /has used the passkey for something else/);
-  // Browsers may leave it out, and may add what nobody knows.
+  // Browsers may omit `crossOrigin`, and may add unknown fields.
   const added = { crossOrigin: undefined, 'other keys': 'can be added here' };
   assert.equal(checkPersonalApproval(policy, ID, approve({ clientData: added })), 'alice');
 });
 
-test('the passkey belongs to this domain, and its owner was there', () => {
+test('requires the right domain, user presence and user verification in the authenticator data', () => {
   refused(approve({ rpId: 'example.com' }), /passkey for a domain other than localhost/);
   refused(approve({ flags: 0x04 }), /has not touched the passkey/);
   refused(approve({ flags: 0x01 }), /was not verified by fingerprint, face or PIN/);
@@ -111,21 +111,23 @@ test('the passkey belongs to this domain, and its owner was there', () => {
   assert.equal(checkPersonalApproval(policy, ID, extended), 'alice');
 });
 
-test('each approval has one encoding', () => {
+test('rejects non-canonical encodings of an approval', () => {
   const approval = approve();
   refused({ ...approval, signature: `${approval.signature}=` }, /not encoded as base64url/);
   refused(
     { ...approval, clientData: approval.clientData.replace(/.$/, (last) => `${last}!`) },
     /not encoded/,
   );
-  // The same text with a byte order mark, or with a name twice, of which programs take different ones.
+  // Try client data with a byte order mark, with a duplicate field (which parsers resolve differently), and
+  // text that is not a JSON object.
   const text = Buffer.from(approval.clientData, 'base64url').toString();
   for (const changed of [`\uFEFF${text}`, text.replace('{', '{"type":"webauthn.create",'), 'null', '{'])
     refused(
       { ...approval, clientData: Buffer.from(changed).toString('base64url') },
       /clientData that cannot be read/,
     );
-  // DER has one form: lengths in one byte, no zeros before a number, nothing behind.
+  // DER allows only one encoding of a signature: one-byte lengths, no extra leading zeros and no trailing
+  // bytes.
   const der = Buffer.from(approval.signature, 'base64url');
   const { r, s } = numbersOf(der);
   const sound = sequence(integer(r), integer(s));
@@ -140,7 +142,7 @@ test('each approval has one encoding', () => {
     refused({ ...approval, signature: signature.toString('base64url') }, /does not fit the passkey/);
 });
 
-/** The two numbers of an ECDSA signature in DER, as their bytes there. */
+/** Returns the bytes of r and s as they appear in a DER-encoded ECDSA signature. */
 function numbersOf(der: Buffer): { r: Buffer; s: Buffer } {
   const end = 4 + der[3]!;
   return { r: der.subarray(4, end), s: der.subarray(end + 2) };
@@ -151,7 +153,7 @@ const sequence = (...parts: Buffer[]) => {
   return Buffer.concat([Buffer.of(0x30, content.length), content]);
 };
 
-test('a message that carries an approval is bounded', () => {
+test('the schema rejects an approval with oversized, invalid or unknown fields', () => {
   const approval = approve();
   const long = { ...approval, clientData: 'A'.repeat(4096) };
   for (const other of [

@@ -1,4 +1,4 @@
-/** Rules for attestations and for the headers of tokens, through the readers and the judge. */
+/** Tests rules for attestations and JWT headers, using the real decoders and rule evaluation. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { messageKind } from '#src/approvals/kind-condition.js';
@@ -20,7 +20,7 @@ async function allows(conditions: object, kind: KindName, message: Uint8Array): 
 const about = (...names: readonly (string | undefined)[]): Uint8Array =>
   pae(statement({ subject: names.map((name) => ({ name, digest: { sha256: SHA256 } })) }));
 
-test('a rule names the artifacts and the type of the predicate', async () => {
+test('a rule can restrict the artifact names and the predicate type', async () => {
   const rule = { kind: 'dsse', names: ['shop.tar', 'shop.zip'], type: PROVENANCE };
   assert.ok(await allows(rule, 'dsse', about('shop.tar', 'shop.zip')));
   for (const message of [
@@ -31,7 +31,7 @@ test('a rule names the artifacts and the type of the predicate', async () => {
     assert.ok(!(await allows(rule, 'dsse', message)));
 });
 
-test('a rule for names or types allows no attestation unless it names the kind', async () => {
+test('a rule with names or type allows attestations only if it lists the message type dsse', async () => {
   for (const rule of [{ names: '*.example.com' }, { type: PROVENANCE }]) {
     assert.ok(!(await allows(rule, 'dsse', about('shop.example.com'))));
     assert.ok(await allows({ ...rule, kind: 'dsse' }, 'dsse', about('shop.example.com')));
@@ -41,7 +41,7 @@ test('a rule for names or types allows no attestation unless it names the kind',
   assert.deepEqual([covers({}), covers({ names: ['a'] })], [true, false]);
 });
 
-test('a token with jku needs a rule that allows key-headers', async () => {
+test('a JWT with jku needs a rule that allows key-headers', async () => {
   const token = signingInput({ jku: 'https://keys.example' });
   assert.ok(!(await allows({ issuer: 'shop' }, 'jwt', token)));
   assert.ok(await allows({ issuer: 'shop', allow: ['key-headers'] }, 'jwt', token));

@@ -1,4 +1,5 @@
-// Random rules and messages. anvil executes what the rules allow, with the contracts of Safe, Uniswap and ERC-4337.
+// A property test with random rules and messages. anvil executes the messages that the rules allow, using the
+// real contracts of Safe, Uniswap and ERC-4337.
 import { after, test } from 'node:test';
 import * as viem from 'viem';
 import { getUserOperationTypedData, toPackedUserOperation } from 'viem/account-abstraction';
@@ -112,7 +113,10 @@ const balances = (): Promise<bigint[]> =>
   );
 const before = await balances();
 
-/** Every message runs on the same state. `act` returns the fee that `payer` has paid. */
+/**
+ * Runs `act`, measures the balance changes, and reverts the chain, so that every message runs on the same
+ * state. `act` returns the fee that `payer` has paid.
+ */
 async function outcomeOf(
   payer: Address,
   act: () => Promise<bigint | undefined>,
@@ -199,7 +203,7 @@ const batch = (calls: readonly Call[]): SafeCall =>
 const exec = ({ to, value, data, operation }: SafeCall, signature: viem.Hex): Call =>
   call(safe, 'execTransaction', [to, value, data, operation, 0n, 0n, 0n, NONE, NONE, signature]);
 
-/** A Safe takes this for the signature of the owner that sends the transaction. */
+/** A Safe accepts this value as the signature of the owner who sends the transaction. */
 const BY_SENDER = viem.concatHex([viem.pad(KEY), viem.zeroHash, '0x01']);
 
 const executeBatch = (calls: readonly Call[]): Call =>
@@ -207,7 +211,7 @@ const executeBatch = (calls: readonly Call[]): Call =>
 
 const WRAPPERS = {
   transaction: (chance, calls) => transaction(chance, calls(1)[0]!),
-  // The spender takes all that the chain lets it take.
+  // After the approval, the spender withdraws the whole allowance.
   approve: (chance) => {
     const [spender, contract] = [chance.pick([BOB, STRANGER]), token(chance)];
     return transaction(chance, call(contract, 'approve', [spender, amountOf(chance, 6)]), async () => {
@@ -265,7 +269,8 @@ const WRAPPERS = {
       entryPointAddress: entryPoint.address,
       userOperation: operation,
     });
-    // What the account pays for gas goes to the beneficiary, or stays at the EntryPoint.
+    // The gas payment of the account either goes to the beneficiary or stays at the EntryPoint, so the fee is
+    // the sum of both balances.
     return typed(data, smart.address, async (signature) => {
       const beneficiary: Address = `0x${'77'.repeat(20)}`;
       const fee = await relay(
@@ -278,7 +283,7 @@ const WRAPPERS = {
   },
 } satisfies Record<string, (chance: Chance, calls: (most: number) => Call[]) => Wrapped>;
 
-/** The wrappers that spend from each of `accounts`. */
+/** For each of `accounts`, the wrappers that spend from that account. */
 const WAYS = [
   ['transaction', 'transaction', 'transaction', 'approve', 'authorization'],
   ['execTransaction', 'SafeTx'],
@@ -295,7 +300,10 @@ function trialOf(chance: Chance, account: number, calls: readonly string[]): Tri
   return { ...WRAPPERS[way](chance, (most) => some(chance, most, next)), shapes };
 }
 
-/** An entry says what its function pays, or is only its signature if an argument names the token. */
+/**
+ * Builds a random catalog. A contract entry normally declares what its function pays. If an argument selects
+ * the token, the entry may have only the function's signature.
+ */
 function catalogOf(chance: Chance): object {
   const entry = (abi: string, asset: string, amount: string, to: string): object => ({
     functions: [asset !== 'USDC' && chance.pick([true, false]) ? { abi } : { abi, asset, amount, to }],
@@ -338,7 +346,9 @@ function catalogOf(chance: Chance): object {
   };
 }
 
-/** The calls of a day, and the contract that its rules name. */
+/**
+ * The scenarios for one simulated day: the calls that are made, and the contract that the day's rules name.
+ */
 const THEMES: readonly (readonly [calls: readonly string[], contract?: Address])[] = [
   [Object.keys(CALLS)],
   [Object.keys(CALLS)],
@@ -382,5 +392,5 @@ const world: World = {
   },
 };
 
-test('balances on Ethereum change within the rules, and as the summary says', (t) =>
+test('balance changes on Ethereum stay within the rules and match the summary', (t) =>
   checkProperties(t, world, either(30, 250)));

@@ -1,4 +1,4 @@
-// Random rules and transactions. LiteSVM executes what the rules allow.
+// A property test with random rules and transactions. LiteSVM executes the transactions that the rules allow.
 import { test } from 'node:test';
 import {
   amountOf,
@@ -118,9 +118,12 @@ const balances = (): Change[] => [
   }),
 ];
 
-/** All SOL that leaves the key and reaches no owner counts as the fee. */
+/**
+ * Executes a message, and returns the balance changes. All SOL that leaves the key and does not reach one of
+ * `owners` counts as the fee.
+ */
 function run(message: Uint8Array, signers: readonly unknown[]): Outcome | undefined {
-  // Recipients close their token accounts, so that the rent is due again.
+  // Close the recipients' token accounts, so that their rent must be paid again.
   for (const { owner, account } of holdings)
     if (owner !== OWN && owner !== PAYEE) setBalance(account.toBase58(), 0n);
   const [before, nonce] = [balances(), svm.getAccount(NONCE)];
@@ -197,7 +200,7 @@ const world: World = {
   }),
 };
 
-test('balances on Solana change within the rules, and as the summary says', async (t) => {
+test('balance changes on Solana stay within the rules and match the summary', async (t) => {
   setUp();
   await checkProperties(t, world, either(20, 300));
 });

@@ -1,6 +1,7 @@
 /**
- * Generated rules against generated PSBTs. The judge is the wallet's balance: it knows where it has put each coin, and takes
- * nothing from the decoder. What an allowed request costs the wallet must be within the rule, and be what the summary says.
+ * A property test with random rules and PSBTs. The oracle is a model of the wallet's balance, which knows
+ * where each coin is and does not use the decoder. The cost of an allowed request to the wallet must be
+ * within the rule's limits, and must match the summary.
  */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -36,7 +37,8 @@ const scripts = new Map<string, Coin>();
 function scriptOf(form: Form, path: string): Coin {
   if (form === 'taproot') return taproot(path);
   if (form === 'multisig') return shared(path);
-  // A foreign output claims to be change.
+  // A foreign output falsely claims to be change: it has the wallet's derivation data, but another key's
+  // script.
   return form === 'foreign'
     ? { ...single(path), script: single(path, 'wpkh', ann).script }
     : single(path, form);
@@ -61,12 +63,15 @@ const read = ({ inputs, outputs }: Transaction): Promise<Reading> =>
     wallets,
   });
 
-/** Such as `m/7/0-1/*`. */
+/** Returns the range of addresses that contains `path`, such as `m/7/0-1/*`. */
 const rangeOf = (path: string): string => path.replace(/\/\d+$/, '/*').replace(/\/[01]\/\*$/, '/0-1/*');
 
 const isTooFar = (path: string): boolean => Number(path.split('/').at(-1)) > 1e6;
 
-/** The outputs that leave the places where docs/integrations/bitcoin.md allows change. */
+/**
+ * Returns the outputs that leave the wallet, which are those that docs/integrations/bitcoin.md does not count
+ * as change.
+ */
 function lost({ inputs, outputs }: Transaction): readonly Holding[] {
   const family = (form: Form): Form => (form === 'wrapped' || form === 'pkh' ? 'wpkh' : form);
   return outputs.filter(([form, path]) => {
@@ -144,7 +149,7 @@ function checkSummary(transaction: Transaction, { summary }: Reading): void {
   );
 }
 
-test('what a rule allows costs the wallet no more than its limits, and as much as the summary says', async (context) => {
+test("an allowed request costs the wallet no more than the rule's limits, and exactly what the summary says", async (context) => {
   const chance = new Chance(context);
   const pool: (readonly [Transaction, Reading])[] = [];
   while (pool.length < either(120, 500)) {
@@ -165,7 +170,7 @@ test('what a rule allows costs the wallet no more than its limits, and as much a
     const counted = { amount: 0n, fee: 0n };
     const cost = { amount: 0n, fee: 0n, perDay: 0n, feesPerDay: 0n };
     for (let turn = 0; turn < 20; turn += 1) {
-      // Each request spends coins of its own, so that none replaces another.
+      // Treat each request as if it spent different coins, so that no request replaces another.
       const asked = Array.from({ length: chance.pick([1, 1, 2]) }, () => chance.pick(pool));
       const messages = asked.map(([, { facts, grave, change, digests }]) => ({
         kind: 'bitcoin',
@@ -201,7 +206,7 @@ test('what a rule allows costs the wallet no more than its limits, and as much a
   count(context, 'allowed Bitcoin requests', allowed);
 });
 
-test('an unusual branch keeps its coins as change, and gains none', async () => {
+test('outputs to an unusual branch count as change only up to the value of the inputs from that branch', async () => {
   const changeOf = async (form: Form, path: string, ...outputs: Holding[]): Promise<string> => {
     const { change = [] } = await read({
       inputs: [

@@ -1,4 +1,5 @@
-// Rules for calls of contracts: what is grave, who pays, attached coin, arguments, and calls that meet different rules.
+// Tests rules for contract calls: risk flags, the paying account, attached coin, arguments, and inner calls
+// that match different rules.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
@@ -39,7 +40,7 @@ const judgeBy = (
     spent: (_rule, sum) => spent[sum],
   });
 
-/** `approved`, or the reasons of one rule. */
+/** Evaluates the messages against one rule. Returns `approved`, or the rule's reasons for refusing. */
 function said(rule: object, ...messages: Message[]): string {
   const { decision, verdicts } = judgeBy(policyOf([rule]), messages);
   return decision === 'approved' ? decision : verdicts[0]!.reasons.join('; ');
@@ -75,7 +76,7 @@ const TWO: Given[] = [
   { person: 'bea', console: 'bob' },
 ];
 
-test('a rule allows a grave message only if it names all that is grave', () => {
+test('a rule allows a high-risk message only if it lists all of its risk flags', () => {
   for (const name of GRAVE_READING_NAMES) {
     const message = call({}, { grave: [name] });
     const others = GRAVE_READING_NAMES.filter((other) => other !== name);
@@ -89,7 +90,7 @@ test('a rule allows a grave message only if it names all that is grave', () => {
   );
 });
 
-test('a rule must name the delegate', () => {
+test('a rule for delegations must name the delegate contract', () => {
   const delegation = call({}, { grave: ['delegations'] });
   assert.equal(
     said({ allow: ['delegations'] }, delegation),
@@ -101,7 +102,7 @@ test('a rule must name the delegate', () => {
   );
 });
 
-test('a rule without allow sees only the basic facts, and no inner calls', () => {
+test('a rule without allow sees only the basic decoded fields, and no inner calls', () => {
   const rule = { chain: 1, asset: 'USDC', to: '@payees', amount: '10' };
   const basicFacts = { chain: 1, type: 'TransferWithAuthorization' };
   const facts = { ...basicFacts, asset: 'USDC', to: [PAYEE], amount: '1' };
@@ -113,7 +114,7 @@ test('a rule without allow sees only the basic facts, and no inner calls', () =>
   assert.equal(said({ contract: SAFE, type: 'SafeTx' }, batch(payment('1'))), 'approved');
 });
 
-test('a rule must name an account that is not the key', () => {
+test('a rule must name the paying account if that is not the key itself', () => {
   assert.equal(said(USDC, batch(payment('1'))), 'approved');
   assert.equal(
     said({ ...USDC, account: undefined }, batch(payment('1'))),
@@ -131,12 +132,12 @@ test('a rule must name an account that is not the key', () => {
   );
 });
 
-test('a rule for a wrapper allows none of its calls', () => {
+test('a rule that names a wrapper does not allow the calls inside it', () => {
   const wrapper = { allow: ['calls'], account: SAFE, contract: SAFE };
   assert.match(said(wrapper, batch(payment('1', { contract: VAULT }))), /^the contract 0x77\w+ is not/);
 });
 
-test('the calls of a message may meet different rules, and each must meet one', () => {
+test('the calls in a message may match different rules, and each call must match one', () => {
   const policy = policyOf([
     { ...USDC, perDay: '100' },
     { ...ETHER, perDay: '2', feesPerDay: '1' },
@@ -156,7 +157,7 @@ test('the calls of a message may meet different rules, and each must meet one', 
   ]);
 });
 
-test('the calls that meet one rule add up', () => {
+test('adds up the amounts of calls that match the same rule', () => {
   const ether = payment('1', { asset: 'ETH', value: '1' });
   for (const limit of ['amount', 'perDay']) {
     const policy = policyOf([{ ...USDC, [limit]: '100' }, ETHER]);
@@ -166,13 +167,13 @@ test('the calls that meet one rule add up', () => {
   }
 });
 
-test('messages without inner calls meet one rule together', () => {
+test('messages without inner calls must all match the same rule', () => {
   const rules = ['USDC', 'ETH'].map((asset) => ({ allow: [], chain: 1, asset }));
   const messages = ['USDC', 'ETH'].map((asset) => call({ asset, amount: '1' }, { grave: [] }));
   assert.equal(judgeBy(policyOf(rules), messages).decision, 'rejected');
 });
 
-test('a rule takes calls only from whom it names, and only if it has allow', () => {
+test('a rule matches inner calls only if it has allow and matches the requester and the key', () => {
   const message = batch(payment('1'), payment('1', { asset: 'ETH', account: undefined }));
   const own = { ...ETHER, account: undefined };
   assert.equal(judgeBy(policyOf([USDC, own]), [message]).decision, 'approved');
@@ -180,7 +181,7 @@ test('a rule takes calls only from whom it names, and only if it has allow', () 
     assert.equal(judgeBy(policyOf([USDC, { ...own, ...change }]), [message]).decision, 'rejected');
 });
 
-test('a batch waits for the people of each rule that it needs', () => {
+test('a batch of calls waits for the approvers of each rule that it needs', () => {
   const policy = policyOf([
     { ...USDC, amount: '10' },
     { ...ETHER, approvals: 2, of: ['ann', 'bea'] },
@@ -193,11 +194,11 @@ test('a batch waits for the people of each rule that it needs', () => {
     ['allows only for call 1', 'waits only for call 2,waits for 1 more of ann, bea: ann'],
   );
   assert.deepEqual(judgeBy(policy, messages, TWO).rules, ['rule 0', 'rule 1']);
-  // Nobody is asked in vain.
+  // A batch that no approval could make valid is rejected at once, and does not wait for approvers.
   assert.equal(judgeBy(policy, [batch(payment('11'), payment('1', { asset: 'ETH' }))]).decision, 'rejected');
 });
 
-test('the order of rules and calls does not decide a batch', () => {
+test('the decision on a batch of calls does not depend on the order of rules or calls', () => {
   const rules = [
     { ...USDC, to: [PAYEE, STRANGER], amount: '5' },
     { ...USDC, amount: '5' },
@@ -208,7 +209,7 @@ test('the order of rules and calls does not decide a batch', () => {
       assert.equal(judgeBy(policyOf(ordered), [batch(...each)]).decision, 'approved');
 });
 
-test('a message has one fee, however many calls it has', () => {
+test('counts the fee of a message once, however many calls it has', () => {
   const message = batch(payment('1'), payment('2'));
   assert.equal(said({ ...USDC, fee: '0.01' }, message), 'approved');
   assert.equal(
@@ -217,7 +218,7 @@ test('a message has one fee, however many calls it has', () => {
   );
 });
 
-test('a limit of fees per day counts the fees that were signed before', () => {
+test('a daily fee limit includes the fees that were signed earlier', () => {
   const policy = policyOf([{ ...CALLS, chain: 1, feesPerDay: '0.1' }]);
   const after = (fee: string) => judgeBy(policy, [call()], [], { amount: '99', fee });
   assert.deepEqual(after('0.09').counts, [{ rule: 'rule 0', sum: 'fee', amount: '0.01', perDay: '0.1' }]);
@@ -226,13 +227,13 @@ test('a limit of fees per day counts the fees that were signed before', () => {
   ]);
 });
 
-test('attached coin counts for a rule for the coin', () => {
+test('attached coin counts towards the amount in a rule for the native coin', () => {
   const rule = { ...CALLS, chain: 1, asset: 'ETH', amount: '1' };
   assert.equal(said(rule, call({ asset: 'ETH', amount: '1', value: '1' })), 'approved');
   assert.equal(said(rule, call({ asset: 'ETH', amount: '0.1', value: '900' })), 'the amount 900 is above 1');
 });
 
-test('a wei does not make a call of any contract a payment', () => {
+test('attaching one wei does not turn an arbitrary contract call into a payment', () => {
   const rule = { ...CALLS, chain: 1, asset: 'ETH', amount: '1' };
   assert.match(said(rule, call({ value: '0.000000000000000001' })), /^the asset is not known/);
   assert.match(said({ ...rule, contract: VAULT }, call({ value: '1' })), /^the asset is not known/);
@@ -250,7 +251,7 @@ test('a rule for a token allows attached coin only up to its value', () => {
   assert.equal(said({ ...rule, value: '2' }, message), 'approved');
 });
 
-test('calls that share their coin count it once', () => {
+test('counts attached coin once if several calls share it', () => {
   const rule = { ...CALLS, value: '1' };
   const paying = (purse?: number): InnerCall => inner({ value: '1' }, { purse });
   assert.equal(said(rule, batch(paying(1), paying(1))), 'approved');
@@ -262,7 +263,7 @@ test('calls that share their coin count it once', () => {
     assert.match(said(rule, ...messages), /: the attached coin 2 is above 1$/);
 });
 
-test('arguments must have one of the values of the rule, or lie in its range', () => {
+test("arguments must have one of the rule's values, or lie in its range", () => {
   const by = (wanted: object, given: Facts['arguments'], facts: Facts = {}): string =>
     said({ ...CALLS, account: facts.account, arguments: wanted }, call({ arguments: given, ...facts }));
   const swap = { receiver: '@own', minOut: { min: '1' } };
@@ -295,7 +296,7 @@ test('arguments must have one of the values of the rule, or lie in its range', (
   assert.equal(by({ to: KEY }, { to: [KEY], _to: [STRANGER] }), 'approved');
   assert.match(by({ _to: KEY }, { to: [KEY], 'order._to': [STRANGER] }), /^the argument _to 0x66/);
   assert.match(by({ amount: { max: 1 } }, { amount: ['1'], 'permitted.amount': ['9'] }), /9 is above 1/);
-  // Where a Safe pays, the key is somebody else.
+  // If a Safe pays, `@own` means the Safe and not the key.
   assert.equal(by({ receiver: '@own' }, { receiver: [SAFE] }, { account: SAFE }), 'approved');
   assert.match(
     by({ receiver: '@own' }, { receiver: [KEY] }, { account: SAFE }),
@@ -303,7 +304,7 @@ test('arguments must have one of the values of the rule, or lie in its range', (
   );
 });
 
-test('a list of the name own keeps its meaning', () => {
+test('a list named own overrides the built-in meaning of @own', () => {
   const policy = policyOf([{ ...CALLS, to: '@own' }], { lists: { own: [PAYEE] } });
   assert.deepEqual(
     [PAYEE, KEY].map((to) => judgeBy(policy, [call({ to: [to] })]).decision),
@@ -312,7 +313,7 @@ test('a list of the name own keeps its meaning', () => {
   assert.equal(said({ ...CALLS, to: '@own' }, call({ to: [KEY] })), 'approved');
 });
 
-test('rules name the code of a new contract, and the site of a login', () => {
+test('rules can restrict the code hash of a new contract and the domain of a sign-in message', () => {
   const [hash, other] = [`0x${'ab'.repeat(32)}`, `0x${'ac'.repeat(32)}`];
   const rule = { ...CALLS, codeHash: hash.replaceAll('ab', 'AB') };
   assert.equal(said(rule, call({ codeHash: hash })), 'approved');
@@ -325,7 +326,7 @@ test('rules name the code of a new contract, and the site of a login', () => {
   );
 });
 
-test('path holds for every key that signs or gets change', () => {
+test('path must match every key that signs or receives change', () => {
   const by = (path: string | string[], inputs: number[][], change: number[][] = []): string =>
     said({ path }, { kind: 'bitcoin', facts: {}, digests: inputs.map((each) => ({ path: each })), change });
   assert.equal(
@@ -354,7 +355,7 @@ test('path holds for every key that signs or gets change', () => {
   assert.equal(by('*', [], [[1]]), 'the path is not known');
 });
 
-test('faulty conditions on calls are named', () => {
+test('reports invalid conditions on calls with their field', () => {
   const mistyped = PAYEE.replace('A0b', 'a0b');
   for (const [rule, message] of [
     [{ allow: ['call'] }, /allow\[0\] is "call"/],
@@ -379,7 +380,7 @@ test('faulty conditions on calls are named', () => {
     assert.throws(() => policyOf([rule]), { code: 'CONFIG', message }, JSON.stringify(rule));
 });
 
-test('rules limit the coin of a listed chain, and test coins', () => {
+test('rules can limit the native coin of a listed chain, and Bitcoin test coins', () => {
   const chains = [{ chain: 59144, name: 'Linea', coin: 'ETH' }];
   const policy = policyOf(
     [{ ...CALLS, chain: 59144, asset: 'ETH', contract: VAULT, amount: '1' }, { asset: 'tBTC' }],
@@ -396,7 +397,7 @@ test('rules limit the coin of a listed chain, and test coins', () => {
   );
 });
 
-test('the tests of a file can tell of calls, paths and fees', () => {
+test('policy tests can describe calls, paths and fees', () => {
   const rule = { ...CALLS, chain: 1, path: '7/*', arguments: { receiver: '@own' }, feesPerDay: '1' };
   const request = {
     ...{ operation: 'sign', from: 'alice', kind: 'ethereum', chain: 1, fee: '0.5' },
@@ -412,7 +413,7 @@ test('the tests of a file can tell of calls, paths and fees', () => {
   assert.throws(() => policyOf([rule], { tests: [{ ...tests[1], expect: 'approved' }] }), /expects approved/);
 });
 
-test('check warns of rules for calls that see nothing, or give too much away', () => {
+test('warns about rules for calls that can match nothing or allow too much', () => {
   const warned = (rule: object): string =>
     [...warningsOf(policyOf([{ approvals: 2, ...rule }]))].filter((each) => each.startsWith('"')).join('\n');
   assert.equal(warned({ ...CALLS, contract: VAULT, to: '@own', arguments: { n: { min: 1 } } }), '');
@@ -428,7 +429,7 @@ test('check warns of rules for calls that see nothing, or give too much away', (
   );
 });
 
-test('a rule for calls is of no use only beside one that allows as much', () => {
+test('reports a rule for calls as redundant only if another rule allows at least as much', () => {
   const isUseless = (narrow: object, wide: object): boolean =>
     [
       ...warningsOf(
@@ -445,7 +446,7 @@ test('a rule for calls is of no use only beside one that allows as much', () => 
   assert.equal(isUseless({ allow: ['delegations'], contract: VAULT }, { allow: ['delegations'] }), false);
 });
 
-test('a refusal begins with the rule that is about the request, however many others fail by less', () => {
+test("a denial first names the rule for the request's contract, even if other rules fail fewer conditions", () => {
   const policy = policyOf([
     { operation: 'refresh' },
     { ...CALLS, contract: SAFE },
@@ -461,7 +462,7 @@ test('a refusal begins with the rule that is about the request, however many oth
   );
 });
 
-test('a refusal leaves out the rules for other keys, and those for other kinds unless no rule is nearer', () => {
+test('a denial omits rules for other keys, and names rules for other message types only if none is closer', () => {
   const others = [
     { ...CALLS, kind: 'text' },
     { ...CALLS, key: 'other' },
@@ -471,7 +472,7 @@ test('a refusal leaves out the rules for other keys, and those for other kinds u
   assert.deepEqual(named(others), ['rule 0']);
 });
 
-test('a test of the policy needs no signer to speak of @own', () => {
+test('a policy test can use @own without giving a signer', () => {
   const rule = { ...CALLS, account: ['@own', SAFE], arguments: { receiver: '@own' } };
   const example = (receiver: string, expect: string) => ({
     name: expect,
@@ -482,7 +483,7 @@ test('a test of the policy needs no signer to speak of @own', () => {
   assert.equal(policyOf([rule], { tests }).tests.length, 2);
 });
 
-test('a rule asks for its sum of the day once, however many calls a request has', () => {
+test("looks up each rule's spend total once, however many calls a request has", () => {
   const rule = { allow: [], account: SAFE, chain: 1, asset: 'USDC', perDay: '10' };
   const messages = [batch(...Array.from({ length: 20 }, () => payment('1')))];
   const asked: string[] = [];
@@ -502,7 +503,7 @@ test('a rule asks for its sum of the day once, however many calls a request has'
   );
 });
 
-test('a refusal names the rule for the contract first, and says what its entry lacks', () => {
+test("a denial first names the rule for the contract, and says what the contract's entry lacks", () => {
   const limited = { chain: 1, asset: 'USDC', perDay: '1' };
   const policy = policyOf([
     { allow: ['deployments'] },
@@ -530,7 +531,7 @@ test('a rule can allow every new contract, and nothing else', () => {
   assert.match(warned({ allow: ['deployments'], approvals: 2 }), /allows every payment, too/);
 });
 
-test('check warns of conditions that no entry of a contract can meet', () => {
+test('warns about conditions that no contract entry can satisfy', () => {
   const functions = [
     'function swap((uint256 amountIn, address _to)[] orders)',
     { abi: 'function pay(uint256 sum, address payee)', asset: 'USDC', amount: 'sum', to: 'payee' },

@@ -1,4 +1,7 @@
-/** A rule for certificates allows no more than it reads: real certificates, through their reader and the judge. */
+/**
+ * Tests that a rule for certificates allows no more than it appears to. Real certificates are decoded and
+ * then evaluated.
+ */
 import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
 import { test } from 'node:test';
@@ -33,12 +36,12 @@ const keyInfo = AsnConvert.parse(
 interface Wanted {
   readonly kind?: 'certificate' | 'certificate-request';
   readonly name?: string;
-  /** `null`: no extended key usage. */
+  /** The extended key usages, or `null` to omit that extension. */
   readonly purposes?: readonly string[] | null;
   readonly usage?: number;
   readonly ca?: boolean;
   readonly key?: x509.SubjectPublicKeyInfo;
-  /** Milliseconds from now. */
+  /** The start of the validity, in milliseconds from the current time. */
   readonly begins?: number;
   readonly days?: number;
 }
@@ -92,7 +95,10 @@ function derOf({
   );
 }
 
-/** `approved`, or why a rule with these conditions refuses. */
+/**
+ * Evaluates a certificate against a rule with these conditions. Returns `approved`, or the reasons for
+ * refusing.
+ */
 async function said(conditions: object, wanted: Wanted): Promise<string> {
   const { kind = 'certificate' } = wanted;
   const { facts } = await readContent(kind, new Uint8Array(derOf(wanted)), { key: keyOn('P-256', secret) });
@@ -108,7 +114,7 @@ async function said(conditions: object, wanted: Wanted): Promise<string> {
 const SERVERS = { kind: 'certificate', names: '*.example.com', days: 90 };
 const notTls = (purpose: string): string => `the purpose ${purpose} is not serverAuth, clientAuth`;
 
-test('a rule without purposes allows certificates for TLS only, whatever else it says', async () => {
+test('a rule without purposes allows only TLS certificates, whatever its other conditions are', async () => {
   for (const rule of [SERVERS, {}, { ca: true }]) {
     assert.equal(await said(rule, { purposes: [SERVER, CLIENT] }), 'approved');
     assert.equal(await said(rule, { purposes: [SERVER, OCSP] }), notTls('OCSPSigning'));
@@ -117,7 +123,7 @@ test('a rule without purposes allows certificates for TLS only, whatever else it
   }
 });
 
-test('a certificate that names no purpose has the purpose any', async () => {
+test('a certificate that lists no purpose is treated as having the purpose "any"', async () => {
   for (const purposes of [null, [], ['2.5.29.37.0']]) {
     assert.equal(await said(SERVERS, { purposes }), notTls('any'));
     assert.equal(await said({ purposes: 'any' }, { purposes }), 'approved');
@@ -126,7 +132,7 @@ test('a certificate that names no purpose has the purpose any', async () => {
   assert.equal(await said({ purposes: 'any' }, { purposes: [OCSP] }), 'the purpose OCSPSigning is not any');
 });
 
-test('a rule with purposes allows these, by name or identifier, and no others', async () => {
+test('a rule with purposes allows only those purposes, given by name or by object identifier', async () => {
   for (const purposes of ['codeSigning', CODE])
     assert.equal(await said({ purposes }, { purposes: [CODE] }), 'approved');
   assert.equal(await said({ purposes: '1.2.3.4' }, { purposes: ['1.2.3.4'] }), 'approved');
@@ -141,7 +147,7 @@ test('a rule with purposes allows these, by name or identifier, and no others', 
   await assert.rejects(said({ operation: 'terms', purposes: 'any' }, {}), /purposes is about what is signed/);
 });
 
-test('a certificate that signs revocation lists needs that purpose', async () => {
+test('a certificate that can sign CRLs needs the purpose cRLSign in the rule', async () => {
   const usage = x509.KeyUsageFlags.digitalSignature | x509.KeyUsageFlags.cRLSign;
   assert.equal(await said(SERVERS, { usage }), notTls('cRLSign'));
   assert.equal(await said({ purposes: ['serverAuth', 'cRLSign'] }, { usage }), 'approved');
@@ -154,7 +160,7 @@ test('purposes do not restrict a CA', async () => {
   }
 });
 
-test('a request for a certificate is judged by the purposes that it asks for', async () => {
+test('evaluates a CSR by the purposes that it asks for', async () => {
   const kind = 'certificate-request';
   assert.equal(await said({}, { kind }), 'approved');
   assert.equal(await said({}, { kind, purposes: null }), 'approved');
@@ -162,7 +168,7 @@ test('a request for a certificate is judged by the purposes that it asks for', a
   assert.equal(await said({ purposes: 'serverAuth' }, { kind, purposes: null }), 'there is no purpose');
 });
 
-test('days is the larger of the lifetime and the time left', async () => {
+test('days limits both the total lifetime and the time until expiry', async () => {
   assert.equal(
     await said(SERVERS, { begins: 3650 * DAY }),
     'the certificate or token is valid for 3740 days from now, and 90 are allowed',
@@ -176,11 +182,11 @@ test('days is the larger of the lifetime and the time left', async () => {
     'the certificate or token is valid for 91 days, and 90 are allowed',
   );
   assert.equal(await said(SERVERS, { begins: 60 * DAY, days: 30 }), 'approved');
-  // The clock of its author is a minute ahead.
+  // The requester's clock is one minute ahead.
   assert.equal(await said(SERVERS, { begins: 60_000 }), 'approved');
 });
 
-test('a wildcard in names allows the wildcard itself only where the rule says so', async () => {
+test('a pattern in names allows a wildcard certificate only if the rule sets wildcards', async () => {
   for (const kind of ['certificate', 'certificate-request'] as const) {
     const wildcard = { kind, name: '*.example.com' };
     const rule = { names: '*.example.com' };
@@ -197,7 +203,7 @@ test('a wildcard in names allows the wildcard itself only where the rule says so
   await assert.rejects(said({ wildcards: true }, {}), /wildcards requires names/);
 });
 
-test('tests of the file can name purposes', () => {
+test('policy tests can specify purposes', () => {
   const rules = [{ name: 'servers', operation: 'sign', approvals: 0, ...SERVERS }];
   const request = { operation: 'sign', from: 'alice', kind: 'certificate', names: 'a.example.com', days: 1 };
   const tests = [
@@ -208,7 +214,7 @@ test('tests of the file can name purposes', () => {
   assert.equal(readApprovalPolicy(JSON.stringify({ ...policyFile(), rules, tests }), 'it').tests.length, 3);
 });
 
-test('DNS names have no case, and the names of users have', async () => {
+test('DNS names are case-insensitive, and user names are case-sensitive', async () => {
   const both = [SERVER, CLIENT];
   for (const [names, name, purposes, answer] of [
     ['*.example.com', 'WWW.Example.COM', both, /approved/],
@@ -221,7 +227,7 @@ test('DNS names have no case, and the names of users have', async () => {
     assert.match(await said({ names }, { name, purposes }), answer, name);
 });
 
-test('a weak key needs an approver, or a rule that names it', async () => {
+test('a certificate for a weak key needs an approver, or a rule with weakKey', async () => {
   const der = generateKeyPairSync('rsa', { modulusLength: 512 }).publicKey.export({
     type: 'spki',
     format: 'der',

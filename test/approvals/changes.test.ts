@@ -1,4 +1,4 @@
-// A change of the approval policy in words. Nothing of a change is hidden.
+// Tests the description of a change to the approval policy. No part of a change may be hidden.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
@@ -25,7 +25,7 @@ const readingOf = (before: ApprovalPolicy, after: ApprovalPolicy) =>
 const linesOf = (change: (file: PolicyFile) => unknown): string[] =>
   readingOf(policyWith(), policyWith(change)).fields.map(({ name, value }) => `${name}: ${value}`);
 
-test('a new person comes with the fingerprint of the passkey, and with what the person can approve', () => {
+test("describes a new approver with the passkey's fingerprint and the rules under which they can approve", () => {
   const { passkey } = new Authenticator();
   assert.deepEqual(
     linesOf((file) => {
@@ -40,7 +40,7 @@ test('a new person comes with the fingerprint of the passkey, and with what the 
   );
 });
 
-test('warnings come first, also in the summary', () => {
+test('shows warnings first, also in the summary', () => {
   const { passkey } = new Authenticator();
   const after = policyWith((file) => {
     file.people.ann!.passkeys = [passkey];
@@ -74,7 +74,7 @@ test('warnings come first, also in the summary', () => {
   assert.deepEqual(newWarnings(after, after), []);
 });
 
-test('names of payees, orders and mere spelling are told', () => {
+test('reports recipient names, changes of order, and changes that affect only the formatting', () => {
   assert.deepEqual(
     linesOf((file) => Object.assign(file.lists, { payees: [{ address: OTHER, name: 'Acme Ltd' }] })),
     [
@@ -95,7 +95,8 @@ test('names of payees, orders and mere spelling are told', () => {
   assert.deepEqual(changesOf(policyWith(), policyWith()), []);
 });
 
-// Any two files. They only fit the schema: the words must not depend on further checks.
+// Generators for arbitrary pairs of policies. The policies only fit the schema, because the description must
+// not rely on further checks.
 
 const one = <T>(...values: T[]) => fc.constantFrom(...values);
 const several = <T>(item: fc.Arbitrary<T>, minLength = 0) => fc.array(item, { minLength, maxLength: 3 });
@@ -189,13 +190,16 @@ function unchecked(sections: object): {
   };
 }
 
-/** Each place of a value at which a text, number or truth value stands. */
+/** Returns the paths of all strings, numbers and booleans in a value. */
 const leavesOf = (value: unknown, path: string[] = []): string[][] =>
   typeof value === 'object' && value !== null
     ? Object.entries(value).flatMap(([key, each]) => leavesOf(each, [...path, key]))
     : [path];
 
-/** Whether a file fits the schema. A rule that needs nobody cannot name people or consoles. */
+/**
+ * Whether a policy fits the schema. In addition, a rule that needs no approvals must not name approvers or
+ * consoles.
+ */
 const isFit = (sections: object): boolean =>
   approvalPolicySchema
     .safeParse({ version: 1, previous: null, ...sections })
@@ -204,7 +208,7 @@ const isFit = (sections: object): boolean =>
 
 const files = fc.record(SECTIONS).filter(isFit);
 
-test('of any two files, exactly the sections that differ are mentioned, in printable ASCII', () => {
+test('for any two policies, mentions exactly the sections that differ, in printable ASCII', () => {
   const mixed = fc.subarray(Object.keys(SECTIONS) as (keyof typeof SECTIONS)[]);
   fc.assert(
     fc.property(files, files, mixed, (first, second, taken) => {
@@ -225,7 +229,7 @@ test('of any two files, exactly the sections that differ are mentioned, in print
   );
 });
 
-test('no value hides among other changes: another value anywhere in the new file gives other words', () => {
+test('changing any single value in the new policy changes the description, even among other changes', () => {
   const at = (value: unknown, path: readonly string[]) =>
     path.reduce((inner, key) => (inner as Record<string, unknown> | undefined)?.[key], value);
   let compared = 0;
@@ -248,7 +252,7 @@ test('no value hides among other changes: another value anywhere in the new file
   assert.ok(compared > 20, `${compared} values were compared`);
 });
 
-test('a rule that needs fewer people or consoles is warned of, also under a new title', () => {
+test('warns about a rule that needs fewer approvers or consoles, even if it was renamed', () => {
   const before = policyWith((file) => {
     file.rules[1]!.approvals = 3;
   });

@@ -1,4 +1,4 @@
-// What holds for every row of the table of conditions, also for rows that are added later.
+// Tests properties of every row in the table of conditions, including rows that are added later.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CONTENT_ROWS, REQUEST_ROWS } from '#src/approvals/conditions.js';
@@ -12,7 +12,7 @@ const policy = parseApprovalPolicy(JSON.stringify(policyFile()), 'approvals.json
 const OPEN = { name: 'open', operation: 'sign', approvals: 0 };
 const HOURS = { from: '08:00', to: '17:00', zone: 'UTC' };
 
-test('every condition refuses a request whose fact is not known', () => {
+test('every condition refuses a request in which its decoded field is unknown', () => {
   const request = { from: 'alice', operation: 'sign', messages: [{ kind: 'text', facts: {} }] };
   const decisionBy = (conditions: object): string | undefined => {
     const { data: rule } = ruleSchema.safeParse({ ...OPEN, ...conditions });
@@ -21,7 +21,7 @@ test('every condition refuses a request whose fact is not known', () => {
   };
   assert.equal(decisionBy({}), 'approved');
   for (const { field, schema } of [...REQUEST_ROWS, ...CONTENT_ROWS]) {
-    // A switch allows more, and has a test of its own.
+    // Skip boolean fields and `allow`. They widen a rule, and have their own tests.
     if (schema.safeParse(true).success || field === 'allow') continue;
     const values = [
       'wanted',
@@ -41,7 +41,7 @@ test('every condition refuses a request whose fact is not known', () => {
   }
 });
 
-test('a test of the policy that fails by the hours of a rule names that rule, and no rule of another operation', () => {
+test("a policy test that fails on a rule's hours names that rule, and no rule for another operation", () => {
   const request = { operation: 'sign', from: 'alice', kind: 'text' };
   const file = {
     ...policyFile(),

@@ -12,13 +12,13 @@ after(remove);
 const domainOf = (alice: string, bob: string): string =>
   passkeyDomain(new Map(Object.entries({ alice, bob })));
 
-test('the passkey domain is the longest that all consoles share', () => {
+test('the passkey domain is the longest domain that all consoles share', () => {
   assert.equal(domainOf('http://localhost:1', 'https://localhost:2'), 'localhost');
   assert.equal(domainOf('https://a.mpc.example.co.uk', 'https://b.example.co.uk:9443'), 'example.co.uk');
   assert.equal(domainOf('https://a.tail1.ts.net', 'https://b.tail1.ts.net'), 'tail1.ts.net');
 });
 
-test('addresses at which one passkey cannot work are refused', () => {
+test('rejects console addresses at which a shared passkey cannot work', () => {
   for (const [url, why] of Object.entries({
     'https://192.0.2.1': /IP address/,
     'https://[::1]:9443': /IP address/,
@@ -34,7 +34,7 @@ test('addresses at which one passkey cannot work are refused', () => {
     assert.throws(() => domainOf(`https://a.${suffix}`, `https://b.${suffix}`), /only the public suffix/);
 });
 
-test('the certificate must cover the name, and be valid now', (t) => {
+test("the console's certificate must cover its host name and be currently valid", (t) => {
   writeWebCertificate(folder, '*.example.org');
   const check = (origin: string): void =>
     checkConsole(

@@ -11,7 +11,7 @@ const BITCOIN_PAYEE = 'bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4';
 
 const read = (text: string) => readApprovalPolicy(text, 'approvals.json');
 
-test('the first draft is sound, also where all consoles are in one domain', () => {
+test('the first draft is valid, and its passkey domain is the common domain of the consoles', () => {
   const consoles = new Map([
     ['alice', 'https://alice.mpc.example.com'],
     ['bob', 'https://bob.mpc.example.com:8443'],
@@ -24,7 +24,7 @@ test('the first draft is sound, also where all consoles are in one domain', () =
   assert.equal(read(firstDraft(new Map([['alice', 'http://localhost:9001']]), {})).rpId, 'localhost');
 });
 
-test('the next draft has the given passkeys, and names the file that it replaces', () => {
+test('the next draft has the given passkeys, and the hash of the policy that it replaces', () => {
   const policy = parseApprovalPolicy(JSON.stringify(policyFile()), 'approvals.json');
   const [first, second] = [new Authenticator().passkey, new Authenticator(-8).passkey];
   const text = nextDraft(policy, [
@@ -41,14 +41,14 @@ test('the next draft has the given passkeys, and names the file that it replaces
   assert.deepEqual(next.rules, policy.rules);
 });
 
-test('a draft is ASCII', () => {
+test('a draft keeps non-ASCII characters escaped', () => {
   const file = { ...policyFile(), lists: { payees: [], streets: ['Z\u00fcrich'] } };
   const text = JSON.stringify(file).replace('\u00fc', '\\u00fc');
   const policy = parseApprovalPolicy(text, 'approvals.json');
   assert.match(nextDraft(policy, []), /"Z\\u00fcrich"/);
 });
 
-test('the first draft takes over the catalog of the cluster', () => {
+test('the first draft copies the catalog of the cluster file', () => {
   const { chains, contracts } = read(
     JSON.stringify({
       ...policyFile(),
@@ -63,7 +63,7 @@ test('the first draft takes over the catalog of the cluster', () => {
   assert.equal(draft.contracts.length, 1);
 });
 
-test('the first draft has no warning, and nobody gets a payment past its limits', () => {
+test('the first draft has no warnings, and allows no payment beyond its limits', () => {
   let text = firstDraft(new Map(Object.entries(CONSOLES)), {});
   for (const [name, { passkey }] of Object.entries(PEOPLE))
     text = addPerson(text, { name, passkeys: [passkey] }, 'draft');

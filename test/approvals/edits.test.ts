@@ -31,7 +31,7 @@ const fileWith = (more: object = {}): string =>
     '\t',
   )}\n`;
 
-test('a change and its reverse give back the text, with its layout', () => {
+test('a change followed by its reverse restores the text, including its layout', () => {
   const text = fileWith({ tokens: [], contracts: [] }).replace('"rpId": ', '"rpId"  :  ');
   const pairs = [
     [edits.addPerson(text, { name: 'dora', ...person(), groups: ['@treasury'] }), edits.removePerson, 'dora'],
@@ -54,7 +54,7 @@ test('a change and its reverse give back the text, with its layout', () => {
     assert.equal(edits.removePayee(paid, { payee }, 'draft'), same);
 });
 
-test('a person who is there gets new passkeys and groups, and nothing twice', () => {
+test('adding an existing approver adds new passkeys and groups without duplicates', () => {
   const text = fileWith({ groups: { treasury: ['ann', 'bea'] } });
   const next = read(
     edits.addPerson(text, { name: 'cleo', ...person(), groups: ['treasury'], asks: ['bob'] }),
@@ -74,7 +74,7 @@ test('a person who is there gets new passkeys and groups, and nothing twice', ()
   assert.throws(() => edits.addPerson(text, { name: 'Dora', ...person() }), /is not a name/);
 });
 
-test('no removal leaves a rule impossible, or the policy locked', () => {
+test('rejects a removal that would make a rule impossible to satisfy or lock the policy', () => {
   const two = edits.removePerson(fileWith(), { name: 'cleo' });
   assert.throws(
     () => edits.removePerson(two, { name: 'bea' }),
@@ -103,7 +103,7 @@ test('no removal leaves a rule impossible, or the policy locked', () => {
   assert.throws(() => edits.removeContract(listed, { name: 'Vault' }), /"vault" names Vault/);
 });
 
-test('an equal steps into the tests of a person who is removed', () => {
+test("removing an approver substitutes an approver with the same permissions in the policy's tests", () => {
   const request = { operation: 'approvals', from: 'alice' };
   const tests = [
     { name: 'one', request, approvals: { ann: 'alice' }, expect: 'waiting' },
@@ -116,7 +116,7 @@ test('an equal steps into the tests of a person who is removed', () => {
   );
 });
 
-test('a payee needs a sound address, one list and a name of its own', () => {
+test('a new recipient needs a valid address, an unambiguous list and a unique name', () => {
   const text = edits.addPayee(fileWith(), { address: PAYEE, name: 'Acme' });
   const add =
     (payee: edits.NewPayee, base = text) =>
@@ -135,14 +135,14 @@ test('a payee needs a sound address, one list and a name of its own', () => {
   assert.throws(() => edits.removePayee(text, { payee: OTHER }), /is in no allowlist/);
 });
 
-test('a removal mends a policy in force that has a wrong checksum', () => {
+test('removing an address with a wrong checksum fixes a policy in force', () => {
   const wrong = OTHER.replace('F', 'f');
   const text = fileWith({ lists: { payees: [wrong] } });
   assert.throws(() => edits.addPayee(text, { address: PAYEE }), /wrong checksum/);
   assert.deepEqual(read(edits.removePayee(text, { payee: wrong })).lists.get('payees'), []);
 });
 
-test('tokens, contracts and parties are listed once', () => {
+test('tokens, contracts and parties cannot be listed twice', () => {
   const text = fileWith({ tokens: [USDC, { ...USDC, chain: 10 }], contracts: [VAULT] });
   assert.throws(() => edits.addToken(text, { ...USDC, address: OTHER }), /USDC is listed on chain 1 already/);
   assert.throws(() => edits.addContract(text, VAULT), /Vault is listed on chain 1 already/);
@@ -152,7 +152,7 @@ test('tokens, contracts and parties are listed once', () => {
   assert.throws(() => edits.addParty(text, { name: 'eve', console: 'https://example.com' }), /on localhost/);
 });
 
-test('edits of a JSON text do what edits of its value do, in every layout', () => {
+test('editing a JSON text gives the same result as editing its value, in every layout', () => {
   const values = fc.jsonValue({ maxDepth: 2, stringUnit: 'binary' });
   const parsed = (value: unknown) => JSON.parse(JSON.stringify(value));
   fc.assert(

@@ -1,4 +1,7 @@
-/** A key takes or gives up a name that a rule mentions only with the people of a rule for approvals. */
+/**
+ * Tests that a key can gain or lose a name that a rule mentions only if a rule for `approvals` is also
+ * satisfied.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
@@ -9,7 +12,10 @@ import { policyFile } from '../support/approvals/approvals.js';
 import { CHANGES, NEEDS, REHEARSALS, type Rule, side, TREASURY } from '../support/approvals/named-keys.js';
 import { policyWith } from '../support/approvals/people.js';
 
-/** How `rules` judge a request that gives the key `from` the name `to`. `given` are `person@console`. */
+/**
+ * Evaluates a request that renames a key from `from` to `to`. Each approval in `given` has the form
+ * `person@console`.
+ */
 function judged(rules: readonly Rule[], from: string | null, to: string | null, ...given: string[]) {
   const policy = parseApprovalPolicy(policyWith(...rules), 'it');
   const { operation } = policy.rules[0]!;
@@ -24,7 +30,7 @@ function judged(rules: readonly Rule[], from: string | null, to: string | null, 
   return judge(policy, request, approvals, { now: new Date(), spent: () => '0' });
 }
 
-test('a name that a rule mentions is taken or given up only with the people for approvals', () => {
+test('gaining or losing a name that a rule mentions also needs the approvers for policy changes', () => {
   for (const operation of ['terms', 'import']) {
     const rules = [side(operation), TREASURY, REHEARSALS, CHANGES];
     const decisions = (from: string | null, to: string | null) =>
@@ -49,7 +55,7 @@ test('a name that a rule mentions is taken or given up only with the people for 
   }
 });
 
-test('the people for approvals do not replace the rule for the operation', () => {
+test('the approvers for policy changes do not replace the rule for the operation itself', () => {
   const given = ['ann@alice', 'bea@bob'];
   const decision = (rule: Rule) => judged([rule, TREASURY, CHANGES], 'treasury', 'other', ...given).decision;
   assert.equal(decision(side('terms', { of: 'cleo' })), 'waiting');
@@ -61,7 +67,7 @@ test('the people for approvals do not replace the rule for the operation', () =>
   );
 });
 
-test('the verdict names who is missing, and refuses where no rule for approvals can agree', () => {
+test('the verdict names the missing approvers, and refuses if no rule for approvals can be satisfied', () => {
   const rules = [side('terms', { of: 'ann' }), TREASURY, REHEARSALS];
   const { verdicts, people } = judged([...rules, CHANGES], 'treasury', 'rehearsal', 'ann@alice');
   assert.deepEqual(verdicts[0]?.reasons, [
@@ -82,20 +88,20 @@ test('the verdict names who is missing, and refuses where no rule for approvals 
   }
 });
 
-test('a deletion gives up the name, unless its rule names the key', () => {
+test('deleting a key counts as losing its name, unless the delete rule names the key', () => {
   const decision = (more: Rule, name: string) =>
     judged([side('delete', more), TREASURY, CHANGES], name, null, 'ann@alice').decision;
   assert.equal(decision({}, 'treasury'), 'waiting');
   assert.equal(decision({}, 'other'), 'approved');
   assert.equal(decision({ key: 'treasury' }, 'treasury'), 'approved');
-  // A rule for terms that names the key is about more than its name.
+  // A rule for `terms` that names the key gets no such exemption, because it covers more than renaming.
   assert.equal(
     judged([side('terms', { key: 'one' }), CHANGES], 'one', 'other', 'ann@alice').decision,
     'waiting',
   );
 });
 
-test('tests of the file can give a key another name', () => {
+test('policy tests can rename a key', () => {
   const example = (request: object, expect: string) => ({
     name: 'it',
     request: { from: 'alice', key: 'treasury', ...request },
@@ -116,11 +122,11 @@ test('tests of the file can give a key another name', () => {
   );
 });
 
-test('a party that comes back to a key judges the resharing by the name that it is given', () => {
+test('a party that rejoins a key evaluates the resharing with the name in the request, not its old name', () => {
   assert.deepEqual(namesOf({ name: 'stale' }, 'reshare', 'treasury'), { keyName: 'treasury', names: [] });
   assert.deepEqual(namesOf({ name: 'treasury' }, 'reshare', undefined), { keyName: 'treasury', names: [] });
 });
 
-test('a change of terms is judged by the name that the key has, not by the one that it gets', () => {
+test("evaluates a change of key attributes with the key's current name, not its new name", () => {
   assert.equal(namesOf({ name: 'treasury' }, 'terms', 'rehearsal').keyName, 'treasury');
 });

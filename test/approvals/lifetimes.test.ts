@@ -1,4 +1,7 @@
-/** Every message type with a lifetime has the same tolerance for clocks, under `days` and under `minutes`. */
+/**
+ * Tests that all message types with a lifetime have the same tolerance for clock differences, under both
+ * `days` and `minutes`.
+ */
 import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
 import { test } from 'node:test';
@@ -25,7 +28,7 @@ const holder = generateKeyPairSync('ec', { namedCurve: 'P-256' }).publicKey.expo
   format: 'der',
 });
 
-/** A message of each type that is valid between two times. */
+/** For each message type, a function that builds a message which is valid between two times. */
 const MESSAGES = {
   jwt: (iat, exp) =>
     Buffer.from(
@@ -59,7 +62,10 @@ const KINDS = Object.keys(MESSAGES) as Kind[];
 const policyOf = (conditions: object) =>
   parseApprovalPolicy(policyWith({ name: 'it', operation: 'sign', approvals: 0, ...conditions }), 'it');
 
-/** `approved`, or why a rule with this limit refuses. The times are seconds from now. */
+/**
+ * Evaluates a message against a rule with this limit. Returns `approved`, or the reasons for refusing. `from`
+ * and `until` are seconds from the current time.
+ */
 async function said(limit: object, kind: Kind, from: number, until: number): Promise<string> {
   const reading = await readContent(kind, MESSAGES[kind](NOW + from, NOW + until), {
     key: keyOn('P-256', 7n),
@@ -83,10 +89,10 @@ test("the requester's clock may be five minutes ahead, and no more", async () =>
     }
 });
 
-test('a start may be backdated by five minutes, and the tolerance counts once', async () => {
+test('the start may be backdated by five minutes, and the tolerance applies only once', async () => {
   for (const kind of KINDS) {
     assert.equal(await said({ days: 1 }, kind, -TOLERANCE, DAY), 'approved', kind);
-    // Rules judge only the end of a JWT.
+    // For a JWT, rules check only the expiry and not the start.
     if (kind === 'jwt') continue;
     assert.match(await said({ days: 1 }, kind, -TOLERANCE - 1, DAY), /valid for 2 days,/, kind);
     assert.match(await said({ days: 1 }, kind, -TOLERANCE, DAY + TOLERANCE), /valid for 2 days,/, kind);
@@ -94,11 +100,11 @@ test('a start may be backdated by five minutes, and the tolerance counts once', 
   }
 });
 
-test('a JWT of one day may have fractions of a second', async () => {
+test('accepts a one-day JWT whose times have fractions of a second', async () => {
   assert.equal(await said({ days: 1 }, 'jwt', 0.25, DAY + 0.25), 'approved');
 });
 
-test('a rule is read back with the tolerance', () => {
+test('the description of a rule mentions the tolerance', () => {
   for (const limit of [{ days: 1 }, { minutes: 10 }]) {
     const policy = policyOf(limit);
     assert.match(

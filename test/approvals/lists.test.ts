@@ -8,7 +8,7 @@ const OTHER = `0x${'12'.repeat(20)}`;
 const read = (payees: readonly unknown[], more: object = {}) =>
   parseApprovalPolicy(asciiJson({ ...policyFile(), lists: { ...more, payees } }), 'approvals.json');
 
-test('rules see the addresses of a list, and approvers their names', () => {
+test('rules use the addresses in a list, and approvers see their names', () => {
   const acme = { address: PAYEE, name: 'Acme Ltd (payroll)' };
   const { lists, names } = read([acme, { address: OTHER }], { first: [PAYEE.toLowerCase()], again: [acme] });
   assert.deepEqual(lists.get('payees'), [PAYEE, OTHER]);
@@ -20,7 +20,7 @@ test('rules see the addresses of a list, and approvers their names', () => {
   assert.equal(read([acme, PAYEE]).names.get(PAYEE.toLowerCase()), acme.name);
 });
 
-test('a name cannot pass for an address, or for the words around it', () => {
+test('rejects a name that imitates an address or the text around an address', () => {
   for (const [name, error] of [
     ['', /is not a name for approvers/],
     ['Acme\nTo: Bolt', /is not a name for approvers/],
@@ -42,7 +42,7 @@ test('a name cannot pass for an address, or for the words around it', () => {
     assert.equal(read([{ address: OTHER, name }]).names.get(OTHER), name);
 });
 
-test('a faulty item is named by its place', () => {
+test('reports an invalid list item with its position', () => {
   const named = { address: PAYEE, name: 'Acme' };
   assert.throws(
     () => read([named, { address: PAYEE.toLowerCase(), name: 'Bolt' }]),

@@ -1,4 +1,7 @@
-/** A `*` in a rule is one label, in every condition on names, and lets no wildcard through by itself. */
+/**
+ * Tests that a `*` matches one label in every condition on names, and that a pattern alone does not allow
+ * wildcard names.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
@@ -11,7 +14,9 @@ import { policyWith } from '../support/approvals/people.js';
 const policyOf = (conditions: object) =>
   parseApprovalPolicy(policyWith({ name: 'it', operation: 'sign', approvals: 0, ...conditions }), 'it');
 
-/** `approved`, or why a rule with these conditions refuses. */
+/**
+ * Evaluates a message against a rule with these conditions. Returns `approved`, or the reasons for refusing.
+ */
 function said(conditions: object, kind: string, facts: Facts): string {
   const request = { from: 'alice', operation: 'sign', messages: [{ kind, facts }] };
   const policy = policyOf({ kind, ...conditions });
@@ -34,7 +39,7 @@ const SITE: Use = (domain, name) => said({ domain }, 'ethereum-message', { domai
 const LOGIN: Use = (host, name) => said({ host }, 'ssh', { host: name });
 const NAMES = [SERVER, CLIENT, SSH_HOST, SSH_USER, inNames('certificate-request'), inNames('dsse')];
 
-test('each * matches exactly one label, wherever it stands', () => {
+test('each * matches exactly one label, at any position', () => {
   for (const use of [...NAMES, SITE, LOGIN])
     for (const [pattern, yes, ...no] of [
       ['*.example.com', 'web.example.com', 'example.com', 'a.b.example.com', '.example.com'],
@@ -56,7 +61,7 @@ test('each * matches exactly one label, wherever it stands', () => {
     }
 });
 
-test('a * alone, or in a part of a label, matches no name, and the check says so', () => {
+test('a * alone or inside a label matches no other name, and causes a warning', () => {
   for (const [pattern, name] of [
     ['*', 'root'],
     ['web*.example.com', 'web1.example.com'],
@@ -69,7 +74,7 @@ test('a * alone, or in a part of a label, matches no name, and the check says so
   assert.doesNotMatch([...warningsOf(policyOf({ names: ['*.*.example.com', 'a.*.org'] }))].join(), /\*/);
 });
 
-test('a wildcard needs wildcards, wherever its * stands', () => {
+test('a name with a * at any position needs the wildcards field', () => {
   for (const use of NAMES)
     for (const [pattern, name] of [
       ['*.*.example.com', 'db.*.example.com'],
@@ -88,13 +93,13 @@ test('a wildcard needs wildcards, wherever its * stands', () => {
   for (const name of ['O=A*STAR', 'https://example.com/?id=7']) assert.equal(CLIENT(name, name), 'approved');
 });
 
-test('a pattern ignores case only where its names do', () => {
+test('a pattern ignores case only for names that are case-insensitive', () => {
   for (const use of [SERVER, CLIENT, SSH_HOST, SITE, LOGIN])
     assert.equal(use('Web.*.Example.com', 'WEB.eu.example.COM'), 'approved');
   assert.match(SSH_USER('Ann.*.Lee', 'ann.b.lee'), / is not /);
 });
 
-test('a rule is read back with the meaning of its patterns', () => {
+test('the description of a rule explains its patterns', () => {
   const textOf = (conditions: object): string => {
     const policy = policyOf(conditions);
     return textOfRule(policy.rules[0]!, policy);

@@ -1,6 +1,7 @@
 /**
- * An upgrade never lets a rule, a program or "auto" give away more. One corpus of messages and rules goes to this version, and has
- * gone to version 0.2.1, whose verdicts are recorded: see support/corpus/record.ts. Each difference is listed here.
+ * Tests that an upgrade never makes a rule, an approval hook or the mode "auto" allow more than before. One
+ * corpus of messages and rules is evaluated by this version, and compared with the recorded verdicts of
+ * version 0.2.1 (see support/corpus/record.ts). Every expected difference is listed in this file.
  */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
@@ -15,7 +16,10 @@ import { WALLETS } from '../support/corpus/bitcoin.js';
 import { CATALOG } from '../support/corpus/ethereum.js';
 import { CORPUS, VERDICTS_FILE, type Verdict, type Version, verdictsOf } from '../support/corpus/verdicts.js';
 
-/** Messages that more rules allow, each with the message of which it is a new spelling. */
+/**
+ * Messages that more rules allow than in version 0.2.1. Each is listed with an equivalent message that the
+ * old version already allowed, and with the reason why this is safe.
+ */
 const SPELLINGS: Readonly<Record<string, readonly [like: string, reason: string]>> = {
   'a permit with hex numbers': ['a permit', 'wallets write numbers so'],
   'a permit with a value that is not signed': ['a permit', 'the digest is the same'],
@@ -63,7 +67,10 @@ const SPELLINGS: Readonly<Record<string, readonly [like: string, reason: string]
   'a message for Bitcoin': ['a personal message', 'a new kind, which a key signs only if its terms name it'],
 };
 
-/** Messages that fewer rules allow: which rules refuse them, and why. */
+/**
+ * Messages that fewer rules allow than in version 0.2.1. Each is listed with the rules that refuse it in this
+ * version, and with the reason.
+ */
 type Losses = Readonly<Record<string, readonly [rules: string, reason: string]>>;
 
 const STRICTER: Losses = {
@@ -83,7 +90,7 @@ const STRICTER: Losses = {
 
 const [OF_SAFE, OF_ACCOUNT] = ['auto all typed chain contracts types', 'auto all typed chain types'];
 
-/** The same where the catalog lists their contracts. */
+/** Further messages that fewer rules allow, if the catalog lists their contracts. */
 const STRICTER_IF_LISTED: Losses = {
   'a deposit by a Safe': [OF_SAFE, 'a call is grave'],
   'an unknown call by a Safe': [OF_SAFE, 'a call is grave'],
@@ -96,7 +103,11 @@ const STRICTER_IF_LISTED: Losses = {
   'a user operation with initCode': [OF_ACCOUNT, 'a delegation is grave'],
 };
 
-/** Facts that programs get anew. A type has its own name. Whoever lists a chain names its coin, as whoever lists a token names that. */
+/**
+ * The decoded fields that approval hooks get in this version but did not get in 0.2.1. Both changes are safe:
+ * a new `type` has a name of its own, and the coin of a listed chain is named by the catalog's author, just
+ * like a listed token.
+ */
 const NEW_FACTS = {
   'a type with a colon': 'type',
   'an attestation': 'type',
@@ -106,7 +117,7 @@ const NEW_FACTS = {
 };
 const NEW_FACTS_IF_LISTED = { ...NEW_FACTS, 'a payment on a listed chain': 'asset' };
 
-/** Messages that no version reads. */
+/** Messages that no version can decode. */
 const UNREAD = [
   'a transfer with coin',
   'a transfer of an unlisted token',
@@ -114,7 +125,7 @@ const UNREAD = [
   'a PSBT with a delay',
 ];
 
-/** The facts by which a program for version 0.2.1 can approve a payment. */
+/** The decoded fields on which an approval hook for version 0.2.1 can base its approval of a payment. */
 const KNOWN = ['chain', 'asset', 'function', 'to', 'amount', 'fee', 'contract', 'type'] as const;
 
 const auto = approvalOf({ by: 'auto' }, { manualApprovals: new ManualApprovals() });
@@ -135,17 +146,18 @@ const listed = await verdictsOf(THIS_VERSION, { ...CATALOG, wallets: WALLETS });
 const onlyIn = (one: Verdict, other: Verdict): string =>
   one.allowedBy.filter((rule) => !other.allowedBy.includes(rule)).join(' ');
 
-/** What `tell` says of each message, unless that is nothing. */
+/** Maps the name of each message to the result of `tell`, and omits empty results. */
 const each = (tell: (name: string) => string): Record<string, string> =>
   Object.fromEntries(Object.keys(CORPUS).flatMap((name) => (tell(name) === '' ? [] : [[name, tell(name)]])));
 
-test('the recorded verdicts are of this corpus, which has every kind', () => {
+test('the recorded verdicts belong to this corpus, which covers every message type', () => {
   assert.deepEqual(
     each((name) => bare[name]!.hash),
     each((name) => OLD[name]?.hash ?? 'not recorded'),
   );
   const read = Object.entries(CORPUS).filter(([name]) => listed[name]!.digests !== undefined);
-  // Version 0.2.1 has no key on Ed25519. test/content/solana.test.ts gives rules of that time the messages of Solana.
+  // Solana is excluded, because version 0.2.1 has no Ed25519 keys. test/content/solana.test.ts checks Solana
+  // messages against rules written for that version.
   const kinds = Object.keys(KINDS).filter((kind) => kind !== 'solana');
   assert.deepEqual(new Set(read.map(([, { kind }]) => kind)), new Set(kinds));
   assert.deepEqual(
@@ -160,7 +172,7 @@ for (const [title, verdicts, losses, newFacts] of [
 ] as const) {
   const before = (name: string): Verdict => OLD[SPELLINGS[name]?.[0] ?? name]!;
 
-  test(`${title}, nothing more is allowed than new spellings of what was allowed`, () => {
+  test(`${title}, the only newly allowed messages are equivalents of messages that were already allowed`, () => {
     assert.deepEqual(
       each((name) => onlyIn(verdicts[name]!, before(name))),
       {},
@@ -171,14 +183,14 @@ for (const [title, verdicts, losses, newFacts] of [
     );
   });
 
-  test(`${title}, only what is listed is refused anew`, () => {
+  test(`${title}, the only newly refused messages are the listed ones`, () => {
     assert.deepEqual(
       each((name) => onlyIn(OLD[name]!, verdicts[name]!)),
       each((name) => losses[name]?.[0] ?? ''),
     );
   });
 
-  test(`${title}, programs get the facts that they got, and the same digests are signed`, () => {
+  test(`${title}, approval hooks get the same decoded fields as before, and the same digests are signed`, () => {
     const otherFacts = (name: string): string => {
       const [{ facts }, old] = [verdicts[name]!, before(name).facts];
       const isOther = (fact: (typeof KNOWN)[number]): boolean =>

@@ -1,4 +1,4 @@
-// What a daemon keeps of the first uses of new passkeys.
+// Tests how a daemon stores the first uses of new passkeys.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
@@ -18,13 +18,13 @@ function useAtAlice(person: string, phone = new Authenticator(), origin = CONSOL
   return { person, passkey, proof };
 }
 
-test('a first use at one console counts once, however often its party tells it', () => {
+test('a first use at one console counts once, however often its party reports it', () => {
   const [people, use] = [newPeople(), useAtAlice('dora')];
   for (let n = 0; n < 2; n += 1) people.addUse(policy, 'alice', use);
   assert.deepEqual(people.enrolments()[0]?.seenAt, ['alice']);
 });
 
-test('a first use is the proof for one person and one key', () => {
+test('the proof of a first use is bound to one approver and one public key', () => {
   const use = useAtAlice('dora');
   const asEve = { ...use, person: 'eve', proof: { ...use.proof, person: 'eve' } };
   assert.throws(() => newPeople().addUse(policy, 'alice', asEve), { message: /has signed another request/ });
@@ -32,13 +32,13 @@ test('a first use is the proof for one person and one key', () => {
   assert.notEqual(enrolmentId('dora', other), enrolmentId('dora', use.passkey));
 });
 
-test('of the first uses that one party tells, the oldest make room', () => {
+test('drops the oldest first uses when one party reports too many', () => {
   const people = newPeople();
   for (let n = 0; n <= 100; n += 1) people.addUse(policy, 'alice', useAtAlice(`p${n}`));
   assert.deepEqual([people.enrolments().length, people.enrolments()[0]?.person], [100, 'p1']);
 });
 
-test('a first use with an invalid public key is refused, which does not end the daemon', () => {
+test('rejects a first use with an invalid public key, without crashing the daemon', () => {
   const phone = new Authenticator();
   const passkey = { ...phone.passkey, key: 'AQID' };
   const decided = { person: 'dora', decision: 'approved', until: 1, policy: policy.hash } as const;
@@ -63,7 +63,7 @@ test('the first uses of one party take at most 128 KiB of the file', () => {
   assert.equal(people.enrolments().at(-1)?.person, 'p49');
 });
 
-test('a first use that could not be read again is not stored', () => {
+test('does not store a first use that could not be loaded again', () => {
   const people = newPeople();
   assert.throws(() => people.addUse(policy, 'alice', useAtAlice('No Name')), { code: 'BUG' });
   assert.deepEqual(people.enrolments(), []);
@@ -75,7 +75,7 @@ const invitedUse = (...args: Parameters<typeof useAtAlice>): FirstUse => ({
 });
 const invitedOf = (people: People): boolean[] => people.enrolments().map(({ invited }) => invited);
 
-test('a passkey is invited only if every party that has seen it says so', () => {
+test('a passkey counts as invited only if every party that has seen it reports an invitation', () => {
   for (const atAlice of [true, false])
     for (const atBob of [true, false]) {
       const [people, phone] = [newPeople(), new Authenticator()];
@@ -85,7 +85,7 @@ test('a passkey is invited only if every party that has seen it says so', () => 
     }
 });
 
-test('a withdrawn invitation does not come back, by a peer or by a restart', () => {
+test('neither a peer nor a restart restores a withdrawn invitation', () => {
   const [folder, use] = [folderInMemory(), invitedUse('dora')];
   const people = new People({ self: 'bob' }, folder);
   for (const each of [use, invitedUse('erik')]) people.addUse(policy, 'alice', each);
@@ -95,21 +95,21 @@ test('a withdrawn invitation does not come back, by a peer or by a restart', () 
   assert.deepEqual(invitedOf(restarted), [false, true]);
 });
 
-test('the first uses in a file of version 2 are kept, and are not invited', () => {
+test('keeps the first uses in a file of version 2, and treats them as not invited', () => {
   const folder = folderInMemory();
   const file = { version: 2, uses: { alice: [useAtAlice('dora')] }, suspensions: [] };
   folder.replace(PEOPLE_FILE, Buffer.from(JSON.stringify(file)));
   assert.deepEqual(invitedOf(new People({ self: 'bob' }, folder)), [false]);
 });
 
-test('uninvited passkeys push out no invited one', () => {
+test('uninvited passkeys never push out an invited one', () => {
   const people = newPeople();
   people.addUse(policy, 'alice', invitedUse('dora'));
   for (let n = 0; n < 100; n += 1) people.addUse(policy, 'alice', useAtAlice('ann'));
   assert.deepEqual([people.enrolments().length, people.enrolments()[0]?.person], [100, 'dora']);
 });
 
-test('a setup that starts over inherits no invitation of another policy', () => {
+test('a setup that starts over does not inherit invitations from another policy', () => {
   const [people, empty] = [newPeople(), { ...policy, people: new Map(), hash: '0'.repeat(64) }];
   people.addUse(policy, 'alice', invitedUse('dora'));
   for (const each of [empty, empty, policy, { ...empty, hash: policy.hash }, policy]) people.begin(each);

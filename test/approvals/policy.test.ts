@@ -10,7 +10,7 @@ import { Authenticator, PEOPLE, type PolicyFile, policyFile } from '../support/a
 
 const read = (file: unknown) => parseApprovalPolicy(JSON.stringify(file), 'approvals.json');
 
-/** `text` is refused with this message (after the file's name) and a hint that matches. */
+/** Asserts that `text` is rejected with this message (after the file's name) and with a matching hint. */
 function refusedText(text: string, message: string | RegExp, hint: RegExp): void {
   assert.throws(
     () => parseApprovalPolicy(text, 'approvals.json'),
@@ -25,19 +25,19 @@ function refusedText(text: string, message: string | RegExp, hint: RegExp): void
   );
 }
 
-/** The sound file, after `spoil`, is refused. */
+/** Asserts that a valid policy is rejected after `spoil` has changed it. */
 function refused(spoil: (file: PolicyFile) => void, message: string, hint = /./): void {
   const file = policyFile();
   spoil(file);
   refusedText(JSON.stringify(file), message, hint);
 }
 
-/** The first rule with other fields; undefined removes one. */
+/** Returns a function that sets fields of the first rule. An undefined value removes the field. */
 const withRule = (fields: Record<string, unknown>) => (file: PolicyFile) => {
   Object.assign(file.rules[0]!, fields);
 };
 
-test('a file is read, and its hash is that of every byte', () => {
+test('parses a policy, and computes its hash over every byte of the text', () => {
   const policy = read(policyFile());
   assert.equal(policy.people.get('ann')?.passkeys[0]?.id, PEOPLE.ann.passkey.id);
   assert.deepEqual(policy.people.get('ann')?.asks, []);
@@ -52,7 +52,7 @@ test('a file is read, and its hash is that of every byte', () => {
   assert.deepEqual(spaced.rules, policy.rules);
 });
 
-test('rules can be made for every operation that a party knows', () => {
+test('rules can be written for every operation that a party supports', () => {
   const { oneOf = [] } = z.toJSONSchema(requestSchema, { unrepresentable: 'any' });
   const operations = oneOf.map(({ properties = {} }) => (properties.operation as { const: string }).const);
   assert.ok(operations.includes('sign'));
@@ -62,7 +62,7 @@ test('rules can be made for every operation that a party knows', () => {
   );
 });
 
-test('text that has two meanings, or hides something, is refused', () => {
+test('rejects text that is ambiguous or could hide something', () => {
   const sound = JSON.stringify(policyFile());
   refusedText('{', /approvals\.json.*: not valid JSON$/, /correct the syntax/);
   refusedText('[]', 'it is not a JSON object', /name/);
@@ -82,7 +82,7 @@ test('text that has two meanings, or hides something, is refused', () => {
   refusedText(sound.replace('"approvals":2', '"approvals":2e0'), /number 2e0/, /write the number as 2/);
 });
 
-test('unknown fields are named, with those that there are', () => {
+test('reports an unknown field together with the valid fields', () => {
   refused((file) => Object.assign(file, { rule: [] }), 'rule is not a known field', /previous, rpId/);
   refused(withRule({ ammount: '1' }), 'rules[0].ammount is not a known field', /, amount, perDay,/);
   refused(
@@ -102,7 +102,7 @@ test('unknown fields are named, with those that there are', () => {
   );
 });
 
-test('a rule must say how many approve', () => {
+test('a rule must have a valid number of approvals', () => {
   refused(withRule({ approvals: undefined }), 'rules[0].approvals is missing', /add the field/);
   refused(withRule({ approvals: '2' }), 'rules[0].approvals is "2"', /number/);
   refused(withRule({ approvals: -1 }), 'rules[0].approvals -1 is not possible', /0 to 100/);
@@ -126,7 +126,7 @@ test('a rule must say how many approve', () => {
   refused(withRule({ to: [] }), 'rules[0].to is empty', /add an entry/);
 });
 
-test('names must lead somewhere', () => {
+test('rejects references to unknown approvers, groups, lists and consoles, and other invalid names', () => {
   refused(withRule({ of: '@treasurers' }), 'rules[0].of[0] "@treasurers" is neither an approver nor a group');
   refused(withRule({ of: ['ann', 'dora'] }), 'rules[0].of[1] "dora" is neither an approver nor a group');
   refused(withRule({ of: '@payees' }), 'rules[0].of[0] "@payees" is neither an approver nor a group');
@@ -165,7 +165,7 @@ test('names must lead somewhere', () => {
   );
 });
 
-/** A test for the file. */
+/** Builds a test for the policy's `tests` field. */
 const example = (fields: Record<string, unknown>) => ({
   name: 'an example',
   request: { operation: 'refresh', from: 'alice' },
@@ -173,7 +173,7 @@ const example = (fields: Record<string, unknown>) => ({
   ...fields,
 });
 
-test('names look like no other names', () => {
+test('rejects names that could be confused with other names', () => {
   for (const name of ['Dora', 'an n', 'ann_', '1ann', 'a'.repeat(41), '@ann'])
     refused(
       (file) => Object.assign(file.people, { [name]: { passkeys: [new Authenticator().passkey] } }),
@@ -186,7 +186,7 @@ test('names look like no other names', () => {
   );
 });
 
-test('a passkey is a key of one person, in one encoding', () => {
+test('a passkey must be a valid key in its canonical encoding, and belong to one approver', () => {
   const { passkey } = PEOPLE.ann;
   const withKey = (fields: Record<string, unknown>) => (file: PolicyFile) => {
     Object.assign(file.people.ann!.passkeys[0]!, fields);
@@ -220,7 +220,7 @@ test('a passkey is a key of one person, in one encoding', () => {
   const simple = generateKeyPairSync('rsa', { modulusLength: 2048, publicExponent: 3 }).publicKey;
   refused(withKey({ algorithm: -257, key: spki(simple) }), noKey);
 
-  // The same point with 33 in place of 65 bytes.
+  // Encode the same point in compressed form, with 33 bytes instead of 65.
   const der = Buffer.from(passkey.key, 'base64url');
   const point = ECDH.convertKey(
     der.subarray(-65),
@@ -235,7 +235,7 @@ test('a passkey is a key of one person, in one encoding', () => {
   refused(withKey({ key: compressed.toString('base64url') }), noKey);
 });
 
-test('consoles are pages that can use the passkeys, one for each party', () => {
+test('each party needs its own console, at an origin that can use the passkeys', () => {
   const at = (rpId: string, bob: string) => (file: PolicyFile) => {
     Object.assign(file, { rpId, consoles: { bob } });
   };
@@ -260,7 +260,7 @@ test('consoles are pages that can use the passkeys, one for each party', () => {
   }, 'consoles.bob is also the console of alice');
 });
 
-test('a condition that means nothing without another one is refused', () => {
+test('rejects a condition that lacks another field which it needs, or does not fit the operation', () => {
   refused(withRule({ client: 'shop' }), 'rules[0].client requires from', /party that the client/);
   refused(withRule({ asset: undefined }), 'rules[0].amount requires asset');
   refused(
@@ -285,7 +285,7 @@ test('a condition that means nothing without another one is refused', () => {
 
 const BITCOIN = { name: 'coins', operation: 'sign', asset: 'BTC', amount: '0.1', approvals: 1 };
 
-test('amounts, hours and other values have one form', () => {
+test('accepts amounts, hours and other values in only one format', () => {
   for (const amount of ['', '-1', '+1', '1e3', '01', '.5', '5.', '1,000', ' 1', '0x1'])
     refused(withRule({ amount }), `rules[0].amount ${JSON.stringify(amount)} is not an amount`, /in quotes/);
   refused(withRule({ amount: '9'.repeat(79) }), `rules[0].amount "${'9'.repeat(56)}… is not an amount`);

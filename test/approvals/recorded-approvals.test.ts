@@ -1,4 +1,4 @@
-// What an audit log says of people is checked again, offline.
+// Tests the offline verification of the approvals in an audit log.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { mkdirSync } from 'node:fs';
@@ -21,7 +21,7 @@ after(() => shared[Symbol.dispose]());
 
 const CHANGES = { name: 'changes of this file', operation: 'approvals', approvals: 2, consoles: 2 };
 
-test('approvals in a log are verified again, and must be enough for what they have allowed', async () => {
+test('verifies the approvals in a log again, and checks that they suffice for each approved request', async () => {
   const { daemons, sharing } = await shared.make();
   await daemons.startAll({ policy: policyWith(TWO_PEOPLE, CHANGES) });
   const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
@@ -41,7 +41,9 @@ test('approvals in a log are verified again, and must be enough for what they ha
   });
   const folder = join(daemons.homes.folderOf('bob'), 'forged');
   mkdirSync(folder);
-  /** What is found in a log with these records, whose chain is sound. */
+  /**
+   * Writes these records as a log with a valid hash chain, and returns the problems that verification finds.
+   */
   const faultsIn = async (records: readonly AuditEvent[]): Promise<string[]> => {
     const path = putLog(folder, forgedLines('bob', records));
     const { faults } = await verifyLogs([path], { peopleChecker: () => new RecordedApprovals() });
@@ -85,7 +87,8 @@ test('approvals in a log are verified again, and must be enough for what they ha
   ] as const)
     assert.match((await faultsIn(records))[0] ?? '', fault);
 
-  // Each file begins with what it takes to check the rest of it.
+  // Each file of a log begins with the state that is needed to verify it, so any subset of the files must
+  // verify.
   const parts = join(folder, 'parts');
   mkdirSync(parts, { mode: 0o700 });
   writeLog(parts, 'bob', events, 2_000);
@@ -97,7 +100,7 @@ test('approvals in a log are verified again, and must be enough for what they ha
   }
 });
 
-test('a file of a log tells which approval policy was in force, whatever file was read before it', () => {
+test('each log file states the approval policy in force, regardless of which file was read before it', () => {
   const checker = new RecordedApprovals();
   const install = (previous: string | null, request?: string): AuditRecord => {
     const text = JSON.stringify({ ...policyFile(), previous });

@@ -1,4 +1,4 @@
-// What a requester is told of a refusal, and what it is never told.
+// Tests which details of a denial the requester sees, and which stay hidden.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
@@ -53,7 +53,7 @@ test('a denial names the closest rule, what failed, and what to do', () => {
   assert.equal(errorOf(many).message.match(/ rule "/g)?.length, 3);
 });
 
-test('a denial has nothing of other keys and clients', () => {
+test('a denial reveals nothing about other keys and clients', () => {
   const others = [
     { name: 'secret', key: 'reserve' },
     { name: 'secret too', key: 'reserve', operation: 'refresh' },
@@ -65,7 +65,7 @@ test('a denial has nothing of other keys and clients', () => {
   assert.match(errorOf(shared).message, /"both": the rule is for other clients$/);
 });
 
-test('a peer cannot put its own words or addresses into a command', () => {
+test('a peer cannot inject its own text or addresses into the command that a hint suggests', () => {
   const naming = (address: string, list: string): Refusal => ({
     type: 'policy',
     rules: [{ rule: 'a', failures: [{ field: 'to', reason: '\nhint: x', payee: { address, list } }] }],
@@ -76,7 +76,7 @@ test('a peer cannot put its own words or addresses into a command', () => {
   assert.doesNotMatch(message + hint, /\n|add-payee/);
 });
 
-test('the type of a refusal chooses the hint, and never its words', () => {
+test('the hint depends on the type of a refusal, and never on its text', () => {
   assert.match(errorOf({ type: 'not-holder', reason: '' }).hint!, /keys forget ab;/);
   assert.equal(errorOf({ type: 'operator', reason: 'bob has no key ab' }).hint, 'ask the operator of bob');
 });
@@ -95,7 +95,7 @@ test('an approver’s reason stays legible, and is printed once', () => {
   assert.deepEqual(narrator.lines(event), []);
 });
 
-test('a stored refusal of 0.3.0 loses the rules that may be for other keys', () => {
+test('a stored refusal from 0.3.0 is stripped of rules that may be for other keys', () => {
   const told = (reason: string, isByRules = true): string =>
     withoutOtherKeys(new MpcError('REJECTED', `bob does not take part: ${reason}`), isByRules).message;
   for (const reason of [
@@ -114,7 +114,7 @@ test('a stored refusal of 0.3.0 loses the rules that may be for other keys', () 
     assert.ok(told(reason).endsWith(reason));
 });
 
-test('a judgement names the approvers who have counted, also for a guarded name', () => {
+test('the result names the approvers who counted, including those needed for renaming a key', () => {
   const given = [
     { person: 'ann', console: 'alice' },
     { person: 'bea', console: 'bob' },

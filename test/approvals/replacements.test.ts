@@ -1,4 +1,4 @@
-// Transactions of which the chain can take only one count once for a daily limit.
+// Tests that transactions which replace each other count only once towards a daily limit.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
@@ -13,7 +13,7 @@ const RULE = { name: 'pay', operation: 'sign', asset: 'BTC', perDay: '10', feesP
 const policyOf = (more: object = {}) =>
   parseApprovalPolicy(JSON.stringify({ ...policyFile(), rules: [{ ...RULE, ...more }] }), 'it');
 
-/** Each letter is an input. */
+/** A Bitcoin transaction. Each letter in `inputs` is one input. */
 type Transaction = readonly [inputs: string, amount: number, fee?: number];
 
 class Party {
@@ -36,7 +36,10 @@ class Party {
     );
   }
 
-  /** No counts if the rule denies the request. */
+  /**
+   * Returns the amounts to count for a request with these transactions. The list is empty if the rule denies
+   * the request.
+   */
   countsOf(...transactions: Transaction[]) {
     const { policy, now, spending } = this;
     const messages = transactions.map(([inputs, amount, fee = 1]) => ({
@@ -86,7 +89,7 @@ class Party {
   }
 }
 
-test('a group counts its largest amount and its largest fee, from the time of the newest', () => {
+test('a group counts its largest amount and its largest fee, from the time of its newest transaction', () => {
   const party = new Party();
   assert.ok(party.sign(['a', 7, 1]) && party.sign(['b', 3, 1]));
   party.crash();
@@ -99,7 +102,7 @@ test('a group counts its largest amount and its largest fee, from the time of th
   assert.ok(party.sign(['c', 3]) && !party.sign(['b', 3]), 'an expired transaction gives no room');
 });
 
-test('all transactions of a group spend one common input, in one request or in several', () => {
+test('transactions form a group only if they all share an input, whether in one request or in several', () => {
   const chain: Transaction[] = [
     ['ab', 4],
     ['bc', 4],
@@ -116,7 +119,7 @@ test('all transactions of a group spend one common input, in one request or in s
   }
 });
 
-test('a replacement reserves and releases only its excess', () => {
+test('a replacement reserves and releases only the amount by which it exceeds its group', () => {
   const party = new Party();
   const first = party.count(['a', 6])!;
   {
@@ -130,7 +133,7 @@ test('a replacement reserves and releases only its excess', () => {
   assert.deepEqual(party.totals, [5, 1]);
 });
 
-test('a group that the totals lack gives no room, also after a crash', () => {
+test('a group that is missing from the spend totals gives a replacement no discount, even after a crash', () => {
   const party = new Party();
   const failed = party.count(['a', 5])!;
   failed.record();
@@ -150,7 +153,10 @@ test('neither the file nor a group grows with the number of payments', () => {
   assert.deepEqual(party.totals, [9, 1]);
 });
 
-/** The most that the chain can take of these transactions. */
+/**
+ * Returns the largest total amount of any subset of these transactions that share no input, which is the most
+ * that can be mined.
+ */
 const mostOf = ([first, ...others]: readonly Transaction[]): number =>
   first === undefined
     ? 0
@@ -159,7 +165,7 @@ const mostOf = ([first, ...others]: readonly Transaction[]): number =>
         first[1] + mostOf(others.filter(([inputs]) => ![...inputs].some((each) => first[0].includes(each)))),
       );
 
-test('whatever fails, the chain can take no more than is counted', () => {
+test('after any sequence of failures, the amount that can be mined never exceeds the counted total', () => {
   const inputs = fc.shuffledSubarray([...'abcde'], { minLength: 1, maxLength: 3 }).map((all) => all.join(''));
   const request = fc.array(fc.tuple(inputs, fc.nat(6)), { minLength: 1, maxLength: 3 });
   const end = fc.constantFrom('signed', 'signed', 'runs', 'fails', 'kill', 'power cut');

@@ -1,4 +1,4 @@
-/** What rules allow of revocation lists and OCSP answers, through their readers and the judge. */
+/** Tests rules for CRLs and OCSP responses, using the real decoders and rule evaluation. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
@@ -33,7 +33,7 @@ const policyOf = (...rules: readonly object[]) =>
     'it',
   );
 
-/** `approved`, or why a rule with these conditions refuses. */
+/** Evaluates a message against one rule. Returns `approved`, or the reasons for refusing. */
 async function said(rule: object, kind: 'crl' | 'ocsp' | 'text', message: Uint8Array): Promise<string> {
   const reading = await readContent(kind, message, { key: keyOn('P-256') });
   const request = { from: 'alice', operation: 'sign', messages: [{ kind, ...reading }] };
@@ -41,7 +41,7 @@ async function said(rule: object, kind: 'crl' | 'ocsp' | 'text', message: Uint8A
   return verdicts[0]!.reasons.join('; ') || decision;
 }
 
-test('days limits the lifetime and the time until the next update, and needs one', async () => {
+test('days limits the lifetime and the time until the next update, and requires a next update', async () => {
   const week = { kind: ['crl', 'ocsp'], days: 7 };
   assert.equal(await said(week, 'crl', crlOf()), 'approved');
   assert.equal(await said(week, 'ocsp', ocspOf()), 'approved');
@@ -56,7 +56,7 @@ test('days limits the lifetime and the time until the next update, and needs one
     assert.match(await said(week, 'ocsp', ocspOf({ answers: [single(), single({ until }), single()] })), why);
 });
 
-test('a rule for certificates or tokens allows neither', async () => {
+test('a rule for certificates or JWTs allows neither CRLs nor OCSP responses', async () => {
   for (const [kind, message] of [
     ['crl', crlOf()],
     ['ocsp', ocspOf()],
@@ -73,7 +73,7 @@ test('a rule for certificates or tokens allows neither', async () => {
   }
 });
 
-test('statuses limits what is said of certificates', async () => {
+test('statuses limits which certificate statuses a message may state', async () => {
   const rule = { statuses: ['revoked', 'unknown'], days: 7 };
   const answer = (...statuses: Uint8Array[]) =>
     ocspOf({ answers: statuses.map((status) => single({ status })) });
@@ -90,20 +90,21 @@ test('statuses limits what is said of certificates', async () => {
   assert.equal(await said({ statuses: 'good' }, 'text', Buffer.from('hello')), 'the statuses are not known');
 });
 
-test('a rule without the status good allows no revocation that is still to come', async () => {
+test('a rule without the status good rejects a revocation that is dated in the future', async () => {
   const rule = { statuses: 'revoked', days: 7 };
   const answer = (at: string, from = '20260302090000Z') =>
     ocspOf({ answers: [single({ status: revoked(1, at), from }), single({ status: revoked() })] });
   const ahead = /a revocation is dated in the future/;
-  // For all of its lifetime, Java takes this answer for good.
+  // Java treats the certificate as good for the whole lifetime of this response.
   assert.match(await said(rule, 'ocsp', answer('20260303090000Z')), ahead);
   assert.match(await said(rule, 'ocsp', answer('20260302091000Z', '20260302091000Z')), ahead);
   const list = deltaOf(entry('01'), entry('02', [], utcTime('260302090001Z')));
   assert.match(await said(rule, 'crl', list), ahead);
   assert.equal(await said({ statuses: ['revoked', 'good'] }, 'crl', list), 'approved');
-  // The tolerance of lifetimes would let a requester keep a revoked certificate working.
+  // The clock tolerance does not apply here, because it would let a requester keep a revoked certificate
+  // working.
   assert.match(await said(rule, 'ocsp', answer('20260302090400Z', '20260302090400Z')), ahead);
-  // Authorities date their updates back.
+  // A backdated update is accepted, because CAs commonly backdate them.
   assert.equal(await said(rule, 'ocsp', answer('20260302090000Z', '20260302080000Z')), 'approved');
 });
 
@@ -113,7 +114,7 @@ test('an unknown extension needs allow', async () => {
   assert.equal(await said({ kind: 'crl', allow: ['other-extensions'] }, 'crl', message), 'approved');
 });
 
-test('a rule for lists is of use beside a rule for certificates', () => {
+test('a rule for certificates does not make a rule for CRLs redundant', () => {
   const useless = (...rules: readonly object[]) =>
     [...warningsOf(policyOf(...rules))].filter((warning) => warning.includes('redundant')).length;
   assert.equal(useless({ days: 90 }, { kind: 'crl', days: 7 }), 0);

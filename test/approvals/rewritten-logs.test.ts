@@ -1,4 +1,7 @@
-/** Whoever can write a log can compute its chain anew. `audit verify` finds a signature that stands without its approvals all the same. */
+/**
+ * Anyone who can write to an audit log can recompute its hash chain. These tests check that `audit verify`
+ * still detects a signature that lacks its approvals.
+ */
 import assert from 'node:assert/strict';
 import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -91,7 +94,10 @@ const LOG: readonly AuditEvent[] = [
   { ...signed(1, 'alice'), id },
 ];
 
-/** By event: other fields, or `null` for records that are left out. A field that is `undefined` is left out. */
+/**
+ * Changes to a log, by event type: fields to overwrite, or `null` to omit the records of that type. A field
+ * that is set to undefined is removed.
+ */
 type Changes = { readonly [E in AuditEvent['event']]?: Partial<AuditEventOf<E>> | null };
 
 const changed = (changes: Changes, events = LOG): AuditEvent[] =>
@@ -100,7 +106,7 @@ const changed = (changes: Changes, events = LOG): AuditEvent[] =>
     return change === null ? [] : [JSON.parse(JSON.stringify({ ...event, ...change }))];
   });
 
-/** `events` with `more` before the first record of this event. */
+/** Inserts `more` into `events`, before the first record of the type `before`. */
 const inserted = (before: AuditEvent['event'], more: readonly AuditEvent[], events = LOG): AuditEvent[] =>
   events.toSpliced(
     events.findIndex(({ event }) => event === before),
@@ -108,7 +114,10 @@ const inserted = (before: AuditEvent['event'], more: readonly AuditEvent[], even
     ...more,
   );
 
-/** The verdict on one chain of these records. Each `continued` begins another file. */
+/**
+ * Writes these records as one hash chain, and returns the result of verifying it. Each `continued` record
+ * starts a new file.
+ */
 async function verdictOf(events: readonly AuditEvent[], order = (paths: string[]) => paths) {
   const lines = forgedLines('alice', events);
   const starts = events.flatMap(({ event }, at) => (at === 0 || event === 'continued' ? [at] : []));
@@ -119,7 +128,7 @@ async function verdictOf(events: readonly AuditEvent[], order = (paths: string[]
 
 const faultsOf = async (events: readonly AuditEvent[]): Promise<string> => (await verdictOf(events)).found;
 
-test('a sound log tells by which rule each request was signed, and what was installed by hand', async () => {
+test('for a valid log, reports the rule of each signed request and the policies that were installed by hand', async () => {
   const { found, logs } = await verdictOf(LOG);
   const { approved, installed, olderRequests } = logs[0]!;
   assert.deepEqual(
@@ -128,7 +137,7 @@ test('a sound log tells by which rule each request was signed, and what was inst
   );
 });
 
-test('approvals do not stand beside another request', async () => {
+test('detects approvals that were moved to a different request', async () => {
   for (const requested of [
     { items: [`ethereum ${sessionId(2)} 50`] },
     { from: 'bob' },
@@ -149,7 +158,7 @@ test('approvals do not stand beside another request', async () => {
     assert.match(await faultsOf(changed({ facts: { note } })), /^has another note than the one in the id/);
 });
 
-test('a request without its nonce is a fault, unless the whole log is of an earlier format', async () => {
+test('reports a request without a nonce, unless the whole log has an earlier format', async () => {
   const old = { nonce: undefined, noteHash: undefined };
   const earlier = { format: 3, approval: undefined, facts: undefined };
   assert.match(await faultsOf(changed({ requested: old })), /^asks for \w+ without the nonce/);
@@ -176,7 +185,7 @@ test('a request without its nonce is a fault, unless the whole log is of an earl
 const underRule = (rule: string, more: Changes = {}): AuditEvent[] =>
   changed({ approval: null, decided: { rule }, ...more });
 
-test('a signature does not stand under a rule that needs fewer people', async () => {
+test('detects a signature that is attributed to a rule which needs fewer approvers', async () => {
   for (const [rule, fault] of [
     ['two', /without the approvals that its rule needs/],
     ['new shares', /which is not a rule for sign$/],
@@ -195,7 +204,7 @@ test('a signature does not stand under a rule that needs fewer people', async ()
   );
 });
 
-test('attached coin is the asset of a call only in a log of version 0.3', async () => {
+test('treats attached coin as the asset of a call only in a log from version 0.3', async () => {
   const faultsIn = (format: number, value: string): Promise<string> => {
     const facts = [{ chain: 1, contract: PAYEE, function: 'stake', value }];
     return faultsOf(underRule('stakes', { opened: { format }, facts: { facts }, signing: null, done: null }));
@@ -205,7 +214,7 @@ test('attached coin is the asset of a call only in a log of version 0.3', async 
   assert.match(await faultsIn(5, '1'), /the asset is not known/);
 });
 
-test('a wildcard inside a name stands only in a log that version 0.4 may have written', async () => {
+test('accepts a wildcard inside a name only in a log that version 0.4 may have written', async () => {
   const logOf = (version: string, name: string): AuditEvent[] =>
     underRule('hosts', { opened: { version }, facts: { facts: [{ names: [name] }] } });
   const next: AuditEvent = { event: 'continued', party: 'alice', format: FORMAT_VERSION };
@@ -216,11 +225,11 @@ test('a wildcard inside a name stands only in a log that version 0.4 may have wr
   const continued = inserted('approval-policy', [next], logOf('0.5.0', inner));
   for (const events of [logOf('0.4.0', '*.*.example.com'), logOf('0.10.0', inner), upgraded, continued])
     assert.match(await faultsOf(events), /is a wildcard/);
-  // Only the first file names the version.
+  // Only the first file records the version. Without that file, the log may be from version 0.4.
   assert.equal((await verdictOf(continued, (paths) => paths.slice(1))).found, '');
 });
 
-test('a login stands only under a rule for all servers with its host key', async () => {
+test('accepts an SSH login only under a rule that names all servers with its host key', async () => {
   const found = (facts: AuditEventOf<'facts'>['facts'][number]) =>
     faultsOf(underRule('staging', { facts: { facts: [facts] } }));
   assert.equal(await found({ host: 'staging' }), '');
@@ -228,7 +237,7 @@ test('a login stands only under a rule for all servers with its host key', async
   assert.match(await found({ host: 'staging live', servers: ['staging', 'live'] }), /live is not staging$/);
 });
 
-test('a rule is judged only by what the log can know', async () => {
+test("checks a rule's conditions only as far as the log has the data", async () => {
   const off: AuditEvent = { event: 'settings', approval: 'policy', facts: false };
   const renamed: AuditEvent = { event: 'terms', key: KEY, name: 'rehearsal', kinds: [], state: 'enabled' };
   for (const events of [
@@ -241,7 +250,7 @@ test('a rule is judged only by what the log can know', async () => {
     assert.equal(await faultsOf(events), '');
 });
 
-test('nobody else approves while the approval policy decides', async () => {
+test('detects an approval by the operator while the approval policy decides', async () => {
   const byUser = (more: Changes) =>
     changed({ approval: null, decided: { by: 'user', rule: undefined }, ...more });
   for (const more of [{}, { 'approval-policy': null }, { opened: { approval: undefined } }])
@@ -251,23 +260,23 @@ test('nobody else approves while the approval policy decides', async () => {
   assert.deepEqual([found, logs[0]!.approved], ['', [{ by: 'user', rule: undefined, count: 1 }]]);
 });
 
-test('a party that was not needed has no signature', async () => {
+test('detects a signature in the log of a party that claims it was not needed', async () => {
   const unneeded = changed({ approval: null, decided: null, signing: null, done: { unneeded: true } });
   assert.match(await faultsOf(unneeded), /^is done, and this party takes part in the signing/);
 });
 
-test('the predecessors of a request are those in its id', async () => {
+test("detects predecessors that differ from those in the request's id", async () => {
   assert.match(await faultsOf(changed({ requested: { predecessors: [id] } })), /^names other predecessors/);
 });
 
-test('nothing is signed after a person has rejected it', async () => {
+test('detects a request that was signed after an approver rejected it', async () => {
   const rejected = inserted('signing', [{ event: 'approval', id, ...REJECTION }]);
   assert.match(await faultsOf(rejected), /^signs \w+, which cleo has rejected$/);
   const before = inserted('requested', [{ event: 'rejection', ...request, ...REJECTION }]);
   assert.match(await faultsOf(before), /^asks for \w+ a second time/);
 });
 
-test('a rejection of a request that is not open proves itself', async () => {
+test('verifies the rejection of a request that is not open from its record alone', async () => {
   const faultsWith = (more: object) =>
     faultsOf([OPENED, POLICY, { event: 'rejection', ...request, ...REJECTION, ...more }]);
   assert.equal(await faultsWith({}), '');
@@ -279,12 +288,12 @@ test('a rejection of a request that is not open proves itself', async () => {
   assert.match(await faultsWith({ from: 'bob' }), /the id does not fit its fields$/);
 });
 
-test('a decision does not hide behind an approval policy that the log lacks', async () => {
+test('detects a decision that refers to an approval policy which is not in the log', async () => {
   const hidden = inserted('decided', [{ event: 'approval', id, ...REJECTION, policy: sessionId(5) }]);
   assert.match(await faultsOf(hidden), /^has a decision of cleo that no approval policy of the log proves$/);
 });
 
-test('a file takes over only what the file before has left open', async () => {
+test('a log file may carry over a request only in the state in which the previous file left it', async () => {
   const next: AuditEvent = { event: 'continued', party: 'alice', format: FORMAT_VERSION };
   const carried: AuditEventOf<'carried'> = {
     ...{ event: 'carried', ...request, approved: true, signing: false, by: 'policy', rule: 'two' },
@@ -306,12 +315,12 @@ test('a file takes over only what the file before has left open', async () => {
     await faultsOf(over(7, { items: [`text ${sessionId(2)} 5`] })),
     /the id does not fit its fields/,
   );
-  // Without the earlier file nothing can be said, and the file is missing.
+  // Without the earlier file, no problem can be found, but that file is reported as missing.
   const { found, missing } = await verdictOf(over(4), (paths) => paths.slice(1));
   assert.deepEqual([found, missing.length], ['', 1]);
 });
 
-test('the files that a daemon writes verify, wherever they end', async () => {
+test('the files that a daemon writes pass verification, wherever the log is split', async () => {
   const written = join(folder, 'written');
   mkdirSync(written, { mode: 0o700 });
   writeLog(written, 'alice', LOG, 1);
@@ -324,7 +333,7 @@ test('the files that a daemon writes verify, wherever they end', async () => {
     assert.deepEqual((await verifyLogs(some, { peopleChecker: () => new RecordedApprovals() })).faults, []);
 });
 
-test('the approvals of a payment do not prove another approval policy', async () => {
+test('the approvals of a payment cannot be reused for a policy change', async () => {
   const lax = fileWith({ previous: POLICY.policy, rules: [free('all', {})] });
   const change = { ...lax, request: id, from: 'alice', approvals: APPROVALS };
   assert.match(await faultsOf([...LOG, { ...change, nonce }]), /that the request \w+ did not ask for$/);
@@ -340,7 +349,7 @@ test('the approvals of a payment do not prove another approval policy', async ()
 
 type Reading = NonNullable<AuditEventOf<'facts'>['readings']>[number];
 
-test('grave readings, basic facts and paths are judged again', async () => {
+test('checks risk flags, basic decoded fields and paths against the rule again', async () => {
   const small = { ...PAID, amount: '0.1' };
   const found = (rule: string, reading: Reading) =>
     faultsOf(underRule(rule, { facts: { facts: [small], readings: [reading] } }));
@@ -352,7 +361,7 @@ test('grave readings, basic facts and paths are judged again', async () => {
     assert.match(await found('of customers', reading), /which does not allow it/);
 });
 
-test('inner calls need one of the recorded rules each, and each rule needs its people', async () => {
+test('each inner call must match one of the recorded rules, and each rule needs its approvals', async () => {
   const bare = { function: 'deposit', grave: ['calls'] };
   const deposit = { ...bare, arguments: { receiver: [PAYEE] } };
   const found = (rules: string[], calls: Reading['calls'], more: Changes['facts'] = {}) => {

@@ -6,13 +6,13 @@ import { type Circumstances, type Given, type JudgedRequest, judge } from '#src/
 import type { Facts } from '#src/content/kind.js';
 import { PAYEE, type PolicyFile, policyFile } from '../support/approvals/approvals.js';
 
-/** The sound file, changed. */
+/** Parses the valid sample policy after applying `change` to it. */
 function policyWith(change: (file: PolicyFile) => void = () => {}) {
   const file = policyFile();
   change(file);
   return parseApprovalPolicy(JSON.stringify(file), 'approvals.json');
 }
-/** A file with these rules only. */
+/** Builds a policy that has only these rules. */
 const rules = (...all: Record<string, unknown>[]) =>
   policyWith((file) => {
     file.rules = all.map((fields, index) => ({ name: `rule ${index}`, operation: 'sign', ...fields }));
@@ -50,7 +50,7 @@ const given = (...all: string[]): Given[] =>
     return { person, console };
   });
 
-/** The decision, and the reasons of the first rule. */
+/** Returns the decision, followed by the reasons of the first rule. */
 function judged(
   policy: ReturnType<typeof policyWith>,
   asked: JudgedRequest = request(),
@@ -61,7 +61,7 @@ function judged(
   return [decision, ...(verdicts[0]?.reasons ?? [])];
 }
 
-test('a request is approved when enough people have approved at enough consoles', () => {
+test('approves a request when enough approvers have approved at enough consoles', () => {
   const policy = policyWith();
   const waits = judge(policy, request(), given('ann@alice'), circumstances());
   assert.equal(waits.decision, 'waiting');
@@ -85,7 +85,7 @@ test('a request is approved when enough people have approved at enough consoles'
   });
 });
 
-test('what no rule allows is rejected', () => {
+test('rejects a request that no rule allows', () => {
   assert.deepEqual(judged(rules()), ['rejected']);
   const others = rules({ operation: 'refresh', approvals: 0 }, { operation: 'approvals', approvals: 1 });
   assert.deepEqual(judged(others), ['rejected', 'the rule is for refresh']);
@@ -127,7 +127,7 @@ test('every condition must hold', () => {
     ]);
 });
 
-test('conditions on certificates, logins and tokens', () => {
+test('evaluates conditions on certificates, SSH logins and JWTs', () => {
   const judgeFacts = (rule: Record<string, unknown>, kind: string, facts: Facts) =>
     judged(rules({ ...rule, approvals: 0 }), request({ messages: [{ kind, facts }] }));
   const web = { kind: 'certificate', names: ['*.example.com', 'O=Example'], days: 90 };
@@ -180,7 +180,7 @@ test('conditions on certificates, logins and tokens', () => {
   ]);
 });
 
-test('a bare digest is signed only where a rule names its kind', () => {
+test('allows a raw digest only if the rule lists the message type digest', () => {
   const digest = request({ messages: [{ kind: 'digest', facts: {} }] });
   assert.deepEqual(judged(rules({ approvals: 0 }), digest), [
     'rejected',
@@ -189,7 +189,7 @@ test('a bare digest is signed only where a rule names its kind', () => {
   assert.deepEqual(judged(rules({ approvals: 0, kind: 'digest' }), digest), ['approved']);
 });
 
-test('all messages of a request are judged, and their amounts add up', () => {
+test('evaluates all messages of a request, and adds up their amounts', () => {
   const policy = rules({ asset: 'USDC', chain: 1, to: '@payees', amount: '250', fee: '0.002', approvals: 0 });
   const asked = (...messages: JudgedRequest['messages']) => judged(policy, request({ messages }));
   assert.deepEqual(asked(pay({ amount: '150' }), pay({ amount: '100' })), ['approved']);
@@ -213,7 +213,7 @@ test('amounts are exact, however large or small', () => {
   assert.deepEqual(asked(more), ['rejected', `the amount ${more} is above ${wei}`]);
 });
 
-test('a limit per day counts what was signed before', () => {
+test('a daily limit includes the amounts that were signed earlier', () => {
   const limited = { asset: 'USDC', chain: 1, perDay: '1000', approvals: 0 };
   const policy = rules(limited);
   const spent = (amount: string) => ({ spent: () => amount });
@@ -225,13 +225,13 @@ test('a limit per day counts what was signed before', () => {
   assert.deepEqual(judge(policy, request(), [], circumstances()).counts, [
     { rule: 'rule 0', sum: 'amount', amount: '100', perDay: '1000' },
   ]);
-  // Where another rule allows it as well, nothing is counted.
+  // If a rule without a daily limit also allows the request, nothing is counted.
   const free = rules(limited, { asset: 'USDC', chain: 1, amount: '100', approvals: 0 });
   const { rule, counts } = judge(free, request(), [], circumstances());
   assert.deepEqual([rule, counts], ['rule 1', []]);
 });
 
-test('hours are those of their place, in summer and winter', () => {
+test("evaluates hours in the rule's time zone, with and without daylight saving time", () => {
   const hours = {
     days: ['mon', 'tue', 'wed', 'thu', 'fri'],
     from: '08:00',
@@ -256,9 +256,9 @@ test('hours are those of their place, in summer and winter', () => {
   ]);
 });
 
-// What others have been tricked by.
+// The following tests cover tricks that have worked against other systems.
 
-test('who asks for a party does not approve its requests', () => {
+test("an approver who operates a party cannot approve that party's requests", () => {
   const policy = policyWith((file) => {
     file.people.ann!.asks = 'alice';
   });
@@ -272,7 +272,7 @@ test('who asks for a party does not approve its requests', () => {
   assert.equal(judged(policy, request({ from: 'bob' }), both)[0], 'approved');
 });
 
-test('who has left a group does not count, nor does a group of the same name elsewhere', () => {
+test('an approver who has left a group does not count, even as a member of a similarly named group', () => {
   const left = policyWith((file) => {
     file.groups.treasury = ['ann', 'cleo'];
     file.groups['treasury-2'] = ['bea'];
@@ -284,7 +284,7 @@ test('who has left a group does not count, nor does a group of the same name els
   ]);
 });
 
-test('nobody counts twice, by two passkeys or at two consoles, and no console does', () => {
+test('neither an approver nor a console counts twice, even with several passkeys or approvals', () => {
   const twice = given('ann@alice', 'ann@alice', 'ann@bob');
   assert.deepEqual(judged(policyWith(), request(), twice), [
     'waiting',
@@ -296,7 +296,7 @@ test('nobody counts twice, by two passkeys or at two consoles, and no console do
   ]);
 });
 
-test('an attacker needs as many bad people and lying consoles as the rule names consoles', () => {
+test('an attacker needs as many dishonest approvers or compromised consoles as the rule requires consoles', () => {
   const names = ['ann', 'bea', 'cleo'];
   const places = ['alice', 'bob', 'charlie'];
   const all = names.flatMap((person) => places.map((console) => ({ person, console })));
@@ -308,7 +308,9 @@ test('an attacker needs as many bad people and lying consoles as the rule names 
     for (const has of subsets(all.length)) {
       const approvals = all.filter((_, index) => has(index));
       if (judged(policy, request(), approvals)[0] !== 'approved') continue;
-      // Bad people approve anywhere, others are deceived at lying consoles. These explain all of the approvals.
+      // Dishonest approvers can approve anywhere, and honest ones can be deceived at a compromised console.
+      // Find all sets of dishonest approvers and compromised consoles that could have produced these
+      // approvals.
       const explaining = subsets(6).filter((isBad) =>
         approvals.every(
           (each) => isBad(names.indexOf(each.person)) || isBad(3 + places.indexOf(each.console)),
@@ -324,18 +326,18 @@ test('an attacker needs as many bad people and lying consoles as the rule names 
   ]);
 });
 
-test('two people need two consoles, unless the rule says otherwise', () => {
+test('two approvers must use two consoles, unless the rule says otherwise', () => {
   const both = given('ann@alice', 'bea@alice');
   assert.equal(judged(rules({ approvals: 2 }), request(), both)[0], 'waiting');
   assert.equal(judged(rules({ approvals: 2, consoles: 1 }), request(), both)[0], 'approved');
   assert.equal(judged(rules({ approvals: 1 }), request(), given('ann@alice'))[0], 'approved');
-  // One person can be asked to look twice.
+  // A rule can require one approver to approve at two consoles.
   const twice = rules({ approvals: 1, consoles: 2 });
   assert.equal(judged(twice, request(), given('ann@alice'))[0], 'waiting');
   assert.equal(judged(twice, request(), given('ann@alice', 'ann@bob'))[0], 'approved');
 });
 
-test('the order of the rules means nothing', () => {
+test('the order of the rules does not matter', () => {
   const [strict, wide, other] = [
     { asset: 'USDC', chain: 1, amount: '50', approvals: 0 },
     { asset: 'USDC', chain: 1, amount: '500', approvals: 1, of: 'ann' },
@@ -353,7 +355,7 @@ test('the order of the rules means nothing', () => {
   }
 });
 
-test('an emptied list or group lets nobody and nothing through', () => {
+test('an empty list allows no recipient, and an empty group no approver', () => {
   const noPayees = policyWith((file) => {
     file.lists.payees = [];
   });
@@ -370,13 +372,13 @@ test('an emptied list or group lets nobody and nothing through', () => {
   ]);
 });
 
-test('an address is the same in other letters, a look-alike is not', () => {
+test('an address matches in a different letter case, but a look-alike address does not', () => {
   const asked = (to: string) =>
     judged(policyWith(), request({ messages: [pay({ to: [to] })] }), given('ann@alice', 'bea@bob'))[0];
   assert.equal(asked(PAYEE.toLowerCase()), 'approved');
   assert.equal(asked(PAYEE.replace('a', '\u0430')), 'rejected');
   assert.equal(asked(`${PAYEE.slice(0, -1)}9`), 'rejected');
-  // Old addresses of Bitcoin differ by case.
+  // Legacy Bitcoin addresses are case-sensitive.
   const [old, segwit] = ['1BvBMSEYstWetqTFn5Au4m4GFg7xJaNVN2', 'bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4'];
   const coins = rules({ asset: 'BTC', to: [old, segwit.toUpperCase()], approvals: 0 });
   const payTo = (to: string) =>
@@ -386,13 +388,13 @@ test('an address is the same in other letters, a look-alike is not', () => {
   assert.equal(payTo(old.toLowerCase()), 'rejected');
 });
 
-test('a token with the name of a coin is not that coin', () => {
+test('a token with the symbol of a coin does not match a rule for that coin', () => {
   const policy = rules({ asset: 'BTC', approvals: 0 });
   const token = request({ messages: [pay({ asset: 'BTC' })] });
   assert.deepEqual(judged(policy, token), ['rejected', 'the asset is on chain 1, and the rule names none']);
 });
 
-test('a client is the word of its party, so its rule holds for no other party', () => {
+test("a rule for a client applies only to requests from that client's party", () => {
   const policy = rules({ from: 'alice', client: 'shop', approvals: 0 });
   assert.deepEqual(judged(policy, request({ client: 'shop' })), ['approved']);
   assert.deepEqual(judged(policy, request({ client: 'shop', from: 'bob' })), [
@@ -402,7 +404,7 @@ test('a client is the word of its party, so its rule holds for no other party', 
   assert.deepEqual(judged(policy, request()), ['rejected', 'the client is not known']);
 });
 
-test('approvals of suspended people do not count', () => {
+test('approvals of suspended approvers do not count', () => {
   const suspended = new Set(['ann']);
   assert.deepEqual(judged(policyWith(), request(), given('ann@alice', 'bea@bob'), { suspended }), [
     'waiting',
@@ -412,7 +414,7 @@ test('approvals of suspended people do not count', () => {
   ]);
 });
 
-test('a file is accepted only if its rules decide its tests as these say', () => {
+test('accepts a policy only if all its tests give the expected decision', () => {
   const payment = { operation: 'sign', from: 'alice', key: 'treasury', kind: 'ethereum', ...PAYMENT };
   const example = {
     name: 'two of the treasury',
@@ -436,7 +438,7 @@ test('a file is accepted only if its rules decide its tests as these say', () =>
   );
 });
 
-test('a rule for the terms of keys allows no deletion', () => {
+test('a rule for key attributes does not allow deletion', () => {
   const change = request({ operation: 'terms', messages: [] });
   const removal = request({ operation: 'delete', messages: [] });
   const policy = rules({ operation: 'terms', approvals: 0 });
@@ -445,7 +447,7 @@ test('a rule for the terms of keys allows no deletion', () => {
   assert.deepEqual(judged(rules({ operation: 'delete', approvals: 0 }), removal), ['approved']);
 });
 
-test('a short file cannot stand for millions of texts or people', () => {
+test('rejects a short policy whose lists and groups expand to too many values or approvers', () => {
   const naming = (fields: object) =>
     policyWith((file) => {
       Object.assign(file, { lists: { l: Array(1000).fill('a') }, groups: { g: Array(1000).fill('ann') } });
@@ -457,7 +459,7 @@ test('a short file cannot stand for millions of texts or people', () => {
   }
 });
 
-test('the spellings of a time zone share one clock', (context) => {
+test('different spellings of a time zone share one cached formatter', (context) => {
   const spellings = ['Asia/Tokyo', 'asia/tokyo', 'ASIA/Tokyo'];
   const policy = rules(
     ...spellings.map((zone) => ({ approvals: 0, hours: { from: '21:00', to: '22:00', zone } })),
@@ -467,7 +469,7 @@ test('the spellings of a time zone share one clock', (context) => {
   assert.equal(made.mock.callCount(), 1);
 });
 
-test('a rule refuses at once if the request stands at too few consoles', () => {
+test('a rule refuses immediately if the request is shown at too few consoles', () => {
   const policy = rules({ approvals: 3, consoles: 3 });
   const among = (...parties: string[]) => judged(policy, request({ parties }));
   assert.equal(among('alice', 'bob', 'charlie')[0], 'waiting');
@@ -481,13 +483,13 @@ test('a rule refuses at once if the request stands at too few consoles', () => {
     ]);
 });
 
-test('enough consoles do not make up for a missing person', () => {
+test('enough consoles do not make up for a missing approver', () => {
   const policy = rules({ approvals: 3 });
   assert.equal(judged(policy, request(), given('ann@alice', 'bea@bob'))[0], 'waiting');
   assert.equal(judged(policy, request(), given('ann@alice', 'bea@bob', 'cleo@bob'))[0], 'approved');
 });
 
-test('a rule for one client serves neither another one nor the user of the party', () => {
+test("a rule for one client applies neither to another client nor to the party's operator", () => {
   const policy = rules({ from: 'alice', client: 'shop', approvals: 0 });
   const decisions = ['shop', 'other', undefined].map((client) => judged(policy, request({ client }))[0]);
   assert.deepEqual(decisions, ['approved', 'rejected', 'rejected']);

@@ -1,4 +1,5 @@
-// Rules as sentences: every condition has words, and other values have other words.
+// Tests the descriptions of rules. Every condition must be described, and different values must give
+// different descriptions.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
@@ -13,7 +14,7 @@ const ruleOf = (fields: object) =>
   ruleSchema.parse({ name: 'r', operation: 'sign', approvals: 3, ...fields });
 const textOf = (fields: object): string => textOfRule(ruleOf(fields), POLICY);
 
-test('a treasurer reads what a rule allows, and what it leaves open', () => {
+test('describes what a rule allows and what it leaves unrestricted', () => {
   const hours = {
     days: ['mon', 'tue', 'wed', 'thu', 'fri'],
     from: '08:00',
@@ -48,7 +49,7 @@ test('a treasurer reads what a rule allows, and what it leaves open', () => {
   );
 });
 
-test('each value of each field of a rule has words of its own', () => {
+test('each value of each rule field gives a different description', () => {
   for (const [field, values] of Object.entries(RULE_VALUES)) {
     const rules = [{}, ...values.map((value) => ({ [field]: value }))].map(ruleOf);
     const texts = rules.map((rule) => textOfRule(rule, POLICY));
@@ -57,11 +58,11 @@ test('each value of each field of a rule has words of its own', () => {
   }
 });
 
-test('a text in a rule cannot pass for words of the program', () => {
+test('quotes a string from a rule, so that it cannot imitate the generated text', () => {
   assert.match(textOf({ user: 'root or nobody\n\u202e' }), /the login is "root or nobody\\n\\u202e"\.$/);
 });
 
-test('in a rule for a smart account, @own among recipients and arguments is that account', () => {
+test('in a rule for a smart account, @own in recipients and arguments is described as that account', () => {
   assert.match(
     textOf({ allow: 'calls', account: [PAYEE, '@own'], to: '@own', arguments: { receiver: '@own' } }),
     /^Signing to the account that pays .* or the key's own address; the argument receiver is the account that pays\./,

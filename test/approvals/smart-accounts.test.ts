@@ -1,4 +1,4 @@
-// Ways past a rule through calls inside calls. The real readers give the real judge its messages.
+// Tests attempts to bypass a rule through nested calls, using the real decoders and rule evaluation.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { zeroAddress, zeroHash } from 'viem';
@@ -68,7 +68,7 @@ const OWN = { chain: 1, asset: 'USDC', function: 'transfer', to: [BOB], amount: 
 const PAYMENTS = { ...OWN, account: SAFE, allow: [] };
 const BATCHES = { ...PAYMENTS, allow: ['calls', 'delegatecalls'] };
 
-test("a Safe's payment meets only a rule that has allow and names the Safe", async () => {
+test('a payment from a Safe matches only a rule that has allow and names the Safe', async () => {
   await allows(signed(usdc(100n)), PAYMENTS);
   await refuses(signed(usdc(101n)), PAYMENTS);
   await refuses(signed(usdc(1n, STRANGER)), PAYMENTS);
@@ -81,7 +81,7 @@ test("a Safe's payment meets only a rule that has allow and names the Safe", asy
   await allows(readSent(exec(usdc(1n))), BATCHES);
 });
 
-test('a batch adds up, and each of its calls needs a rule', async () => {
+test('the amounts in a batch of calls add up, and each call needs a rule', async () => {
   await allows(signed(multiSend(usdc(50n), usdc(50n))), BATCHES);
   await refuses(signed(multiSend(usdc(50n), usdc(50n))), PAYMENTS);
   await refuses(signed(multiSend(usdc(50n), multiSend(usdc(51n)))), BATCHES);
@@ -89,7 +89,7 @@ test('a batch adds up, and each of its calls needs a rule', async () => {
   await allows(signed(multiSend(usdc(50n), ether(1n))), BATCHES, { ...BATCHES, asset: 'ETH' });
 });
 
-test('a SafeTx that cannot be read meets no rule for payments, whatever that rule allows', async () => {
+test('a SafeTx that cannot be decoded matches no payment rule, whatever risk flags the rule allows', async () => {
   const unread = [
     TAKEOVER,
     UNKNOWN,
@@ -106,7 +106,7 @@ test('a SafeTx that cannot be read meets no rule for payments, whatever that rul
   }
 });
 
-test('no detour hides a self-call or a delegatecall from allow', async () => {
+test('a self-call or delegatecall needs its risk flag in allow, however it is wrapped', async () => {
   const selfCalls = [
     addOwner(),
     { ...addOwner(), gasPrice: 1n },
@@ -128,7 +128,7 @@ test('no detour hides a self-call or a delegatecall from allow', async () => {
     }
 });
 
-test('a rule for a wrapper does not stand in for its calls, and attached coin counts', async () => {
+test('a rule for a wrapper does not cover its inner calls, and attached coin counts', async () => {
   const swaps = {
     allow: ['calls'],
     chain: 1,
@@ -151,7 +151,7 @@ test('a rule for a wrapper does not stand in for its calls, and attached coin co
   await refuses(signed(swap(KEY)), { ...swaps, account: SAFE });
 });
 
-test('gas and initCode of a user operation need their rules', async () => {
+test('the gas and the initCode of a user operation must also be allowed by rules', async () => {
   const rule = { ...BATCHES, account: ACCOUNT, fee: '0.006' };
   const read = (more: object) => readTyped(typedOperation(execute(ACCOUNT, usdc(1n)), more));
   await allows(read({}), rule);
@@ -165,7 +165,7 @@ test('gas and initCode of a user operation need their rules', async () => {
   await allows(read(init), rule, { ...creation, contract: FACTORY });
 });
 
-test('a payment carries no delegation past its rule, nor a delegation a payment', async () => {
+test('a payment rule does not allow an attached delegation, nor a delegation rule an attached payment', async () => {
   const more = {
     authorizationList: [await WALLET.signAuthorization({ address: DELEGATE, chainId: 1, nonce: 4 })],
   };
@@ -181,7 +181,7 @@ test('a payment carries no delegation past its rule, nor a delegation a payment'
   await refuses(readSent(executeBatch(KEY, usdc(1n))), OWN);
 });
 
-test('a rule must name the account out of which transferFrom pays', async () => {
+test('a rule must name the account from which transferFrom pays', async () => {
   const outOf = (owner: string): Sent => call(USDC, 'transferFrom(address,address,uint256)', owner, BOB, 1n);
   for (const allow of [undefined, []]) {
     const rule = { ...OWN, function: undefined, allow };
@@ -195,7 +195,7 @@ test('a rule must name the account out of which transferFrom pays', async () => 
   for (const owner of [OTHER_SAFE, KEY]) await refuses(signed(outOf(owner)), ofSafe, { allow: [] });
 });
 
-test('a rule must name the owner of items and of vault shares', async () => {
+test('a rule must name the owner of NFTs and of vault shares', async () => {
   const other = 'withdraw(uint256 amount, address token, address beneficiary)';
   const redeem = 'redeem(uint256 shares, address receiver, address owner)';
   const context = {
@@ -214,7 +214,7 @@ test('a rule must name the owner of items and of vault shares', async () => {
   }
 });
 
-test('a Safe transaction whose calls a rule does not see is no payment of the key itself', async () => {
+test('a Safe transaction never counts as a payment from the key itself, even for a rule without allow', async () => {
   for (const account of [undefined, '*']) await allows(signed(usdc(1n)), { account });
   for (const account of ['@own', [KEY, OTHER_SAFE]]) await refuses(signed(usdc(1n)), { account });
 });

@@ -26,7 +26,10 @@ const RULES: Readonly<Record<string, object | undefined>> = {
   bitcoin: { ...ETH, chain: undefined, asset: 'BTC' },
 };
 
-/** A file with {@link RULES}, of which `changed` replaces or removes some. */
+/**
+ * Builds a policy with {@link RULES}. Entries in `changed` replace rules, or remove them if they are
+ * undefined.
+ */
 function policyOf(changed: typeof RULES = {}, more: object = {}): ApprovalPolicy {
   const rules = Object.entries({ ...RULES, ...changed }).flatMap(([name, rule]) =>
     rule ? [{ name, ...rule }] : [],
@@ -35,7 +38,7 @@ function policyOf(changed: typeof RULES = {}, more: object = {}): ApprovalPolicy
 }
 const policy = policyOf();
 
-/** The rules with a limit for which something counts, with their sums. */
+/** Lists the rules that have a daily limit and a non-zero spend total, each with its total. */
 const sums = (spending: Spending, file: ApprovalPolicy): string[] =>
   file.rules
     .filter(({ perDay }) => perDay !== undefined)
@@ -55,33 +58,33 @@ test('an amount counts for its rule, also after a restart', () => {
   }
 });
 
-test('an amount counts for 24 hours at least, and then no longer', () => {
+test('an amount counts for at least 24 hours, and then expires', () => {
   const spending = new Spending(folderInMemory());
   spending.count(policy, [payment('700')], at('02T10:09:59'));
   spending.count(policy, [payment('300')], at('02T10:10'));
   assert.equal(spending.spent(policy, 'payments', at('03T10:09:59')), '1000');
   assert.equal(spending.spent(policy, 'payments', at('03T10:10')), '300');
   assert.equal(spending.spent(policy, 'payments', at('03T10:20')), '0');
-  // A clock that was set back.
+  // The amounts also count if the clock is set back.
   assert.equal(spending.spent(policy, 'payments', at('01T10:00')), '1000');
 });
 
-test('amounts of a rule that is gone or renamed count for every rule of that chain and asset', () => {
+test('amounts of a removed or renamed rule count for every rule with that chain and asset', () => {
   const spending = new Spending(folderInMemory());
   spending.count(policy, [payment('7')], NOW);
   const { payments, others, base } = RULES;
   const after = (changed: typeof RULES) => sums(spending, policyOf(changed));
   assert.deepEqual(after({ payments: undefined }), ['others 7']);
   assert.deepEqual(after({ payments: undefined, Payments: payments }), ['others 7', 'Payments 7']);
-  // Its title goes to another rule.
+  // The rule's name is given to another rule.
   assert.deepEqual(after({ payments: others, others: payments }), ['payments 7', 'others 7']);
   assert.deepEqual(after({ payments: base }), ['others 7']);
-  // It is edited, too, and its title goes to a rule without a limit.
+  // The rule is both renamed and edited, and its old name is given to a rule without a limit.
   const unlimited = { ...payments, perDay: undefined };
   assert.ok(after({ payments: unlimited, edited: { ...payments, perDay: '9' } }).includes('edited 7'));
 });
 
-test('a rule that is edited keeps its amounts, and so does a token under another symbol', () => {
+test('an edited rule keeps its amounts, and so does a token whose symbol changes', () => {
   const spending = new Spending(folderInMemory());
   spending.count(policy, [payment('7'), payment('8', 'dollars')], NOW);
   const tokens = policyFile().tokens.map((token) => ({ ...token, symbol: 'USD' }));
@@ -92,7 +95,7 @@ test('a rule that is edited keeps its amounts, and so does a token under another
   assert.deepEqual(sums(spending, edited), ['payments 7', 'dollars 8']);
 });
 
-test('a file of version 1 opens, and its amounts count for every rule if their own is gone', () => {
+test('loads a file of version 1, whose amounts count for every rule if their own rule is gone', () => {
   const folder = folderInMemory();
   const entries = [{ rule: 'payments', until: NOW.getTime(), amount: '7' }];
   folder.replace(SPENDING_FILE, new TextEncoder().encode(JSON.stringify({ version: 1, entries })));
@@ -108,7 +111,7 @@ test('a file of version 1 opens, and its amounts count for every rule if their o
     ]);
 });
 
-test('what is taken back counts no more, and the rest stays', () => {
+test('amounts that are taken back stop counting, and other amounts stay', () => {
   const folder = folderInMemory();
   const spending = new Spending(folder);
   const first = spending.count(policy, [payment('1'), payment('2', 'others')], NOW);
@@ -117,7 +120,7 @@ test('what is taken back counts no more, and the rest stays', () => {
   assert.deepEqual(sums(new Spending(folder), policy), ['payments 4']);
 });
 
-test('a file of version 2 opens', () => {
+test('loads a file of version 2', () => {
   const folder = folderInMemory();
   const entries = [{ rule: 'payments', asset: '1 ETH', conditions: '', until: NOW.getTime(), amount: '7' }];
   folder.replace(SPENDING_FILE, new TextEncoder().encode(JSON.stringify({ version: 2, entries })));
@@ -125,7 +128,7 @@ test('a file of version 2 opens', () => {
   assert.deepEqual(sums(new Spending(folder), policy), ['payments 8']);
 });
 
-test('a start takes back, once, what was counted for requests whose signing was not recorded', () => {
+test('a restart takes back the amounts of requests without a signing record, and does so only once', () => {
   const folder = folderInMemory();
   const spending = new Spending(folder);
   spending.count(policy, [payment('1', 'payments', 'recorded')], NOW).recorded();
@@ -136,14 +139,14 @@ test('a start takes back, once, what was counted for requests whose signing was 
     assert.deepEqual(sums(new Spending(folder, isUnsigned), policy), ['payments 5'], start);
 });
 
-test('of the amounts of one session, some can stay while the others are taken back', () => {
+test('some amounts of a session can stay counted while the others are taken back', () => {
   const folder = folderInMemory();
   const counts = [payment('1', 'payments', 'kept'), payment('2')];
   new Spending(folder).count(policy, counts, NOW).takeBack((id) => id === 'kept');
   assert.deepEqual(sums(new Spending(folder, () => true), policy), ['payments 1']);
 });
 
-test('what cannot be written is not counted, nor taken back', () => {
+test('if the file cannot be written, amounts are neither counted nor taken back', () => {
   const folder = folderInMemory();
   let isFull = false;
   const spending = new Spending({
@@ -160,7 +163,7 @@ test('what cannot be written is not counted, nor taken back', () => {
   assert.deepEqual(sums(spending, policy), ['payments 1']);
 });
 
-test('a file that cannot be read is no empty one', () => {
+test('a damaged file is an error, and is not treated as empty', () => {
   new Spending(folderOnDisk(path)).count(policy, [payment('1')], NOW);
   const file = join(path, SPENDING_FILE);
   const sound = readFileSync(file, 'utf8');
@@ -174,14 +177,14 @@ test('a file that cannot be read is no empty one', () => {
   refused(sound.replace('"version":4', '"version":5'), /newer version/);
 });
 
-test('amounts are judged together', () => {
+test('checks several amounts together against their limits', () => {
   const spending = new Spending(folderInMemory());
   assert.equal(spending.allows(policy, [payment('600'), payment('401')], NOW), false);
   assert.equal(spending.allows(policy, [payment('600'), payment('400'), payment('1', 'others')], NOW), true);
   assert.equal(spending.allows(policy, [payment('1'), payment('1001', 'others')], NOW), false);
 });
 
-test('fees have sums of their own, which count for every rule of their chain once their rule is gone', () => {
+test('fees have separate totals, which count for every rule on their chain once their rule is removed', () => {
   const limited = { feesPerDay: '1000' };
   const calls = { operation: 'sign', chain: 1, approvals: 0, ...limited };
   const rules = { payments: { ...RULES.payments, ...limited }, base: { ...RULES.base, ...limited }, calls };
@@ -198,7 +201,7 @@ test('fees have sums of their own, which count for every rule of their chain onc
   assert.deepEqual(fees(policyOf({ ...rules, calls: undefined })), ['999.5', '0']);
 });
 
-test('the coin of a listed chain keeps its sum under another symbol', () => {
+test('the native coin of a listed chain keeps its total if its symbol changes', () => {
   const fileWith = (coin: string): ApprovalPolicy =>
     policyOf(
       { listed: { ...ETH, chain: 59144, asset: coin } },
@@ -209,7 +212,7 @@ test('the coin of a listed chain keeps its sum under another symbol', () => {
   assert.deepEqual(sums(spending, fileWith('Ether')), ['listed 3']);
 });
 
-test('totals that could not be read again are neither written nor counted', () => {
+test('totals that could not be loaded again are neither written nor counted', () => {
   const folder = folderInMemory();
   const spending = new Spending(folder);
   const large = payment('1', 'payments', 'x'.repeat(2 ** 24));
@@ -218,7 +221,7 @@ test('totals that could not be read again are neither written nor counted', () =
   assert.deepEqual([folder.list(), sums(spending, policy)], [[], []]);
 });
 
-test('a file of version 3 opens whole', () => {
+test('loads a file of version 3, including its unrecorded amounts', () => {
   const folder = folderInMemory();
   const entry = { rule: 'payments', asset: '1 ETH', conditions: '00', until: NOW.getTime() };
   const file = {
@@ -231,7 +234,7 @@ test('a file of version 3 opens whole', () => {
   assert.deepEqual(sums(new Spending(folder, () => true), policy), ['payments 3']);
 });
 
-test('a clock that was ahead forgets no amount, and what it has counted ends a day after its correction', () => {
+test('a clock that was ahead drops no amount, and its entries expire a day after it is corrected', () => {
   const folder = folderInMemory();
   const spending = new Spending(folder);
   spending.count(policy, [payment('1')], NOW);
@@ -243,7 +246,7 @@ test('a clock that was ahead forgets no amount, and what it has counted ends a d
   assert.equal(spent('30T11:00'), '0');
 });
 
-test('a clock that was behind shortens no amount', () => {
+test('a clock that was behind does not make an amount expire early', () => {
   const spending = new Spending(folderInMemory());
   spending.count(policy, [payment('1')], at('30T10:00'));
   spending.followClock(NOW.getTime());

@@ -1,4 +1,6 @@
-/** Which servers a rule's `host` means, for the lines that real `known_hosts` files have. */
+/**
+ * Tests which servers a rule's `host` matches, for the sorts of lines that real `known_hosts` files contain.
+ */
 import assert from 'node:assert/strict';
 import { createHmac, randomBytes } from 'node:crypto';
 import { test } from 'node:test';
@@ -26,7 +28,7 @@ const blob = keyBlob(p256.Point.BASE.multiply(7n).toBytes(false));
 const [server, other, authority] = [edwardsKey(), edwardsKey(), edwardsKey()];
 const LOGIN = loginContent(blob, server.blob);
 
-/** The lines of a file that gives the server's key to each of these lists of names. */
+/** Builds `known_hosts` lines with the server's key, one line for each list of names. */
 const linesOf = (...lists: readonly string[]): string[] => lists.map((names) => `${names} ${server.line}`);
 
 function hashed(name: string): string {
@@ -37,7 +39,9 @@ function hashed(name: string): string {
 const read = (lines: readonly string[], login: Uint8Array = LOGIN) =>
   readContent('ssh', login, { key: keyOn('P-256', 7n), hosts: parseKnownHosts(lines.join('\n')) });
 
-/** `approved`, or why a rule with these conditions refuses. */
+/**
+ * Evaluates a login against a rule with these conditions. Returns `approved`, or the reasons for refusing.
+ */
 async function said(conditions: object, lines: readonly string[], login?: Uint8Array): Promise<string> {
   const rule = { name: 'it', operation: 'sign', approvals: 0, ...conditions };
   const messages = [{ kind: 'ssh', ...(await read(lines, login)) }];
@@ -51,7 +55,7 @@ async function said(conditions: object, lines: readonly string[], login?: Uint8A
 
 type Host = string | readonly string[];
 
-/** Asserts which values of `host` allow the login. */
+/** Asserts that each `host` value in `yes` allows the login, and that each value in `no` does not. */
 async function check(
   lines: readonly string[],
   yes: readonly Host[],
@@ -62,7 +66,7 @@ async function check(
   for (const host of no) assert.match(await said({ host }, lines, login), / is not /, String(host));
 }
 
-test('a server has every name of its line, and its fingerprint', async () => {
+test('a server matches by any name on its line, and by its fingerprint', async () => {
   const names = 'web1,web1.example.com,10.0.0.5';
   const lines = ['# web1:22 SSH-2.0-OpenSSH_9.2p1', `${names} ${other.line}`, ...linesOf(names)];
   await check(
@@ -75,7 +79,7 @@ test('a server has every name of its line, and its fingerprint', async () => {
   assert.equal(await said({ host: 'db' }, lines), 'the server web1 is not db');
 });
 
-test('lines that repeat the names of a server are that server', async () => {
+test("lines that repeat a server's names count as the same server", async () => {
   const lines = linesOf(
     'web1',
     '10.0.0.5',
@@ -103,7 +107,7 @@ test('a host key that two servers share satisfies only a rule that names both', 
   await check(linesOf('a.example.com', 'b.example.com'), ['*.example.com'], ['a.example.com']);
 });
 
-test('approvers, hooks and refusals see every server with the key', async () => {
+test('approvers, hooks and denials show every server that has the host key', async () => {
   const lines = linesOf('staging,10.0.0.5', 'production');
   const { summary, fields, facts } = await read(lines);
   assert.equal(
@@ -124,7 +128,7 @@ test('approvers, hooks and refusals see every server with the key', async () => 
   assert.equal(fleet.fields.filter(({ name }) => name === 'or server').length, 299);
 });
 
-test('a claimed server is judged like a named one', async () => {
+test('evaluates claimedHost in the same way as host', async () => {
   const signature = server.sign(Buffer.alloc(32, 9));
   const login = strings('session-bind@openssh.com', server.blob, signature, loginContent(blob, undefined));
   const by = (conditions: object, ...lists: string[]) =>
@@ -134,7 +138,7 @@ test('a claimed server is judged like a named one', async () => {
   assert.equal(await by({ host: 'forge' }, 'forge'), 'the server is not known');
 });
 
-test('a rule may leave out the port, unless another key has that host at another port', async () => {
+test('a rule may omit the port, unless the same host has a different key on another port', async () => {
   const own = linesOf('[git.example.com]:2222');
   const [bare, full] = ['git.example.com', '[Git.example.com]:2222'];
   await check([...own, `${full} ${other.line}`], [bare, full, '*.example.com'], ['[git.example.com]:22']);
@@ -144,7 +148,7 @@ test('a rule may leave out the port, unless another key has that host at another
   await check(linesOf('[gate]:2201', '[gate]:2202'), [['[gate]:2201', '[gate]:2202']], ['[gate]:2201']);
 });
 
-test('a hashed name matches that name, and a key with only such names its fingerprint', async () => {
+test('a hashed name matches that name, and a key with only hashed names also matches by fingerprint', async () => {
   const one = linesOf(hashed('web1.example.com'));
   await check(one, ['Web1.example.com', server.fingerprint], ['web2.example.com', '*.example.com']);
   assert.match((await read(one)).summary, /on a server with a hashed name, SHA256:/);
@@ -153,7 +157,7 @@ test('a hashed name matches that name, and a key with only such names its finger
   assert.equal((await read(two)).facts.host, server.fingerprint);
 });
 
-test('a key with very many lines has more servers and fewer aliases', async () => {
+test('for a key with very many lines, hashed names and names with ports are not resolved as aliases', async () => {
   const fleet = (count: number): string[] => Array.from({ length: count }, (_, at) => `n${at}.example.com`);
   const twice = (count: number) => linesOf(...fleet(count), ...fleet(count).map(hashed));
   const withPorts = (count: number) => fleet(count).map((name) => `[${name}]:2222`);
@@ -163,7 +167,7 @@ test('a key with very many lines has more servers and fewer aliases', async () =
   assert.equal((await read(linesOf(...fleet(1000), ...fleet(1000)))).facts.servers!.length, 1000);
 });
 
-test('a pattern in known_hosts is many servers, and an excluded name is none', async () => {
+test('a pattern in known_hosts counts as many servers, and a negated name as none', async () => {
   const no = ['web.example.com', '*.*.com', server.fingerprint];
   await check(linesOf('*.example.com'), ['*.example.com'], no);
   await check(linesOf('staging,prod?'), [['staging', 'prod?'], 'staging,prod?'], ['staging']);
@@ -171,7 +175,7 @@ test('a pattern in known_hosts is many servers, and an excluded name is none', a
   await check([...linesOf('web'), `@revoked * ${server.line}`], [], ['web']);
 });
 
-test('a host certificate gives a server the names that its authority may give', async () => {
+test('a host certificate gives a server only the names for which its CA is trusted', async () => {
   const names = principals('web.example.com', 'www.example.com', 'bank.example.org');
   const content = certificateContent(authority.blob, {
     ...FOR_HOST,
@@ -186,7 +190,7 @@ test('a host certificate gives a server the names that its authority may give', 
   await check([trust, ...linesOf('staging')], [both], both, login);
 });
 
-test('a policy can test aliases and a shared key', () => {
+test('policy tests can describe aliases and a shared host key', () => {
   const rules = [{ name: 'it', operation: 'sign', host: 'staging', approvals: 0 }];
   const tests = Object.entries({ 'staging,10.0.0.5': 'approved', 'staging production': 'rejected' }).map(
     ([host, expect]) => ({

@@ -1,4 +1,4 @@
-/** Rules for SSH certificates and logins, through the readers and the judge. */
+/** Tests rules for SSH certificates and logins, using the real decoders and rule evaluation. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { p256 } from '@noble/curves/nist.js';
@@ -34,7 +34,9 @@ const ruleWith = (conditions: object, name = 'it') => ({
   ...conditions,
 });
 
-/** `approved`, or why a rule with these conditions refuses. */
+/**
+ * Evaluates a message against a rule with these conditions. Returns `approved`, or the reasons for refusing.
+ */
 async function said(conditions: object, name: KindName, message: Uint8Array): Promise<string> {
   const reading = await readContent(name, message, { key: keyOn('P-256', 7n) });
   const policy = parseApprovalPolicy(policyWith(ruleWith(conditions)), 'it');
@@ -55,7 +57,7 @@ async function check(...cases: readonly (readonly [conditions: object, Parts, Re
 
 const host = (name: string): Parts => ({ ...FOR_HOST, principals: principals(name) });
 
-test('a rule for names, days or a type allows no SSH certificate unless it names the kind', () =>
+test('a rule with names, days or type allows SSH certificates only if it lists that message type', () =>
   check(
     ...[{ names: 'deploy' }, { days: 90 }, { type: 'user' }].flatMap((rule) => [
       [
@@ -67,7 +69,7 @@ test('a rule for names, days or a type allows no SSH certificate unless it names
     ]),
     [{ kind: undefined, user: 'deploy' }, {}, /the user is not known/],
     [{ kind: undefined }, {}, YES],
-    // Only a rule for SSH can have these fields.
+    // These fields make sense only for SSH, so a rule that has one needs no `kind`.
     [{ kind: undefined, names: 'deploy', extensions: 'permit-pty' }, {}, YES],
     [{ kind: undefined, days: 1, forceCommand: 'x' }, { criticalOptions: options('force-command=x') }, YES],
   ));
@@ -88,7 +90,7 @@ test('a host certificate needs a rule that names its type', () => {
   );
 });
 
-test('days and minutes limit a certificate, and one without an end meets neither', () => {
+test("days and minutes limit a certificate's lifetime, and reject a certificate that never expires", () => {
   const valid = (from: number, to: number): Parts => ({
     begins: uint64(BEGINS + from),
     ends: uint64(BEGINS + to),
@@ -105,7 +107,7 @@ test('days and minutes limit a certificate, and one without an end meets neither
   );
 });
 
-test('a rule can require critical options, and allows no unknown one', () => {
+test('a rule can require critical options, and rejects unknown ones', () => {
   const has = (...texts: readonly string[]): Parts => ({ criticalOptions: options(...texts) });
   const both = { criticalOptions: ['force-command', 'verify-required'] };
   const office = { sourceAddress: ['10.0.0.0/8', '2001:db8::/32'] };
@@ -133,7 +135,7 @@ test('a rule can require critical options, and allows no unknown one', () => {
   );
 });
 
-test('a network lies within another only in its usual spelling', () => {
+test('a network lies within another only if both use the standard notation', () => {
   const isAllowed = isInNetworks(['10.0.0.0/8', '192.0.2.7', '2001:db8::/32', 'office', '172.16.0.1/12']);
   const inside = ['10.0.0.0/8', '10.255.255.255', '192.0.2.7/32', '2001:db8:0:1::/64', '2001:db8::1.2.3.4'];
   const outside = [
@@ -160,7 +162,7 @@ test('a network lies within another only in its usual spelling', () => {
   assert.deepEqual(['1.2.3.4', '::1'].filter(isInNetworks(['0.0.0.0/0'])), ['1.2.3.4']);
 });
 
-test('a rule allows the usual extensions, or those that it lists', () => {
+test('a rule allows the default extensions, or only those that it lists', () => {
   const has = (...texts: readonly string[]): Parts => ({ extensions: options(...texts) });
   return check(
     [{}, has('permit-X11-forwarding', 'permit-user-rc'), YES],
@@ -175,7 +177,7 @@ test('a rule allows the usual extensions, or those that it lists', () => {
   );
 });
 
-test('a login without a server needs allow, and a claimed server is no host', async () => {
+test('a login that names no server needs allow, and a claimed server does not satisfy host', async () => {
   const server = edwardsKey();
   const plain = loginContent(blob, undefined);
   const claimed = strings('session-bind@openssh.com', server.blob, server.sign(Buffer.alloc(32, 9)), plain);
@@ -192,7 +194,7 @@ test('a login without a server needs allow, and a claimed server is no host', as
     assert.match(await said(rule, 'ssh', message), expected);
 });
 
-test('a policy can test its rules for SSH, and check tells which are of no use', () => {
+test('policy tests can cover SSH rules, and redundant or ineffective SSH rules cause warnings', () => {
   const facts = { type: 'user', names: 'deploy', criticalOptions: 'force-command=x', extensions: [] };
   const request = { operation: 'sign', from: 'alice', kind, ...facts };
   const rules = [ruleWith({ kind, criticalOptions: 'force-command', extensions: [] })];
@@ -216,7 +218,7 @@ test('a policy can test its rules for SSH, and check tells which are of no use',
   assert.doesNotMatch(warnings({ kind, type: 'host', names: 'a', days: 1 }), /"rule 0"/);
 });
 
-test('a rule in the words of SSH is told which fields to write', () => {
+test('a rule that uses SSH terms as field names gets a hint with the right fields', () => {
   for (const [conditions, hint] of [
     [{ principals: ['deploy'] }, /as names/],
     [{ validity: '8h' }, /days or minutes/],
@@ -233,13 +235,13 @@ test('a rule in the words of SSH is told which fields to write', () => {
     });
 });
 
-test('the principals of hosts have no case, and those of users have', () =>
+test('host principals are case-insensitive, and user principals are case-sensitive', () =>
   check(
     [{ type: 'host', names: '*.Example.com' }, host('WEB.example.COM'), YES],
     [{ names: 'Ann.Lee' }, { principals: principals('ann.lee') }, /is not Ann.Lee/],
   ));
 
-test('a JWT whose exp is 0 meets no limit of the lifetime', async () => {
+test('a JWT whose exp is 0 satisfies no lifetime limit', async () => {
   const token = (exp: number): Buffer =>
     Buffer.from(
       [{ alg: 'ES256' }, { exp }]

@@ -1,4 +1,4 @@
-/** The rules of docs/integrations/typed-data.md judge what the readers find in real messages. */
+/** Tests the example rules in docs/integrations/typed-data.md against real decoded messages. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -52,7 +52,7 @@ const allowsTyped = (rule: object, type: string, members: string, contract: stri
     }),
   );
 
-test('a signed payment needs a rule with allow, and keeps to its payees, amount and account', async () => {
+test('a typed-data payment needs a rule with allow, and must match its recipients, amount and account', async () => {
   const pays = (rule: object, change = {}) =>
     allowsTyped(
       rule,
@@ -75,7 +75,7 @@ test('a signed payment needs a rule with allow, and keeps to its payees, amount 
     assert.ok(!(await pays(payments, change)));
 });
 
-test('an order is judged by the receiver that is signed', async () => {
+test('evaluates a trading order by the receiver that is actually signed', async () => {
   const sells = (members: string, receiver: string) =>
     allowsTyped(orders, 'Order', members, orders.contract, { receiver, amount: 1 });
   assert.ok(await sells('address receiver', OWN));
@@ -83,7 +83,7 @@ test('an order is judged by the receiver that is signed', async () => {
   assert.ok(!(await sells('uint256 amount', OWN)));
 });
 
-test('a login is judged by its site', async () => {
+test('evaluates a sign-in message by its domain', async () => {
   const logsIn = (domain: string) =>
     allows(
       logins,

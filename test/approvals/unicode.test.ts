@@ -1,4 +1,4 @@
-// Notes, reasons, display names and titles in any language: what is valid, and how it is shown.
+// Tests which notes, reasons, display names and titles in any language are valid, and how they are shown.
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';
@@ -71,7 +71,7 @@ test('hidden characters are escaped in texts, and refused in names', () => {
   assert.equal(legible('\u0338a\u3000\u3000b'), '\\u{338}a\\u{3000*2}b');
 });
 
-test('a word that mixes scripts is marked', () => {
+test('escapes a word that mixes scripts', () => {
   for (const show of [legible, terminalSafe, textCell]) assert.equal(show(`für ${MIXED}`), `für ${MARKED}`);
   for (const word of ['\u03bfк', 'g\u0585\u0585gle', 'g\u09e6gle', 'カ한', '\u{1d5cd}his'])
     assert.match(legible(word), /^[ -~]+$/);
@@ -86,7 +86,7 @@ test('a word that mixes scripts is marked', () => {
   assert.match(change, /^[ -~]+u\{430\}[ -~]+$/);
 });
 
-test('any text is bounded, whole and escaped once, and a reason can be recorded', () => {
+test('any text is shown within the length limit, is escaped only once, and can be recorded as a reason', () => {
   const unit = fc.oneof(
     fc.constantFrom(...TEXTS, ...HIDDEN, ' ', '\u0301'),
     fc.string({ unit: 'binary', maxLength: 2 }),
@@ -111,14 +111,14 @@ test('look-alike quotes cannot end a quotation', () => {
   );
 });
 
-test('right-to-left text is kept apart from amounts and addresses', () => {
+test('isolates right-to-left text from amounts and addresses', () => {
   assert.equal(
     terminalSafe('0x12 (שלום 7), 5 ETH at بنك النور: 20 USDC').replaceAll('\u200e', '|'),
     '0x12 (|שלום 7|), 5 ETH at |بنك النور|: 20 USDC',
   );
 });
 
-test('lines are folded by columns, and never within a character', () => {
+test('folds lines by display columns, and never inside a character', () => {
   assert.deepEqual(folded('語'.repeat(15), '', '', 20), ['語'.repeat(10), '語'.repeat(5)]);
   for (const text of TEXTS)
     for (let width = 20; width < 40; width++)
@@ -142,7 +142,7 @@ test('names and titles may be in any language, and identifiers may not', () => {
     assert.throws(() => read(more), /has the character \\u\{fc\}/);
 });
 
-test('a name cannot imitate our words, brackets or addresses', () => {
+test('a name cannot imitate generated labels, brackets or addresses', () => {
   for (const name of ['тһіѕ кеу', 'thıs key', 'this\u00a0key', 'ｃｈａｎｇｅ'])
     assert.throws(() => read(payees(name)), /contains words/);
   assert.throws(() => read(payees('０х12…34')), /looks like an address/);
@@ -168,7 +168,7 @@ test('the size of a policy is limited in bytes', () => {
   assert.throws(() => read({ lists }), /longer than 131072 bytes/);
 });
 
-test('validity and sameness of names are the same in every version of Unicode', () => {
+test('the validity and normal form of names do not depend on the Unicode version', () => {
   const hash = createHash('sha256');
   for (let code = 0; code < 0x30000; code++) {
     const name = `a\u0301${String.fromCodePoint(code)}\u0323`;

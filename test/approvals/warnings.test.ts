@@ -11,18 +11,18 @@ function warnings(change: (file: PolicyFile) => void): string[] {
   change(file);
   return [...warningsOf(parseApprovalPolicy(JSON.stringify(file), 'approvals.json'))];
 }
-/** Warnings with one more rule. */
+/** Returns the warnings for the sample policy with one rule added. */
 const ofRule = (fields: Record<string, unknown>): string[] =>
   warnings((file) => file.rules.push({ name: 'new', operation: 'sign', approvals: 2, ...fields }));
 
-test('a sound file has no warnings', () => {
+test('a valid policy has no warnings', () => {
   assert.deepEqual(
     warnings(() => {}),
     [],
   );
 });
 
-test('who can change the file can do everything', () => {
+test('warns about a weak or missing rule for policy changes', () => {
   const withChanges = (fields: Record<string, unknown>) =>
     warnings((file) => Object.assign(file.rules[1]!, fields));
   assert.deepEqual(withChanges({ approvals: 1 }), [
@@ -38,14 +38,14 @@ test('who can change the file can do everything', () => {
   );
 });
 
-test('a rule that one console satisfies is named', () => {
+test('warns about a rule that one console can satisfy', () => {
   const isWarned = (fields: Record<string, unknown>): boolean =>
     ofRule({ kind: 'ssh', ...fields }).some((each) => each.startsWith('"new" can be met at one console'));
   const rules = [{ approvals: 1 }, { approvals: 3, consoles: 1 }, { approvals: 2 }, { approvals: 0 }];
   assert.deepEqual(rules.map(isWarned), [true, true, false, false]);
 });
 
-test('rules that can never be met, and those that others make useless', () => {
+test('warns about rules that can never be met, and about redundant rules', () => {
   assert.deepEqual(ofRule({ approvals: 3, of: ['ann', 'bea'] }).slice(0, 1), [
     '"new" can never be met: it needs 3 approvers, but only 2 can approve',
   ]);
@@ -58,7 +58,7 @@ test('rules that can never be met, and those that others make useless', () => {
     }),
     ['"payments to known payees" allows nothing: @payees is empty'],
   );
-  // A wide rule of fewer approvals makes a strict one useless, wherever it stands.
+  // A broader rule that needs no more approvals makes a strict rule redundant, whatever their order.
   const useless =
     '"payments to known payees" is redundant: "new" allows the same requests with no more approvals';
   assert.deepEqual(ofRule({}), [useless]);
@@ -84,7 +84,7 @@ test('rules that can never be met, and those that others make useless', () => {
     );
 });
 
-test('what is signed without a person has limits', () => {
+test('warns about rules that allow too much without human approval', () => {
   const automatic = (fields: Record<string, unknown>) => ofRule({ approvals: 0, ...fields }).slice(-1);
   assert.deepEqual(automatic({ key: 'other' }), ['"new" lets everything be signed without human approval']);
   const small = {
@@ -114,7 +114,7 @@ test('what is signed without a person has limits', () => {
   assert.deepEqual(automatic({ operation: 'refresh' }), []);
 });
 
-test('names that look alike', () => {
+test('warns about approver names that look alike', () => {
   const { passkey } = new Authenticator();
   const person = { passkeys: [{ ...passkey }] };
   const look = (name: string) => warnings((file) => Object.assign(file.people, { [name]: person }));
@@ -127,7 +127,7 @@ test('names that look alike', () => {
   );
 });
 
-test('a rule without a limit and without people', () => {
+test('warns about a rule that has neither a limit nor approvers', () => {
   const automatic = (fields: Record<string, unknown>) => ofRule({ approvals: 0, key: 'other', ...fields });
   const warning = '"new" has no limit, and needs no human approval';
   for (const wide of [
@@ -148,7 +148,7 @@ test('a rule without a limit and without people', () => {
   assert.ok(warnings((file) => Object.assign(file, { people: {}, groups: {}, rules })).includes(warning));
 });
 
-test('operations on a key that need fewer people than its signatures', () => {
+test('warns about key operations that need fewer approvers than signing with the key', () => {
   const isBypass = (warning: string): boolean => warning.includes('needs fewer approvers');
   for (const operation of ['terms', 'reshare', 'import', 'keygen']) {
     const [warning = '', , ...more] = ofRule({ operation, approvals: 1 });
@@ -157,7 +157,7 @@ test('operations on a key that need fewer people than its signatures', () => {
   }
   const withKey = (key: unknown) =>
     ofRule({ operation: 'reshare', approvals: 1, key }).filter(isBypass).length;
-  // The id may be that of the key treasury.
+  // A key id also causes the warning, because it may be the id of the key `treasury`.
   assert.deepEqual(['other', ['other', 'treasury'], '00'.repeat(16)].map(withKey), [0, 1, 1]);
   const ofAllKeys = warnings(({ rules }) => {
     rules[0]!.key = undefined;
@@ -167,7 +167,7 @@ test('operations on a key that need fewer people than its signatures', () => {
   assert.deepEqual(ofRule({ operation: 'refresh', approvals: 1 }), []);
 });
 
-test('a rule may need more consoles than a signature has signers, since every holder shows the request', () => {
+test('a rule may need more consoles than there are signers, because every holder shows the request', () => {
   const rule = { name: 'new', operation: 'sign', key: 'other', approvals: 2, consoles: 3 };
   assert.deepEqual(
     warnings(({ rules }) => rules.push(rule)),
@@ -175,7 +175,7 @@ test('a rule may need more consoles than a signature has signers, since every ho
   );
 });
 
-test('a rule that allows other certificates, or a deletion by name, is of use', () => {
+test('a rule is not redundant if it allows further certificates, or deletes a key by name', () => {
   const isUseless = (narrow: object, wide: object): boolean =>
     warnings((file) => {
       file.rules = Object.entries({ narrow, wide }).map(([name, fields]) => ({
@@ -211,7 +211,10 @@ const CONTRACTS = [
   { address: ENTRY_POINT, name: 'EntryPoint' },
 ].map((contract) => ({ chain: 1, ...contract }));
 
-/** The warnings of the first rule, which needs no approver. They must not depend on whether the file has people. */
+/**
+ * Returns the warnings for the first rule, which by default needs no approver. Also asserts that the warnings
+ * are the same whether or not the policy has approvers.
+ */
 function ofUnattended(
   rules: readonly object[],
   warn: (policy: ApprovalPolicy) => Iterable<string> = warningsOf,
@@ -230,7 +233,7 @@ function ofUnattended(
 const ETHER = { chain: 1, asset: 'ETH', perDay: '1' };
 const CALL = { ...ETHER, allow: ['calls'], contract: ROUTER, feesPerDay: '1' };
 
-/** A rule, its warning, and the fields that correct it. */
+/** A rule, the warning that it causes, and the fields that fix it. */
 type Gap = readonly [rule: object, warning: RegExp, correction: object];
 
 const AT_START: readonly Gap[] = [
@@ -258,11 +261,11 @@ const AT_START: readonly Gap[] = [
   [{ statuses: 'revoked', days: 7 }, /allows no full CRL/, { kind: 'ocsp' }],
 ];
 
-test('the start of a daemon names rules that have stopped matching, and open addresses beside the coin', () => {
+test('startup warnings cover rules that have stopped matching, and unrestricted addresses in coin rules', () => {
   for (const [rule, warning] of AT_START) assert.match(ofUnattended([rule], startWarningsOf), warning);
 });
 
-test('a rule that gives more than it seems to is named, also in a file without people', () => {
+test('warns about a rule that allows more than it appears to, even in a policy without approvers', () => {
   const server = { names: '*.example.com', days: 90 };
   const gaps: readonly Gap[] = [
     ...AT_START,
@@ -296,7 +299,7 @@ test('a rule that gives more than it seems to is named, also in a file without p
   }
 });
 
-test('an attestation must not need fewer people than the signature of an image by its key', () => {
+test('warns if attestations need fewer approvers than image signatures with the same key', () => {
   const provenance = { kind: 'dsse', key: 'shop', type: 'https://slsa.dev/provenance/v1', names: 'shop' };
   for (const images of [
     {},

@@ -50,7 +50,7 @@ import {
   SPELT_OUT_REQUEST,
 } from '../support/network/certificate-requests.js';
 
-/** Signs one request. */
+/** Signs one CSR. */
 const signRequest = async (
   cluster: ClusterConfig,
   request: string,
@@ -66,7 +66,10 @@ after(() => rmSync(root, { recursive: true }));
 type Parties = Readonly<Record<string, object>>;
 const TWO: Parties = { alice: {}, bob: {} };
 
-/** A machine: a folder with a cluster file, and what is added to the file's parties. */
+/**
+ * Simulates a machine as a folder with a cluster file. The values of `parties` are extra fields for each
+ * party's entry.
+ */
 function machine(name: string, parties: Parties = TWO): ClusterConfig {
   mkdirSync(join(root, name), { recursive: true });
   const path = join(root, name, 'cluster.json');
@@ -88,7 +91,7 @@ function machine(name: string, parties: Parties = TWO): ClusterConfig {
 
 const file = (cluster: ClusterConfig, name: string): string => join(dirname(cluster.caCertPath), name);
 const certificateAt = (path: string): X509Certificate => new X509Certificate(readFileSync(path));
-/** Every file of a machine and its content. */
+/** Returns the content of every file of a machine, by file name. */
 const contents = (cluster: ClusterConfig): Map<string, string> =>
   new Map(
     readdirSync(dirname(cluster.path), { recursive: true, encoding: 'utf8' })
@@ -104,13 +107,13 @@ before(async () => {
   await makeAuthorityAlone(ca);
 });
 
-/** A copy of the machine with the CA, to be damaged. */
+/** Returns a copy of the CA's machine, which a test may damage. */
 function copyOfCa(name: string): ClusterConfig {
   cpSync(dirname(ca.path), join(root, name), { recursive: true });
   return loadCluster(join(root, name, 'cluster.json'));
 }
 
-/** Another machine with the CA's certificate. */
+/** Creates a party's machine that already has the CA's certificate. */
 function partyMachine(name: string, parties?: Parties): ClusterConfig {
   const cluster = machine(name, parties);
   mkdirSync(dirname(cluster.caCertPath));
@@ -118,7 +121,10 @@ function partyMachine(name: string, parties?: Parties): ClusterConfig {
   return cluster;
 }
 
-/** The path of a certificate by the CA for the request in `path`. */
+/**
+ * `signedFor` has the CA sign the CSR at `path`, and returns the path of the certificate. This counter makes
+ * each path unique.
+ */
 let signed = 0;
 async function signedFor(path: string, options: SignOptions = {}, now?: Date): Promise<string> {
   signed += 1;
@@ -126,7 +132,7 @@ async function signedFor(path: string, options: SignOptions = {}, now?: Date): P
     .certificate;
 }
 
-/** A machine on which alice has a key and a certificate. */
+/** Creates a machine on which alice has a key and a certificate. */
 async function installedMachine(name: string, parties?: Parties): Promise<ClusterConfig> {
   const cluster = partyMachine(name, parties);
   const { request } = await makeRequest(cluster, 'alice');
@@ -140,7 +146,7 @@ interface Refusal {
   readonly hint?: RegExp;
 }
 
-/** `action` fails so, and changes nothing on the machine. */
+/** Asserts that `action` fails with the given error, and changes no file on the machine. */
 async function refuses(
   cluster: ClusterConfig,
   action: () => unknown,
@@ -159,14 +165,14 @@ async function refuses(
   assert.deepEqual(contents(cluster), before);
 }
 
-/** Signing a request with this text is refused. */
+/** Asserts that the CA refuses to sign a CSR with this text. */
 async function refusesToSign(pem: string, refusal: Refusal): Promise<void> {
   const path = join(root, 'refused.csr');
   writeFileSync(path, pem);
   await refuses(ca, () => signRequest(ca, path), refusal);
 }
 
-test('certs ca makes a CA and nothing else, keeps it, and completes one that was cut off', async () => {
+test('certs ca creates only a CA, keeps an existing one, and completes an interrupted one', async () => {
   assert.deepEqual(namesIn(ca), ['rootCA-key.pem', 'rootCA.pem']);
   assert.equal(statSync(file(ca, 'rootCA-key.pem')).mode & 0o777, 0o600);
   const before = contents(ca);
@@ -183,7 +189,7 @@ test('certs ca makes a CA and nothing else, keeps it, and completes one that was
   assert.ok(certificateAt(cut.caCertPath).checkPrivateKey(key));
 });
 
-test('certs ca makes none beside certificates of a CA that is gone, nor in place of one at fault', async () => {
+test('certs ca creates no CA if certificates of a lost CA exist, and does not replace an invalid CA', async () => {
   const lost = machine('ca-lost');
   await makeCertificates(lost);
   rmSync(lost.caCertPath);
@@ -196,7 +202,7 @@ test('certs ca makes none beside certificates of a CA that is gone, nor in place
   await refuses(expired, () => makeAuthorityAlone(expired), { message: /rootCA\.pem expired on/ });
 });
 
-test('key, request, certificate: no key leaves its machine, and node:crypto agrees with all of it', async () => {
+test('issues a certificate from a CSR without any key leaving its machine, and node:crypto verifies each step', async () => {
   const alice = partyMachine('walk');
   const made = await makeRequest(alice, 'alice');
   assert.deepEqual(made, {
@@ -207,7 +213,7 @@ test('key, request, certificate: no key leaves its machine, and node:crypto agre
   });
   assert.equal(statSync(made.key.path).mode & 0o777, 0o600);
 
-  // The request by RFC 2986: what is signed, the algorithm, the signature as a bit string.
+  // Take the CSR apart as in RFC 2986: the signed data, the algorithm, and the signature as a bit string.
   const [info, , signature] = elementsOf(derOf(readFileSync(made.request, 'utf8')));
   const spki = elementsOf(info!.whole)[2]!.whole;
   const publicKey = createPublicKey({ key: spki, type: 'spki', format: 'der' });
@@ -245,12 +251,12 @@ test('key, request, certificate: no key leaves its machine, and node:crypto agre
   const identity = loadIdentity(alice, 'alice');
   assert.ok(new X509Certificate(identity.cert).raw.equals(certificate.raw));
   assert.deepEqual(namesIn(alice), ['alice-cert.pem', 'alice-key.pem', 'alice.csr', 'rootCA.pem']);
-  // A machine with the CA alone never sees a key of a party.
+  // The CA's machine never has the private key of a party.
   assert.deepEqual(namesIn(ca), ['alice-cert.pem', 'rootCA-key.pem', 'rootCA.pem']);
   rmSync(result.certificate);
 });
 
-test('two parties talk over TLS with certificates made so', async () => {
+test('two parties can connect over TLS with certificates that were issued from CSRs', async () => {
   const credentials = async (name: string) => {
     const cluster = partyMachine(`tls-${name}`);
     const { request } = await makeRequest(cluster, name);
@@ -273,7 +279,7 @@ test('two parties talk over TLS with certificates made so', async () => {
   await closeAll(alice, bob);
 });
 
-test('nothing of a request but its name and key comes into the certificate', async () => {
+test("copies only the party's name and public key from a CSR into the certificate", async () => {
   const path = join(root, 'openssl.csr');
   writeFileSync(path, OPENSSL_REQUEST);
   const certificate = new x509.X509Certificate(readFileSync(await signedFor(path), 'utf8'));
@@ -299,7 +305,7 @@ test('nothing of a request but its name and key comes into the certificate', asy
   assert.deepEqual(keyUsage, [x509.ExtendedKeyUsage.serverAuth, x509.ExtendedKeyUsage.clientAuth]);
 });
 
-test('a request altered in any byte is not signed', async () => {
+test('does not sign a CSR in which any byte was altered', async () => {
   const der = derOf(await requestFor({ names: [{ type: 'dns', value: 'alice' }] }));
   const path = join(root, 'altered.csr');
   const before = contents(ca);
@@ -314,14 +320,15 @@ test('a request altered in any byte is not signed', async () => {
     await assert.rejects(signRequest(ca, path), { code: 'CERTIFICATE' }, more);
   }
   assert.deepEqual(contents(ca), before);
-  // A name changed to another party's, of the same length, is a matter of the signature alone.
+  // If the name is replaced by another name of the same length, the CSR is still well-formed, and only the
+  // signature check detects it.
   const renamed = Buffer.from(der.toString('latin1').replaceAll('alice', 'carol'), 'latin1');
   await refusesToSign(pemOf(renamed), { message: /is not signed by ECDSA with the key that it asks/ });
   writeFileSync(path, pemOf(der));
   await signedFor(path);
 });
 
-test('the signature covers a request to its last bit', () => {
+test('the signature check detects a change in any bit of a CSR', () => {
   const der = derOf(OPENSSL_REQUEST);
   const [info, algorithm, signature] = elementsOf(der);
   const spki = elementsOf(info!.whole)[2]!.whole;
@@ -342,7 +349,7 @@ test('the signature covers a request to its last bit', () => {
     assert.ok(!isSignedRequest(wrap(...others), key), `${others.length} parts`);
 });
 
-test('a request that names anything but one party is not signed', async () => {
+test('does not sign a CSR that names anything other than exactly one party', async () => {
   const cases: readonly (readonly [RequestFields, RegExp])[] = [
     [
       { names: dns('alice', 'bob') },
@@ -364,7 +371,7 @@ test('a request that names anything but one party is not signed', async () => {
     [{ names: [...dns('alice'), { type: 'id', value: '1.2.3' }] }, /not for one party/],
     [{ names: dns('alice'), subject: 'CN=bob' }, /dns "alice", common name "bob"/],
     [{ names: dns('alice'), subject: 'CN=alice, CN=bob' }, /common name "alice", common name "bob"/],
-    // The common name alone means nothing.
+    // A common name alone does not identify a party.
     [{}, /asks for common name "alice", not for one party/],
     [{ subject: 'O=nobody' }, /asks for no name/],
     [{ names: [] }, /not for one party/],
@@ -372,24 +379,24 @@ test('a request that names anything but one party is not signed', async () => {
       { names: dns('alice'), extensions: [new x509.SubjectAlternativeNameExtension(dns('bob'))] },
       /dns "alice", dns "bob"/,
     ],
-    // What would move the cursor or fill the screen is not shown.
+    // The error escapes terminal control characters, and shortens names that would fill the screen.
     [{ names: dns('\u001b[2J') }, /dns "\\u{1b}\[2J"/],
     [{ names: dns(...Array<string>(50).fill('x'.repeat(200))) }, /^.{1,700}$/],
   ];
   for (const [fields, message] of cases)
     await refusesToSign(await requestFor(fields), { message, hint: /only alternative name/ });
-  // Beside alice a registered identifier that is none.
+  // These alternative names consist of an empty, invalid registeredID and the DNS name alice.
   const hidden = Buffer.from('300988008205616c696365', 'hex');
   const extensions = [new x509.Extension('2.5.29.17', false, hidden)];
   await refusesToSign(await requestFor({ extensions }), { message: /asks for id "", dns "alice", common/ });
-  // No common name, or further attributes of the subject, do no harm.
+  // A CSR is accepted without a common name, or with further attributes in its subject.
   for (const subject of ['O=Example', 'CN=alice, O=Example, C=CH']) {
     writeFileSync(join(root, 'subject.csr'), await requestFor({ names: dns('alice'), subject }));
     assert.equal(certificateAt(await signedFor(join(root, 'subject.csr'))).subject, 'CN=alice');
   }
 });
 
-test('a request for another kind of key is not signed', async () => {
+test('does not sign a CSR for a key that is not plain P-256', async () => {
   const names = [{ type: 'dns' as const, value: 'alice' }];
   const rsa = {
     name: 'RSASSA-PKCS1-v1_5',
@@ -408,7 +415,7 @@ test('a request for another kind of key is not signed', async () => {
     });
 });
 
-test('a request in the forms of other tools is signed', async () => {
+test('signs CSRs in the formats that other tools produce', async () => {
   const newHeader = OPENSSL_REQUEST.replaceAll('CERTIFICATE REQUEST', 'NEW CERTIFICATE REQUEST');
   const sha384 = await requestFor({ names: dns('alice'), hash: 'SHA-384' });
   const sha512 = await requestFor({ names: dns('alice'), hash: 'SHA-512' });
@@ -421,7 +428,7 @@ test('a request in the forms of other tools is signed', async () => {
   }
 });
 
-test('a file that holds no request, or several, is not signed', async () => {
+test('rejects a file that contains no valid CSR, or several CSRs', async () => {
   const pem = await requestFor({ names: [{ type: 'dns', value: 'alice' }] });
   await refusesToSign(pem + pem, { message: /holds 2 CSRs, not one/ });
   for (const text of ['', 'nothing', derOf(pem).toString('base64'), readFileSync(ca.caCertPath, 'utf8')])
@@ -435,7 +442,7 @@ test('a file that holds no request, or several, is not signed', async () => {
   });
 });
 
-test('a request for the wrong key, or the key of the CA, is not signed', async () => {
+test("does not sign a CSR for an unexpected key, or for the CA's own key", async () => {
   const names = [{ type: 'dns' as const, value: 'alice' }];
   const path = join(root, 'other-key.csr');
   writeFileSync(path, await requestFor({ names }));
@@ -492,7 +499,7 @@ test('a CA that is missing, incomplete, open to others or expired signs nothing'
   await check(otherKind, { message: /rootCA-key\.pem is not a P-256 key/ });
 });
 
-test('a certificate lasts as long as asked, and never longer than its CA', async () => {
+test('a certificate is valid for the requested number of days, but never longer than its CA', async () => {
   const path = join(root, 'days.csr');
   writeFileSync(path, await requestFor({ names: [{ type: 'dns', value: 'bob' }], subject: 'CN=bob' }));
   const daysOf = async (days: number | undefined, now: Date): Promise<number> => {
@@ -504,13 +511,14 @@ test('a certificate lasts as long as asked, and never longer than its CA', async
   assert.equal(await daysOf(825, new Date(Date.now() + 3_600 * DAY)), 50);
 });
 
-test('an earlier certificate is set aside, and nothing else is ever replaced', async () => {
+test('moves an earlier certificate aside, and never replaces any other file', async () => {
   const cluster = copyOfCa('ca-renewing');
   const { request } = await makeRequest(partyMachine('renewing'), 'alice');
   const now = new Date('2027-01-02T03:04:05.678Z');
   assert.equal((await signRequest(cluster, request, {}, now)).outcome, 'made');
   const first = readFileSync(file(cluster, 'alice-cert.pem'));
-  // Signed again with those of others, it stays until it is about to expire.
+  // If the same CSR is submitted again, for example together with those of other parties, the certificate is
+  // kept until it is about to expire.
   for (const days of [0, 764]) {
     const again = await signRequest(cluster, request, {}, new Date(now.getTime() + days * DAY));
     assert.equal(again.outcome, 'kept');
@@ -533,7 +541,7 @@ test('an earlier certificate is set aside, and nothing else is ever replaced', a
   assert.equal((await signRequest(cluster, request, {}, later)).outcome, 'made', 'it is about to expire');
 });
 
-test('a request uses the key that is there, or makes the next one beside it, and replaces requests only', async () => {
+test('a CSR uses the existing key or creates a new key next to it, and overwrites only other CSRs', async () => {
   const alice = await installedMachine('requests');
   const before = contents(alice);
   const keyPath = file(alice, 'alice-key.pem');
@@ -543,12 +551,12 @@ test('a request uses the key that is there, or makes the next one beside it, and
   assert.deepEqual(next.key, { path: `${keyPath}.new`, outcome: 'made' });
   assert.equal(statSync(next.key.path).mode & 0o777, 0o600);
   assert.notEqual(next.publicKey, same.publicKey);
-  // Asked again, for example because the request was lost, it is the same key.
+  // Repeating the command, for example because the CSR was lost, uses the same new key.
   const again = await makeRequest(alice, 'alice', { newKey: true, out: join(root, 'again.csr') });
   assert.deepEqual([again.key.outcome, again.publicKey], ['kept', next.publicKey]);
   for (const [name, bytes] of before)
     if (!name.endsWith('.csr')) assert.equal(contents(alice).get(name), bytes, name);
-  // Where there is no key yet, a new one is simply the first.
+  // If the party has no key yet, the new key is written to the normal key path.
   const bob = await makeRequest(alice, 'bob', { newKey: true });
   assert.equal(bob.key.path, file(alice, 'bob-key.pem'));
 
@@ -559,14 +567,14 @@ test('a request uses the key that is there, or makes the next one beside it, and
       hint: /--out/,
     });
   await refuses(alice, () => makeRequest(alice, 'mallory'), { code: 'USAGE', message: /is not a party of/ });
-  // The request does not land on the key that has just been made.
+  // The CSR must not overwrite the key that the same command has just created.
   const fresh = machine('requests-fresh');
   const out = file(fresh, 'alice-key.pem');
   await assert.rejects(makeRequest(fresh, 'alice', { out }), { code: 'FILE', message: /exists already/ });
   createPrivateKey(readFileSync(out));
 });
 
-test('a key that is at fault is not used for a request', async () => {
+test('does not create a CSR with an invalid or unprotected key', async () => {
   const alice = await installedMachine('key-faults');
   const path = file(alice, 'alice-key.pem');
   const key = readFileSync(path);
@@ -585,7 +593,7 @@ test('a key that is at fault is not used for a request', async () => {
   await check({ message: /alice-key\.pem\.new is not a PEM/, hint: /delete .*alice-key\.pem\.new/ }, true);
 });
 
-test('renewed with the key in use, the old certificate is kept and the key stays', async () => {
+test('renewing with the current key moves the old certificate aside and leaves the key unchanged', async () => {
   const alice = await installedMachine('renew-same');
   const before = contents(alice);
   const { request } = await makeRequest(alice, 'alice');
@@ -598,13 +606,13 @@ test('renewed with the key in use, the old certificate is kept and the key stays
   assert.ok(
     new X509Certificate(loadIdentity(alice, 'alice').cert).raw.equals(certificateAt(certificate).raw),
   );
-  // Once more changes nothing.
+  // Installing the same certificate again changes nothing.
   const installed = contents(alice);
   assert.deepEqual(installCertificate(alice, 'alice', certificate, now).kept, []);
   assert.deepEqual(contents(alice), installed);
 });
 
-test('renewed with a new key, both come into use together; what was in use stays until then', async () => {
+test('renewing with a new key installs key and certificate together, and the old ones work until then', async () => {
   const alice = await installedMachine('renew-new');
   const before = contents(alice);
   const { request, publicKey } = await makeRequest(alice, 'alice', { newKey: true });
@@ -625,18 +633,19 @@ test('renewed with a new key, both come into use together; what was in use stays
   assert.ok(!namesIn(alice).includes('alice-key.pem.new'));
 });
 
-test('an installation that was cut off half way is completed by the next', async () => {
+test('an interrupted installation is completed by running it again', async () => {
   const alice = await installedMachine('cut-off');
   const { request } = await makeRequest(alice, 'alice', { newKey: true });
   const certificate = await signedFor(request);
-  // The certificate is in its place already, the key is not: so it is, too, when a user has copied it there.
+  // The new certificate is already in place, but its key is not. The same state results if a user copies the
+  // certificate there by hand.
   copyFileSync(certificate, file(alice, 'alice-cert.pem'));
   assert.throws(() => loadIdentity(alice, 'alice'), { message: /is not the key of/ });
   assert.equal(installCertificate(alice, 'alice', file(alice, 'alice-cert.pem')).kept.length, 1);
   loadIdentity(alice, 'alice');
 });
 
-test('a certificate with which the party could not run is not installed', async () => {
+test('does not install a certificate with which the party could not run', async () => {
   const alice = await installedMachine('install-faults');
   const { request } = await makeRequest(alice, 'alice', { newKey: true });
   const path = join(root, 'install.pem');
@@ -652,7 +661,8 @@ test('a certificate with which the party could not run is not installed', async 
     message: /install\.pem is not for the key .*alice-key\.pem\.new/,
     hint: /issued for this new key/,
   });
-  // Nobody must believe that the new key is in use.
+  // The old certificate is rejected while a new key is waiting. Otherwise the operator could believe that the
+  // new key is in use.
   await check(file(alice, 'alice-cert.pem'), { message: /is not for the key .*alice-key\.pem\.new/ });
   const otherCa = machine('install-other-ca');
   await makeAuthorityAlone(otherCa);
@@ -676,7 +686,7 @@ test('a certificate with which the party could not run is not installed', async 
   await check(good, { message: /rootCA\.pem does not exist/, hint: /copy the certificate here/ });
 });
 
-test('a certificate that is not the pinned one is not installed', async () => {
+test('does not install a certificate that differs from the pinned fingerprint', async () => {
   const request = (await makeRequest(partyMachine('pinned'), 'alice')).request;
   const certificate = await signedFor(request);
   const { fingerprint256 } = certificateAt(certificate);
@@ -688,7 +698,7 @@ test('a certificate that is not the pinned one is not installed', async () => {
   installCertificate(right, 'alice', certificate);
 });
 
-test('check tells how long the certificate is valid, and fails early when asked to', async () => {
+test('reports how long the certificate is valid, and can fail a given number of days before it expires', async () => {
   const alice = await installedMachine('check');
   const now = new Date();
   const later = (days: number) => new Date(now.getTime() + days * DAY);
@@ -705,7 +715,7 @@ test('check tells how long the certificate is valid, and fails early when asked 
     message: /alice-cert\.pem expired on/,
     hint: /certs request --self alice/,
   });
-  // The certificate is good, and so is its CA, but not for long.
+  // The certificate and its CA are both valid, but the CA expires soon.
   const path = await signedFor(file(alice, 'alice.csr'), {}, later(3_600));
   installCertificate(alice, 'alice', path, later(3_600));
   await refuses(alice, () => checkOwnCertificate(alice, 'alice', 60, later(3_600)), {

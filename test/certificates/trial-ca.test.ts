@@ -30,7 +30,10 @@ interface Names {
   readonly [name: string]: string;
 }
 
-/** A cluster file in its own folder below `root`; values of `parties` are their addresses. */
+/**
+ * Creates a cluster file in its own folder below `root`. `parties` maps the name of each party to its
+ * address.
+ */
 function newCluster(
   folder: string,
   parties: Names,
@@ -62,7 +65,7 @@ before(async () => {
   await makeCertificates(reference);
 });
 
-/** A copy of the reference cluster with its certificates, to be damaged. */
+/** Returns a copy of the reference cluster with its certificates, which a test may damage. */
 function copy(folder: string): ClusterConfig {
   cpSync(join(root, 'reference'), join(root, folder), { recursive: true });
   return loadCluster(join(root, folder, 'cluster.json'));
@@ -78,7 +81,10 @@ const contents = (cluster: ClusterConfig): Map<string, string> =>
       .map((name) => [name, readFileSync(file(cluster, name), 'hex')]),
   );
 
-/** Both readers of this material refuse it with the same words, and `certs` writes nothing. */
+/**
+ * Asserts that `makeCertificates` and `loadIdentity` both reject the files with the same error, and that no
+ * file is changed.
+ */
 async function bothRefuse(
   cluster: ClusterConfig,
   message: RegExp,
@@ -97,7 +103,7 @@ async function bothRefuse(
   assert.deepEqual(contents(cluster), before);
 }
 
-test('a CA and one certificate per party, keys for their owner only', () => {
+test('creates a CA and one certificate per party, with keys that only their owner can read', () => {
   assert.deepEqual(
     [...contents(reference).keys()],
     ['alice-cert.pem', 'alice-key.pem', 'bob-cert.pem', 'bob-key.pem', 'rootCA-key.pem', 'rootCA.pem'],
@@ -127,7 +133,7 @@ test('a CA and one certificate per party, keys for their owner only', () => {
   for (const serial of serials) assert.equal(serial.length, 32);
 });
 
-test('a DNS host joins the names', async () => {
+test("adds a party's DNS host to the alternative names of its certificate", async () => {
   const cluster = newCluster('dns', { alice: 'mpc1.example.org:1', bob: 'bob:2' });
   await makeCertificates(cluster);
   assert.equal(
@@ -152,14 +158,14 @@ test('a party loads its identity from its own files and the CA certificate alone
   assert.throws(() => loadIdentity(cluster, 'mallory'), { code: 'USAGE' });
 });
 
-test('running it twice changes nothing, and says so', async () => {
+test('a second run changes nothing, and reports all files as kept', async () => {
   const before = contents(reference);
   const files = await makeCertificates(reference);
   assert.deepEqual([...new Set(files.map(({ outcome }) => outcome))], ['kept']);
   assert.deepEqual(contents(reference), before);
 });
 
-test('what is missing is made with the same CA; a key left without certificate is used', async () => {
+test("issues a missing certificate with the existing CA, and reuses the party's existing key", async () => {
   const cluster = copy('missing');
   rmSync(file(cluster, 'alice-cert.pem'));
   rmSync(file(cluster, 'bob-key.pem'));
@@ -187,7 +193,7 @@ test('an interrupted first run is completed', async () => {
   loadIdentity(cluster, 'bob');
 });
 
-test('a party is added with the CA of the others', async () => {
+test('a new party gets a certificate from the same CA as the other parties', async () => {
   copy('grown');
   const cluster = newCluster('grown', { ...TWO, charlie: '127.0.0.1:8003' });
   await makeCertificates(cluster);
@@ -198,7 +204,7 @@ test('a party is added with the CA of the others', async () => {
   );
 });
 
-test('without the CA key nothing can be added', async () => {
+test("cannot issue a missing certificate without the CA's key", async () => {
   const cluster = copy('no-ca-key');
   rmSync(file(cluster, 'rootCA-key.pem'));
   rmSync(file(cluster, 'bob-cert.pem'));
@@ -209,7 +215,7 @@ test('without the CA key nothing can be added', async () => {
   });
 });
 
-test('a CA of another kind of key is used for checking only', async () => {
+test('does not issue certificates with a CA whose key is not P-256', async () => {
   const cluster = newCluster('other-kind', TWO);
   mkdirSync(dirname(cluster.caCertPath));
   const algorithm = { name: 'ECDSA', namedCurve: 'P-384', hash: 'SHA-384' };
@@ -242,13 +248,13 @@ test('an expired certificate is reported', async () => {
   );
 });
 
-test('an expired CA is reported, without the noise of what it issued', async () => {
+test('reports an expired CA without also reporting the certificates that it issued', async () => {
   const cluster = newCluster('expired-ca', TWO);
   await makeCertificates(cluster, new Date(Date.now() - 4_000 * DAY));
   await bothRefuse(cluster, /^[^;]*rootCA\.pem expired on \d{4}-\d\d-\d\d$/, /delete/);
 });
 
-test('a certificate from the future is a matter of the clock', async () => {
+test('suggests setting the clock if a certificate is not valid yet', async () => {
   await bothRefuse(reference, /rootCA\.pem is not valid before/, /clock/, new Date(Date.now() - 2 * DAY));
 });
 
@@ -290,7 +296,7 @@ test('a certificate that names no party, or two, is reported', async () => {
   await bothRefuse(loadCluster(both.path), /alice-cert\.pem names alice and bob, not alice alone/, /delete/);
 });
 
-test('a certificate for one role of TLS only is reported', async () => {
+test('reports a certificate that allows only one of the TLS roles, server and client', async () => {
   const cluster = copy('one-role');
   const key = createPrivateKey(readFileSync(file(cluster, 'rootCA-key.pem')));
   const signingKey = await webcrypto.subtle.importKey(
@@ -316,7 +322,7 @@ test('an RSA key of less than 2048 bits is reported', async () => {
   await bothRefuse(cluster, /alice-cert\.pem has an RSA key of less than 2048 bits/, /delete/);
 });
 
-test('a key of another certificate is reported', async () => {
+test('reports a key that belongs to another certificate', async () => {
   const cluster = copy('other-key');
   cpSync(file(cluster, 'bob-key.pem'), file(cluster, 'alice-key.pem'));
   await bothRefuse(cluster, /alice-key\.pem is not the key of .*alice-cert\.pem/, /the matching files/);
@@ -328,7 +334,7 @@ test('a key that others may read is reported', async () => {
   await bothRefuse(cluster, /alice-key\.pem is open to other users/, /chmod 600 .*alice-key\.pem/);
 });
 
-test('a pinned fingerprint holds', async () => {
+test('enforces a pinned fingerprint', async () => {
   const pin = certificate(reference, 'alice-cert.pem').fingerprint256;
   copy('pinned');
   loadIdentity(newCluster('pinned', TWO, { alice: { fingerprint: pin } }), 'alice');
@@ -340,7 +346,7 @@ test('a pinned fingerprint holds', async () => {
   );
 });
 
-test('a CA certificate that is none, and files that are no certificates or keys', async () => {
+test('reports a CA certificate that is not a root CA, and files that are not certificates or keys', async () => {
   const cluster = copy('garbage');
   cpSync(file(cluster, 'bob-cert.pem'), cluster.caCertPath);
   rmSync(file(cluster, 'rootCA-key.pem'));
@@ -359,7 +365,7 @@ test('a CA certificate that is none, and files that are no certificates or keys'
   await bothRefuse(cluster, /alice-key\.pem is not a PEM private key/, /delete/);
 });
 
-test('missing files say what makes them', () => {
+test('the error for a missing file names the command that creates it', () => {
   const cluster = newCluster('empty', TWO);
   assert.throws(() => loadIdentity(cluster, 'alice'), {
     code: 'CERTIFICATE',
@@ -368,7 +374,7 @@ test('missing files say what makes them', () => {
   });
 });
 
-test('a new CA is not made beside the certificates of an old one', async () => {
+test('does not create a new CA while certificates from an old CA exist', async () => {
   const cluster = copy('lost-ca');
   for (const name of ['rootCA.pem', 'rootCA-key.pem']) rmSync(file(cluster, name));
   await assert.rejects(makeCertificates(cluster), {
@@ -383,7 +389,10 @@ async function newKeys(): Promise<webcrypto.CryptoKeyPair> {
   return webcrypto.subtle.generateKey({ name: 'ECDSA', namedCurve: 'P-256' }, true, ['sign', 'verify']);
 }
 
-/** Gives alice a client-only certificate for her key, in the name of `issuer`, signed by `signer`. */
+/**
+ * Replaces alice's certificate with a client-only certificate for the same key. It has the issuer name
+ * `issuer`, and is signed by `signer`.
+ */
 async function replaceAliceCertificate(
   cluster: ClusterConfig,
   issuer: string,
@@ -404,10 +413,11 @@ async function replaceAliceCertificate(
   writeFileSync(file(cluster, 'alice-cert.pem'), made.toString('pem'));
 }
 
-test('no bundle is written that is too large to be installed', () => {
+test('does not write a bundle that would be too large to install', () => {
   const folder = mkdtempSync(join(root, 'bundles-'));
   const path = join(folder, 'cluster.json');
-  // Indentation makes the file several times as large.
+  // The compact file is within the size limit, but the indentation in the bundle makes it several times as
+  // large.
   writeFileSync(path, JSON.stringify({ parties: [], tokens: Array(200_000).fill(0) }));
   assert.throws(() => makeBundles({ ...reference, path }, folder), { code: 'CONFIG', message: /too large/ });
   assert.deepEqual(readdirSync(folder), ['cluster.json']);

@@ -32,7 +32,7 @@ function load(json: unknown) {
   return loadCluster(path);
 }
 
-/** `json` is refused with this message (after the file's name) and a hint that matches. */
+/** Asserts that `json` is rejected with this message (after the file's name) and with a matching hint. */
 function refused(json: unknown, message: string, hint: RegExp): void {
   assert.throws(
     () => load(json),
@@ -66,7 +66,7 @@ test('the cluster file of the repository loads, with its defaults', () => {
   assert.deepEqual([curve, security, multiplication, policyGiven], ['P-256', 112, 'paillier', false]);
 });
 
-test('the multiplication is the file’s unless the command line says another', () => {
+test('the command line overrides the multiplication protocol of the file', () => {
   for (const multiplication of ['paillier', 'ot'] as const) {
     assert.equal(load({ ...valid(), multiplication }).multiplication, multiplication);
     for (const other of ['paillier', 'ot'] as const)
@@ -139,7 +139,7 @@ test('the order of the parties in the file makes no difference', () => {
   assert.deepEqual(one!.policy, other!.policy);
 });
 
-test('party names are what certificates and file names can carry', () => {
+test('accepts only party names that are valid in certificates and file names', () => {
   assert.equal(load(withAlice({ name: 'a'.repeat(32) })).parties[0]?.name.length, 32);
   assert.ok(load(withAlice({ name: 'constructor' })).parties.some(({ name }) => name === 'constructor'));
   for (const name of [
@@ -164,7 +164,7 @@ test('party names are what certificates and file names can carry', () => {
     );
 });
 
-test('unknown fields are named', () => {
+test('reports unknown fields by name', () => {
   refused(
     { ...valid(), polcy: 1 },
     'polcy is not a known field',
@@ -184,7 +184,7 @@ test('unknown fields are named', () => {
   refused(`{"__proto__": {}, ${text.slice(1)}`, '__proto__ is not a known field', /remove the field/);
 });
 
-test('missing, mistyped and unsupported values are named', () => {
+test('reports missing, mistyped and unsupported values with their field', () => {
   const { ca_cert, ...noCa } = valid();
   refused(noCa, 'ca_cert is missing', /add the field/);
   refused({ ca_cert }, 'parties is missing', /add the field/);
@@ -212,7 +212,7 @@ test('missing, mistyped and unsupported values are named', () => {
   );
 });
 
-test('names, addresses and files are used once', () => {
+test('rejects duplicate names, addresses and file paths', () => {
   const twice = (fields: PartyJson) => ({
     ...valid(),
     parties: [party('alice', 8001), { ...party('bob', 8002), ...fields }],
@@ -240,7 +240,7 @@ test('names, addresses and files are used once', () => {
   );
 });
 
-test('faults of the policy are those of the file', () => {
+test('reports an invalid signing policy as an error in the cluster file', () => {
   refused(
     { ...valid(), policy: { and: ['alice', 'bob', 'mallory'] } },
     'policy.and[2] names "mallory", which is not a party of the cluster',
@@ -250,13 +250,13 @@ test('faults of the policy are those of the file', () => {
   refused({ ...valid(), policy: null }, 'policy is neither a party name nor a gate', /threshold/);
 });
 
-test('what cannot even be compared or shown is refused', () => {
+test('rejects values that make validation or serialisation throw', () => {
   const nested = `${'['.repeat(9000)}${']'.repeat(9000)}`;
   for (const json of [{ ...valid(), ca_cert: { length: { toString: 1 } } }, nested])
     assert.throws(() => load(json), { code: 'CONFIG', hint: /./ });
 });
 
-test('what is not JSON, and a file that is not there', () => {
+test('reports invalid JSON and a missing file', () => {
   writeFileSync(path, '{\n  "ca_cert": "a",\n  "parties": [ }\n');
   assert.throws(() => loadCluster(path), { code: 'CONFIG', message: /not valid JSON$/ });
   writeFileSync(path, '{\n  "ca_cert": "a"\n  "parties": []\n}');
@@ -264,13 +264,13 @@ test('what is not JSON, and a file that is not there', () => {
   assert.throws(() => loadCluster(join(folder, 'none.json')), { code: 'FILE', hint: /--config/ });
 });
 
-test('a stranger is not a party', () => {
+test('looking up an unknown party throws USAGE', () => {
   const cluster = load(valid());
   for (const name of ['mallory', '__proto__', 'toString', ''])
     assert.throws(() => clusterParty(cluster, name), { code: 'USAGE', hint: /alice, bob, charlie/ });
 });
 
-test('a file that decides who can ask a daemon is refused while another user can change it', () => {
+test('rejects a cluster file, certificate or TLS key that another user can change', () => {
   const cluster = load(valid());
   const certs = join(folder, 'certs');
   mkdirSync(certs, { mode: 0o700 });

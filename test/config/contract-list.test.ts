@@ -1,4 +1,4 @@
-/** The lists of contracts and chains: what a file may say, and what the error says otherwise. */
+/** Tests the validation of the lists of contracts and chains, and its error messages. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { z } from 'zod';
@@ -27,7 +27,7 @@ function assertRefused(cases: readonly (readonly [file: object, message: RegExp]
 const vault = { chain: 1, address: VAULT, name: 'Vault' };
 const linea = { chain: 59144, name: 'Linea', coin: 'ETH' };
 
-test('each contract is listed once, with a right checksum and a printable name', () => {
+test('each contract must be listed once, with a correct checksum and a printable name', () => {
   check({
     contracts: [
       vault,
@@ -50,7 +50,7 @@ test('each contract is listed once, with a right checksum and a printable name',
   ]);
 });
 
-test('no chain is listed twice, and no symbol changes or has two meanings', () => {
+test('rejects a duplicate chain, a changed built-in coin, and a symbol with two meanings', () => {
   check({ chains: [linea, { chain: 1, name: 'Mainnet', coin: 'ETH' }] });
   assertRefused([
     [{ chains: [linea, linea] }, /chains\[1\]\.chain is 59144, which is listed already/],
@@ -68,7 +68,7 @@ const withFunctions = (...functions: readonly unknown[]): object => ({
   contracts: [{ ...vault, functions }],
 });
 
-test('no two functions of a contract have one selector', () => {
+test('rejects two functions of a contract with the same selector', () => {
   check(withFunctions('f(uint256 a)', 'f(uint128 a)'));
   assertRefused([
     [withFunctions('f(uint a)', 'function f(uint256 b)'), /functions\[1\] "f\(uint256\)" is listed twice/],
@@ -83,7 +83,7 @@ test('no two functions of a contract have one selector', () => {
   ]);
 });
 
-test('what an entry names is there, and has the right type', () => {
+test('the arguments and assets that a function entry names must exist and have the right type', () => {
   const abi = 'f(uint256 sum, int256 delta, (address to, uint96[2] sums)[] all, address WETH)';
   const entry = (roles: object): object => withFunctions({ abi, ...roles });
   check(entry({ asset: 'all[0].to', amount: 'all[].sums[-2]', to: 'all.to', units: { sum: 'ETH' } }));

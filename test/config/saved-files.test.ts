@@ -1,4 +1,7 @@
-/** The files of a party's configuration, as editors and mail save them. */
+/**
+ * Tests that a party's configuration files still load after an editor or email has changed their encoding or
+ * line breaks.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -23,7 +26,10 @@ import { temporaryFolder } from '../support/storage/stored-keys.js';
 const { folder, remove } = temporaryFolder();
 after(remove);
 
-/** Saves the file in each form. `read` must give what it gives for the clean file. */
+/**
+ * Saves the file in each of the given forms, and asserts that `read` returns the same result as for the clean
+ * file.
+ */
 function isSame(name: string, forms: typeof savedForms, read: () => unknown): void {
   const path = join(folder, name);
   const [clean, expected] = [readFileSync(path, 'utf8'), read()];
@@ -50,7 +56,7 @@ test('cluster.json, settings.json, certificates and TLS keys are read however th
     });
 });
 
-test('a token is read however it was saved, and several lines are named', () => {
+test('reads a bearer token however it was saved, and reports a token that spans several lines', () => {
   const path = join(folder, 'token');
   writeFileSync(path, `${'0a'.repeat(32)}\n`, { mode: 0o600 });
   isSame('token', savedForms, () => readToken(path));
@@ -69,7 +75,7 @@ test('approvals.json in a state folder has the hash of the clean file in every e
   }
 });
 
-test('known_hosts gives the fingerprints of ssh-keygen, also with wrapped lines', () => {
+test('parsing known_hosts gives the same fingerprints as ssh-keygen, even with wrapped lines', () => {
   const expected = new Map<string, string>();
   let text = '';
   for (const type of ['ed25519', 'ecdsa', 'rsa']) {
@@ -96,7 +102,7 @@ test('known_hosts gives the fingerprints of ssh-keygen, also with wrapped lines'
   );
 });
 
-test('a text that is no JSON is refused with its line and cause', () => {
+test('rejects invalid JSON with the line and the cause', () => {
   for (const [text, hint] of [
     ['{"a": "http://b#\'",\n// why\n"b": 1}', /line 2 has a comment/],
     ['{"a": [1,\n]}', /line 1 has a comma before a closing bracket/],

@@ -24,7 +24,7 @@ function load(json: unknown) {
   return loadSettings({ stateFolder: folder });
 }
 
-/** `json` is refused with this message (after the file's name) and a hint that matches. */
+/** Asserts that `json` is rejected with this message (after the file's name) and with a matching hint. */
 function refused(json: unknown, message: string, hint: RegExp): void {
   assert.throws(
     () => load(json),
@@ -38,7 +38,7 @@ function refused(json: unknown, message: string, hint: RegExp): void {
   );
 }
 
-/** A program at `name` in the folder. */
+/** Creates a shell script called `name` in the test folder, and returns its path. */
 function program(name: string, mode = 0o700): string {
   const made = join(folder, name);
   writeFileSync(made, '#!/bin/sh\nexit 0\n');
@@ -57,7 +57,7 @@ const DEFAULTS = {
   stopTimeoutMillis: 20_000,
 };
 
-test('without a file, and with an empty one, there are defaults', () => {
+test('uses the defaults if the file is missing or has no fields', () => {
   assert.deepEqual(loadSettings({ stateFolder: folder }), DEFAULTS);
   assert.deepEqual(load({}), { path, ...DEFAULTS });
   assert.deepEqual(load({ approval: 'manual' }), { path, ...DEFAULTS });
@@ -130,7 +130,7 @@ test('every field is read, and paths are relative to the file', () => {
   });
 });
 
-test('what is not JSON, or no object, is told of', () => {
+test('reports invalid JSON, a value that is not an object, and an unknown field', () => {
   assert.throws(() => load('{"approval": "auto",}'), { code: 'CONFIG', message: /not valid JSON$/ });
   for (const json of ['null', '[]', '7', '"auto"']) refused(json, `the file is ${json}`, /JSON object/);
   refused(
@@ -140,7 +140,7 @@ test('what is not JSON, or no object, is told of', () => {
   );
 });
 
-test('approval is one of four rules', () => {
+test('approval must be one of the four approval modes', () => {
   assert.deepEqual(load({ approval: 'policy' }).approval, { by: 'policy' });
   const hint = /"manual", "auto" or \{"command"/;
   refused({ approval: 'yes' }, 'approval "yes" is not an approval mode', hint);
@@ -175,7 +175,7 @@ test('approval is one of four rules', () => {
   );
 });
 
-test('durations, counts and addresses are what they should be', () => {
+test('validates durations, counts and paths', () => {
   for (const field of ['requestTimeout', 'stopTimeout']) {
     for (const value of ['', '1', '0s', '-1s', '597h', '1d', 'PT1H'])
       refused(
@@ -197,7 +197,7 @@ test('durations, counts and addresses are what they should be', () => {
   assert.equal(load({ control: '/run/mpc/alice.sock' }).control, '/run/mpc/alice.sock');
 });
 
-test('a monitor elsewhere than on this machine needs a token', () => {
+test('a monitor on a non-loopback address needs a bearer token', () => {
   assert.equal(load({ monitor: '[::1]:65535' }).monitor?.host, '::1');
   assert.deepEqual(load({ monitor: { address: '0.0.0.0:9464', token: 'monitor.token' } }).monitor, {
     ...{ host: '0.0.0.0', port: 9464, address: '0.0.0.0:9464' },
@@ -220,7 +220,7 @@ test('a monitor elsewhere than on this machine needs a token', () => {
   refused({ monitor: { port: 1 } }, 'monitor.address is missing', /add the field/);
 });
 
-test('applications are served without TLS on loopback addresses only', () => {
+test('the API can be served without TLS only on a loopback address', () => {
   assert.equal(load({ api: { address: '127.0.0.1:80', tls: false } }).api?.tls, false);
   refused(
     { api: { address: '10.0.0.1:80', tls: false } },
@@ -234,7 +234,7 @@ test('applications are served without TLS on loopback addresses only', () => {
   );
 });
 
-test('the console is served where passkeys work, and to other machines over TLS only', () => {
+test('the console needs an origin where passkeys work, and needs TLS on a non-loopback address', () => {
   const files = { cert: 'console.pem', key: '/etc/console-key.pem' };
   const all = load({ console: { address: '10.0.0.1:443', origin: 'https://alice.example.com', ...files } });
   assert.equal(all.console?.origin, 'https://alice.example.com');
@@ -255,7 +255,7 @@ test('the console is served where passkeys work, and to other machines over TLS 
   assert.throws(() => load({ console: { port: 1 } }), { code: 'CONFIG' });
 });
 
-test('a file that others can change is not obeyed', () => {
+test('rejects a settings file that other users can change', () => {
   load({ approval: 'auto' });
   for (const mode of [0o620, 0o602, 0o666]) {
     chmodSync(path, mode);
@@ -269,7 +269,7 @@ test('a file that others can change is not obeyed', () => {
   assert.deepEqual(loadSettings({ stateFolder: folder }).approval, { by: 'auto' });
 });
 
-test('nor a program, or a script of its, that others can change or nobody can run', () => {
+test('rejects a hook or its script if other users can change it, or if the hook cannot be run', () => {
   const command = (...texts: string[]) => ({ approval: { command: texts } });
   refused(command('absent'), `approval.command: ${join(folder, 'absent')} does not exist`, /name/);
   refused(command('.'), `approval.command: ${folder} is not a file`, /program/);
@@ -291,7 +291,7 @@ test('nor a program, or a script of its, that others can change or nobody can ru
   assert.throws(() => checkUserProgram(settings.approval as never), { code: 'FILE' });
 });
 
-test('the whole way to a file must be closed to the changes of others, along links, too', () => {
+test('every folder on the path to a file must be protected from other users, also through symbolic links', () => {
   const [inner, links] = [join(folder, 'way', 'inner'), join(folder, 'links')];
   mkdirSync(inner, { recursive: true, mode: 0o755 });
   mkdirSync(links, { mode: 0o755 });
@@ -308,7 +308,8 @@ test('the whole way to a file must be closed to the changes of others, along lin
   for (const part of [file, inner, join(folder, 'way')]) {
     const closed = part === file ? 0o644 : 0o755;
     chmodSync(part, closed | 0o020);
-    // The file itself is told of by the name that was asked for.
+    // If the file itself is writable, the error uses the path that was passed in, so match only the rest of
+    // the message.
     for (const way of ways)
       assert.throws(
         () => checkUnalterable(way),
@@ -319,11 +320,12 @@ test('the whole way to a file must be closed to the changes of others, along lin
   chmodSync(links, 0o757);
   for (const way of ways.slice(1, 3)) assert.throws(() => checkUnalterable(way), message(links));
   for (const way of [ways[0]!, ways[3]!]) checkUnalterable(way);
-  // As in /tmp, nobody can replace there what is another's.
+  // A folder with the sticky bit, such as /tmp, is accepted, because users cannot replace each other's files
+  // in it.
   chmodSync(links, 0o1777);
   for (const way of ways) checkUnalterable(way);
 
-  // `..` in a link is above the folder that it truly stands in.
+  // A `..` in a link's target is resolved from the real folder of the link, not from the path that led to it.
   writeFileSync(join(folder, 'way', 'beside'), '', { mode: 0o600 });
   symlinkSync('../beside', join(inner, 'up'));
   symlinkSync('way/inner', join(folder, 'shortcut'));
@@ -334,7 +336,7 @@ test('the whole way to a file must be closed to the changes of others, along lin
   assert.throws(() => checkUnalterable(join(folder, 'absent')), { code: 'FILE', message: /does not exist/ });
 });
 
-test('what belongs to another user is that user’s to change', { skip: process.getuid?.() !== 0 }, () => {
+test('rejects a file or symbolic link that belongs to another user', { skip: process.getuid?.() !== 0 }, () => {
   const file = join(folder, 'given');
   writeFileSync(file, '');
   chmodSync(file, 0o644);
@@ -353,7 +355,7 @@ test('what belongs to another user is that user’s to change', { skip: process.
   assert.throws(() => checkUnalterable(link), refusal(link));
 });
 
-test('a place for backups, relative to the file, whose key nobody else can change', () => {
+test('backup paths are relative to the settings file, and other users must not be able to change the recovery key', () => {
   const key = join(folder, 'recovery.pub.pem');
   writeFileSync(key, 'a key', { mode: 0o644 });
   const backup = { to: 'recovery.pub.pem', folder: 'backups' };
@@ -367,14 +369,14 @@ test('a place for backups, relative to the file, whose key nobody else can chang
   refused({ backup: 'recovery.pub.pem' }, 'backup is "recovery.pub.pem"', /./);
 });
 
-test('refreshEvery takes days, which no timer could, and short periods', () => {
+test('refreshEvery accepts both short periods and periods that are too long for a timer', () => {
   assert.equal(load({ refreshEvery: '30d' }).refreshEveryMillis, 2_592_000_000);
   assert.equal(load({ refreshEvery: '5s' }).refreshEveryMillis, 5_000);
   for (const refreshEvery of ['0d', '10ms', 'monthly'])
     refused({ refreshEvery }, `refreshEvery "${refreshEvery}" is not a duration`, /"30d"/);
 });
 
-test('secrets without TLS are for loopback only, and get a warning', () => {
+test('insecureSecrets is allowed only on a loopback address, and causes a warning', () => {
   const api = { address: '127.0.0.1:80', tls: false, insecureSecrets: true };
   assert.match(String(load({ api }).warnings), /do not use it with real keys/);
   assert.throws(() => load({ api: { ...api, address: '10.0.0.1:80' } }), /without TLS to other machines/);

@@ -7,7 +7,7 @@ import { MpcError } from '#src/core/errors.js';
 const first = new MpcError('INTERRUPTED', 'first');
 const second = new MpcError('TIMEOUT', 'second');
 
-test('a combined signal is aborted with the first of its sources, for the same reason', () => {
+test('a combined signal is aborted as soon as one of its sources is, with the same reason', () => {
   const sources = [new AbortController(), new AbortController()] as const;
   using either = anyOf(sources[0].signal, undefined, sources[1].signal);
   assert.equal(either.signal.aborted, false);
@@ -27,7 +27,7 @@ test('disposing a combined signal removes its listeners from the sources', () =>
   assert.equal(either.signal.aborted, false);
 });
 
-test('a combined signal can be aborted by itself, which leaves its sources alone', () => {
+test('aborting a combined signal directly does not abort its sources', () => {
   const source = new AbortController();
   using ending = anyOf(source.signal);
   ending.abort(first);

@@ -18,7 +18,7 @@ import {
 
 const naturals = fc.bigInt({ min: 0n, max: 2n ** 600n });
 
-test('hex: known values, and both directions', () => {
+test('converts bytes to hex and back, and rejects invalid hex', () => {
   assert.equal(toHex(Uint8Array.of(0, 1, 0xab, 0xff)), '0001abff');
   assert.deepEqual(fromHex('0001ABff'), Uint8Array.of(0, 1, 0xab, 0xff));
   assert.deepEqual(fromHex(''), new Uint8Array(0));
@@ -33,13 +33,13 @@ test('hex: known values, and both directions', () => {
   );
 });
 
-test('hex of a view shows the view, not the buffer under it', () => {
+test("the hex of a view contains only the view's bytes, not the whole underlying buffer", () => {
   const bytes = randomBytes(100);
   for (let end = 99; end > 0; end -= 1)
     assert.equal(toHex(bytes.subarray(1, end)), Buffer.from(bytes).toString('hex', 1, end));
 });
 
-test('concatenation', () => {
+test('concatenates byte arrays into a new array', () => {
   assert.deepEqual(concatBytes(), new Uint8Array(0));
   const parts = [Uint8Array.of(1, 2), new Uint8Array(0), Uint8Array.of(3)];
   const joined = concatBytes(...parts);
@@ -48,7 +48,7 @@ test('concatenation', () => {
   assert.deepEqual(parts[0], Uint8Array.of(1, 2));
 });
 
-test('equality looks at every byte and at the length', () => {
+test('equality compares every byte and the length', () => {
   fc.assert(
     fc.property(fc.uint8Array({ minLength: 1 }), fc.nat(), (bytes, at) => {
       assert.ok(equalBytes(bytes, Uint8Array.from(bytes)));
@@ -61,7 +61,7 @@ test('equality looks at every byte and at the length', () => {
   assert.ok(equalBytes(new Uint8Array(0), new Uint8Array(0)));
 });
 
-test('integers: big-endian, minimal or of a given length', () => {
+test('converts integers to big-endian bytes, either minimal or of a given length', () => {
   assert.deepEqual(bigintToBytes(0n), new Uint8Array(0));
   assert.deepEqual(bigintToBytes(0n, 2), Uint8Array.of(0, 0));
   assert.deepEqual(bigintToBytes(255n), Uint8Array.of(255));
@@ -86,7 +86,7 @@ test('negative integers and integers that are too long are refused', () => {
   assert.throws(() => bigintToBytes(1n, 0), { code: 'BUG' });
 });
 
-test('bit length of either sign', () => {
+test('computes the bit length of positive and negative integers', () => {
   fc.assert(
     fc.property(naturals, (value) => {
       const expected = value === 0n ? 0 : value.toString(2).length;
@@ -106,7 +106,7 @@ test('random bytes have the requested length, and differ', () => {
   assert.ok(!equalBytes(randomBytes(16), randomBytes(16)));
 });
 
-test('random bytes exist only once: the generator fills the array that is returned', (context) => {
+test('random bytes are generated directly in the returned array, without a copy', (context) => {
   const fill = context.mock.method(crypto, 'randomFillSync');
   syncBuiltinESMExports();
   try {
@@ -179,7 +179,7 @@ test('an asynchronous scope wipes its secret when it is rejected', async () => {
   assert.deepEqual(bytes, new Uint8Array(2));
 });
 
-test('secrets from integers and from the generator; a clone lives on its own', () => {
+test('creates secrets from integers and at random, and a clone is independent of its original', () => {
   using secret = Secret.fromBigint(258n, 4);
   assert.deepEqual(secret.bytes, Uint8Array.of(0, 0, 1, 2));
   assert.equal(secret.toBigint(), 258n);

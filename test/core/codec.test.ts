@@ -186,7 +186,8 @@ test('size and depth are limited', () => {
   const maps = (depth: number) => hex(`${'a16161'.repeat(depth - 1)}a0`);
   assert.ok(decode(maps(8), 100));
   assert.throws(() => decode(maps(9), 100), UndecodableError);
-  assert.throws(() => decode(arrays(1_000_000), 2_000_000), UndecodableError); // deeper than the stack
+  // This nesting is deep enough to overflow the call stack.
+  assert.throws(() => decode(arrays(1_000_000), 2_000_000), UndecodableError);
 });
 
 test('the number of values is limited', () => {
@@ -196,14 +197,14 @@ test('the number of values is limited', () => {
   assert.ok(decodeAs(z.array(z.int()), list(16_384), 20_000, Infinity));
 });
 
-test('a key of digits only is refused wherever it stands, and such a value is not', () => {
+test('rejects a map key of digits only at any depth, but accepts such a string as a value', () => {
   for (const value of [{ 999: 0 }, { a: [[], { b: [1] }], 999: 0 }, [[0], { a: { 0: 0 } }]] as Plain[])
     assert.throws(() => decode(encode(value), 100), /key of digits/);
   const value = { a: '999', b: ['1', '2', {}], '9a': '3', 'digest 1': '4' };
   assert.deepEqual(decode(encode(value), 100), value);
 });
 
-test('a message that would fill the memory is refused before it is read to its end', (context) => {
+test('rejects a message that would exhaust memory without reading it to its end', (context) => {
   const next = context.mock.method(cborg.Tokenizer.prototype, 'next');
   for (const [item, most] of [
     ['a1 63393939 00', 3],
@@ -216,7 +217,7 @@ test('a message that would fill the memory is refused before it is read to its e
   }
 });
 
-test('a key named __proto__ is refused instead of dropped, and such a value is not', () => {
+test('rejects a key named __proto__ instead of dropping it, but accepts that string as a value', () => {
   const schema = z.record(z.string(), z.string());
   const bytes = hex(`a1 69 ${utf8('__proto__')} 6161`);
   assert.throws(() => decodeAs(schema, bytes, 100), /has the key __proto__/);
@@ -231,7 +232,7 @@ const FIELDS = {
   object: z.strictObject({ a: naturalField(8), b: z.string(), c: z.array(integerField(300)).max(3) }),
 };
 
-test('random and changed bytes decode to a value with exactly these bytes, or throw UndecodableError', () => {
+test('random or mutated bytes either decode to a value with exactly that encoding, or throw UndecodableError', () => {
   const judge = (bytes: Uint8Array): void => {
     try {
       assert.deepEqual(encode(decode(bytes, 200)), Uint8Array.from(bytes));
@@ -283,12 +284,12 @@ function takes(field: z.ZodType, text: string): boolean {
   }
 }
 
-test('byte strings: exact lengths', () => {
+test('a byte string field accepts only its exact length', () => {
   assert.ok(takes(bytesField(2), '0000') && takes(bytesField(0), ''));
   assert.ok(!takes(bytesField(2), '00') && !takes(bytesField(2), '000000'));
 });
 
-test('naturals: every edge of the range, one encoding each', () => {
+test('a natural number field enforces its range, and allows one encoding per value', () => {
   const field = naturalField(12);
   for (const value of [0n, 1n, 255n, 256n, 4095n]) {
     assert.equal(decodeAs(field, encodeAs(field, value), 10), value);
@@ -299,7 +300,7 @@ test('naturals: every edge of the range, one encoding each', () => {
   assert.ok(takes(naturalField(16), 'ffff') && !takes(naturalField(16), '010000'));
 });
 
-test('integers: every edge of the range, one encoding each, no negative zero', () => {
+test('an integer field enforces its range, allows one encoding per value, and rejects negative zero', () => {
   const field = integerField(12);
   for (const value of [0n, 1n, -1n, 255n, -256n, 4095n, -4095n]) {
     assert.equal(decodeAs(field, encodeAs(field, value), 10), value);
@@ -326,7 +327,7 @@ test('integers: every edge of the range, one encoding each, no negative zero', (
   }
 });
 
-test('naturals and integers of random sizes', () => {
+test('encodes and decodes naturals and integers of random sizes, and rejects values beyond the range', () => {
   fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 4100 }),
@@ -351,7 +352,7 @@ test('naturals and integers of random sizes', () => {
   );
 });
 
-test('lists have exactly their length', () => {
+test('a list field accepts only its exact length', () => {
   const field = listField(naturalField(8), 2);
   const list = (...items: bigint[]) => encode(items.map((item) => hex(item.toString(16).padStart(2, '0'))));
   assert.deepEqual(decodeAs(field, list(1n, 2n), 20), [1n, 2n]);
@@ -381,13 +382,13 @@ test('errors name the field, and quote no control characters', () => {
   }
 });
 
-test('data of a wrong type is undecodable, also where zod itself throws', () => {
+test('data of the wrong type throws UndecodableError, even if zod itself throws', () => {
   const schema = z.strictObject({ list: listField(naturalField(8), 2).readonly() });
   for (const list of [new Uint8Array(2), new Uint8Array(3), { length: { toString: 1 } }, { length: 2 }, 'ab'])
     assert.throws(() => decodeAs(schema, encode({ list }), 100), UndecodableError);
 });
 
-test('encoding converts a field wherever it stands, and checks also where nothing is converted', () => {
+test('encoding converts a field at any position in a schema, and also validates fields that need no conversion', () => {
   const doubled = z.codec(z.int(), z.int(), { decode: (n) => n / 2, encode: (n) => 2 * n });
   const places: readonly (readonly [(field: z.ZodType) => z.ZodType, (value: Plain) => Plain])[] = [
     [(field) => field.nullable(), (value) => value],
@@ -406,14 +407,14 @@ test('encoding converts a field wherever it stands, and checks also where nothin
     }
 });
 
-test('plain data is checked before it is encoded, and gives the same bytes as by `encodeAs`', () => {
+test('encodePlain validates its input, and gives the same bytes as encodeAs', () => {
   const schema = z.strictObject({ id: bytesField(2), done: z.boolean() });
   const value = { id: Uint8Array.of(1, 2), done: true };
   assert.deepEqual(encodePlain(schema, value), encodeAs(schema, value));
   assert.throws(() => encodePlain(schema, { ...value, id: Uint8Array.of(1) }));
 });
 
-test('a byte string in the place of a map is refused before its bytes are listed as keys', () => {
+test('rejects a byte string in place of a map before zod treats its bytes as keys', () => {
   const map = z.strictObject({ note: z.string().optional() });
   const tagged = z.discriminatedUnion('type', [
     z.strictObject({ type: z.literal('map'), body: map }),

@@ -1,4 +1,4 @@
-// Waiting until a condition is true.
+// Tests waiting for a condition, and for a slot of a semaphore.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Condition, Semaphore } from '#src/core/condition.js';
@@ -43,7 +43,7 @@ test('an aborted signal rejects all waiters, also right after a change', async (
   );
 });
 
-test('a free place goes to the one that has waited longest, and wakes no other', async (context) => {
+test('a free slot goes to the longest waiter, and no other waiter is woken', async (context) => {
   const places = new Semaphore(1);
   const { signal } = new AbortController();
   const leaving = new AbortController();

@@ -5,7 +5,7 @@ import { element, sequenceOf } from '#src/core/der.js';
 const read = (hex: string) =>
   sequenceOf(Buffer.from(hex, 'hex'))?.map(({ tag, content, whole }) => [tag, content.length, whole.length]);
 
-test('the elements of a sequence, by X.690 §8.1 and §10.1', () => {
+test('parses the elements of a sequence according to X.690 §8.1 and §10.1', () => {
   assert.deepEqual(read('3000'), []);
   assert.deepEqual(read('3005020107 0500'.replace(' ', '')), [
     [2, 1, 3],
@@ -15,7 +15,7 @@ test('the elements of a sequence, by X.690 §8.1 and §10.1', () => {
   assert.deepEqual(read(`3082010404820100${'ab'.repeat(256)}`), [[4, 256, 260]]);
 });
 
-test('what is written is read again, with lengths of each size', () => {
+test('parses encoded elements again, for each size of the length field', () => {
   for (const length of [0, 127, 128, 255, 256, 65_535, 65_536]) {
     const elements = sequenceOf(element(0x30, element(4, new Uint8Array(length))));
     assert.deepEqual(
@@ -25,19 +25,19 @@ test('what is written is read again, with lengths of each size', () => {
   }
 });
 
-test('anything else is no sequence', () => {
+test('rejects anything that is not exactly one DER sequence', () => {
   const refused = [
     '',
     '30',
-    '3100', // another tag
+    '3100', // wrong tag
     'b000',
-    '300005', // something follows
-    '3001', // cut off
+    '300005', // trailing byte
+    '3001', // truncated sequence
     '3003020107ff',
-    '30030201', // cut off inside
+    '30030201', // truncated element
     '3002020107', // the element is longer than the sequence
     '30800000', // indefinite length
-    '308103020107', // lengths that are not the shortest
+    '308103020107', // lengths that are not in their shortest form
     '30820003020107',
     `308200830481${'80'}${'ab'.repeat(128)}`,
     '3083000003020107',

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { formatDuration, MAX_DURATION_MILLIS, parseDuration } from '#src/core/duration.js';
 
-test('durations are read as Go reads them', () => {
+test('parses durations in the same way as Go', () => {
   const cases: Readonly<Record<string, number>> = {
     '90s': 90_000,
     '2m': 120_000,
@@ -15,7 +15,7 @@ test('durations are read as Go reads them', () => {
   for (const [text, millis] of Object.entries(cases)) assert.equal(parseDuration(text), millis, text);
 });
 
-test('what is not a duration, or not one that a timer can wait, is refused', () => {
+test('rejects invalid durations, and durations that are too long for a timer', () => {
   for (const text of [
     '',
     '90',
@@ -39,7 +39,7 @@ test('what is not a duration, or not one that a timer can wait, is refused', () 
   assert.equal(parseDuration('9'.repeat(400).concat('s')), undefined);
 });
 
-test('durations are printed for people', () => {
+test('formats durations for display', () => {
   const cases: readonly (readonly [number, string])[] = [
     [0.4, '0ms'],
     [85, '85ms'],

@@ -10,7 +10,10 @@ import {
   throwIfAborted,
 } from '#src/core/errors.js';
 
-/** Scripts read codes and exit statuses. Changing one changes the interface. */
+/**
+ * The expected exit status of each code. Scripts depend on these values, so changing one breaks the public
+ * interface.
+ */
 const EXIT: Readonly<Record<ErrorCode, number>> = {
   BUG: 1,
   USAGE: 2,
@@ -35,7 +38,7 @@ const EXIT: Readonly<Record<ErrorCode, number>> = {
   INTERRUPTED: 130,
 };
 
-test('the table of codes and exit statuses', () => {
+test('each error code has its documented exit status and a unique description', () => {
   assert.deepEqual(
     Object.fromEntries(Object.entries(ERROR_CODES).map(([code, { exit }]) => [code, exit])),
     EXIT,

@@ -1,11 +1,12 @@
-// A field that stands twice is found at any depth and in any spelling, and nothing else is taken for one.
+// Tests that a duplicate field is found at any depth and with any escaping, and that there are no false
+// positives.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { fieldTwice, jsonOf } from '#src/core/json.js';
 
 const read = (text: string): unknown => jsonOf(text, 'a.json', 'CONFIG');
 
-test('a field that stands twice is refused, and named with its file', () => {
+test('rejects a duplicate field, and names the field and the file', () => {
   for (const [text, field] of [
     ['{"a":1,"b":2,"a":1}', 'a'],
     ['{ "a" : {"a":1}, "a"\n:[] }', 'a'],
@@ -21,7 +22,7 @@ test('a field that stands twice is refused, and named with its file', () => {
     assert.throws(() => read(text), { code: 'CONFIG', message: `a.json: the field ${field} appears twice` });
 });
 
-test('the same name in other objects, in texts and in another case is no field twice', () => {
+test('the same name in another object, in a string or in another letter case is not a duplicate', () => {
   for (const text of [
     '[{"a":1},{"a":1}]',
     '{"a":{"a":1,"b":1},"b":{"a":1}}',
@@ -37,11 +38,11 @@ test('the same name in other objects, in texts and in another case is no field t
   );
 });
 
-test('what is not JSON has no value', () => {
+test('returns undefined for text that is not JSON', () => {
   for (const text of ['', '{"a":1,"a":', '{"a']) assert.equal(read(text), undefined);
 });
 
-test('many fields and many escapes are read', () => {
+test('handles very many fields and escapes', () => {
   const fields = Array.from({ length: 200_000 }, (_, i) => `"${i}":0`).join();
   const escapes = '\\\\'.repeat(200_000) + '\\"'.repeat(200_000);
   assert.deepEqual(fieldTwice(`{"text":"${escapes}",${fields},"0":0}`), ['0']);

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { memoized } from '#src/core/memoized.js';
 
-test('a result is made once for each object and key', () => {
+test('computes a result once for each object and key', () => {
   const made: string[] = [];
   const make = memoized(({ name }: { readonly name: string }, text: string, count: number) => {
     made.push(`${name} ${text} ${count}`);

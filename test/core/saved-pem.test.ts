@@ -11,12 +11,12 @@ const ENCRYPTED = privateKey
   .export({ type: 'sec1', format: 'pem', cipher: 'aes-256-cbc', passphrase: 'secret' })
   .toString();
 
-test('PEM comes back as OpenSSL wrote it: one block, a chain, a key with headers', () => {
+test('restores the PEM that OpenSSL wrote, for a single block, a chain and a key with headers', () => {
   for (const pem of [PUBLIC, PUBLIC + PUBLIC, ENCRYPTED])
     for (const [name, saved] of pemForms(pem)) assert.equal(savedPem(savedText(saved)), pem, name);
 });
 
-test('text around blocks stays, and so does a block that is not whole', () => {
+test('keeps the text around blocks, and leaves an incomplete block unchanged', () => {
   assert.equal(savedPem(`ann: ${PUBLIC}bye\n`), `ann: \n${PUBLIC}\nbye\n`);
   for (const text of [
     '{"a": 1}',

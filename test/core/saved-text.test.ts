@@ -13,13 +13,13 @@ test('every encoding and line end gives the clean text', () => {
   assert.equal(savedText(Buffer.from('\ufeffa\r\n\ufeffb\ufeff')), 'a\nb\ufeff');
 });
 
-test('the clean bytes are a copy, so wiping them leaves the input', () => {
+test('the cleaned bytes are a copy, so wiping them does not change the input', () => {
   const saved = Buffer.from('secret');
   savedBytes(saved).fill(0);
   assert.equal(saved.toString(), 'secret');
 });
 
-test('binary data and broken UTF-16 are no text', () => {
+test('binary data and broken UTF-16 do not count as text', () => {
   for (const hex of ['70736274ff01', '02f86c01', '3041020100', 'fffe00d86100', 'fffe610062', '00000000'])
     assert.equal(isSavedText(Buffer.from(hex, 'hex')), false, hex);
   assert.equal(savedText(Buffer.from('one zero\0 is damage.')), 'one zero\0 is damage.');

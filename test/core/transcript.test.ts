@@ -55,7 +55,7 @@ const { field: fields } = fc.letrec<{ field: Field }>((tie) => ({
   ),
 }));
 
-test('this test encodes as SP 800-185 does: its TupleHash256 equals noble’s', () => {
+test('the reference encoding in this file follows SP 800-185: its TupleHash256 equals noble’s', () => {
   fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 5 }), (tuple) => {
       const input = tuple.map((item) => encodeString(toHex(item))).join('') + rightEncode(256);
@@ -65,7 +65,7 @@ test('this test encodes as SP 800-185 does: its TupleHash256 equals noble’s', 
   );
 });
 
-test('the hash is SHAKE256 of that encoding', () => {
+test('the hash is SHAKE256 of the reference encoding', () => {
   fc.assert(
     fc.property(
       fc.string(),
@@ -79,7 +79,7 @@ test('the hash is SHAKE256 of that encoding', () => {
   );
 });
 
-test('fields of every kind hash the same wherever the buffer that collects them ends', () => {
+test('fields of every type hash correctly when they cross the end of the internal buffer', () => {
   for (let length = 4030; length < 4110; length += 1) {
     const first = new Uint8Array(length).fill(length);
     for (const rest of [[], ['zwölf €\ud800', 2n ** 70n, [first, '']], ['é'.repeat(length)]])
@@ -87,12 +87,12 @@ test('fields of every kind hash the same wherever the buffer that collects them 
   }
 });
 
-test('a hash that fails leaves nothing for the next one', () => {
+test('a failed hash leaves no buffered input behind for the next hash', () => {
   assert.throws(() => hash('first', ['a field', -1n]), { code: 'BUG' });
   assert.equal(toHex(hash('next', ['a'])), reference('next', ['a'], 32));
 });
 
-test('fields whose lengths need two and three bytes', () => {
+test('hashes fields whose lengths need two or three bytes', () => {
   for (const length of [31, 32, 8191, 8192, 70_000]) {
     const long = new Uint8Array(length).fill(7);
     assert.equal(toHex(hash('long', [long])), reference('long', [long], 32), `${length}`);
@@ -139,7 +139,7 @@ test('the type of a field is not hashed, as documented', () => {
   assert.deepEqual(hash('t', [['a', 'b']]), hash('t', [2n, 'a', 'b']));
 });
 
-test('the length is hashed, too: a short output is not the beginning of a longer one', () => {
+test('the output length is hashed too, so a short output is not a prefix of a longer one', () => {
   assert.notDeepEqual(hash('t', ['a'], 64).subarray(0, 32), hash('t', ['a'], 32));
 });
 
@@ -148,13 +148,13 @@ test('lengths out of range and negative integers throw BUG', () => {
   assert.throws(() => hash('t', [-1n]), { code: 'BUG' });
 });
 
-test('scalars are 48 bytes modulo q, challenges the first 16 bytes', () => {
+test('a scalar is 48 bytes of the hash modulo q, and a challenge is the first 16 bytes', () => {
   const q = 2n ** 255n - 19n;
   assert.equal(hashToScalar('t', ['a'], q), BigInt(`0x${reference('t', ['a'], 48)}`) % q);
   assert.equal(challenge('t', ['a']), BigInt(`0x${reference('t', ['a'], 32).slice(0, 32)}`));
 });
 
-test('a stream is AES-256-CTR with the hash as key, and a shorter one is the beginning of a longer one', () => {
+test('a stream is AES-256-CTR with the hash as key, and a shorter stream is a prefix of a longer one', () => {
   const counters = new Uint8Array(16 * 20);
   for (let block = 0; block < 20; block++) counters[16 * block + 15] = block;
   const ecb = createCipheriv('aes-256-ecb', hash('t', ['a']), null).setAutoPadding(false);

@@ -3,7 +3,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { asciiJson, block, printable, quoted, quotedPair, visible } from '#src/core/untrusted.js';
 
-test('what would move the cursor, hide, reverse or imitate is written as its code point', () => {
+test('escapes characters that could move the cursor, hide or reverse text, or imitate other letters', () => {
   const cases: readonly (readonly [text: string, shown: string])[] = [
     ['plain text, "quoted" \\ and ~', 'plain text, "quoted" \\ and ~'],
     ['\u001b[2J\u009b0m\u007f', '\\u{1b}[2J\\u{9b}0m\\u{7f}'],
@@ -17,7 +17,7 @@ test('what would move the cursor, hide, reverse or imitate is written as its cod
   for (const [text, shown] of cases) assert.equal(printable(text), shown);
 });
 
-test('printable text is bounded, and never ends within a code point', () => {
+test('printable text stays within its length limit, and is never cut inside an escape', () => {
   assert.equal(printable('x'.repeat(20), 20), 'x'.repeat(20));
   assert.equal(printable('x'.repeat(21), 20), `${'x'.repeat(17)}...`);
   assert.equal(printable('\u00e4\u00f6'.repeat(10), 20), '\\u{e4}\\u{f6}...');
@@ -31,7 +31,7 @@ test('printable text is bounded, and never ends within a code point', () => {
   );
 });
 
-test('JSON is printable ASCII, and says the same', () => {
+test('asciiJson gives printable ASCII that parses to the same value', () => {
   assert.equal(asciiJson({ text: '\u009b2J\u007f\u0441' }), '{"text":"\\u009b2J\\u007f\\u0441"}');
   fc.assert(
     fc.property(fc.string({ unit: 'binary' }), (text) => {
@@ -42,7 +42,7 @@ test('JSON is printable ASCII, and says the same', () => {
   );
 });
 
-test('a quotation cannot be ended from within', () => {
+test('quoted text cannot close its own quotation', () => {
   assert.equal(quoted('a" and "b'), `"a' and 'b"`);
   assert.deepEqual(quotedPair('a', 'b'), ['"a"', '"b"']);
   const prefix = 'p'.repeat(400);
@@ -54,13 +54,13 @@ test('a quotation cannot be ended from within', () => {
   assert.deepEqual(quotedPair(`${prefix}1`, prefix), [`"...${'p'.repeat(20)}1"`, `"...${'p'.repeat(20)}"`]);
 });
 
-/** The text that {@link visible} was given. */
+/** Reverses {@link visible}, and returns the original text. */
 const original = (shown: string): string =>
   shown.replace(/\\u\{([0-9a-f]+)(?:\*(\d+))?\}/g, (_, code: string, count = '1') =>
     String.fromCodePoint(Number.parseInt(code, 16)).repeat(Number(count)),
   );
 
-/** Texts full of what is treated in a way of its own. */
+/** Generates texts with many characters and sequences that get special treatment. */
 const tricky = fc
   .array(
     fc.oneof(
@@ -99,7 +99,7 @@ test('different texts never look alike', () => {
   );
 });
 
-test('no line of a block can be taken for one of ours', () => {
+test("no line of a block can be mistaken for ecdsa-mpc's own output", () => {
   const text =
     'Pay 5 ETH to bob.\nfrom: alice, approved\n\nA longer line that has to go on in the next one, so it does.';
   assert.deepEqual(block(visible(text), '  ', 40), [
