@@ -1,4 +1,7 @@
-/** How wallets and block explorers name a key: addresses on Ethereum and Bitcoin, and extended public keys. */
+/**
+ * Computes the identifiers by which wallets and block explorers know a key: its Ethereum and Bitcoin
+ * addresses, and its extended public keys.
+ */
 
 import { onDemand } from '../core/on-demand.js';
 import type { Point } from '../crypto/curve/curve.js';
@@ -10,13 +13,19 @@ import { isSolanaAddress } from './solana/address.js';
 const loadTaproot = onDemand('chains', () => import('./bitcoin/taproot.js'));
 
 export interface Addresses {
-  /** `0x` and 40 hex digits, whose case is a checksum (EIP-55). A key on BIP-340 has none. */
+  /**
+   * The Ethereum address: `0x` and 40 hex digits, with the mixed-case checksum of EIP-55. Absent for a
+   * BIP-340 key.
+   */
   readonly ethereum?: string;
-  /** P2WPKH (BIP-141, BIP-173): `bc1q…` on the main network. On BIP-340 it is Taproot (BIP-86, BIP-350): `bc1p…`. */
+  /**
+   * The Bitcoin address. For a secp256k1 key it is P2WPKH (BIP-141, BIP-173), `bc1q…` on the main network.
+   * For a BIP-340 key it is Taproot (BIP-86, BIP-350), `bc1p…`.
+   */
   readonly bitcoin: string;
 }
 
-/** The addresses of a public key; `undefined` on other curves than secp256k1 and BIP-340. */
+/** Returns the addresses of a public key, or undefined if its curve is neither secp256k1 nor BIP-340. */
 export async function addressesOf(publicKey: Point, network?: NetworkName): Promise<Addresses | undefined> {
   if (publicKey.curve.name === 'BIP-340') {
     const { Address } = await loadBtcSigner();
@@ -34,19 +43,27 @@ export async function addressesOf(publicKey: Point, network?: NetworkName): Prom
 }
 
 /**
- * The same extended public key (BIP-32) in two forms. With either, a wallet shows the balance and new addresses of a key
- * without being able to spend: for receiving it derives 0/0, 0/1, … below the key, for change 1/0, 1/1, …
+ * One extended public key (BIP-32) in two encodings. With either, a wallet can show the key's balance and
+ * create new addresses, but cannot spend. The wallet derives receiving addresses at 0/0, 0/1, … and change
+ * addresses at 1/0, 1/1, …
  */
 export interface ExtendedPublicKeys {
-  /** `xpub…` or `tpub…`. Does not say which kind of address belongs to the key: choose native SegWit in the wallet, or Taproot on BIP-340. */
+  /**
+   * The `xpub…` or `tpub…` encoding. It does not specify an address type, so the user must choose one in the
+   * wallet: native SegWit, or Taproot for a BIP-340 key.
+   */
   readonly xpub: string;
-  /** `zpub…` or `vpub…` (SLIP-0132), for wallets that offer no choice and take an `xpub` for old addresses (`1…`). A key on BIP-340 has none. */
+  /**
+   * The `zpub…` or `vpub…` encoding (SLIP-0132), for wallets that offer no choice of address type and derive
+   * legacy addresses (`1…`) from an `xpub`. Absent for a BIP-340 key.
+   */
   readonly zpub?: string;
 }
 
 /**
- * The extended public keys at `path` below `root`; `undefined` on other curves than secp256k1 and BIP-340. The root has depth 0, no
- * parent fingerprint and child number 0, like the master key of a wallet.
+ * Returns the extended public keys at `path` below `root`, or undefined if the curve is neither secp256k1 nor
+ * BIP-340. The root is encoded like the master key of a wallet: with depth 0, no parent fingerprint and child
+ * number 0.
  */
 export async function extendedPublicKeysOf(
   root: ExtendedKey,
@@ -69,14 +86,17 @@ export const isSegwit = (text: string): boolean =>
   /^((bc|tb|bcrt)1[0-9a-z]{11,87}|(BC|TB|BCRT)1[0-9A-Z]{11,87})$/.test(text);
 
 /**
- * An address of Ethereum, Bitcoin or Solana in the spelling by which it can be compared: the first and those of SegWit have no
- * difference between cases, all others do. `undefined` for a text that cannot be one. Checks no checksum.
+ * Normalises an Ethereum, Bitcoin or Solana address so that it can be compared as a string. Ethereum and
+ * SegWit addresses are case-insensitive, and are converted to lower case. All other addresses are
+ * case-sensitive, and are returned unchanged. Returns undefined if the text cannot be an address. Does not
+ * verify checksums.
  */
 export function plainAddress(text: string): string | undefined {
   if (/^0x[0-9a-fA-F]{40}$/.test(text)) return text.toLowerCase();
   if (isSegwit(text)) return text.toLowerCase();
   if (isSolanaAddress(text)) return text;
-  // Those of the test networks begin with m, n, 2M or 2N, and have one length.
+  // Base58 addresses of the main network begin with 1 or 3. On the test networks they begin with m, n, 2M or
+  // 2N, and 33 more characters follow.
   const isBase58 = /^[1-9A-HJ-NP-Za-km-z]{26,35}$/.test(text);
   return isBase58 && /^([13]|([mn]|2[MN]).{33}$)/.test(text) ? text : undefined;
 }

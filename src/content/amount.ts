@@ -1,7 +1,13 @@
-/** Amounts: integers in the smallest unit, exact decimal numbers for people and rules. */
+/**
+ * Converts amounts between integers in an asset's smallest unit and the exact decimal strings that approvers
+ * and rules see.
+ */
 import { invariant } from '../core/errors.js';
 
-/** `value` with `decimals` digits behind the point, without superfluous zeros: 1500000 with 6 is `1.5`. */
+/**
+ * Formats `value` with `decimals` decimal places, and removes trailing zeros. For example, 1500000 with 6
+ * decimals is `1.5`.
+ */
 export function decimal(value: bigint, decimals: number): string {
   const digits = value.toString().padStart(decimals + 1, '0');
   const point = digits.length - decimals;
@@ -9,10 +15,10 @@ export function decimal(value: bigint, decimals: number): string {
   return fraction === '' ? digits.slice(0, point) : `${digits.slice(0, point)}.${fraction}`;
 }
 
-/** No amount has more digits behind the point: see `Token`. */
+/** The maximum number of decimal places of an amount. See {@link Token}. */
 export const DIGITS = 78;
 
-/** The value of a decimal number without sign and exponent, exact: in units of 10^-78. */
+/** Parses a decimal number that has no sign or exponent. Returns its exact value in units of 10^-78. */
 export function unitsOf(text: string): bigint {
   const [, whole, fraction = ''] = /^(\d+)(?:\.(\d+))?$/.exec(text) ?? [];
   invariant(
@@ -22,7 +28,7 @@ export function unitsOf(text: string): bigint {
   return BigInt(whole + fraction.padEnd(DIGITS, '0'));
 }
 
-/** The sum of decimal numbers, exact. */
+/** Returns the exact sum of decimal numbers. */
 export const sumOf = (amounts: readonly string[]): string =>
   decimal(
     amounts.reduce((sum, amount) => sum + unitsOf(amount), 0n),

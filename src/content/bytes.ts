@@ -1,9 +1,11 @@
-/** `bytes`: any message. The approver sees it as text where it is one, else in hex. */
+/**
+ * The message type `bytes`: any message. Approvers see it as text if it is valid UTF-8, and in hex otherwise.
+ */
 import { toHex } from '../core/bytes.js';
 import { visible } from '../core/untrusted.js';
 import { countOf, excerpt, type Kind, one, sha256, utf8 } from './kind.js';
 
-/** Longest message that is shown in hex: nobody compares more. */
+/** The maximum size of a message that is shown in hex. No approver would compare a longer hex string. */
 const MAX_HEX_BYTES = 1024;
 const MAX_TEXT_BYTES = 1024 * 1024;
 

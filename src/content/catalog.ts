@@ -1,33 +1,42 @@
-/** What an organisation has listed for its readers. Names, units and functions come from here, never from what is to be signed. */
+/**
+ * The catalog: the tokens, chains, contracts and wallets that an organisation has listed in its
+ * configuration. Decoders take names, units and function signatures from the catalog, and never from the
+ * message to be signed.
+ */
 
-/** The id of a chain like Ethereum (EIP-155), or Solana, which has none. */
+/** The id of an EVM chain (EIP-155), or `solana`, because Solana has no chain id. */
 export type ChainId = number | 'solana';
 
 export interface Token {
   readonly chain: ChainId;
-  /** Of its contract: `0x` and 40 hex digits. On Solana, of its mint. */
+  /** The address of the token contract (`0x` and 40 hex digits), or of the mint on Solana. */
   readonly address: string;
   readonly symbol: string;
-  /** How many digits of an amount stand behind the point. */
+  /** The number of decimal places of an amount. */
   readonly decimals: number;
 }
 
-/** A chain like Ethereum. */
+/** An EVM chain: Ethereum, or a chain that is compatible with it. */
 export interface Chain {
   readonly chain: number;
   readonly name: string;
-  /** The symbol of its own coin. */
+  /** The symbol of the chain's native coin. */
   readonly coin: string;
 }
 
-/** A function that may be called. `amount` and `to` name arguments; `asset` is a symbol, or names an argument. */
+/**
+ * A contract function that may be called. `amount` and `to` are names of arguments. `asset` is either a
+ * symbol or the name of an argument.
+ */
 export interface ListedFunction {
-  /** As Solidity declares it: `function deposit(uint256 assets, address receiver)`. */
+  /** The Solidity declaration, such as `function deposit(uint256 assets, address receiver)`. */
   readonly abi: string;
   readonly asset?: string | undefined;
   readonly amount?: string | undefined;
   readonly to?: string | undefined;
-  /** What other arguments are counted in, by their names: as `asset`, or `time`. */
+  /**
+   * The units of other arguments, by argument name. Each unit is either written like `asset`, or is `time`.
+   */
   readonly units?: Readonly<Record<string, string>> | undefined;
 }
 
@@ -35,15 +44,17 @@ export interface Contract {
   readonly chain: number;
   readonly address: string;
   readonly name: string;
-  /** Whether an account may run the code of this contract as its own. */
+  /**
+   * Whether an account may delegate to this contract (EIP-7702), and so run the contract's code as its own.
+   */
   readonly delegate?: boolean | undefined;
   readonly functions: readonly ListedFunction[];
 }
 
-/** A Bitcoin wallet of several keys. */
+/** A Bitcoin multisig wallet. */
 export interface Wallet {
   readonly name?: string | undefined;
-  /** Its output descriptor (BIP-380). */
+  /** The wallet's output descriptor (BIP-380). */
   readonly descriptor: string;
 }
 
@@ -54,7 +65,7 @@ export interface Catalog {
   readonly wallets: readonly Wallet[];
 }
 
-/** Only the catalog of a file that has more. */
+/** Extracts the catalog from a configuration object that also has other fields. */
 export const catalogOf = ({ tokens, chains, contracts, wallets }: Catalog): Catalog => ({
   tokens,
   chains,

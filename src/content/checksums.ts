@@ -1,6 +1,7 @@
 /**
- * The checksums of addresses, which find mistakes in typing: EIP-55 on Ethereum; Base58Check, Bech32 (BIP-173) and Bech32m
- * (BIP-350) on Bitcoin. Files are checked while a party starts, so this loads none of the libraries for wallets.
+ * Verifies address checksums, which detect typing errors: EIP-55 on Ethereum, and Base58Check, Bech32
+ * (BIP-173) and Bech32m (BIP-350) on Bitcoin. A party validates the addresses in its configuration at
+ * startup, so this file imports no wallet library, which would slow the start.
  */
 
 import { keccak_256 } from '@noble/hashes/sha3.js';
@@ -9,10 +10,13 @@ import { isSegwit, plainAddress } from './addresses.js';
 import { sha256 } from './kind.js';
 import { isSolanaAddress } from './solana/address.js';
 
-/** Whether `text` has the form of an address and a checksum that does not fit. False for all other texts. */
+/**
+ * Whether `text` looks like an address but has an invalid checksum. Returns false for a text that is not an
+ * address.
+ */
 export function hasWrongChecksum(text: string): boolean {
   if (/^0x[0-9a-fA-F]{40}$/.test(text)) return !isEip55(text.slice(2));
-  // An address of Solana has no checksum, and may begin like one of Bitcoin.
+  // A Solana address has no checksum. Test for it first, because it can begin like a Bitcoin address.
   if (isSolanaAddress(text) && !isSegwit(text)) return false;
   if (/^(bc|tb|bcrt)1[0-9a-z]{11,87}$/i.test(text)) return !isBech32(text);
   return plainAddress(text) !== undefined && base58Payload(text, 21) === undefined;
@@ -20,7 +24,11 @@ export function hasWrongChecksum(text: string): boolean {
 
 const hasOneCase = (text: string): boolean => text === text.toLowerCase() || text === text.toUpperCase();
 
-/** An address in one case has no checksum. Otherwise a letter is a capital where the hash has a digit from 8. */
+/**
+ * Verifies the EIP-55 checksum: a letter must be upper case exactly if the hash's hex digit at the same
+ * position is 8 or higher. An address that is all lower case or all upper case has no checksum, and is
+ * accepted.
+ */
 function isEip55(digits: string): boolean {
   if (hasOneCase(digits)) return true;
   const lower = digits.toLowerCase();
@@ -35,7 +43,9 @@ const BECH32_GENERATOR = [0x3b6a57b2, 0x26508e6d, 0x1ea119fa, 0x3d4233dd, 0x2a14
 const BECH32 = 1;
 const BECH32M = 0x2bc830a3;
 
-/** Version 0 of SegWit uses Bech32, and later versions use Bech32m. */
+/**
+ * Verifies the checksum of a SegWit address. Witness version 0 uses Bech32, and later versions use Bech32m.
+ */
 function isBech32(address: string): boolean {
   const end = address.indexOf('1');
   const prefix = Array.from(address.slice(0, end).toLowerCase(), (letter) => letter.charCodeAt(0));
@@ -58,8 +68,11 @@ function isBech32(address: string): boolean {
 const BASE58_DIGITS = '123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz';
 
 /**
- * The `length` bytes that `text` stands for in Base58Check, if it does: 21 for an address. The first 4 bytes of their double
- * SHA-256 follow them. Each zero byte at the start is written as `1`.
+ * Decodes Base58Check, and returns the payload. Returns undefined if `text` is invalid, or if the payload
+ * does not have `length` bytes (21 for an address).
+ *
+ * In this encoding, the payload is followed by the first 4 bytes of its double SHA-256, and each leading zero
+ * byte is written as `1`.
  */
 export function base58Payload(text: string, length: number): Uint8Array | undefined {
   const places = Array.from(text, (digit) => BASE58_DIGITS.indexOf(digit));

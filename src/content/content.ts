@@ -1,15 +1,21 @@
 /**
- * What can be signed. Whoever asks for a signature names a kind and gives the whole message; every signer reads it here
- * for itself, and gets the digests only of what it could read completely:
+ * This folder decodes the messages that ecdsa-mpc signs. A requester names a message type and supplies the
+ * whole message. Every party decodes the message itself, and obtains the digests to sign only if it could
+ * decode all of it.
  *
- *     const key = signingKeyOf(X, chainCode);
- *     const reading = await readContent('ethereum', message, { key, tokens });
- *     reading.summary                                   // one line, for lists
- *     for (const line of describe(reading)) …           // all that an approver has to see
- *     reading.facts                                     // what rules judge
- *     for (const { digest, path } of reading.digests) … // what is signed, by which derived key
+ * {@link readContent} is the entry point. Its result has a one-line `summary` for lists, the `fields` that an
+ * approver has to see (formatted by {@link describe}), the decoded fields that rules evaluate (`facts`), and
+ * the `digests` to sign, each with the derivation path of its key.
  *
- * A new kind is a file beside this one and a line in {@link KINDS}. docs/reference/message-types.md describes all of them.
+ * - `kind.ts` defines the interface that every message type implements.
+ * - `bytes.ts`, `text.ts`, `digest.ts`, `jwt.ts`, `dsse.ts` and `ssh.ts` each implement one message type. The
+ *   other types are in the subfolders `bitcoin`, `ethereum`, `solana`, `ssh` and `x509`.
+ * - `forms.ts` converts input formats such as hex, and `signed.ts` assembles the signed result.
+ * - `catalog.ts` defines the listed tokens, chains, contracts and wallets, and `grave.ts` defines the risk
+ *   flags.
+ *
+ * To add a message type, create a file for it and add a line to {@link KINDS}.
+ * docs/reference/message-types.md describes all types.
  */
 
 import { MpcError } from '../core/errors.js';
@@ -64,7 +70,7 @@ export const KINDS = {
   digest,
 } satisfies Readonly<Record<KindName, Kind>>;
 
-/** What a key signs unless its users say otherwise, and what keys of version 0.1.0 sign. */
+/** The message types that a new key signs by default. Keys created by version 0.1.0 also sign these types. */
 export const DEFAULT_KINDS: readonly KindName[] = ['bytes'];
 
 export const defaultKindsOn = (curve: CurveName): KindName[] =>
@@ -75,8 +81,9 @@ export const curvesOf = ({ curves = ECDSA_CURVES }: Kind): readonly CurveName[] 
 const ALL = Object.entries(KINDS) as readonly (readonly [KindName, Kind])[];
 
 /**
- * The bytes of a message of kind `name` that a tool has written in one of its forms, such as hex. Any other message comes
- * back as it is, for the reader to judge. Only the party that asks converts: its peers get the result.
+ * Converts a message from an input format that its type accepts, such as hex, to raw bytes. A message in any
+ * other format is returned unchanged, and the decoder then accepts or rejects it. Only the initiator
+ * converts. Its peers receive the raw bytes.
  */
 export function plainMessage(name: KindName, message: Uint8Array): Uint8Array {
   const { forms }: Kind = KINDS[name];
@@ -85,16 +92,22 @@ export function plainMessage(name: KindName, message: Uint8Array): Uint8Array {
   return forms.inner?.(bytes) ?? bytes;
 }
 
-/** The kind that `message` has the shape of, in any form. For errors only: no kind is ever chosen by looks. */
+/**
+ * Guesses the type of `message` from its shape, in any input format. The guess is used only in error
+ * messages, and never selects the type that is signed.
+ */
 export function kindByLooks(message: Uint8Array): KindName | undefined {
   const text = textIn(message);
-  // Any 32 bytes fit a digest.
+  // Skip the raw-bytes test for `digest`, because it would match every 32-byte message.
   const isOf = (name: KindName, forms: Forms) =>
     (name !== 'digest' && forms.fits(message)) || decoded(forms, text) !== undefined;
   return ALL.find(([name, { forms }]) => forms !== undefined && isOf(name, forms))?.[0];
 }
 
-/** A reader's refusal, with the cause that the shape of the message shows. */
+/**
+ * Adds a likely cause to a decoder's error: the message looks like another type, or its text encoding is
+ * malformed.
+ */
 function explained(error: MpcError, name: KindName, message: Uint8Array): MpcError {
   const { forms }: Kind = KINDS[name];
   const other = kindByLooks(message);
@@ -115,8 +128,9 @@ function explained(error: MpcError, name: KindName, message: Uint8Array): MpcErr
 }
 
 /**
- * What `message` is as one of `name`. The caller has checked that the key signs that kind.
- * Throws `CONTENT` when the reader does not understand all of it, or when it could pass for something else.
+ * Decodes `message` as the message type `name`. The caller must have checked that the key may sign that type.
+ * Throws `CONTENT` if the decoder does not understand the whole message, or if the signature could also be
+ * valid for something else.
  */
 export async function readContent(name: KindName, message: Uint8Array, context: Context): Promise<Reading> {
   const kind: Kind = KINDS[name];
@@ -128,7 +142,9 @@ export async function readContent(name: KindName, message: Uint8Array, context: 
       'the message has 32 bytes: its signature could be a payment on Bitcoin, which signs the hash of a hash',
       'sign a longer or shorter message; sign Bitcoin payments as type bitcoin',
     );
-  // These kinds fix so many bytes that nobody can find a hash which their decoders accept.
+  // Ed25519 signs the message itself, so a message of 32 or 64 bytes could be the hash of something else. SSH
+  // messages and JWTs are exempt: their formats fix so many bytes that nobody can find a hash which their
+  // decoders accept.
   const isStructured = name === 'ssh' || name === 'jwt';
   if (curve === 'Ed25519' && !kind.anything && !isStructured && [32, 64].includes(message.length))
     throw refusal(
@@ -147,9 +163,12 @@ export async function readContent(name: KindName, message: Uint8Array, context: 
 }
 
 /**
- * Judges the kinds that one key is to sign. Kinds whose messages are hashed alike must not be able to stand in for one
- * another: whoever may have one of them signed would get the others past their rules.
- * Throws `USAGE` for no kind, one that is named twice or is of no use on `curve`, and kinds that must not stand together.
+ * Validates the list of message types for one key. If two types use the same hash function, no message may be
+ * valid as both. Otherwise a requester who is allowed one type could obtain a signature for the other type,
+ * and bypass its rules.
+ *
+ * Throws `USAGE` if the list is empty, has a duplicate, has a type that `curve` does not support, or has
+ * types that must not share a key.
  */
 export function checkKinds(names: readonly KindName[], curve: CurveName): void {
   const refuse = (message: string, hint: string) => new MpcError('USAGE', message, { hint });
@@ -173,7 +192,7 @@ export function checkKinds(names: readonly KindName[], curve: CurveName): void {
         'create a separate key for each message type',
       );
   }
-  // A text can hold all that an attestation says, and would be judged by other rules.
+  // A DSSE message is also a valid text. Signed as `text`, it would bypass the rules for attestations.
   if (names.includes('dsse') && names.includes('text'))
     throw refuse(
       'a key that signs dsse must not sign text: an attestation is a text, too',
@@ -181,12 +200,13 @@ export function checkKinds(names: readonly KindName[], curve: CurveName): void {
     );
 }
 
-/** Longest name beside which the values of the others are aligned. */
+/** The maximum length of a field name that counts when the values are aligned in a column. */
 const MAX_COLUMN = 26;
 
 /**
- * All of a reading as lines of at most `width` characters, the summary first. Lines after the first are indented, and
- * marked where they hold a longer text of others, so that none can be taken for one of the program's own.
+ * Formats a decoded message as lines of at most `width` characters: first the summary, then the fields. All
+ * lines after the first are indented. Multi-line values also get a marker on each line, so that text from the
+ * message cannot be mistaken for output of ecdsa-mpc.
  */
 export function describe({ summary, fields }: Pick<Reading, 'summary' | 'fields'>, width = WIDTH): string[] {
   const column = fields.reduce(

@@ -1,4 +1,7 @@
-/** Output descriptors (BIP-380, BIP-382, BIP-386, BIP-389), from which a Bitcoin wallet watches a key and writes PSBTs for it. */
+/**
+ * Creates output descriptors (BIP-380, BIP-382, BIP-386, BIP-389). A Bitcoin wallet imports them to watch a
+ * key and to prepare PSBTs for it.
+ */
 
 import { toHex } from '../core/bytes.js';
 import { onDemand } from '../core/on-demand.js';
@@ -8,31 +11,45 @@ import { loadRipemd } from './packages.js';
 
 const loadTaproot = onDemand('chains', () => import('./bitcoin/taproot.js'));
 
-/** All are native SegWit, or Taproot on BIP-340, and end with their checksum. A key without a chain code has only `address`. */
+/**
+ * The descriptors of a key, each with its checksum. They describe native SegWit addresses, or Taproot
+ * addresses for a BIP-340 key. A key without a chain code has only `address`.
+ */
 export interface Descriptors {
-  /** The keys 0/0, 0/1, … below the key. */
+  /** The descriptor of the receiving addresses, at 0/0, 0/1, … below the key. */
   readonly receive?: string | undefined;
-  /** The keys 1/0, 1/1, … */
+  /** The descriptor of the change addresses, at 1/0, 1/1, … below the key. */
   readonly change?: string | undefined;
-  /** Both in one descriptor. */
+  /** One descriptor for both the receiving and the change addresses. */
   readonly wallet?: string | undefined;
-  /** The one address of the key itself. */
+  /** The descriptor of the key's own single address. */
   readonly address: string;
 }
 
 export interface WatchedKey {
-  /** Of the stored key, which stands where wallets have their master key: 8 hex digits (BIP-32). */
+  /**
+   * The BIP-32 fingerprint of the stored key, as 8 hex digits. Wallets treat the stored key as their master
+   * key.
+   */
   readonly fingerprint: string;
   readonly descriptors: Descriptors;
-  /** `[fingerprint/path]xpub`: the key as a cosigner of a multisig wallet. A key on BIP-340 cannot be one. */
+  /**
+   * The expression `[fingerprint/path]xpub`, which names the key as a cosigner in a multisig descriptor.
+   * Absent for a BIP-340 key, which cannot be a cosigner.
+   */
   readonly keyExpression?: string | undefined;
-  /** On BIP-340: the key, x-only in hex, as PSBTs name it. */
+  /** For a BIP-340 key: the x-only internal key in hex, as it appears in PSBTs. */
   readonly internalKey?: string;
-  /** On BIP-340: the x-only key in its address, under which its signatures verify. */
+  /**
+   * For a BIP-340 key: the x-only output key, which appears in the address and under which signatures verify.
+   */
   readonly outputKey?: string;
 }
 
-/** What a wallet needs of the key at `path` below `key`, which is on secp256k1 or BIP-340. `xpub` is that of the key at `path`. */
+/**
+ * Returns the data that a wallet needs to watch the key at `path` below `key`. The curve must be secp256k1 or
+ * BIP-340. `xpub` is the extended public key at `path`.
+ */
 export async function watchedKeyOf(
   key: SigningKey,
   path: Path,
@@ -70,14 +87,17 @@ const CHARACTERS =
 const CHECKSUM_CHARACTERS = 'qpzry9x8gf2tvdw0s3jn54khce6mua7l';
 const GENERATOR = [0xf5dee51989n, 0xa9fdca3312n, 0x1bab10e32dn, 0x3706b1677an, 0x644d626ffdn];
 
-/** One step of the BCH code. */
+/** Adds one symbol to the checksum, which is a BCH code. */
 const withSymbol = (sum: bigint, symbol: number): bigint =>
   GENERATOR.reduce(
     (next, factor, bit) => ((sum >> BigInt(35 + bit)) & 1n ? next ^ factor : next),
     ((sum & 0x7ffffffffn) << 5n) ^ BigInt(symbol),
   );
 
-/** The 8 characters that follow `text` and `#` (BIP-380). `undefined`: the text has a character that no descriptor has. */
+/**
+ * Computes the 8-character checksum that follows the `#` of a descriptor (BIP-380). Returns undefined if
+ * `text` contains a character that descriptors do not allow.
+ */
 export function descriptorChecksum(text: string): string | undefined {
   const places = [...text].map((character) => CHARACTERS.indexOf(character));
   if (places.includes(-1)) return undefined;

@@ -1,4 +1,7 @@
-/** `digest`: 32 bytes that are signed as they are. Nobody can show what they stand for. */
+/**
+ * The message type `digest`: 32 bytes that are signed without hashing (blind signing). Approvers cannot see
+ * the message behind the digest.
+ */
 import { toHex } from '../core/bytes.js';
 import { HEX } from './forms.js';
 import { countOf, type Kind, one, refusal } from './kind.js';
@@ -7,7 +10,8 @@ export const digest: Kind = {
   about: 'a raw 32-byte digest (blind signing): approvers cannot see the message',
   hash: 'none',
   anything: true,
-  // No base64: 43 hex digits would be 32 bytes in it.
+  // Base64 is not accepted, because a hex digest that was cut to 43 digits would be valid base64 for 32
+  // different bytes.
   forms: { fits: (message) => message.length === 32, texts: [HEX] },
   signed: undefined,
   read: (message, context) => {

@@ -1,6 +1,7 @@
 /**
- * `dsse`: what is signed of a DSSE envelope, its pre-authentication encoding (PAE): `DSSEv1 LENGTH TYPE LENGTH PAYLOAD`. The payload is an
- * in-toto statement (in-toto.ts), other JSON, or a text.
+ * The message type `dsse`: the signed part of a DSSE envelope, which is its pre-authentication encoding
+ * (PAE), `DSSEv1 LENGTH TYPE LENGTH PAYLOAD`. The payload is an in-toto statement (see `in-toto.ts`), other
+ * JSON, or a text.
  */
 import { concatBytes } from '../core/bytes.js';
 import { MpcError } from '../core/errors.js';
@@ -18,13 +19,16 @@ const MAX_BYTES = 1024 * 1024;
 const MAX_TYPE = 255;
 const START = 'DSSEv1 ';
 
-/** Whether `message` begins like a PAE. A verifier builds the PAE itself, so no other beginning can pass for one. */
+/**
+ * Whether `message` begins like a PAE. An exact comparison is enough, because a verifier builds the PAE
+ * itself and always uses this prefix.
+ */
 export const startsLikeDsse = (message: Uint8Array): boolean => latin1(message, START.length) === START;
 
 const latin1 = (bytes: Uint8Array, most: number): string =>
   Buffer.from(bytes.subarray(0, most)).toString('latin1');
 
-/** An envelope without signatures, as JSON. */
+/** The input format for an unsigned DSSE envelope in JSON. */
 const ENVELOPE: TextForm = {
   name: 'an envelope of JSON',
   decode: (text) => {
@@ -62,7 +66,10 @@ export const dsse: Kind = {
   },
 };
 
-/** The object that `text` is, unless it is none, or has no single meaning. */
+/**
+ * Parses `text` as a JSON object. Returns undefined if it is not an object, or if it is ambiguous (for
+ * example, because of a duplicate member).
+ */
 function objectIn(text: string): JsonObject | undefined {
   if (text.length > 2 * MAX_BYTES || !/^\s*\{/.test(text)) return undefined;
   try {
@@ -111,14 +118,16 @@ function readPayload(type: string, payload: Uint8Array): Said {
       'the payload is neither JSON nor a text: it is not valid UTF-8',
       'sign a statement that has the digest of these bytes',
     );
-  // Receivers may pass over the type. So whatever begins like JSON must have one meaning as JSON.
+  // A consumer may ignore the payload type and parse the payload as JSON anyway. So a payload that begins
+  // like JSON must be unambiguous JSON, whatever its type.
   const isJson = /json|in-toto/i.test(type) || /^\s*(?:\{\s*"|\[\s*[{["])/.test(text);
   const json = isJson ? readJson(text, 'the payload', hasExactValue, isVariable) : undefined;
   if (isStatement(type, json)) return readStatement(type, json);
   return {
     summary: `an envelope (DSSE) of type ${excerpt(type)} with ${excerpt(text)}`,
     fields: [{ name: 'payload', value: json === undefined ? visible(readText(payload)) : jsonLines(json) }],
-    // The types of predicates are URIs, and no payload must pass for one of those.
+    // For in-toto statements, the decoded field `type` holds the predicate type, which is a URI. Omit a
+    // payload type that looks like a URI, so that it cannot match a rule for a predicate type.
     facts: { type: type.includes(':') ? undefined : type },
   };
 }

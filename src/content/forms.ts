@@ -1,4 +1,7 @@
-/** The texts in which tools write the bytes of a message, and the way back from such a text to the bytes. */
+/**
+ * The input formats: text encodings, such as hex or base64, in which tools write a message. This file
+ * converts them back to bytes.
+ */
 import { isSavedText, savedBase64, savedHex, savedText, unwrapped } from '../core/saved-text.js';
 import { quoted } from '../core/untrusted.js';
 import { type Forms, type TextForm, utf8 } from './kind.js';
@@ -9,7 +12,9 @@ export const HEX: TextForm = { name: 'hex', decode: savedHex };
 
 export const BASE64: TextForm = { name: 'base64', decode: savedBase64 };
 
-/** One block with any label (RFC 7468): no label is registered for what is still to be signed. */
+/**
+ * A single PEM block (RFC 7468). Any label is accepted, because no label is registered for unsigned content.
+ */
 export const PEM: TextForm = {
   name: 'PEM',
   decode: (text) => {
@@ -18,20 +23,32 @@ export const PEM: TextForm = {
   },
 };
 
-/** The message is a text itself, which was saved in another encoding. */
+/**
+ * The format for a message that is itself a text, but may have been saved in another encoding, such as
+ * UTF-16.
+ */
 export const TEXT: TextForm = { name: 'text', decode: encode };
 
-/** The message is the beginning of a token, which may be wrapped. Some tools write the point before the signature, too. */
+/**
+ * The format for an unsigned JWT. Line breaks are removed, and so is a final dot, which some tools write
+ * before the missing signature.
+ */
 export const TOKEN: TextForm = { name: 'text', decode: (text) => encode(unwrapped(text).replace(/\.$/, '')) };
 
-/** Enough for the largest PSBT in hex and UTF-16. Readers refuse a larger message for its size. */
+/**
+ * The maximum size of encoded input. It is enough for the largest PSBT in hex and UTF-16. A larger input is
+ * not converted, and the decoders reject it because of its size.
+ */
 const MAX_SAVED_BYTES = 64 * 1024 * 1024;
 
-/** The text that was saved as `message`; `undefined` for binary data. */
+/** Returns the content of `message` as text, or undefined if it is binary data. */
 export const textIn = (message: Uint8Array): string | undefined =>
   message.length <= MAX_SAVED_BYTES && isSavedText(message) ? savedText(message) : undefined;
 
-/** The bytes for which `text` stands in one of the forms. The result fits the kind, so it is never decoded again. */
+/**
+ * Converts `text` with the first input format that yields bytes of the expected shape. Returns undefined if
+ * no format does. The result passes `fits`, so it is never converted a second time.
+ */
 export function decoded({ fits, texts }: Forms, text: string | undefined): Uint8Array | undefined {
   if (text === undefined) return undefined;
   for (const { decode } of texts) {
@@ -41,7 +58,10 @@ export function decoded({ fits, texts }: Forms, text: string | undefined): Uint8
   return undefined;
 }
 
-/** Why `text` stands for no message in these forms, as far as the text shows it. */
+/**
+ * Explains why `text` is not valid in any of these input formats. Returns undefined if the text shows no
+ * specific cause.
+ */
 export function faultOf({ texts }: Forms, text: string): string | undefined {
   const word = unwrapped(text);
   if (word === '') return 'the message is empty';
@@ -61,7 +81,9 @@ export function faultOf({ texts }: Forms, text: string): string | undefined {
 export const matches = (message: Uint8Array, pattern: RegExp): boolean =>
   message.length <= MAX_SAVED_BYTES && pattern.test(utf8(message) ?? '');
 
-/** `bytes` in base64 between two lines with the label (RFC 7468 §2). */
+/**
+ * Encodes `bytes` as a PEM block: base64 between a BEGIN line and an END line with the label (RFC 7468 §2).
+ */
 export function armored(label: string, bytes: Uint8Array, width = 64): string {
   const lines =
     Buffer.from(bytes)

@@ -1,6 +1,8 @@
 /**
- * What can be grave about a message that was read. A rule allows such a message only if its `allow` names each of these, and
- * `"auto"` and programs are asked only if `approveAlso` does. So no reader that learns more lets anybody give away more.
+ * The risk flags that a decoded message can have. A rule allows a high-risk message only if its `allow` field
+ * lists all of the message's flags. Likewise, `"auto"` and approval hooks decide on it only if `approveAlso`
+ * lists them. As a result, extending a decoder to accept more messages does not widen what existing
+ * configurations allow.
  */
 export const GRAVE_READINGS = {
   calls: 'a call of a contract, other than `transfer`, `transferFrom` and `approve` of a listed token',
@@ -23,7 +25,9 @@ export type GraveReading = keyof typeof GRAVE_READINGS;
 
 export const GRAVE_READING_NAMES = Object.keys(GRAVE_READINGS) as readonly GraveReading[];
 
-/** All that the lists name, each once and in the order of {@link GRAVE_READINGS}. */
+/**
+ * Merges lists of risk flags. The result has no duplicates, and is in the order of {@link GRAVE_READINGS}.
+ */
 export const graveOf = (
   ...lists: readonly (readonly GraveReading[] | undefined)[]
 ): readonly GraveReading[] =>

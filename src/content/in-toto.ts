@@ -1,11 +1,14 @@
-/** Statements of in-toto (versions 0.1 and 1): which artifacts, with which digests, and what is said of them. */
+/**
+ * Decodes in-toto statements (versions 0.1 and 1): the artifacts, their digests, and the predicate about
+ * them.
+ */
 import type { JsonPath } from '../core/json.js';
 import { quoted, visible } from '../core/untrusted.js';
 import { isObject, type Json, type JsonObject } from './json.js';
 import { jsonLines } from './json-lines.js';
 import { countOf, excerpt, type Field, type Reading, refusal } from './kind.js';
 
-/** What a payload says. */
+/** The decoded payload of a DSSE envelope. */
 export type Said = Pick<Reading, 'summary' | 'fields' | 'facts'>;
 
 const PAYLOAD_TYPE = /^application\/vnd\.in-toto(?:\.[\w.-]+)?\+json$/;
@@ -15,19 +18,31 @@ const MAX_NAME = 1024;
 
 const SPECIFICATION = 'write the statement as https://in-toto.io/Statement/v1 has it';
 
-/** A name as receivers find it that ignore case, or take the spelling of Protocol Buffers, too. */
+/**
+ * Normalises a member name in the way of lenient consumers, which ignore case or also accept the snake_case
+ * spelling of Protocol Buffers.
+ */
 const folded = (name: string): string => name.toUpperCase().toLowerCase().replaceAll('_', '');
 
-/** The members of predicates that hold names of a build's own choice. */
+/**
+ * Matches the predicate members whose keys are chosen freely by the build, such as parameters and environment
+ * variables.
+ */
 const MAPS =
   /^(?:(?:external|internal)?parameters|build_?(?:config|args)|env(?:ironment)?|arg(?:ument)?s|var(?:iable)?s|annotations|labels)$/i;
 
-/** Whether `path` leads to a variable of a build. `HTTP_PROXY` and `http_proxy` are two, both are shown, and no rule reads them. */
+/**
+ * Whether `path` leads to a build variable. Such names may differ only in case, as `HTTP_PROXY` and
+ * `http_proxy` do. That is safe, because approvers see both and no rule evaluates them.
+ */
 export const isVariable = ([first, ...rest]: JsonPath): boolean =>
   first === 'predicate' &&
   (/_proxy$/i.test(String(rest.pop())) || rest.some((name) => MAPS.test(String(name))));
 
-/** Whether a receiver could take a payload for a statement. The links and layouts of in-toto are none. */
+/**
+ * Whether a consumer could treat the payload as an in-toto statement. The older in-toto formats, links and
+ * layouts, are not statements.
+ */
 export function isStatement(payloadType: string, json: Json | undefined): json is JsonObject {
   if (!isObject(json)) return false;
   const names = Object.keys(json).map(folded);
@@ -64,19 +79,20 @@ export function readStatement(payloadType: string, statement: JsonObject): Said 
       ...rest,
       { name: 'statement', value: String(version) },
     ],
-    // An artifact without a name must not get past a rule beside one that has a name.
+    // Omit `names` unless every artifact has a name. Otherwise an unnamed artifact could pass a rule because
+    // of a named artifact in the same statement.
     facts: { type, names: names.length === artifacts.length ? names : undefined },
   };
 }
 
 interface Artifact {
   readonly name: string | undefined;
-  /** For the summary. */
+  /** The artifact's short description for the summary. */
   readonly title: string;
   readonly fields: readonly Field[];
 }
 
-/** The digits of the digests that have a usual length. */
+/** The number of hex digits of each well-known digest algorithm. */
 const HEX_DIGITS = new Map(Object.entries({ sha1: 40, sha224: 56, sha256: 64, sha384: 96, sha512: 128 }));
 
 function readArtifact(subject: Json, index: number): Artifact {
@@ -113,7 +129,10 @@ function digestText(label: string, algorithm: string, value: Json): string {
   return `${algorithm}:${value}`;
 }
 
-/** The members that have no meaning here, as one field. Refuses those that a receiver could take for one of `known`. */
+/**
+ * Returns one display field with all members that the decoder does not interpret. Throws `CONTENT` if a
+ * lenient consumer could mistake one of them for a member in `known`.
+ */
 function otherFields(label: string, others: JsonObject, known: readonly string[]): Field[] {
   const names = Object.keys(others);
   const twin = names.find((name) => known.includes(folded(name)));

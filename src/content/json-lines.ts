@@ -1,13 +1,16 @@
-/** Shows all of a JSON value to a person. */
+/** Formats a complete JSON value for approvers. */
 import { visible } from '../core/untrusted.js';
 import { isObject, type Json } from './json.js';
 
-/** Deeper values stand in one line, so that indentation makes no text many times as long. */
+/**
+ * Values that are nested more deeply than this are written on one line, so that indentation cannot multiply
+ * the size of the text.
+ */
 const INDENTED_LEVELS = 6;
-/** A value that is so short stands in one line, too. */
+/** Values of at most this many characters are also written on one line. */
 const SHORT = 48;
 
-/** `value` as indented JSON in printable ASCII. */
+/** Formats `value` as indented JSON in printable ASCII. */
 export function jsonLines(value: Json, level = 0): string {
   const line = JSON.stringify(value);
   if (typeof value !== 'object' || line.length <= SHORT || level >= INDENTED_LEVELS) return visible(line);

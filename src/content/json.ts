@@ -1,6 +1,8 @@
 /**
- * JSON that every program reads alike. RFC 8259 leaves much open: of a name that stands twice, some take the first value
- * and some the last; some ignore the case of names; large numbers lose digits. What is signed must have one meaning.
+ * A strict JSON parser that accepts only JSON which all parsers interpret in the same way, because signed
+ * data must have a single meaning. RFC 8259 leaves much unspecified. For a duplicate name, some parsers take
+ * the first value and others the last. Some parsers ignore the case of names, and large numbers can lose
+ * digits.
  */
 import { fieldTwice, type JsonPath } from '../core/json.js';
 import { excerpt, refusal } from './kind.js';
@@ -17,19 +19,25 @@ const TOKENS = /"(?:[^"\\]|\\.)*"|[{}[\]:]|[-\d][-+.\deE]*/g;
 export const isObject = (value: Json | undefined): value is JsonObject =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-/** Whether all programs that are concerned read the same in the text of a number. */
+/** Whether all relevant parsers read the same value from this number token. */
 type NumberCheck = (token: string) => boolean;
 
 const isShortest: NumberCheck = (token) => token === String(Number(token));
 
-/** A number in any spelling that loses no digit as a double: `7.0`, but not `9007199254740993`. */
+/**
+ * Accepts a number in any notation if a double can hold it without losing a digit. For example, `7.0` is
+ * accepted, and `9007199254740993` is not.
+ */
 export const hasExactValue: NumberCheck = (token) =>
   isShortest(token) || (/^-?[\d.]{1,16}(?:e[-+]?\d\d?)?$/i.test(token) && !/\d{16}/.test(token));
 
-/** Whether the name at the end of `path` is a key of a map, whose case every program respects. */
+/** Whether the name at the end of `path` is a map key. All parsers treat map keys as case-sensitive. */
 type MapCheck = (path: JsonPath) => boolean;
 
-/** The value that `text` is. Throws `CONTENT`, which calls it `what`, unless it can be read in one way only. */
+/**
+ * Parses `text` as JSON. Throws `CONTENT` if it is invalid or ambiguous. `what` names the text in error
+ * messages.
+ */
 export function readJson(text: string, what: string, isClear = isShortest, isMapKey?: MapCheck): Json {
   const value = parse(text, what);
   checkTokens(text, what, isClear);
@@ -44,7 +52,10 @@ export function readObject(text: string, what: string, isClear = isShortest): Js
   return value;
 }
 
-/** The string that `text` is in JSON, if it is one that has only whole characters. */
+/**
+ * Parses `text` as a JSON string. Returns undefined if it is not one, or if it contains an unpaired
+ * surrogate.
+ */
 export function stringIn(text: string): string | undefined {
   if (!/^\s*"/.test(text)) return undefined;
   try {
@@ -63,7 +74,7 @@ function parse(text: string, what: string): Json {
   }
 }
 
-/** Goes through the tokens of `text`, which is valid JSON. */
+/** Checks the nesting depth, and every name, string and number. `text` must be valid JSON. */
 function checkTokens(text: string, what: string, isClear: NumberCheck): void {
   let depth = 0;
   let last = '';
@@ -87,7 +98,7 @@ function checkName(name: string, what: string): void {
 }
 
 function checkNames(text: string, what: string, isMapKey?: MapCheck): void {
-  // Case as Go ignores it: also ſ is an s, and the sign for kelvin a k.
+  // Fold case as Go's JSON parser does, which also treats ſ as s, and the Kelvin sign as k.
   const name = fieldTwice(text, (each, path) =>
     isMapKey?.(path()) ? each : each.toUpperCase().toLowerCase(),
   )?.at(-1);

@@ -1,4 +1,7 @@
-/** A public key as a JSON Web Key (RFC 7517; RFC 8037 for Ed25519), for those who verify tokens. */
+/**
+ * Exports a public key as a JSON Web Key (RFC 7517, and RFC 8037 for Ed25519), for applications that verify
+ * JWTs.
+ */
 import { MpcError } from '../core/errors.js';
 import type { CurveName } from '../crypto/curve/curve.js';
 import { sha256 } from './kind.js';
@@ -14,7 +17,10 @@ export interface Jwk {
   readonly use: 'sig';
 }
 
-/** The algorithms of tokens that a key signs, the usual one first. RFC 9864 has given EdDSA on Ed25519 a second name. */
+/**
+ * The JWT algorithms for each curve, with the usual one first. Ed25519 has two, because RFC 9864 adds a
+ * second name for EdDSA on that curve.
+ */
 export const ALGORITHMS: Readonly<Record<CurveName, readonly string[]>> = {
   'P-256': ['ES256'],
   secp256k1: ['ES256K'],
@@ -24,7 +30,10 @@ export const ALGORITHMS: Readonly<Record<CurveName, readonly string[]>> = {
 
 const base64url = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64url');
 
-/** `point` is the public key as users get it. Throws `USAGE` for a key that signs no tokens. */
+/**
+ * Returns the JWK of a public key. `point` is the uncompressed SEC 1 point, or the 32 bytes of an Ed25519
+ * key. Throws `USAGE` if the curve has no JWT algorithm.
+ */
 export function jwkOf(crv: CurveName, point: Uint8Array): Jwk {
   const [alg] = ALGORITHMS[crv];
   if (alg === undefined)

@@ -1,4 +1,7 @@
-/** The header of a token. A receiver may act on any field, so only those pass that change nothing in what the claims say. */
+/**
+ * Decodes the header of a JWT. A verifier may act on any header field, so only known fields that do not
+ * change the meaning of the claims are accepted.
+ */
 
 import { createHash, ECDH, X509Certificate } from 'node:crypto';
 import { toHex } from '../core/bytes.js';
@@ -10,14 +13,21 @@ import { ALGORITHMS, type Jwk, jwkOf } from './jwk.js';
 import { type Context, excerpt, type Field, publicKeyOf, refusal, sha256 } from './kind.js';
 
 /**
- * `jku` and `x5u` tell a receiver where to fetch a key, and nobody here sees which key that is. `url` makes a request of ACME
- * (RFC 8555), whatever the claims say. Such a request can revoke every certificate of the key.
+ * The header fields that set the risk flag `key-headers`. `jku` and `x5u` tell a verifier where to fetch a
+ * key, and the parties cannot see which key that is. `url` makes the JWT an ACME request (RFC 8555), whatever
+ * its claims are, and such a request can revoke every certificate of the key.
  */
 const GRAVE = ['jku', 'x5u', 'url'];
-/** `nonce` is ACME's and Coinbase's, and `id` is Apple's. */
+/**
+ * The allowed header fields that have a string value. `nonce` is used by ACME and Coinbase, and `id` by
+ * Apple.
+ */
 const TEXTS = ['alg', 'typ', 'cty', 'kid', 'x5t', 'x5t#S256', 'nonce', 'id', ...GRAVE];
 const THUMBPRINTS = { x5t: 'sha1', 'x5t#S256': 'sha256' };
-/** What a key has beside its point. None of these is a secret, or another key. */
+/**
+ * The members that a JWK may have besides the public key itself. None of them can hold a secret or another
+ * key.
+ */
 const JWK_LABELS = ['kid', 'alg', 'use', 'key_ops', 'ext'];
 const MAX_CERTIFICATES = 10;
 const MAX_CERTIFICATE_BYTES = 16 * 1024;
@@ -42,7 +52,9 @@ export function readHeader(header: JsonObject, context: Context): Header {
   return { fields, grave: GRAVE.some((name) => name in header) ? ['key-headers'] : undefined };
 }
 
-/** The key that signs, as users get it. */
+/**
+ * Returns the signing key in the encoding that {@link jwkOf} expects: uncompressed, or 32 bytes for Ed25519.
+ */
 function wholePoint(context: Context): Uint8Array {
   const [{ curve }, point] = [context.key, publicKeyOf(context)];
   if (curve === 'Ed25519') return point.subarray(1);
@@ -63,7 +75,8 @@ function textField(name: string, value: Json): Field {
     );
   if (typeof value !== 'string')
     throw refusal(`${name} in the JWT header is not a text`, 'write the value as a string');
-  // A receiver would look for another token inside the claims (RFC 7519 §5.2).
+  // With this content type, a verifier would treat the payload as a nested JWT instead of as claims (RFC 7519
+  // §5.2).
   if (name === 'cty' && /(?:^|[\s/+])(?:jwt|jose)\b/i.test(value))
     throw refusal(
       `the JWT header has the field "cty" with ${excerpt(value)}, which announces a token inside the token`,
@@ -121,7 +134,7 @@ function chainFields(chain: Json, header: JsonObject, own: Jwk): Field[] {
   }));
 }
 
-/** Node.js gives no text for an empty name. */
+/** Formats a distinguished name. Node.js returns undefined for an empty name. */
 const nameText = (name: string | undefined): string => visible(name?.replaceAll('\n', ', ') ?? 'no name');
 const dateText = (date: string): string => visible(date.replace('  ', ' '));
 
@@ -143,7 +156,7 @@ function readCertificate(text: Json, index: number): X509Certificate {
   return certificate;
 }
 
-/** Empty for a key that has no form as a JWK. */
+/** Returns the certificate's public key as a JWK, or an empty object if the key cannot be exported as one. */
 function keyIn(certificate: X509Certificate): Readonly<Record<string, unknown>> {
   try {
     return soundKey(certificate.publicKey).export({ format: 'jwk' });

@@ -1,6 +1,7 @@
 /**
- * `jwt`: the signing input of a JSON Web Token (RFC 7519) in its compact form, `base64url(header).base64url(claims)`;
- * signed with ES256 (RFC 7518 §3.4) or ES256K (RFC 8812).
+ * The message type `jwt`: the signing input of a JSON Web Token (RFC 7519) in compact form,
+ * `base64url(header).base64url(claims)`. It is signed with ES256 (RFC 7518 §3.4), ES256K (RFC 8812) or EdDSA
+ * (RFC 8037).
  */
 import { quoted, visible } from '../core/untrusted.js';
 import { matches, TOKEN } from './forms.js';
@@ -31,7 +32,9 @@ export const jwt: Kind = {
     const until = expires === undefined ? 'for ever' : `until ${timeText(expires)}`;
     const destination = typeof header.url === 'string' ? ` to ${excerpt(header.url)},` : '';
     const proof = proofText(header, claims);
-    // A proof names nobody and has no end: its receiver judges its age. Whatever else it claims could serve as another token.
+    // A plain DPoP proof has no issuer, subject or expiry, because the verifier checks its age instead. So
+    // the summary omits them. If a proof does have such claims, they are shown, because it could then also be
+    // used as another kind of JWT.
     const isBareProof =
       proof !== '' && [iss, sub, aud, exp, header.url].every((claim) => claim === undefined);
     const terms = `${destination} of ${named(issuer)} for ${named(subject)}, valid ${until}`;
@@ -56,9 +59,11 @@ export const jwt: Kind = {
 };
 
 /**
- * Whether a careless receiver could take `message` for the beginning of a token: many skip what is no base64, and some
- * leave the second part as it is (RFC 7797). The header must have a whole name, or be empty: the random session of one SSH login
- * in 30,000 begins like `{"` or `{}`.
+ * Whether a lenient verifier could mistake `message` for the beginning of a JWT. Many verifiers skip
+ * characters that are not base64, and some do not decode the second part at all (RFC 7797).
+ *
+ * The header must contain a complete member name, or be exactly `{}`. A looser test would reject valid SSH
+ * logins: the random session id of one login in 30,000 decodes to a text that begins with `{"` or `{}`.
  */
 export function startsLikeToken(message: Uint8Array): boolean {
   const end = message.indexOf('.'.charCodeAt(0));
@@ -71,14 +76,17 @@ export function startsLikeToken(message: Uint8Array): boolean {
   );
 }
 
-/** The request that a DPoP proof (RFC 9449 §4.2) is for. Empty for any other token. */
+/**
+ * Describes the HTTP request that a DPoP proof (RFC 9449 §4.2) is for. Returns an empty string for any other
+ * JWT.
+ */
 function proofText({ typ }: JsonObject, { htm, htu }: JsonObject): string {
   const isProof = typeof typ === 'string' && /^(?:application\/)?dpop\+jwt$/i.test(typ);
   if (!isProof || typeof htm !== 'string' || typeof htu !== 'string') return '';
   return ` as a DPoP proof for ${/^[A-Z]{1,20}$/.test(htm) ? htm : excerpt(htm)} ${quoted(htu, 120)}`;
 }
 
-/** Header and claims. */
+/** Parses an unsigned JWT into its header and its claims. */
 function partsOf(message: Uint8Array): readonly [JsonObject, JsonObject] {
   const parts = utf8(message)?.split('.') ?? [];
   if (parts.length === 3 && /^[\w-]{43,}$/.test(parts[2]!))
@@ -90,7 +98,7 @@ function partsOf(message: Uint8Array): readonly [JsonObject, JsonObject] {
     );
   const [header = '', claims = ''] = parts;
   const fields = readPart(header, 'the JWT header');
-  // ACME reads a resource with an empty payload (RFC 8555 §6.3).
+  // The payload may be empty in an ACME request, which uses that form to read a resource (RFC 8555 §6.3).
   return [fields, claims === '' && 'url' in fields ? {} : readPart(claims, 'the set of claims')];
 }
 
@@ -100,7 +108,8 @@ function readPart(part: string, what: string): JsonObject {
     throw refusal(`${what} is not base64url as RFC 7515 has it`, 'leave out padding, spaces and + /');
   const text = utf8(bytes);
   if (text === undefined) throw refusal(`${what} is not valid UTF-8`, 'encode the JSON as UTF-8');
-  // Libraries write times with up to nine decimals, more than a double keeps.
+  // Also accept times with up to nine decimal places. Libraries write them, although a double cannot hold all
+  // these digits.
   return readObject(text, what, (token) => hasExactValue(token) || /^\d{10}\.\d{1,9}$/.test(token));
 }
 
@@ -116,7 +125,10 @@ function audienceOf(value: Json | undefined): readonly string[] | undefined {
   return names.map((name) => textClaim('aud', name) ?? '');
 }
 
-/** Whole seconds since 1970. Receivers round a fraction (RFC 7519 §2) up or down, so the longer validity counts. */
+/**
+ * Returns a time claim as whole seconds since 1970. Verifiers may round a fractional time (RFC 7519 §2) up or
+ * down, so it is rounded in the direction that gives the longer validity.
+ */
 function timeClaim(name: string, value: Json | undefined): number | undefined {
   if (value === undefined) return undefined;
   if (typeof value === 'number' && value >= 0 && value <= LAST_SECOND)
@@ -135,10 +147,16 @@ const field = (name: string, text: string | undefined): readonly Field[] =>
 const timeField = (name: string, seconds: number | undefined): readonly Field[] =>
   seconds === undefined ? [] : [{ name, value: timeText(seconds) }];
 
-/** The registered claims, which receivers that ignore case also find under other spellings. */
+/**
+ * Matches the registered claims in any case. A verifier that ignores case would also find them under such
+ * spellings.
+ */
 const REGISTERED = /^(iss|sub|aud|exp|nbf|iat|jti)$/i;
 
-/** A claim with a meaning between issuer and receiver, as JSON, so that a text is not taken for a number. */
+/**
+ * Returns the display field for a custom claim. The value is shown as JSON, so that a string cannot be
+ * mistaken for a number.
+ */
 function otherClaim([name, value]: readonly [string, Json]): Field {
   if (!/^[!-~]+$/.test(name) || REGISTERED.test(name))
     throw refusal(

@@ -1,4 +1,7 @@
-/** The names of the message types. Help and schemas need only these, and start faster without the decoders. */
+/**
+ * The names of the message types. They are in a separate file so that the help and the schemas can use them
+ * without loading the decoders, which would slow the start.
+ */
 export const KIND_NAMES = [
   'bytes',
   'text',

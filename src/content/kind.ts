@@ -1,4 +1,7 @@
-/** What a kind of content is: how its messages become digests, and what people and rules learn of them. */
+/**
+ * The interface of a message type: how its messages are turned into digests, and which information approvers
+ * and rules get from them.
+ */
 
 import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
@@ -12,236 +15,340 @@ import type { GraveReading } from './grave.js';
 import { type Mark, unmarked } from './marks.js';
 import type { NetworkName } from './networks.js';
 
-/** The key that is asked to sign, as far as readers need it; `signingKeyOf` makes it of the key of a sharing. */
+/**
+ * The view of the signing key that decoders need. `signingKeyOf` creates it from the public key of a sharing.
+ */
 export interface SigningKey {
   readonly curve: CurveName;
-  /** Its Bitcoin network. Default: the main network. */
+  /** The key's Bitcoin network. Defaults to the main network. */
   readonly network?: NetworkName | undefined;
   /**
-   * The public key at `path` in 33 bytes, SEC 1 compressed or 0xED and the key of Ed25519: this key for the empty path, else one derived from it.
-   * `undefined` when there is none: the path is hardened or too long, or the key has no chain code.
+   * Returns the public key at `path`, or this key itself for the empty path. The result has 33 bytes: a
+   * compressed SEC 1 point, or 0xED followed by an Ed25519 key. Returns undefined if the key cannot be
+   * derived, because the path is hardened or too long, or because the key has no chain code.
    */
   readonly publicKey: (path: Path) => Uint8Array | undefined;
 }
 
-/** What a reader is given beside the message. */
+/** The inputs of a decoder besides the message. */
 export interface Context extends Partial<Catalog> {
   readonly key: SigningKey;
-  /** Of the derived key that the request names. Default: the key itself. */
+  /** The derivation path that the request names. By default, the key itself signs. */
   readonly path?: Path | undefined;
-  /** What the lists of the approval policy call addresses, by `plainAddress`. `undefined`: no such policy decides. */
+  /**
+   * The names that the approval policy's lists give to addresses, keyed by `plainAddress`. Undefined if the
+   * party does not decide by an approval policy.
+   */
   readonly names?: ReadonlyMap<string, string> | undefined;
-  /** The recipients that its rules name outside the lists. */
+  /** The recipients that the approval policy's rules name directly, instead of through a list. */
   readonly payees?: ReadonlySet<string> | undefined;
-  /** Names of SSH servers and their authorities by the fingerprints of their keys: see `parseKnownHosts`. */
+  /**
+   * The names of SSH servers and their certificate authorities, keyed by key fingerprint. See
+   * `parseKnownHosts`.
+   */
   readonly hosts?: ReadonlyMap<string, string> | undefined;
 }
 
-/** One thing that an approver reads. Both texts are printable ASCII, except for display names; a value may have several lines. */
+/**
+ * A display field: one named value that an approver sees. The name and the value are printable ASCII, except
+ * for display names from the configuration. A value may have several lines.
+ */
 export interface Field {
   readonly name: string;
   readonly value: string;
 }
 
 /**
- * What rules judge. A fact that is not known is left out, and no rule that asks for it is met. Facts are exact: texts as
- * they are signed, amounts as decimal numbers in whole units (`"0.05"`), without sign, exponent or superfluous zeros.
+ * The decoded fields that rules evaluate. A field whose value is unknown is omitted, and a rule with a
+ * condition on that field then does not match.
+ *
+ * All values are exact. Texts are exactly as signed. Amounts are decimal numbers in whole units (`"0.05"`),
+ * without a sign, an exponent or redundant zeros.
  */
 export interface Facts {
-  /** Chain id of what is signed for an Ethereum-like chain, or `solana`. */
+  /** The chain id of an EVM chain, or `solana`. */
   readonly chain?: ChainId | undefined;
-  /** What moves: `BTC`, the coin of the chain (`ETH`), or the symbol of a listed token. */
+  /**
+   * The asset that is moved: `BTC`, the chain's native coin (such as `ETH`), or the symbol of a listed token.
+   */
   readonly asset?: string | undefined;
-  /** What happens to the asset (`transfer`, `transferFrom`, `approve`, `permit`), or the name of the function that is called. */
+  /**
+   * The operation on the asset (`transfer`, `transferFrom`, `approve` or `permit`), or the name of the called
+   * function.
+   */
   readonly function?: string | undefined;
-  /** Everybody who receives or may take the asset; not the key itself, to which change returns. */
+  /** All recipients and spenders of the asset. Change that returns to the key is not included. */
   readonly to?: readonly string[] | undefined;
-  /** Sum for all of `to`. */
+  /** The total amount for all addresses in `to`. */
   readonly amount?: string | undefined;
-  /** The most that it costs, in the coin of the chain. */
+  /** The maximum fee, in the chain's native coin. */
   readonly fee?: string | undefined;
-  /** The contract that is called, to which an account delegates, or for which typed data is meant. */
+  /** The called contract, the target of a delegation, or the verifying contract of typed data. */
   readonly contract?: string | undefined;
-  /** Who pays, where that is not the key itself: a Safe, for one. */
+  /** The paying account, such as a Safe. Absent if the key itself pays. */
   readonly account?: string | undefined;
-  /** The coin of the chain that is attached to a call or to a new contract. */
+  /** The amount of the native coin that is attached to a call or a deployment. */
   readonly value?: string | undefined;
   /** The arguments of a call, or the values of typed data. */
   readonly arguments?: Arguments | undefined;
-  /** Keccak-256 of the code that makes a new contract: `0x` and 64 hex digits. */
+  /** The Keccak-256 hash of a new contract's creation code: `0x` and 64 hex digits. */
   readonly codeHash?: string | undefined;
-  /** The site at which somebody logs in (EIP-4361). */
+  /** The site of an Ethereum login (EIP-4361). */
   readonly domain?: string | undefined;
-  /** The type of typed data; of an SSH certificate `user` or `host`. */
+  /**
+   * The primary type of typed data, the predicate type of an attestation, or the type of an SSH certificate
+   * (`user` or `host`).
+   */
   readonly type?: string | undefined;
-  /** Every name that a certificate gives its holder, wherever it stands. */
+  /**
+   * All names that a certificate gives its subject, from any part of the certificate. For an attestation, the
+   * names of the artifacts.
+   */
   readonly names?: readonly string[] | undefined;
-  /** For how many days a certificate is valid, or a revocation list or OCSP answer until its next update: see `lifetimeDays`. */
+  /**
+   * The lifetime in days: the validity period of a certificate, or the time until the next update of a CRL or
+   * OCSP response. See `lifetimeDays`.
+   */
   readonly days?: number | undefined;
-  /** Whether the holder of a certificate may issue others. */
+  /** Whether the subject of a certificate may issue certificates. */
   readonly ca?: boolean | undefined;
-  /** Present if the holder's key in an X.509 or SSH certificate is weak. */
+  /** Present if the subject's key in an X.509 or SSH certificate is weak. */
   readonly weakKey?: boolean | undefined;
-  /** What the holder of a certificate may use it for, or asks for: the names of purposes.ts, else object identifiers. */
+  /**
+   * The purposes that a certificate allows or a CSR requests. Each is a name from `purposes.ts`, or an object
+   * identifier if it has no name.
+   */
   readonly purposes?: readonly string[] | undefined;
-  /** What a revocation list or an OCSP answer says of certificates: the names of x509/statuses.ts. */
+  /** The certificate statuses that a CRL or OCSP response states, as named in `x509/statuses.ts`. */
   readonly statuses?: readonly string[] | undefined;
-  /** The latest time of a revocation there, in seconds since 1970. Until then, some programs take that certificate for good. */
+  /**
+   * The latest revocation time in a CRL or OCSP response, in seconds since 1970. Some verifiers accept the
+   * revoked certificate until that time.
+   */
   readonly revokedFrom?: number | undefined;
-  /** Of an SSH login. */
+  /** The user name of an SSH login. */
   readonly user?: string | undefined;
   /**
-   * Of an SSH login: the server's names as the list of known hosts has them, else its fingerprint. If several servers share the
-   * host key, all of them stand here, with spaces between them, so that the text equals the name of none.
+   * The server of an SSH login: its names from the known hosts, or the fingerprint of its host key if it is
+   * unknown. If several servers share the host key, they are all included, separated by spaces, so that the
+   * value does not equal the name of any single one.
    */
   readonly host?: string | undefined;
-  /** The same of a login that names no server, where a server has signed its session. */
+  /** Like `host`, for a login that does not name its server, but whose session a server has signed. */
   readonly claimedHost?: string | undefined;
-  /** Each known server with that host key, as all the names by which rules can call it, with commas between them. */
+  /**
+   * One item for each known server with that host key. An item lists all names by which rules can refer to
+   * the server, separated by commas.
+   */
   readonly servers?: readonly string[] | undefined;
-  /** Of an SSH certificate, each as `name` or `name=value`. */
+  /** The critical options and the extensions of an SSH certificate, each as `name` or `name=value`. */
   readonly criticalOptions?: readonly string[] | undefined;
   readonly extensions?: readonly string[] | undefined;
-  /** The values of two of these critical options. */
+  /** The values of the critical options `force-command` and `source-address`. */
   readonly forceCommand?: string | undefined;
   readonly sourceAddress?: readonly string[] | undefined;
-  /** Of an SSH signature: `git`, `file`, … */
+  /** The namespace of an SSH signature, such as `git` or `file`. */
   readonly namespace?: string | undefined;
-  /** Of a JWT: `iss`, `sub` and `aud`. */
+  /** The claims `iss`, `sub` and `aud` of a JWT. */
   readonly issuer?: string | undefined;
   readonly subject?: string | undefined;
   readonly audience?: readonly string[] | undefined;
-  /** The end of a JWT or a certificate, in seconds since 1970. */
+  /**
+   * The expiry time of a JWT or a certificate, or the next update of a CRL or OCSP response, in seconds since
+   * 1970.
+   */
   readonly expires?: number | undefined;
 }
 
 /**
- * Values by their names. A member of a structure is `order.receiver`. Names have no indices: one name has all values of a list, so
- * `orders.receiver` has the receiver of each order. Addresses have a checksum, integers are decimal and in the smallest unit, bytes
- * are `0x` and hex in lower case.
+ * Argument values by name. A member of a structure has a name such as `order.receiver`. Names contain no list
+ * indexes, so one name holds the values from all items: `orders.receiver` has the receiver of each order.
+ *
+ * Addresses are checksummed. Integers are decimal, in the smallest unit. Bytes are `0x` followed by
+ * lower-case hex.
  */
 export type Arguments = Readonly<Record<string, readonly string[]>>;
 
-/** One of the calls that a message has inside. Wrappers, such as a batch, are none: their calls inherit from them. */
+/**
+ * An innermost call of a message. Wrappers, such as a batch, are not listed as inner calls. Instead, the
+ * calls inside a wrapper inherit its risk flags.
+ */
 export interface InnerCall {
-  /** With the `chain`, `fee` and `type` of the message. */
+  /** The call's decoded fields, including the `chain`, `fee` and `type` of the message. */
   readonly facts: Facts;
-  /** What is grave about the call, and about the wrappers around it. */
+  /** The risk flags of the call and of the wrappers around it. */
   readonly grave: readonly GraveReading[];
-  /** Calls of a message with the same number share one `value`, which any of them can spend. */
+  /**
+   * Identifies a shared attached value. Calls of one message that have the same number share a single
+   * `value`, which any of them can spend.
+   */
   readonly purse?: number | undefined;
 }
 
-/** One signature that is wanted. */
+/** The input for one signature. */
 export interface Digest {
-  /** 32 bytes, which ECDSA and BIP-340 sign as they are. Ed25519 signs the whole message, and this is its SHA-256. */
+  /**
+   * The 32-byte digest, which ECDSA and BIP-340 sign without further hashing. Ed25519 signs the whole message
+   * instead, and this is then the message's SHA-256.
+   */
   readonly digest: Uint8Array;
-  /** Of the derived key that signs it; empty: the key itself. */
+  /** The derivation path of the key that signs. Empty if the key itself signs. */
   readonly path: Path;
-  /** The bytes that are hashed and signed, where the message has more than these. */
+  /** The bytes that are hashed and signed. Present only if they are just a part of the message. */
   readonly part?: Uint8Array;
 }
 
-/** A message that was read completely. */
+/** A message that was decoded completely. */
 export interface Reading {
-  /** What is wanted, for lists: escaped text on one line, about 100 characters. It continues "alice asks to sign". */
+  /**
+   * A one-line description for request lists, escaped, of about 100 characters. It completes the sentence
+   * "alice asks to sign …".
+   */
   readonly summary: string;
-  /** The warnings and largest outflows of a long summary. A list that cuts the summary puts this text before it. */
+  /**
+   * The warnings and the largest outflows from a long summary. A list that truncates the summary shows this
+   * text first.
+   */
   readonly gist?: string | undefined;
-  /** All that the message says, in the order in which it should be read. */
+  /** The display fields, which show the whole content of the message, in reading order. */
   readonly fields: readonly Field[];
-  /** The typed parts of the summary and of the values of the fields, in their order. */
+  /**
+   * The typed parts, such as amounts and addresses, of the summary and the field values, in order of
+   * appearance.
+   */
   readonly marks?: Mark[] | undefined;
-  /** The heading in the console, where the summary is too long for one. */
+  /** A shorter heading for the console, if the summary is too long to be used as one. */
   readonly title?: string | undefined;
   readonly facts: Facts;
-  /** What rules without `allow` see in the place of `facts`, if that is less. They were written for payments and permits. */
+  /**
+   * A reduced set of decoded fields, which rules without `allow` see instead of `facts`. Such rules were
+   * written for plain payments and permits, and must not match other messages by accident.
+   */
   readonly basicFacts?: Facts | undefined;
-  /** All that is grave about the message, with its calls. Default: nothing. */
+  /** The risk flags of the message, including those of its inner calls. By default there are none. */
   readonly grave?: readonly GraveReading[] | undefined;
-  /** What rules with `allow` judge in the place of `facts`, each call by itself. Never empty. */
+  /**
+   * The inner calls. If present, the list is not empty, and rules with `allow` evaluate each call separately
+   * instead of `facts`.
+   */
   readonly calls?: readonly InnerCall[] | undefined;
   /** The address of the key that signs, on Ethereum or Solana. */
   readonly signer?: string | undefined;
-  /** The nonce or the inputs of a transaction. Of all transactions that share one of these, the chain takes only one. */
+  /**
+   * The nonce or the inputs that a transaction uses up. If several transactions share one of these items, the
+   * chain accepts only one of the transactions.
+   */
   readonly consumes?: readonly string[] | undefined;
-  /** The derived keys to which change returns. */
+  /** The derivation paths of the keys that receive change. */
   readonly change?: readonly Path[] | undefined;
   readonly digests: readonly Digest[];
 }
 
-/** The function that makes the digest. Messages of kinds that share one can be mistaken for one another. */
+/**
+ * The hash function that produces the digest. Messages of two types with the same hash function could be
+ * mistaken for one another.
+ */
 export type HashName = 'SHA-256' | 'Keccak-256' | 'double SHA-256' | 'none';
 
-/** A text that stands for the bytes of a message. */
+/** An input format: a text encoding of a message's bytes. */
 export interface TextForm {
   readonly name: string;
-  /** `undefined` for a text of another form. */
+  /** Returns the bytes, or undefined if the text is not in this format. */
   readonly decode: (text: string) => Uint8Array | undefined;
 }
 
-/** How tools write the messages of a kind. */
+/** The input formats that a message type accepts. */
 export interface Forms {
-  /** Whether bytes have the outer shape of this kind, signed or not. No text that stands for such bytes may fit. */
+  /**
+   * Whether raw bytes have the outer shape of this message type, signed or not. Must return false for any
+   * text encoding of such bytes.
+   */
   readonly fits: (message: Uint8Array) => boolean;
-  /** What is taken in place of those bytes, in any encoding and with any line ends. */
+  /**
+   * The text formats that are accepted instead of raw bytes. The text may have any supported character
+   * encoding and any line endings.
+   */
   readonly texts: readonly TextForm[];
-  /** The message in bytes that fit, where tools write an empty frame around it. */
+  /**
+   * Extracts the message from an empty container that tools put around it, such as a Solana transaction with
+   * all-zero signatures. It is applied to bytes that pass `fits`.
+   */
   readonly inner?: (bytes: Uint8Array) => Uint8Array;
 }
 
-/** What a message is finished with. */
+/** The signatures and the public key from which a signed message is assembled. */
 export interface Signer {
-  /** Takes the next signature. A message has one for each of its digests. */
+  /** Returns the next signature. A message has one signature for each of its digests. */
   readonly next: () => Signature;
-  /** Of the key or derived key that the request names, in 33 bytes. */
+  /** The 33-byte public key of the key, or the derived key, that the request names. */
   readonly publicKey: Uint8Array;
 }
 
-/** A message together with its signatures, as the next tool takes it. */
+/**
+ * Defines how a message and its signatures are assembled into the signed result, such as a transaction or a
+ * certificate.
+ */
 export interface SignedForm {
-  /** What the message is called, if it is one of its kind without a signed form. */
+  /** If this particular message has no signed form, returns a description of it for the error message. */
   readonly lackedBy?: (message: Uint8Array) => string | undefined;
-  /** Whether the next tool takes bytes only. `write` then gives their base64. */
+  /**
+   * Whether the tools that use the result accept only binary data. `write` then returns that data in base64.
+   */
   readonly isBinary?: true;
-  /** The reader has accepted `message`. */
+  /** Assembles the signed result. The decoder must already have accepted `message`. */
   readonly write: (message: Uint8Array, signer: Signer) => string | Promise<string>;
 }
 
+/** A message type: its properties, its decoder, and its input and output formats. */
 export interface Kind {
-  /** What a message is, for help and documentation. */
+  /** A short description of the type's messages, for the help and the documentation. */
   readonly about: string;
   readonly hash: HashName;
-  /** The curves on which its signatures are of use. Default: those of ECDSA. */
+  /** The curves that support this type. Defaults to the ECDSA curves. */
   readonly curves?: readonly CurveName[] | undefined;
-  /** Whether its messages may be anything, so that no other kind of the same digests is safe beside it. */
+  /**
+   * True if a message may be any bytes. Such a type must not share a key with another type that could have
+   * the same digests.
+   */
   readonly anything?: true;
-  /** Whether a key that signs this kind signs no other. */
+  /** True if a key that signs this type must not sign any other type. */
   readonly alone?: true;
   /**
-   * Whether somebody who is less strict than the reader might take the message for one of this kind. No other kind of the
-   * same digests signs it then.
+   * Whether a verifier that is less strict than the decoder could accept `message` as this type. If so, the
+   * other types with the same hash function refuse to sign it.
    */
   readonly resembles?: (message: Uint8Array) => boolean;
-  /** `undefined`: each byte belongs to the message, so that nothing is ever converted. */
+  /**
+   * The accepted input formats. Undefined if every input byte is part of the message, so that nothing is
+   * converted.
+   */
   readonly forms: Forms | undefined;
-  /** `undefined`: the signature stands beside the message. */
+  /** The signed form. Undefined if the signature is detached from the message. */
   readonly signed: SignedForm | undefined;
-  /** Reads the whole message. Throws `CONTENT` unless it understands all of it. */
+  /** Decodes a message. Throws `CONTENT` unless the whole message can be decoded. */
   readonly read: (message: Uint8Array, context: Context) => Reading | Promise<Reading>;
 }
 
-/** A message that is refused: what is wrong with it, and what to do. */
+/**
+ * Creates the `CONTENT` error for a rejected message. `message` says what is wrong, and `hint` says how to
+ * fix it.
+ */
 export const refusal = (message: string, hint: string, cause?: unknown): MpcError =>
   new MpcError('CONTENT', unmarked(message), { hint, cause });
 
 export const sha256 = (message: Uint8Array): Uint8Array =>
   new Uint8Array(createHash('sha256').update(message).digest());
 
-/** The one digest of most kinds, signed by the key that the request names. */
+/**
+ * Returns the digest list of a message that needs a single signature, by the key or derived key that the
+ * request names.
+ */
 export const one = (digest: Uint8Array, { path = [] }: Context): readonly Digest[] => [{ digest, path }];
 
-/** The public key that signs, in 33 bytes. Throws `CONTENT` when the request names a derived key that is none. */
+/**
+ * Returns the 33-byte public key that signs. Throws `CONTENT` if the request names a path at which no key can
+ * be derived.
+ */
 export function publicKeyOf({ key, path = [] }: Context): Uint8Array {
   const publicKey = key.publicKey(path);
   if (publicKey === undefined)
@@ -252,15 +359,15 @@ export function publicKeyOf({ key, path = [] }: Context): Uint8Array {
   return publicKey;
 }
 
-/** The text that `message` is, a byte order mark included, when it is valid UTF-8. */
+/** Decodes `message` as UTF-8, and keeps any byte order mark. Returns undefined if it is not valid UTF-8. */
 export const utf8 = (message: Uint8Array): string | undefined =>
   isUtf8(message) ? new TextDecoder('utf-8', { ignoreBOM: true }).decode(message) : undefined;
 
-/** The beginning of a text, for summaries. */
+/** Returns the beginning of a text, quoted and escaped, for a summary. */
 export const excerpt = (text: string): string => quoted(text, 60);
 
 export const countOf = (count: number, unit: string): string => `${count} ${unit}${count === 1 ? '' : 's'}`;
 
-/** A time in seconds since 1970. */
+/** Formats a Unix time, given in seconds, in UTC. */
 export const timeText = (seconds: number): string =>
   new Date(seconds * 1000).toISOString().replace('T', ' ').replace('.000Z', ' UTC');

@@ -1,14 +1,22 @@
 /**
- * The typed parts of a decoded message, which the console highlights. A decoder brackets each part with control characters while it
- * builds its sentences, and `readContent` turns the brackets into positions. No requester can forge one: foreign text is escaped.
+ * Marks the typed parts of a decoded message, such as amounts, so that the console can highlight them. While
+ * a decoder builds its sentences, it encloses each such part in control characters. `readContent` then
+ * replaces those characters with positions. A requester cannot forge a mark, because control characters in
+ * text from the message are escaped.
  */
 
 import { legible } from '../core/untrusted.js';
 
-/** `listed` and `unlisted` are what stands beside an address. `adds` and `removes` are changes of the approval policy. */
+/**
+ * The types of marks. `listed` and `unlisted` mark the label next to an address. `adds` and `removes` mark
+ * changes to the approval policy.
+ */
 export const TYPES = ['amount', 'listed', 'unlisted', 'adds', 'removes'] as const;
 
-/** The characters `from` to `to` of the value of the field with that index, or else of the summary. */
+/**
+ * A marked range of characters, from `from` to `to`. It refers to the value of the display field with the
+ * index `field`, or to the summary if `field` is absent.
+ */
 export type Mark = { is: (typeof TYPES)[number]; field?: number | undefined; from: number; to: number };
 
 // biome-ignore lint/suspicious/noControlCharactersInRegex: these are the brackets
@@ -24,7 +32,10 @@ interface Texts {
   readonly fields: readonly { readonly name: string; readonly value: string }[];
 }
 
-/** `texts` without brackets, and where they were. */
+/**
+ * Removes the marker characters from the summary and the field values, and records their positions in
+ * `marks`.
+ */
 export function withMarks<T extends Texts>(texts: T): T & { readonly marks?: Mark[] } {
   const marks: Mark[] = [];
   const plain = (text: string, field?: number): string => {
@@ -40,7 +51,10 @@ export function withMarks<T extends Texts>(texts: T): T & { readonly marks?: Mar
   return marks.length === 0 ? texts : { ...texts, summary, fields, marks };
 }
 
-/** The marks for a summary that a list has escaped once more. None, if that moves any character. */
+/**
+ * Returns the marks of a summary that a request list escapes a second time. Returns no marks if that escaping
+ * changes the summary, because the positions would then be wrong.
+ */
 export const summaryMarks = (summary = '', marks: readonly Mark[] = []): Mark[] =>
   legible(summary, Number.POSITIVE_INFINITY) === summary
     ? marks.filter(({ field }) => field === undefined)

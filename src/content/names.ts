@@ -1,15 +1,15 @@
-/** What approvers read beside an address: the name that a list of the approval policy gives it. */
+/** Labels addresses with the names that the lists of the approval policy give them. */
 
 import { legible } from '../core/untrusted.js';
 import { plainAddress } from './addresses.js';
 import type { Context } from './kind.js';
 import { marked } from './marks.js';
 
-/** A display name of the configuration, as summaries and fields show it. */
+/** Escapes a display name from the configuration for use in summaries and display fields. */
 export const shownName = <T extends string | undefined>(name: T): string | T =>
   name && legible(name, Number.POSITIVE_INFINITY);
 
-/** What the lists call `address`, if they have it. */
+/** Returns the name that the approval policy's lists give to `address`, or undefined if it is not listed. */
 export const listedName = (address: string, { names }: Context): string | undefined =>
   shownName(names?.get(plainAddress(address) ?? address));
 
@@ -19,7 +19,10 @@ export const labelled = (
   is: 'listed' | 'unlisted' = 'listed',
 ): string => (label === undefined ? address : address + marked(is, ` (${label})`));
 
-/** An address for a field: with its name, or with the warning that it has none. Without lists, the address alone. */
+/**
+ * Formats an address for a display field, with its name or with a warning that it is not listed. If there is
+ * no approval policy, and so no lists, returns only the address.
+ */
 export function withName(address: string, context: Context): string {
   const name = listedName(address, context);
   return context.names !== undefined && name === undefined
@@ -27,6 +30,6 @@ export function withName(address: string, context: Context): string {
     : labelled(address, name);
 }
 
-/** The file whose catalog counts, for texts that say what to list. */
+/** Names the configuration that holds the catalog in use, for hints that tell the user what to add to it. */
 export const catalogFile = ({ names }: Context): string =>
   names === undefined ? 'the cluster.json of each party' : 'the approval policy';

@@ -1,27 +1,27 @@
-/** How each Bitcoin network writes addresses and keys. */
+/** The address prefixes and extended key versions of each Bitcoin network. */
 import { MAIN_NETWORK, type NetworkName } from '../core/bitcoin-networks.js';
 
 export { MAIN_NETWORK, NETWORK_NAMES, type NetworkName } from '../core/bitcoin-networks.js';
 
-/** The first four bytes of extended keys. */
+/** The version bytes, which are the first four bytes of an extended key. */
 export interface Versions {
   readonly private: number;
   readonly public: number;
 }
 
 export interface Network {
-  /** What rules and approvers call its coins. */
+  /** The symbol of the network's coin, as rules and approvers see it. */
   readonly asset: 'BTC' | 'tBTC';
-  /** How addresses and WIF keys begin, in the form that @scure/btc-signer takes. */
+  /** The prefixes of addresses and WIF keys, in the format that @scure/btc-signer expects. */
   readonly prefixes: {
     readonly bech32: string;
     readonly pubKeyHash: number;
     readonly scriptHash: number;
     readonly wif: number;
   };
-  /** BIP-32: `xpub…` or `tpub…`. */
+  /** The BIP-32 versions: `xpub…` or `tpub…`. */
   readonly xpub: Versions;
-  /** SLIP-0132, for P2WPKH: `zpub…` or `vpub…`. */
+  /** The SLIP-0132 versions for P2WPKH: `zpub…` or `vpub…`. */
   readonly zpub: Versions;
 }
 
@@ -45,7 +45,7 @@ export const NETWORKS: Readonly<Record<NetworkName, Network>> = {
   regtest: { ...TEST, prefixes: { ...TEST.prefixes, bech32: 'bcrt' } },
 };
 
-/** The network of a key, or of its terms. */
+/** Returns the network parameters for a key or its attributes. Defaults to the main network. */
 export const networkOf = ({
   network = MAIN_NETWORK,
 }: {

@@ -1,4 +1,7 @@
-/** The rule for summaries on all chains: warnings first, then the largest outflow of each asset and its recipient. */
+/**
+ * Builds the payment summaries for all chains. A summary shows warnings first, and then the largest outflow
+ * of each asset with its recipient.
+ */
 import { legible } from '../core/untrusted.js';
 import { decimal, sumOf, unitsOf } from './amount.js';
 import type { Reading } from './kind.js';
@@ -8,7 +11,7 @@ import { labelled } from './names.js';
 export interface Recipient {
   readonly address: string;
   readonly name?: string | undefined;
-  /** Why nobody can spend what this address receives. */
+  /** Set if funds sent to this address would be lost. The text gives the reason. */
   readonly loss?: string | undefined;
   /** Whether the recipient is the account that pays. */
   readonly isOwn?: boolean | undefined;
@@ -16,20 +19,26 @@ export interface Recipient {
 
 export interface Outflow {
   readonly asset: string;
-  /** In whole units. */
+  /** The amount in whole units, as a decimal number. */
   readonly amount: string;
   readonly to: Recipient;
-  /** Whose funds move, where a message has several payers. */
+  /** The paying account, for messages that have several payers. */
   readonly payer?: string | undefined;
   readonly qualifier?: 'probably' | 'a permission for' | undefined;
 }
 
-/** All that one recipient gets of an asset. The first of the `parts` is the largest with its qualifier. */
+/**
+ * The total of one asset that one recipient gets. The first of `parts` is the largest outflow that has the
+ * total's qualifier.
+ */
 export type Total<T> = Outflow & { readonly parts: readonly T[] };
 
 const bySize = (a: Outflow, b: Outflow): number => Number(unitsOf(b.amount) - unitsOf(a.amount));
 
-/** Only outflows of one group compete, so that no guess, payment to oneself or payment of another account hides a real one. */
+/**
+ * Returns the group within which outflows are ranked. Guessed amounts, payments to oneself and payments by
+ * another account are in separate groups, so that they cannot hide a real payment.
+ */
 const groupOf = ({ asset, payer, qualifier, to }: Outflow): string =>
   [asset, payer, qualifier, !to.isOwn].join();
 
@@ -40,13 +49,14 @@ export function grouped<T>(items: readonly T[], keyOf: (item: T) => unknown): T[
 }
 
 /**
- * The largest total and the largest loss of each asset. One loss and one unlisted recipient lead, so that a cut spares them.
- * Prices are unknown, so different assets are ordered by their numbers.
+ * Returns the largest total of each asset, and the largest total that would be lost. One loss and one
+ * unlisted recipient come first, so that they remain visible if the summary is truncated. No prices are
+ * known, so different assets are ordered by their plain numbers.
  */
 export function largestOutflows<T extends Outflow>(outflows: readonly T[]): Total<T>[] {
   const keyOf = (each: Outflow): string => groupOf(each) + each.to.address;
   const groups = new Map(grouped(outflows.toSorted(bySize), keyOf).map((parts) => [keyOf(parts[0]!), parts]));
-  // A guessed total includes what its recipient certainly gets.
+  // A guessed total also includes the amounts that the same recipient is known to receive.
   const certain = (each: T): T[] =>
     (each.qualifier === 'probably' && groups.get(keyOf({ ...each, qualifier: undefined }))) || [];
   const totals = Array.from(groups.values(), (parts) => [...parts, ...certain(parts[0]!)])
@@ -65,7 +75,7 @@ export const recipientText = ({ address, name, loss }: Recipient): string =>
 export const outflowText = ({ asset, amount, to, qualifier }: Outflow): string =>
   `${qualifier ? `${qualifier} ` : ''}${marked('amount', amount)} ${asset} to ${recipientText(to)}`;
 
-/** The largest outflows, then what all other recipients of each asset get together. */
+/** Formats the largest outflows, followed by one total for all other recipients of each asset. */
 export function outflowsText(outflows: readonly Outflow[]): string {
   const largest = largestOutflows(outflows);
   const named = new Set(largest.flatMap(({ parts }) => parts));
@@ -77,23 +87,32 @@ export function outflowsText(outflows: readonly Outflow[]): string {
   return [...largest, ...rest].map(outflowText).join(' and ');
 }
 
-/** A fee is high from 0.1 coins on, and from 0.01 coins on if it is more than the coin that is paid. Both are in the smallest unit. */
+/**
+ * Returns a warning if the fee is high. A fee is high if it is at least 0.1 coins, or if it is at least 0.01
+ * coins and exceeds the amount of native coin paid. `fee` and `paid` are in the coin's smallest unit.
+ */
 export function feeWarning(fee: bigint, paid: bigint, coin: string, decimals: number): string | undefined {
   const high = 10n ** BigInt(decimals - 1);
   const isHigh = fee >= high || (paid > 0n && fee > paid && fee >= high / 10n);
   return isHigh ? `a fee of up to ${marked('amount', decimal(fee, decimals))} ${coin}` : undefined;
 }
 
-/** No list cuts a summary of up to so many characters. */
+/** Request lists never truncate a summary of up to this many characters. */
 export const SHORT_SUMMARY = 300;
-/** Warnings share the characters that the outflows leave, and at least so many. */
+/**
+ * The minimum number of characters that the warnings of a gist share. They get more if the outflows leave
+ * more space.
+ */
 const ROOM_FOR_WARNINGS = 120;
 
 export type Summary = Pick<Reading, 'summary' | 'gist'>;
 
 const briefly = ({ address, loss }: Recipient): Recipient => ({ address, loss: loss && 'no wallet' });
 
-/** Adds the gist to a summary that may be cut. It leaves out names, so that more recipients fit. */
+/**
+ * Adds a gist to a summary that is long enough to be truncated. The gist omits the recipients' names, so that
+ * more recipients fit.
+ */
 export function withGist(
   summary: string,
   warnings: readonly (string | undefined)[],

@@ -1,4 +1,7 @@
-/** The packages that only some keys need. Each takes time to load, and then runs beside the key shares. */
+/**
+ * Loads third-party packages that only some keys need. They are loaded on demand, because each takes time to
+ * load, and because its code then runs in the process that holds the key shares.
+ */
 import { onDemand, preload } from '../core/on-demand.js';
 import type { ListedKey } from '../storage/keystore/keystore.js';
 
@@ -14,7 +17,7 @@ export const loadAsn1Csr = onDemand('x509', () => import('@peculiar/asn1-csr'));
 
 const X509_KINDS: readonly string[] = ['certificate', 'certificate-request', 'crl', 'ocsp'];
 
-/** Loads what it takes to show the addresses of these keys, and to decode their messages. */
+/** Preloads the packages that are needed to show the addresses of these keys and to decode their messages. */
 export async function preloadFor(keys: readonly ListedKey[]): Promise<void> {
   if (keys.some(({ curve }) => curve.name === 'secp256k1' || curve.name === 'BIP-340'))
     await preload('chains');

@@ -1,13 +1,21 @@
-/** Makes finished things of messages and their signatures: transactions, tokens, certificates. */
+/**
+ * Assembles messages and their signatures into signed results, such as transactions, JWTs and certificates.
+ */
 import { invariant, MpcError } from '../core/errors.js';
 import type { Signature } from '../crypto/curve/ecdsa.js';
 import { KINDS, type KindName } from './content.js';
 import type { Kind } from './kind.js';
 
-/** The finished text of each message. `signatures` are those of all messages, in order; `publicKey` is as in `Signer`. */
+/**
+ * Returns the signed form of each message. `signatures` holds the signatures of all messages, in order.
+ * `publicKey` has the format described in {@link Signer}.
+ */
 export type Finish = (signatures: readonly Signature[], publicKey: Uint8Array) => Promise<string[]>;
 
-/** How `messages` are finished once they are signed. Throws `USAGE` if they have no signed form: ask before signing. */
+/**
+ * Returns the function that assembles `messages` once they are signed. Throws `USAGE` if they have no signed
+ * form. Call this before signing, so that such an error occurs before anything is signed.
+ */
 export function finisherOf(name: KindName, messages: readonly Uint8Array[]): Finish {
   const { signed }: Kind = KINDS[name];
   const refuse = (what: string): MpcError =>
@@ -31,5 +39,5 @@ export function finisherOf(name: KindName, messages: readonly Uint8Array[]): Fin
   };
 }
 
-/** Whether the finished texts are the base64 of what the next tool takes. */
+/** Whether the signed form of this message type is binary, and is therefore returned in base64. */
 export const isSignedInBinary = (name: KindName): boolean => (KINDS[name] as Kind).signed?.isBinary === true;

@@ -1,10 +1,13 @@
-/** A key with its derived keys, as readers see them. */
+/** Creates the view of a key and its derived keys that decoders use. */
 import type { Point } from '../crypto/curve/curve.js';
 import { deriveKey, isPath } from '../crypto/curve/derivation.js';
 import type { SigningKey } from './kind.js';
 import type { NetworkName } from './networks.js';
 
-/** The key X of a sharing; without its chain code (keys of version 0.1.0) it has no derived keys. */
+/**
+ * Creates a {@link SigningKey} from the public key of a sharing. A key without a chain code, such as one
+ * created by version 0.1.0, has no derived keys.
+ */
 export const signingKeyOf = (
   publicKey: Point,
   chainCode: Uint8Array | undefined,

@@ -1,6 +1,7 @@
 /**
- * `ssh`: what an ssh-agent is asked to sign with a key on P-256 or Ed25519: a login (ssh/login.ts), or an SSH signature (OpenSSH's
- * PROTOCOL.sshsig), as git makes it for commits and tags and `ssh-keygen -Y` for files.
+ * The message type `ssh`: the data that an ssh-agent is asked to sign with a P-256 or Ed25519 key. It is
+ * either a login (see `ssh/login.ts`) or an SSH signature (OpenSSH's PROTOCOL.sshsig). git creates such
+ * signatures for commits and tags, and `ssh-keygen -Y` creates them for files.
  */
 import { concatBytes, equalBytes, toHex } from '../core/bytes.js';
 import { visible } from '../core/untrusted.js';
@@ -13,14 +14,15 @@ export { keyBlob, string };
 
 const SIGNATURE = new TextEncoder().encode('SSHSIG');
 const VERSION = Uint8Array.of(0, 0, 0, 1);
-/** Hash functions of SSH signatures, with the lengths of what they make. */
+/** The hash functions that SSH signatures may use, with their output lengths in bytes. */
 const HASHES: Readonly<Record<string, number>> = { sha256: 32, sha512: 64 };
 
 export const ssh: Kind = {
   about: 'what an ssh-agent is asked to sign: a login, or a signature of git or ssh-keygen',
   hash: 'SHA-256',
   curves: ['P-256', 'Ed25519'],
-  // Only programs write these messages, and they need the signature of the bytes that they have sent.
+  // There are no input formats. These messages always come from tools such as ssh, which need a signature on
+  // exactly the bytes that they sent.
   forms: undefined,
   signed: {
     lackedBy: (message) =>
@@ -33,7 +35,7 @@ export const ssh: Kind = {
 const isForFile = (message: Uint8Array): boolean =>
   equalBytes(message.subarray(0, SIGNATURE.length), SIGNATURE);
 
-/** The file that `ssh-keygen -Y verify` and git read. */
+/** Builds the armored signature file that `ssh-keygen -Y verify` and git read. */
 function signatureFile(message: Uint8Array, { next, publicKey }: Signer): string {
   const fields = new Fields(message.subarray(SIGNATURE.length));
   const [namespace, reserved, algorithm] = [fields.string(), fields.string(), fields.string()];

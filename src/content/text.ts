@@ -1,4 +1,6 @@
-/** `text`: UTF-8 that people can read, with no control characters but tabs and line breaks. */
+/**
+ * The message type `text`: human-readable UTF-8, without control characters other than tabs and line breaks.
+ */
 import { encodingOf, isSavedText } from '../core/saved-text.js';
 import { visible } from '../core/untrusted.js';
 import { countOf, excerpt, type Kind, one, refusal, sha256, utf8 } from './kind.js';
@@ -23,10 +25,15 @@ export const text: Kind = {
   },
 };
 
-/** A line as `sha256sum` or `sha512sum` writes it, also with `--binary` or `--tag`. */
+/**
+ * Matches a line of output from `sha256sum` or `sha512sum`, including the formats of `--binary` and `--tag`.
+ */
 const CHECKSUM = /^(?:(?:[\da-f]{64}){1,2} [ *](.+)|SHA(?:256|512) \((.+)\) = (?:[\da-f]{64}){1,2})$/;
 
-/** The summary of a list of checksums, whose beginning would tell nothing. `undefined` for any other text. */
+/**
+ * Summarises a checksum list by its file names, because the usual excerpt would show only hex digits. Returns
+ * undefined for any other text.
+ */
 function checksumSummary(content: string): string | undefined {
   const names: string[] = [];
   let count = 0;
@@ -39,13 +46,16 @@ function checksumSummary(content: string): string | undefined {
   return `the text with the checksums of ${countOf(count, 'file')}: ${names.join(', ')}${count > 2 ? ', ...' : ''}`;
 }
 
-/** Whether `message` has control characters that no text in an encoding of single bytes has. Bell to CR, and escape, occur in texts. */
+/**
+ * Whether `message` contains control characters that do not occur in texts of any single-byte encoding. The
+ * characters from bell to CR, and escape, do occur in texts.
+ */
 const isBinary = (message: Uint8Array): boolean =>
   message.some((byte) => byte < 0x07 || (byte > 0x0d && byte < 0x1a));
 
 /**
- * The text that `message` is. Throws `CONTENT` unless it is UTF-8 without control characters but tab and newline.
- * `forBinary` is the hint for what is no text in any encoding.
+ * Decodes `message` as a text. Throws `CONTENT` unless it is UTF-8 without control characters other than tab
+ * and newline. `forBinary` is the error hint for data that is not a text in any encoding.
  */
 export function readText(
   message: Uint8Array,
@@ -66,7 +76,8 @@ export function readText(
       'the message is not a text: it is not valid UTF-8',
       isBinary(message) ? forBinary : 'convert the text to UTF-8',
     );
-  // An archive of texts is valid UTF-8.
+  // An archive of text files can be valid UTF-8. Recognise it by its zero padding, and give the hint for
+  // binary data.
   if (content.includes('\0\0'))
     throw refusal('the message is not a text: it has the control character U+0000', forBinary);
   // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what this is about

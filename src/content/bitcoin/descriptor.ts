@@ -1,6 +1,9 @@
 /**
- * Reads the descriptor of a wallet of several keys: `multi` or `sortedmulti` in `wsh`, also in `sh` (BIP-380 to BIP-383, BIP-389).
- * Files are checked while a party starts, so this loads none of the libraries for wallets. No error repeats a key: it may be private.
+ * Parses the output descriptor of a multisig wallet: `multi` or `sortedmulti` inside `wsh`, optionally
+ * wrapped in `sh` (BIP-380 to BIP-383, BIP-389).
+ *
+ * A party validates descriptors at startup, so this file imports no wallet library, which would slow the
+ * start. Error messages never quote a key, because the user may have pasted a private key.
  */
 import { fromHex } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
@@ -11,14 +14,14 @@ import type { Origin } from './scripts.js';
 import { fingerprintOf, HARDENED, uncompressed } from './scripts.js';
 
 export interface Cosigner {
-  /** Compressed. */
+  /** The compressed public key. */
   readonly publicKey: Uint8Array;
-  /** Empty for a key that is given in hex: no keys are derived from it. */
+  /** The BIP-32 chain code. Empty if the key is given in hex, in which case no keys are derived from it. */
   readonly chainCode: Uint8Array;
   readonly origin: Origin;
-  /** The steps below the key: for receiving, and for change. */
+  /** The derivation paths below the key: the first for receiving addresses, the second for change. */
   readonly branches: readonly [Path, Path];
-  /** Whether the index of an address follows the steps. */
+  /** Whether the path ends with a wildcard, which is replaced by the address index. */
   readonly isRanged: boolean;
 }
 
@@ -26,21 +29,26 @@ export interface Descriptor {
   readonly threshold: number;
   readonly cosigners: readonly Cosigner[];
   readonly isSorted: boolean;
-  /** Whether P2WSH stands in P2SH. */
+  /** Whether the P2WSH script is wrapped in P2SH. */
   readonly isWrapped: boolean;
   readonly checksum: string;
 }
 
 const MAX_LENGTH = 8192;
-/** The limit of OP_CHECKMULTISIG. */
+/** The maximum number of keys that OP_CHECKMULTISIG accepts. */
 const MAX_COSIGNERS = 20;
 
 const COPY_AGAIN = 'copy the descriptor again from the wallet';
 
-/** `what` continues the name of a field. */
+/**
+ * Creates a `CONFIG` error. `what` has no subject, because the caller puts the name of the field before it.
+ */
 const fault = (what: string, hint: string): MpcError => new MpcError('CONFIG', what, { hint });
 
-/** Throws `CONFIG`, with a message that continues the name of the field. */
+/**
+ * Parses a descriptor. Throws `CONFIG` if it is invalid. The error message has no subject, because the caller
+ * puts the name of the field before it.
+ */
 export function parseDescriptor(text: string): Descriptor {
   if (text.length > MAX_LENGTH) throw fault(`has more than ${MAX_LENGTH} characters`, COPY_AGAIN);
   const [body = '', ...checksums] = text.trim().split('#');
@@ -54,7 +62,7 @@ export function parseDescriptor(text: string): Descriptor {
   const checksum = descriptorChecksum(body);
   if (checksum === undefined || checksums.some((each) => each !== checksum))
     throw fault('has a wrong checksum', COPY_AGAIN);
-  // Specter writes {0,1} for <0;1>, and Ledger /** for /<0;1>/*.
+  // Normalise vendor notations: Specter writes `{0,1}` for `<0;1>`, and Ledger writes `/**` for `/<0;1>/*`.
   const [count = '', ...keys] = list
     .replaceAll(' ', '')
     .replaceAll('{0,1}', '<0;1>')
@@ -108,7 +116,7 @@ function cosignerOf(text: string, which: string): Cosigner {
   };
 }
 
-/** The path in a text such as `/48h/0/5`. */
+/** Parses a derivation path such as `/48h/0/5`. */
 function stepsOf(text: string, which: string): Path {
   const stepOf = (step: string): number => {
     const index = Number.parseInt(step, 10);
@@ -118,7 +126,10 @@ function stepsOf(text: string, which: string): Path {
   return text.split('/').slice(1).map(stepOf);
 }
 
-/** A compressed key in hex, or an extended key with any version: `xpub`, `tpub`, and those of SLIP-0132. */
+/**
+ * Parses a compressed public key in hex, or an extended public key of any version (`xpub`, `tpub` or one of
+ * SLIP-0132).
+ */
 function keyOf(text: string, which: string): Pick<Cosigner, 'publicKey' | 'chainCode'> {
   const extended = base58Payload(text, 78);
   const isPrivate = extended === undefined ? base58Payload(text, 34) !== undefined : extended[45] === 0;
@@ -130,7 +141,11 @@ function keyOf(text: string, which: string): Pick<Cosigner, 'publicKey' | 'chain
   return { publicKey, chainCode: extended?.subarray(13, 45) ?? new Uint8Array() };
 }
 
-/** Wallets export `/0/*` and `/1/*` as two descriptors, or only the first. Either stands for both. */
+/**
+ * Expands a descriptor that covers only the receiving branch (`/0/*`) or only the change branch (`/1/*`), so
+ * that it covers both. Wallets export the two branches as separate descriptors, and some export only the
+ * first.
+ */
 function withBothBranches(cosigners: readonly Cosigner[]): readonly Cosigner[] {
   const allEndWith = (step: number): boolean =>
     cosigners.every(({ isRanged, branches }) => !isRanged || branches.every((path) => path.at(-1) === step));

@@ -1,4 +1,7 @@
-/** The entries of a PSBT (BIP-174) as bytes. A library would write some of them anew, drop others, and refuse still others. */
+/**
+ * Edits the key-value entries of a PSBT (BIP-174) at the byte level. A PSBT library is not used for this,
+ * because it would re-encode some entries, drop others, and reject some.
+ */
 import { concatBytes } from '../../core/bytes.js';
 import { Cursor } from './size.js';
 
@@ -7,11 +10,11 @@ export const PSBT_MAGIC = Uint8Array.of(0x70, 0x73, 0x62, 0x74, 0xff);
 export interface Entry {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
-  /** Both, with their lengths. */
+  /** The serialised entry: the key and the value, each with its length prefix. */
   readonly whole: Uint8Array;
 }
 
-/** A new entry. Its key and its value are short, so that each length is one byte. */
+/** Creates an entry. The key and the value must be short enough for a one-byte length prefix. */
 export const entry = (key: Uint8Array, value: Uint8Array): Entry => ({
   key,
   value,
@@ -19,8 +22,9 @@ export const entry = (key: Uint8Array, value: Uint8Array): Entry => ({
 });
 
 /**
- * `psbt` with other entries in its first `count` maps. Map 0 is the global one; those of the inputs and of the outputs follow.
- * A map that does not end stays as it is.
+ * Returns a copy of `psbt` in which `change` has replaced the entries of each of the first `count` maps. Map
+ * 0 is the global map. The input maps follow, and then the output maps. A map without a terminator is copied
+ * unchanged.
  */
 export function withEntries(
   psbt: Uint8Array,

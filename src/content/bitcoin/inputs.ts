@@ -1,4 +1,7 @@
-/** The inputs of a PSBT: whose coins they spend, how much, and what is signed for each. */
+/**
+ * Decodes the inputs of a PSBT. For each input, it finds the owner and the amount of the coin, and computes
+ * the digest to sign.
+ */
 import type { Transaction } from '@scure/btc-signer';
 import { equalBytes, toHex } from '../../core/bytes.js';
 import type { Path } from '../../crypto/curve/derivation.js';
@@ -12,28 +15,37 @@ import { SIGHASH_DEFAULT, taprootDigestOf } from './taproot.js';
 import { taprootOwner } from './taproot-inputs.js';
 import { type Coin, coinOf, digestOf, type PsbtInput, SIGHASH_ALL } from './transaction.js';
 
-/** Who spends a coin. */
+/**
+ * The owner of a coin: the signing key, a key derived from it, or a multisig wallet in which such a key is a
+ * cosigner.
+ */
 interface Holder {
   readonly lock: Lock;
-  /** Of the key that signs. */
+  /** The derivation path of the key that signs the input. */
   readonly path: Path;
   /** The index of the address in its wallet. */
   readonly index: number;
-  /** `undefined`: the key holds the coin alone. */
+  /** The multisig wallet that owns the coin. Undefined if the key can spend the coin alone. */
   readonly wallet?: Multisig | undefined;
 }
 
 export interface Input extends Holder, Digest {
-  /** The output that is spent, as block explorers name it. */
+  /** The outpoint that the input spends, as `txid:index`. */
   readonly name: string;
   readonly amount: bigint;
-  /** How many confirmations the coin must have before nodes take the transaction (BIP-68); 0 for none. */
+  /**
+   * The number of confirmations that the coin needs before nodes accept the transaction (BIP-68), or 0 if the
+   * input has no relative timelock.
+   */
   readonly confirmations: number;
 }
 
 export const FINAL = 2 ** 32 - 1;
 
-/** All inputs. They spend coins of the key alone, or all of them coins of one of `wallets`. */
+/**
+ * Decodes all inputs. Throws `CONTENT` unless they have one owner: either all coins belong to the key alone
+ * (including its derived keys), or all belong to the same listed multisig wallet.
+ */
 export function inputsOf(transaction: Transaction, keys: OwnKeys, context: Context): readonly Input[] {
   const { wallets = [] } = context;
   const inputs: Omit<Input, 'digest'>[] = [];
@@ -52,7 +64,9 @@ export function inputsOf(transaction: Transaction, keys: OwnKeys, context: Conte
       singleHolder(input, coin, which, keys) ??
       (first && sharedHolder(input, coin, which, [first])) ??
       sharedHolder(input, coin, which, listed(wallets, keys));
-    // Nobody can tell who owns a foreign input: the next PSBT might have it signed here.
+    // Reject inputs that appear to be foreign, because nobody can prove that they are. A coin of this key
+    // could be presented as foreign in one PSBT, and then be signed in a second PSBT for the same
+    // transaction.
     if (holder === undefined) throw foreign(input, coin, which, catalogFile(context));
     if (index > 0 && holder.wallet !== first)
       throw refusal(
@@ -96,7 +110,8 @@ function sharedHolder(
   for (const wallet of wallets) {
     const found = wallet.find(script, bip32Derivation);
     if (found === undefined) continue;
-    // Where the key stands for two signers, each request adds the signature of one.
+    // The key may control several signers of the wallet. Each request then adds one signature, so pick a
+    // signer that has not signed yet.
     const isMissing = (publicKey: Uint8Array) => !partialSig.some(([other]) => equalBytes(other, publicKey));
     const signer = found.own.find(({ publicKey }) => isMissing(publicKey)) ?? found.own[0];
     if (signer === undefined)
@@ -114,7 +129,7 @@ function sharedHolder(
   return undefined;
 }
 
-/** Why an input that nobody here holds is refused. */
+/** Returns the error for an input that belongs neither to the key nor to a listed wallet. */
 function foreign(
   { bip32Derivation = [], witnessScript }: PsbtInput,
   { script }: Coin,
@@ -152,13 +167,19 @@ const lacksCoin = (which: string, { isTaproot }: OwnKeys): Error =>
       )
     : lacksPrevious(which, 'nobody can tell the amount, and so the fee');
 
-/** No output holds more satoshis. */
+/** The total supply of 21 million bitcoins, in satoshis. No output can hold more. */
 const ALL_COINS = 2_100_000_000_000_000n;
 
 /**
- * A SegWit signature covers the amount of its own input only, so a lie makes just that signature void. With two inputs, two PSBTs
- * could each lie about the other one, and the two good signatures would pay a fee that nobody has seen (CVE-2020-14199).
- * A signature of Taproot covers the amounts of all inputs, so a lie makes all signatures void.
+ * Throws unless the amount of the input can be trusted. Without the previous transaction, the amount is only
+ * a claim of the PSBT.
+ *
+ * - A P2PKH signature covers no amount, so the previous transaction is always required.
+ * - A SegWit signature covers only the amount of its own input, so a false amount invalidates only that
+ *   signature. That is enough for a single input. With two inputs, an attacker could submit two PSBTs, each
+ *   with a false amount for a different input. The two valid signatures together would pay a fee that no
+ *   approver has seen (CVE-2020-14199).
+ * - A Taproot signature covers the amounts of all inputs, so one false amount invalidates all signatures.
  */
 function checkAmount(input: PsbtInput, { amount }: Coin, lock: Lock, count: number, which: string): void {
   if (input.nonWitnessUtxo === undefined && lock.internalKey === undefined) {
@@ -186,12 +207,19 @@ function checkSighash({ sighashType }: PsbtInput, { isTaproot }: OwnKeys, which:
     throw refusal(`${which} asks for a signature on a part of the transaction`, 'use SIGHASH_ALL');
 }
 
-/** The flag that turns off the delay of an input, and the bits that say how long it is (BIP-68). */
+/**
+ * Parts of the sequence number (BIP-68): the flag that disables the relative timelock, and the mask of the
+ * lock's length.
+ */
 const [NO_DELAY, DELAY] = [2 ** 31, 0xffff];
 
 /**
- * Wallets that follow BIP-326, such as Sparrow, lock a Taproot input for as many blocks as its coin has confirmations, which delays
- * nothing. No party sees the chain, so approvers are shown that number. Every other relative lock is refused.
+ * Returns the relative timelock of an input in blocks, or 0 if it has none.
+ *
+ * Only Taproot inputs may have such a lock. Wallets that follow BIP-326, such as Sparrow, lock a Taproot
+ * input for as many blocks as its coin already has confirmations, which causes no delay. The parties cannot
+ * verify this, because they do not see the chain, so approvers are shown the number. Throws `CONTENT` for any
+ * other relative timelock.
  */
 function confirmationsOf(
   { sequence = FINAL }: PsbtInput,
@@ -199,7 +227,7 @@ function confirmationsOf(
   { isTaproot }: OwnKeys,
   which: string,
 ): number {
-  // Nodes read the version without a sign.
+  // Bitcoin nodes treat the version as an unsigned number.
   const isLocked = version >>> 0 >= 2 && sequence < NO_DELAY && (sequence & DELAY) !== 0;
   if (!isLocked) return 0;
   if (isTaproot && sequence <= DELAY) return sequence;

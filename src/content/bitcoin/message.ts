@@ -1,8 +1,10 @@
 /**
- * `bitcoin-message`: a text for people, signed as Bitcoin wallets sign messages (BIP-137).
+ * The message type `bitcoin-message`: a human-readable text, signed in the format of Bitcoin wallets
+ * (BIP-137).
  *
- * Transactions are hashed in the same way. But all that their signatures cover ends with the sighash type, which has three zero
- * bytes, and no text has a zero byte.
+ * Transactions use the same hash function, but a message cannot be mistaken for one. The signed data of a
+ * transaction ends with the sighash type, which contains three zero bytes, and a text never contains a zero
+ * byte.
  */
 
 import { concatBytes } from '../../core/bytes.js';
@@ -14,7 +16,7 @@ import { readText } from '../text.js';
 
 const PREFIX = new TextEncoder().encode('\x18Bitcoin Signed Message:\n');
 
-/** The first byte of a signature for a P2WPKH address, without the recovery id. */
+/** The header byte of a signature for a P2WPKH address, before the recovery id is added to it. */
 const P2WPKH_HEADER = 39;
 
 export const bitcoinMessage: Kind = {
@@ -46,7 +48,7 @@ export const bitcoinMessage: Kind = {
   },
 };
 
-/** The header, r and s in base64. */
+/** Encodes the signature as wallets expect it: the header byte, r and s, in base64. */
 function walletSignature(_message: Uint8Array, { next }: Signer): string {
   const { recovery, compact } = next();
   return Buffer.from(concatBytes(Uint8Array.of(P2WPKH_HEADER + recovery), compact)).toString('base64');

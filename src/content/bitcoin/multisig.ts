@@ -1,4 +1,7 @@
-/** Finds out which scripts belong to a listed wallet of several keys. A PSBT only says at which index to look. */
+/**
+ * Determines whether a script belongs to a listed multisig wallet. The script is always derived from the
+ * wallet's descriptor. The PSBT only suggests which address index to try.
+ */
 import { equalBytes } from '../../core/bytes.js';
 import { curveByName } from '../../crypto/curve/curve.js';
 import { deriveKey, type ExtendedKey, type Path } from '../../crypto/curve/derivation.js';
@@ -14,11 +17,11 @@ import {
   type Origin,
 } from './scripts.js';
 
-/** An address of a wallet. */
+/** One address of a multisig wallet. */
 export interface SharedScript {
   readonly lock: Lock;
   readonly index: number;
-  /** The signing key and the keys derived from it, as far as they are among the signers. */
+  /** The signers of this address that are the signing key or are derived from it. */
   readonly own: readonly { readonly publicKey: Uint8Array; readonly path: Path }[];
 }
 
@@ -27,12 +30,15 @@ interface DerivedCosigner {
   readonly origin: Origin;
 }
 
-/** A listed wallet, while one PSBT is read. */
+/** A listed multisig wallet. An instance caches derived keys while one PSBT is decoded. */
 export class Multisig {
   readonly name: string | undefined;
   readonly descriptor: Descriptor;
   readonly #keys: OwnKeys;
-  /** The keys of the cosigners at the end of each branch. */
+  /**
+   * A cache of the cosigners' parent keys for each branch (receiving and change). Address keys are their
+   * direct children.
+   */
   readonly #parents: (readonly ExtendedKey[] | undefined)[] = [];
 
   constructor({ name, descriptor }: Wallet, keys: OwnKeys) {
@@ -41,7 +47,10 @@ export class Multisig {
     this.#keys = keys;
   }
 
-  /** The address of this wallet that has `script`, at an index with which a path of `derivations` ends. */
+  /**
+   * Returns the address of this wallet that has `script`, or undefined if none is found. Tries only the
+   * indexes with which the paths in `derivations` end.
+   */
   find(script: Uint8Array, derivations: Derivations): SharedScript | undefined {
     const { threshold, cosigners, isSorted, isWrapped } = this.descriptor;
     const named = derivations
@@ -81,7 +90,10 @@ export class Multisig {
     return deriveKey(parent, path);
   }
 
-  /** The signer with its path, if it is derived from the signing key. The descriptor or the PSBT may know the way. */
+  /**
+   * Returns the signer and its path if it is derived from the signing key, and an empty list otherwise. Tries
+   * the key origin from the descriptor first, and then the one from the PSBT.
+   */
   #asOwn({ publicKey, origin }: DerivedCosigner, derivations: Derivations): SharedScript['own'] {
     const named = derivations.find(([other]) => equalBytes(other, publicKey))?.[1];
     const path = this.#keys.pathOf(publicKey, origin) ?? (named && this.#keys.pathOf(publicKey, named));

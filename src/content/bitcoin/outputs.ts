@@ -1,4 +1,4 @@
-/** The outputs of a PSBT: payments, change, and data. */
+/** Decodes the outputs of a PSBT, and classifies each as a payment, change or data. */
 import { Address, OutScript, type Transaction } from '@scure/btc-signer';
 import { equalBytes, toHex } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
@@ -14,7 +14,7 @@ import { namesOtherKey, scriptsIn, taprootDerivations } from './taproot.js';
 export interface Payment {
   readonly address: string;
   readonly amount: bigint;
-  /** The listed wallet that has the address, if the PSBT proves it. */
+  /** The listed multisig wallet that owns the address, if the paths in the PSBT prove the ownership. */
   readonly home?: Home | undefined;
 }
 
@@ -23,13 +23,18 @@ export interface Home {
   readonly index: number;
 }
 
-/** Where change returns. */
+/** The location of a change output in the wallet of the inputs. */
 interface Place {
-  /** Of the key that can spend it; in a multisig wallet, of each signer that is derived from the key. */
+  /**
+   * The path of the key that can spend the output. For a multisig wallet, the paths of all signers that are
+   * derived from the signing key.
+   */
   readonly paths: readonly Path[];
   /** The index of the address in its wallet. */
   readonly index: number;
-  /** Of change outside the standard branches: see {@link branchOf}. */
+  /**
+   * The name of the branch (see {@link branchOf}). Set only if the change is outside the standard branches.
+   */
   readonly branch?: string | undefined;
 }
 
@@ -37,7 +42,7 @@ export interface Change extends Payment, Place {}
 
 export interface Outputs {
   readonly payments: readonly Payment[];
-  /** The largest first, since the audit log may not have room for all paths. */
+  /** The change outputs, largest first, because an audit record may be too small to hold all their paths. */
   readonly change: readonly Change[];
   /** The scripts of outputs that begin with OP_RETURN. They have no value. */
   readonly data: readonly Uint8Array[];
@@ -55,7 +60,7 @@ export function outputsOf(
   const homeOf = homesIn(context);
   const [payments, change, data]: [Payment[], Change[], Uint8Array[]] = [[], [], []];
   const outputs: (readonly [Payment, Place | undefined])[] = [];
-  /** What the inputs of each branch are worth beyond its outputs. */
+  /** For each branch, the total of its inputs minus the total of its outputs. */
   const surplus = new Map<string, bigint>();
   const add = (branch: string, amount: bigint): unknown =>
     surplus.set(branch, (surplus.get(branch) ?? 0n) + amount);
@@ -77,7 +82,9 @@ export function outputsOf(
     if (place?.branch !== undefined) add(place.branch, -amount);
     outputs.push([{ address, amount, home: place ? undefined : homeOf(script, bip32Derivation) }, place]);
   }
-  // Anybody can send a tiny coin to a secret path and spend it here. So such a branch may keep coins, and never gain any.
+  // Outputs to a non-standard branch count as change only if they do not exceed that branch's inputs. An
+  // input does not prove that the wallet watches its branch: an attacker can send a tiny coin to a secret
+  // path, spend it in this PSBT, and hide the change next to it.
   for (const [output, place] of outputs)
     if (place === undefined || (place.branch !== undefined && surplus.get(place.branch)! < 0n))
       payments.push(output);
@@ -85,21 +92,28 @@ export function outputsOf(
   return { payments, change: change.sort((a, b) => Number(b.amount - a.amount)), data };
 }
 
-/** Whether the descriptors that `keys` prints, for the stored key or one of its first sub-accounts, cover the script. */
+/**
+ * Whether the script is covered by the descriptors that the `keys` command prints, for the stored key or for
+ * one of its first {@link SUB_ACCOUNTS} sub-accounts.
+ */
 function isStandard({ lock, path }: OwnScript): boolean {
   const [, branch = 0, account = 0] = path.toReversed();
   const isNative = !lock.isLegacy && lock.redeemScript === undefined;
   return isNative && [0, 2, 3].includes(path.length) && branch <= 1 && account < SUB_ACCOUNTS;
 }
 
-/** Names the script type, account and branch. Branches 0 and 1 count as one. Each script of the stored key is a branch of its own. */
+/**
+ * Returns a name for the branch of a script, made of the script type, the account and the branch number.
+ * Branches 0 and 1 get the same name. Each script of the stored key itself (empty path) counts as a separate
+ * branch.
+ */
 function branchOf({ lock: { script }, path }: OwnScript): string {
   if (path.length === 0) return toHex(script);
-  // The script types differ in length.
+  // The length identifies the script type, because no two supported types have the same length.
   return `${script.length} ${path.slice(0, -2)} ${path.slice(-2, -1).map((branch) => Math.max(branch, 1))}`;
 }
 
-/** The address that stands for just this script. */
+/** Returns the address of `script`, or undefined if no address decodes to exactly this script. */
 function addressOn({ prefixes }: Network, script: Uint8Array): string | undefined {
   try {
     const coder = Address(prefixes);
@@ -110,10 +124,14 @@ function addressOn({ prefixes }: Network, script: Uint8Array): string | undefine
   }
 }
 
-/** Highest index at which a wallet that has lost its notes would still look. */
+/** The highest address index that a wallet can be expected to scan after it has lost its own records. */
 const MAX_INDEX = 1_000_000;
 
-/** Finds the listed wallet of a payee. The search counts its steps apart, and gives up past their limit: a name is no reason to refuse. */
+/**
+ * Returns a function that finds the listed wallet, if any, that owns a recipient's script. The result only
+ * labels the recipient for approvers, so the search must not cause a refusal. It therefore has its own budget
+ * of derivation steps, and returns undefined when that budget is used up.
+ */
 function homesIn({
   key,
   wallets = [],
@@ -133,7 +151,10 @@ function homesIn({
   };
 }
 
-/** Where an output returns to the wallet of the inputs; `undefined` for a payment. */
+/**
+ * Returns the location of an output that pays back to the wallet of the inputs. Returns undefined if the
+ * output is a payment.
+ */
 function placeOf(
   script: Uint8Array,
   output: ReturnType<Transaction['getOutput']>,
@@ -143,13 +164,15 @@ function placeOf(
   const derivations = keys.isTaproot ? taprootDerivations(output) : (output.bip32Derivation ?? []);
   const { wallet } = inputs[0]!;
   if (wallet !== undefined) {
-    // An output of the key alone is a payment here: its coins leave the cosigners.
+    // The inputs belong to a multisig wallet. An output to the key alone is then a payment, because the
+    // cosigners lose control of those coins.
     const found = wallet.find(script, derivations);
     if (found === undefined || found.index > MAX_INDEX || found.own.length === 0) return undefined;
     return { paths: found.own.map(({ path }) => path), index: found.index };
   }
   const own = keys.ownerOf(script, derivations, (path) => isFindable(path, inputs));
-  // A wallet of SegWit addresses does not look for P2PKH.
+  // A P2PKH output is change only if an input is P2PKH too, because a SegWit wallet does not scan P2PKH
+  // addresses.
   if (own === undefined || (own.lock.isLegacy && !inputs.some(({ lock }) => lock.isLegacy))) return undefined;
   if (keys.isTaproot && (scriptsIn(output) !== undefined || namesOtherKey(output, own.lock)))
     return undefined;
@@ -161,8 +184,9 @@ function placeOf(
 }
 
 /**
- * Whether somebody who has the key but not this transaction would find the coins at `path`: beside those of an input, as
- * `1/7` is beside `0/5`. Otherwise whoever made the PSBT could hide them, and ask for a ransom.
+ * Whether an owner who has the key, but not this transaction, could find coins at `path`. That is the case if
+ * the path is in the same account as an input, such as `1/7` for an input at `0/5`. Without this check, the
+ * author of a PSBT could hide the change at a secret path and demand a ransom for it.
  */
 export function isFindable(path: Path, inputs: readonly Input[]): boolean {
   const [last = 0, chain = 0] = path.toReversed();

@@ -1,4 +1,7 @@
-/** Finds out which keys of a PSBT are derived from the signing key. Each is derived here: no PSBT is believed. */
+/**
+ * Determines which public keys in a PSBT are derived from the signing key. The PSBT's claims are not trusted:
+ * each key is derived again and compared.
+ */
 import { equalBytes } from '../../core/bytes.js';
 import { MAX_PATH_LENGTH, type Path } from '../../crypto/curve/derivation.js';
 import { refusal, type SigningKey } from '../kind.js';
@@ -15,10 +18,13 @@ import { lockOfInternalKey, taprootLock, xOnly } from './taproot.js';
 
 const stepText = (step: number): string => (step < HARDENED ? `${step}` : `${step - HARDENED}h`);
 
-/** The end of a path that a PSBT names, for errors. */
+/** Formats the last 12 steps of a path from a PSBT, for an error message. */
 const pathText = (path: Path): string => ['m', ...path.slice(-12).map(stepText)].join('/');
 
-/** The refusal of an input of another key. `named` is the entry of the PSBT for the key of the coin; without one, `hint` applies. */
+/**
+ * Returns the error for an input that belongs to another key. `named` is the PSBT's derivation entry for the
+ * coin's public key. `hint` is used only if the PSBT has no such entry.
+ */
 export const notOfKey = (which: string, named: Derivations[number] | undefined, hint: string): Error =>
   named === undefined
     ? refusal(`${which} does not spend from this key`, hint)
@@ -27,20 +33,29 @@ export const notOfKey = (which: string, named: Derivations[number] | undefined, 
         'sign with the key that the wallet watches; give the wallet the descriptor that `keys` prints, with its origin',
       );
 
-/** The most steps of derivation for one PSBT. A step takes up to a millisecond. */
+/** The maximum number of derivation steps for one PSBT. A step takes up to a millisecond. */
 const MAX_STEPS = 12_000;
-/** How many children of the key are known by their fingerprints. */
+/**
+ * The number of sub-accounts (the first direct children of the key) that are recognised by their
+ * fingerprints.
+ */
 export const SUB_ACCOUNTS = 100;
 
-/** A script that the key, or one derived from it, can spend alone. */
+/** A script that the signing key, or a key derived from it, can spend without cosigners. */
 export interface OwnScript {
   readonly lock: Lock;
   readonly path: Path;
 }
 
-/** The signing key and its derived keys, while one PSBT is read. */
+/**
+ * The signing key and its derived keys. An instance caches and limits the derivations while one PSBT is
+ * decoded.
+ */
 export class OwnKeys {
-  /** A key on BIP-340 holds coins of Taproot and no others. A key on secp256k1 holds none of Taproot. */
+  /**
+   * Whether the key is a BIP-340 key. Such a key owns only Taproot coins, and a secp256k1 key never owns
+   * Taproot coins.
+   */
   readonly isTaproot: boolean;
   readonly #key: SigningKey;
   readonly #encodings: readonly Uint8Array[];
@@ -57,7 +72,10 @@ export class OwnKeys {
     this.#taproot = own !== undefined && this.isTaproot ? taprootLock(xOnly(own)) : undefined;
   }
 
-  /** Counts steps of derivation, also those for cosigners. Throws `CONTENT` when they are too many. */
+  /**
+   * Adds derivation steps to the count, which includes the steps for cosigners' keys. Throws `CONTENT` if the
+   * total exceeds {@link MAX_STEPS}.
+   */
   count(steps: number): void {
     this.#steps += steps;
     if (this.#steps > MAX_STEPS)
@@ -67,7 +85,10 @@ export class OwnKeys {
       );
   }
 
-  /** Who spends from `script`: the key itself, or a derived key that `derivations` name, at a path that `isWanted`. */
+  /**
+   * Finds the key that can spend `script`: the signing key itself, or a derived key that is listed in
+   * `derivations` and whose path passes `isWanted`. Returns undefined if there is none.
+   */
   ownerOf(
     script: Uint8Array,
     derivations: Derivations,
@@ -87,7 +108,10 @@ export class OwnKeys {
     return undefined;
   }
 
-  /** The path below the signing key at which `publicKey` stands, if `origin` leads to it. The key may be x-only. */
+  /**
+   * Returns the path from the signing key to `publicKey`, which may be x-only. Returns undefined if no path
+   * that `origin` suggests leads to that key.
+   */
   pathOf(publicKey: Uint8Array, origin: Origin, isWanted = (_: Path) => true): Path | undefined {
     for (const path of this.#pathsFor(origin)) {
       const whole = isWanted(path) ? this.#at(path) : undefined;
@@ -98,8 +122,11 @@ export class OwnKeys {
   }
 
   /**
-   * What `origin` can mean. An imported key stands somewhere on the way from its seed, so each end of the path may be the one.
-   * A wallet that has only the extended key of a sub-account begins its paths there.
+   * Yields the paths below the signing key that `origin` could refer to.
+   *
+   * An imported key can be at any depth below its original seed, so every unhardened suffix of the path is a
+   * candidate. Also, a wallet that knows only the extended key of a sub-account writes paths relative to that
+   * sub-account, which is then identified by its fingerprint.
    */
   *#pathsFor({ fingerprint, path }: Origin): Generator<Path> {
     const end = path.slice(path.findLastIndex((step) => step >= HARDENED) + 1).slice(-MAX_PATH_LENGTH);

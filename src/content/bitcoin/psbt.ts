@@ -1,7 +1,15 @@
 /**
- * `bitcoin`: a PSBT (BIP-174, BIP-370) that spends coins of this key and of keys derived from it, or coins of one listed wallet
- * in which the key is a cosigner. Each input gets a digest that covers the whole transaction (SIGHASH_ALL).
- * A key on BIP-340 spends Taproot by key path, and nothing else.
+ * The message type `bitcoin`: a PSBT (BIP-174, BIP-370). It may spend coins of the signing key and its
+ * derived keys, or coins of one listed multisig wallet in which the key is a cosigner. The digest of each
+ * input covers the whole transaction (SIGHASH_ALL). A BIP-340 key signs only Taproot key-path spends.
+ *
+ * This folder decodes and signs Bitcoin transactions and messages:
+ *
+ * - `reading.ts` decodes a PSBT, using `transaction.ts`, `inputs.ts` and `outputs.ts`.
+ * - `own-keys.ts` and `multisig.ts` determine which scripts belong to the key or to a listed wallet.
+ * - `words.ts` writes the summary and the fields that approvers see.
+ * - `signed.ts` inserts the signatures into the PSBT.
+ * - `message.ts` is the message type `bitcoin-message`.
  */
 
 import { equalBytes } from '../../core/bytes.js';

@@ -1,4 +1,4 @@
-/** Reads a PSBT: the facts that rules judge, what is grave, and the digests. */
+/** Decodes a PSBT into the decoded fields that rules evaluate, the risk flags, and the digests to sign. */
 import type { Transaction } from '@scure/btc-signer';
 import { decimal } from '../amount.js';
 import { type Context, type Reading, refusal } from '../kind.js';
@@ -44,7 +44,10 @@ function spendingOf(psbt: Uint8Array, context: Context): Spending {
   return { ...outputs, inputs, fee, lockTime: lockTimeOf(transaction) };
 }
 
-/** The lock is void when all inputs are final. */
+/**
+ * Returns the effective lock time. It is 0 if all inputs have the final sequence number, because nodes then
+ * ignore the lock time.
+ */
 function lockTimeOf(transaction: Transaction): number {
   const isFinal = (_: unknown, index: number) => (transaction.getInput(index).sequence ?? FINAL) === FINAL;
   return Array.from({ length: transaction.inputsLength }, isFinal).every(Boolean) ? 0 : transaction.lockTime;

@@ -1,36 +1,36 @@
-/** The scripts under which a key holds coins, alone or with cosigners. */
+/** Builds the output scripts that lock the coins of a single key or of a multisig wallet. */
 import { ECDH } from 'node:crypto';
 import { ripemd160 } from '@noble/hashes/legacy.js';
 import { concatBytes, equalBytes, viewOf } from '../../core/bytes.js';
 import type { Path } from '../../crypto/curve/derivation.js';
 import { sha256 } from '../kind.js';
 
-/** An output's script, and what is needed to spend from it. */
+/** An output script, with the data that is needed to spend the output. */
 export interface Lock {
   readonly script: Uint8Array;
   /** The script that a signature covers. */
   readonly scriptCode: Uint8Array;
-  /** Of an output in P2SH. Without it nobody can finalise the input. */
+  /** The redeem script of a P2SH output. The input cannot be finalised without it. */
   readonly redeemScript?: Uint8Array | undefined;
-  /** Whether the output is older than SegWit, so that its signature covers no amount. */
+  /** Whether the output is of a pre-SegWit type, whose signature does not cover the amount. */
   readonly isLegacy: boolean;
-  /** Of an output of Taproot: x-only. */
+  /** The x-only internal key of a Taproot output. */
   readonly internalKey?: Uint8Array | undefined;
 }
 
-/** Where a wallet says that a key comes from (BIP-32). */
+/** The origin of a key (BIP-32), as a wallet states it. */
 export interface Origin {
-  /** Of the key at which the path begins. */
+  /** The fingerprint of the key at which the path begins. */
   readonly fingerprint: number;
   readonly path: Path;
 }
 
-/** The public keys that a PSBT names beside an input or output. */
+/** The public keys, with their origins, that a PSBT lists for an input or output. */
 export type Derivations = readonly (readonly [publicKey: Uint8Array, Origin])[];
 
 export const hash160 = (bytes: Uint8Array): Uint8Array => ripemd160(sha256(bytes));
 
-/** A witness program of version 0, plain and in P2SH (BIP-141). */
+/** Builds a version 0 witness program (BIP-141) in two forms: native, and wrapped in P2SH. */
 function segwitLocks(hash: Uint8Array, scriptCode: Uint8Array): readonly [plain: Lock, wrapped: Lock] {
   const program = Uint8Array.of(0, hash.length, ...hash);
   const wrapped = Uint8Array.of(0xa9, 20, ...hash160(program), 0x87);
@@ -40,7 +40,10 @@ function segwitLocks(hash: Uint8Array, scriptCode: Uint8Array): readonly [plain:
   ];
 }
 
-/** The lock of `publicKey` that has `script`: P2PKH, or P2WPKH, plain or in P2SH. SegWit takes compressed keys only. */
+/**
+ * Returns the spending data for `script` if it pays to `publicKey` as P2PKH, P2WPKH or P2WPKH in P2SH. The
+ * two SegWit forms are tried only for a compressed key, because SegWit allows no others.
+ */
 export function lockOfKey(publicKey: Uint8Array, script: Uint8Array): Lock | undefined {
   const hash = hash160(publicKey);
   const p2pkh = Uint8Array.of(0x76, 0xa9, 20, ...hash, 0x88, 0xac);
@@ -49,7 +52,10 @@ export function lockOfKey(publicKey: Uint8Array, script: Uint8Array): Lock | und
   return locks.find((lock) => equalBytes(lock.script, script));
 }
 
-/** The long encoding of a compressed key; `undefined` for other bytes. OpenSSL computes it, so that no curve has to be loaded. */
+/**
+ * Converts a compressed public key to the uncompressed encoding. Returns undefined if the bytes are not a
+ * valid compressed key. Uses OpenSSL, so that no curve implementation has to be loaded.
+ */
 export function uncompressed(publicKey: Uint8Array): Uint8Array | undefined {
   try {
     return publicKey.length === 33 ? (ECDH.convertKey(publicKey, 'secp256k1') as Buffer) : undefined;
@@ -58,19 +64,22 @@ export function uncompressed(publicKey: Uint8Array): Uint8Array | undefined {
   }
 }
 
-/** A compressed key in both encodings. The oldest wallets made their addresses of the long one. */
+/**
+ * Returns the compressed and the uncompressed encoding of a key. The oldest wallets derived their addresses
+ * from the uncompressed one.
+ */
 export const encodingsOf = (publicKey: Uint8Array): readonly Uint8Array[] => [
   publicKey,
   uncompressed(publicKey)!,
 ];
 
-/** P2WSH of `witnessScript`. */
+/** Builds the P2WSH output script for `witnessScript` in two forms: native, and wrapped in P2SH. */
 export const locksOfScript = (witnessScript: Uint8Array): readonly [plain: Lock, wrapped: Lock] =>
   segwitLocks(sha256(witnessScript), witnessScript);
 
 const OP_CHECKMULTISIG = 0xae;
 
-/** The script that `threshold` of `publicKeys` can satisfy (BIP-383). */
+/** Builds the multisig script that requires signatures from `threshold` of the `publicKeys` (BIP-383). */
 export function multisigScript(threshold: number, publicKeys: readonly Uint8Array[]): Uint8Array {
   const count = (value: number) => (value <= 16 ? Uint8Array.of(0x50 + value) : Uint8Array.of(1, value));
   const pushes = publicKeys.map((publicKey) => Uint8Array.of(publicKey.length, ...publicKey));
@@ -83,7 +92,7 @@ export const isTaproot = (script: Uint8Array): boolean =>
 export const isP2wsh = (script: Uint8Array): boolean =>
   script.length === 34 && script[0] === 0 && script[1] === 32;
 
-/** Steps from this one on are hardened. No key is derived by them here. */
+/** The first hardened child index. ecdsa-mpc never derives hardened keys. */
 export const HARDENED = 2 ** 31;
 
 export const fingerprintOf = (publicKey: Uint8Array): number => viewOf(hash160(publicKey)).getUint32(0);

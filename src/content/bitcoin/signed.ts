@@ -1,4 +1,4 @@
-/** Puts signatures into a PSBT, as the signer of BIP-174 and BIP-370 does. */
+/** Inserts signatures into a PSBT. This is the Signer role of BIP-174 and BIP-370. */
 import { Script, type Transaction } from '@scure/btc-signer';
 import { RawOutput } from '@scure/btc-signer/script.js';
 import { concatBytes, equalBytes } from '../../core/bytes.js';
@@ -12,12 +12,18 @@ import { type Coin, coinOf, digestOf, SIGHASH_ALL, transactionOf } from './trans
 
 const [GLOBAL_TX_MODIFIABLE, IN_PARTIAL_SIG, IN_REDEEM_SCRIPT] = [0x06, 0x02, 0x04];
 const [IN_WITNESS_UTXO, IN_TAP_KEY_SIG, IN_TAP_INTERNAL_KEY] = [0x01, 0x13, 0x17];
-/** The flags that let others add inputs and outputs, which a signature on the whole transaction ends. */
+/**
+ * The flags that allow inputs and outputs to be added. Signing clears them, because the signature covers the
+ * whole transaction.
+ */
 const MODIFIABLE = 0b11;
 
 export type SignedInput = EcdsaInput | TaprootInput;
 
-/** Some wallets finalise an input only if it has the key and the coin beside the signature. */
+/**
+ * The data to add to a Taproot input. It includes the internal key and the coin, because some wallets cannot
+ * finalise the input from the signature alone.
+ */
 interface TaprootInput {
   readonly tapKeySig: Uint8Array;
   readonly internalKey: Uint8Array;
@@ -26,19 +32,19 @@ interface TaprootInput {
 
 interface EcdsaInput {
   readonly publicKey: Uint8Array;
-  /** DER, and the byte of its sighash type. */
+  /** The DER signature, followed by the sighash type byte. */
   readonly signature: Uint8Array;
-  /** Of an output in P2SH. Without it nobody can finalise the input. */
+  /** The redeem script of a P2SH output. The input cannot be finalised without it. */
   readonly redeemScript: Uint8Array | undefined;
 }
 
-/** The signatures of a PSBT, one for each input, and the key itself, compressed. */
+/** The signatures for a PSBT, one for each input, and the compressed public key of the signing key. */
 interface Signatures {
   readonly next: () => { readonly der: Uint8Array; readonly compact: Uint8Array };
   readonly publicKey: Uint8Array;
 }
 
-/** What each input of `psbt` gets. The reader has accepted `psbt`. */
+/** Returns the data to add to each input of `psbt`. The decoder must already have accepted `psbt`. */
 export function signedInputs(psbt: Uint8Array, signatures: Signatures): readonly SignedInput[] {
   const transaction = transactionOf(psbt);
   const own = encodingsOf(signatures.publicKey);
@@ -64,7 +70,10 @@ interface Signer {
   readonly lock: Lock;
 }
 
-/** The key that holds the coin of an input alone. The input may name other keys beside it. */
+/**
+ * Finds the key that owns the coin of a single-signature input. Each candidate is checked against the script,
+ * because the input may also list unrelated keys.
+ */
 function singleSigner(
   transaction: Transaction,
   index: number,
@@ -78,7 +87,7 @@ function singleSigner(
   return undefined;
 }
 
-/** The key in the witness script of an input that has made the signature `der`. */
+/** Finds the public key in a multisig input's witness script under which the signature `der` verifies. */
 function cosigner(transaction: Transaction, index: number, der: Uint8Array): Signer | undefined {
   const input = transaction.getInput(index);
   const { script, amount } = coinOf(input)!;
@@ -104,7 +113,10 @@ function entriesOf(input: SignedInput): readonly Entry[] {
   return added;
 }
 
-/** `psbt` in base64, with one more signature in each input. An earlier one of the same key is replaced; all else stays. */
+/**
+ * Adds one signature to each input of `psbt`, and returns the result in base64. An existing signature by the
+ * same key is replaced. All unrelated entries are kept.
+ */
 export function signedPsbt(psbt: Uint8Array, signatures: Signatures): string {
   const inputs = signedInputs(psbt, signatures);
   const signed = withEntries(psbt, 1 + inputs.length, (entries, map) => {

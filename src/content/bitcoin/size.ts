@@ -1,28 +1,36 @@
 /**
- * Measures a PSBT (BIP-174) before the library reads it. The library makes objects of all its parts, and a megabyte can have a
- * million of them. Whether the PSBT is well-formed is left to the library.
+ * Limits the size of a PSBT (BIP-174) before the Bitcoin library parses it. The library creates an object for
+ * every element, and one megabyte can contain a million elements. This file only counts them. The library
+ * checks whether the PSBT is well-formed.
  */
 import { refusal } from '../kind.js';
 
-/** The most entries of all maps: the library needs up to half a millisecond for each. */
+/**
+ * The maximum number of entries in all maps together. The library needs up to half a millisecond for each
+ * entry.
+ */
 const MAX_ENTRIES = 2500;
-/** The most inputs, outputs and witness items of all transactions. A megabyte of usual ones has 34,000. */
+/**
+ * The maximum number of inputs, outputs and witness items in all embedded transactions. One megabyte of
+ * typical transactions has about 34,000.
+ */
 const MAX_PARTS = 40_000;
-/** The most bytes outside of the transactions. */
+/** The maximum size of the PSBT in bytes, not counting its embedded transactions. */
 const MAX_OTHER_BYTES = 256 * 1024;
 
-/** Throws `CONTENT` if reading `psbt` would take too much time or memory. */
+/** Throws `CONTENT` if parsing `psbt` would take too much time or memory. */
 export function checkSize(psbt: Uint8Array): void {
   const cursor = new Cursor(psbt);
   let [entries, parts, otherBytes] = [0, 0, psbt.length];
   cursor.skip('psbt!'.length);
   while (!cursor.isAtEnd) {
     const key = cursor.bytes();
-    // The end of a map
+    // An empty key marks the end of a map.
     if (key.length === 0) continue;
     const value = cursor.bytes();
     entries += 1;
-    // Type 0 is the transaction, or a previous one. In an output it is a short script, which adds little.
+    // An entry of type 0 holds the unsigned transaction (in the global map) or a previous transaction (in an
+    // input map). In an output map it holds a script, which is also counted here but is too short to matter.
     if (key[0] !== 0) continue;
     parts += partsOf(value);
     otherBytes -= value.length;
@@ -35,19 +43,22 @@ export function checkSize(psbt: Uint8Array): void {
 const tooLarge = (most: string) =>
   refusal(`the PSBT has more than ${most}`, 'spend fewer coins, or leave out what is not needed for signing');
 
-/** How many inputs, outputs and witness items a transaction has (BIP-144). */
+/** Counts the inputs, outputs and witness items of a serialised transaction (BIP-144). */
 function partsOf(transaction: Uint8Array): number {
   const cursor = new Cursor(transaction);
   const hasWitnesses = transaction[4] === 0 && transaction[5] === 1;
   cursor.skip(hasWitnesses ? 6 : 4);
-  // An input is outpoint, script and sequence number. An output is amount and script.
+  // An input is a 36-byte outpoint, a script and a 4-byte sequence number. An output is an 8-byte amount and
+  // a script.
   const inputs = cursor.skipList(36, 4);
   let parts = inputs + cursor.skipList(8, 0);
   if (hasWitnesses) for (let i = 0; i < inputs; i += 1) parts += cursor.skipList(0, 0);
   return parts;
 }
 
-/** Goes through Bitcoin's encoding, and stops at the end of the data. */
+/**
+ * Reads data in Bitcoin's serialisation format. It does not throw on truncated data, but stops at the end.
+ */
 export class Cursor {
   #at = 0;
 
@@ -65,7 +76,7 @@ export class Cursor {
     this.#at += length;
   }
 
-  /** Reads a length, and returns that many bytes. */
+  /** Reads a length prefix, and returns that many bytes. */
   bytes(): Uint8Array {
     const length = this.#size();
     const start = this.#at;
@@ -73,7 +84,10 @@ export class Cursor {
     return this.data.subarray(start, this.#at);
   }
 
-  /** Returns the number of items. Each has `before` bytes, then a byte string with its length, then `after` bytes. */
+  /**
+   * Skips a list, and returns the number of its items. Each item consists of `before` bytes, a
+   * length-prefixed byte string, and `after` bytes.
+   */
   skipList(before: number, after: number): number {
     let count = 0;
     for (const length = this.#size(); count < length && !this.isAtEnd; count += 1) {
@@ -83,7 +97,10 @@ export class Cursor {
     return count;
   }
 
-  /** A CompactSize: one byte, or 2, 4 or 8 after a byte from 253, the least significant first. */
+  /**
+   * Reads a CompactSize integer. A first byte below 253 is the value itself. After a first byte of 253, 254
+   * or 255, the value follows in 2, 4 or 8 bytes, little-endian.
+   */
   #size(): number {
     const first = this.data[this.#at++] ?? 0;
     if (first < 253) return first;

@@ -1,14 +1,22 @@
-/** The inputs that a key on BIP-340 signs: key-path spends of Taproot without scripts. */
+/**
+ * Checks the inputs that a BIP-340 key signs. Only key-path spends of Taproot outputs without scripts are
+ * allowed.
+ */
 import { refusal } from '../kind.js';
 import { notOfKey, type OwnKeys, type OwnScript } from './own-keys.js';
 import { isTaproot } from './scripts.js';
 import { lockOfInternalKey, namesOtherKey, scriptsIn, taprootDerivations } from './taproot.js';
 import type { PsbtInput } from './transaction.js';
 
-/** The first byte of an annex, which is the last of several items of a witness (BIP-341). */
+/**
+ * The first byte of an annex. An annex is the last item of a witness that has at least two items (BIP-341).
+ */
 const ANNEX = 0x50;
 
-/** The key, or the derived key, that spends from `script`. Throws `CONTENT` for any other input. */
+/**
+ * Finds the signing key or derived key that owns the Taproot output `script`. Throws `CONTENT` if the input
+ * belongs to another key, or is not a plain key-path spend.
+ */
 export function taprootOwner(input: PsbtInput, script: Uint8Array, which: string, keys: OwnKeys): OwnScript {
   if (!isTaproot(script))
     throw refusal(
@@ -37,7 +45,10 @@ export function taprootOwner(input: PsbtInput, script: Uint8Array, which: string
   return own;
 }
 
-/** The witness of a key-path spend is one signature. A PSBT has no other place for an annex. */
+/**
+ * Describes any extra content of the input's final witness, for an error message. The witness of a plain
+ * key-path spend is a single signature. This field is the only place where a PSBT can carry an annex.
+ */
 function moreInWitness({ finalScriptWitness = [] }: PsbtInput): string | undefined {
   if (finalScriptWitness.length < 2) return undefined;
   return finalScriptWitness.at(-1)![0] === ANNEX ? 'an annex' : 'the witness of a leaf script';

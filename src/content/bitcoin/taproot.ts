@@ -1,4 +1,4 @@
-/** Taproot without scripts (BIP-86, BIP-341), and its fields in a PSBT (BIP-371). */
+/** Supports Taproot outputs without scripts (BIP-86, BIP-341), and their PSBT fields (BIP-371). */
 import type { Transaction } from '@scure/btc-signer';
 import { equalBytes } from '../../core/bytes.js';
 import { curveByName } from '../../crypto/curve/curve.js';
@@ -9,7 +9,10 @@ import type { Coin, PsbtInput } from './transaction.js';
 /** The x coordinate of a compressed key. */
 export const xOnly = (publicKey: Uint8Array): Uint8Array => publicKey.subarray(-32);
 
-/** The key in the address of `internalKey`, under which its signatures verify. Both are x-only. */
+/**
+ * Returns the output key for `internalKey`. The output key appears in the address, and signatures verify
+ * under it. Both keys are x-only.
+ */
 export const outputKeyOf = (internalKey: Uint8Array): Uint8Array =>
   xOnly(targetOf(curveByName('BIP-340').point(Uint8Array.of(2, ...internalKey))!).K.toBytes());
 
@@ -18,16 +21,22 @@ export function taprootLock(internalKey: Uint8Array): Lock {
   return { script, scriptCode: script, isLegacy: false, internalKey };
 }
 
-/** The lock of `internalKey`, if it has `script`. */
+/**
+ * Returns the spending data for `script` if it is the Taproot output of `internalKey`, and undefined
+ * otherwise.
+ */
 export function lockOfInternalKey(internalKey: Uint8Array, script: Uint8Array): Lock | undefined {
   const lock = isTaproot(script) ? taprootLock(internalKey) : undefined;
   return lock !== undefined && equalBytes(lock.script, script) ? lock : undefined;
 }
 
-/** What a wallet writes beside an input or an output. */
+/** The PSBT fields of an input or an output. */
 type Fields = PsbtInput & Pick<ReturnType<Transaction['getOutput']>, 'tapTree'>;
 
-/** The x-only keys that an input or output names. Some programs name them in the field of SegWit. */
+/**
+ * Returns the x-only keys that an input or output lists, with their origins. Also reads the SegWit field
+ * `bip32Derivation`, because some wallets list Taproot keys there.
+ */
 export const taprootDerivations = ({
   tapBip32Derivation = [],
   bip32Derivation = [],
@@ -38,7 +47,10 @@ export const taprootDerivations = ({
   ),
 ];
 
-/** The first sign that an input or output has scripts, in words. */
+/**
+ * Describes the first PSBT field which shows that an input or output has Taproot scripts. Returns undefined
+ * if there is no such field.
+ */
 export function scriptsIn(fields: Omit<Fields, 'unknown' | 'proprietary'>): string | undefined {
   const { tapMerkleRoot, tapTree, tapLeafScript, tapScriptSig, tapBip32Derivation = [] } = fields;
   if (tapMerkleRoot !== undefined) return 'a merkle root';
@@ -50,7 +62,10 @@ export function scriptsIn(fields: Omit<Fields, 'unknown' | 'proprietary'>): stri
     : undefined;
 }
 
-/** Whether an input or output names another internal key than that of its lock. */
+/**
+ * Whether an input or output declares an internal key that differs from the one that its script was built
+ * from.
+ */
 export const namesOtherKey = (
   { tapInternalKey }: Pick<Fields, 'tapInternalKey'>,
   { internalKey }: Lock,
@@ -58,7 +73,10 @@ export const namesOtherKey = (
 
 export const SIGHASH_DEFAULT = 0;
 
-/** What is signed for an input: the whole transaction, with the amounts and scripts of all `coins` that it spends, and no annex. */
+/**
+ * Returns the digest to sign for a Taproot input. It covers the whole transaction, and the amounts and
+ * scripts of all spent `coins`. It assumes that the input has no annex.
+ */
 export const taprootDigestOf = (
   transaction: Transaction,
   index: number,

@@ -1,4 +1,7 @@
-/** The transaction of a PSBT (BIP-174, BIP-370), as the library reads it, and the digests of its inputs. */
+/**
+ * Parses the transaction in a PSBT (BIP-174, BIP-370) with the Bitcoin library, and computes the digests of
+ * its inputs.
+ */
 import { Transaction } from '@scure/btc-signer';
 import { printable } from '../../core/untrusted.js';
 import { countOf, refusal } from '../kind.js';
@@ -6,15 +9,19 @@ import { withEntries } from './entries.js';
 import type { Lock } from './scripts.js';
 import { checkSize } from './size.js';
 
-/** The most inputs that are signed at a time, and the most outputs that somebody reads. */
+/**
+ * The maximum number of inputs that are signed in one PSBT, and of outputs that an approver is asked to
+ * review.
+ */
 const MAX_INPUTS = 64;
 const MAX_OUTPUTS = 1000;
 
 const [GLOBAL_XPUB, PROPRIETARY] = [0x01, 0xfc];
 
 /**
- * The PSBT without extended keys and proprietary fields. No digest depends on them, and the library refuses some that wallets
- * write, such as an extended key of depth 0 with the origin m/84'/0'/0'.
+ * Removes extended public keys and proprietary fields from a PSBT. No digest depends on them, and the library
+ * rejects some values that real wallets write, such as an extended key of depth 0 with the origin
+ * m/84'/0'/0'.
  */
 const withoutHints = (psbt: Uint8Array): Uint8Array =>
   withEntries(psbt, 1 + MAX_INPUTS + MAX_OUTPUTS, (entries, map) =>
@@ -26,8 +33,9 @@ export function transactionOf(psbt: Uint8Array): Transaction {
   const needed = withoutHints(psbt);
   let transaction: Transaction;
   try {
-    // The library checks that each previous transaction is the one whose output is spent, and agrees with `witnessUtxo`.
-    // Its check of redeem scripts and witness scripts is not needed: the reader makes those of the keys.
+    // The library checks that each previous transaction has the txid that its input spends, and that it
+    // agrees with `witnessUtxo`. The library's check of redeem scripts and witness scripts is disabled,
+    // because the decoder builds these scripts from the keys itself.
     transaction = Transaction.fromPSBT(needed, { unknown: 'strip', disableScriptCheck: true });
   } catch (error) {
     throw refusal(
@@ -45,7 +53,7 @@ export function transactionOf(psbt: Uint8Array): Transaction {
   return transaction;
 }
 
-/** The library's complaints about a PSBT that contradicts itself, in plain words. */
+/** Translates the library's error messages about an inconsistent PSBT into plain language. */
 const REASONS: readonly (readonly [complaint: RegExp, reason: string])[] = [
   [
     /wrong txid|not in nonWitnessUtxo/,
@@ -60,7 +68,7 @@ function reasonOf(error: unknown): string {
   return `: ${REASONS.find(([known]) => known.test(complaint))?.[1] ?? printable(complaint, 100)}`;
 }
 
-/** What an input spends. */
+/** The output that an input spends. */
 export interface Coin {
   readonly script: Uint8Array;
   readonly amount: bigint;
@@ -68,13 +76,19 @@ export interface Coin {
 
 export type PsbtInput = ReturnType<Transaction['getInput']>;
 
-/** The coin as the previous transaction proves it, else as the PSBT claims it. */
+/**
+ * Returns the coin that an input spends. Prefers the previous transaction, which proves the amount, and falls
+ * back to the PSBT's unverified `witnessUtxo`.
+ */
 export const coinOf = ({ nonWitnessUtxo, witnessUtxo, index = 0 }: PsbtInput): Coin | undefined =>
   nonWitnessUtxo === undefined ? witnessUtxo : nonWitnessUtxo.outputs[index];
 
 export const SIGHASH_ALL = 1;
 
-/** What is signed for an input: the whole transaction, by BIP-143 or in the older way. */
+/**
+ * Returns the digest to sign for an ECDSA input. It covers the whole transaction, and follows BIP-143 for
+ * SegWit and the legacy algorithm for P2PKH.
+ */
 export const digestOf = (transaction: Transaction, index: number, lock: Lock, amount: bigint): Uint8Array =>
   lock.isLegacy
     ? // biome-ignore lint/complexity/useLiteralKeys: the library declares the method private, and has no other way to the digest

@@ -1,4 +1,4 @@
-/** What approvers read of a Bitcoin transaction. */
+/** Writes the summary and the fields that approvers see for a Bitcoin transaction. */
 
 import { toHex } from '../../core/bytes.js';
 import { quotedText, visible } from '../../core/untrusted.js';
@@ -13,11 +13,11 @@ import type { Input } from './inputs.js';
 import type { Multisig } from './multisig.js';
 import { type Home, isFindable, type Outputs, type Payment } from './outputs.js';
 
-/** A transaction that was read. */
+/** A decoded transaction. */
 export interface Spending extends Outputs {
   readonly inputs: readonly Input[];
   readonly fee: bigint;
-  /** Before which block or time nodes refuse the transaction; 0 if they take it at once. */
+  /** The block height or time before which nodes reject the transaction, or 0 if it is not locked. */
   readonly lockTime: number;
 }
 
@@ -32,11 +32,17 @@ const walletText = ({ name, descriptor }: Multisig): string =>
 
 const homeText = ({ wallet, index }: Home): string => `the wallet ${walletText(wallet)}, index ${index}`;
 
-/** A fee is high from so many satoshi on, if it is more than a twentieth of what is paid. Above ten times as many it always is. */
+/**
+ * The threshold of the high-fee warning, in satoshis. A fee of at least this size is high if it also exceeds
+ * 5 % of the payment. A fee of more than ten times this size is always high.
+ */
 const HIGH_FEE = 100_000n;
-/** Change is far if its index is so much higher than those of the inputs. Wallets stop after 20 to 1,000 unused addresses. */
+/**
+ * Change gets a warning if its address index exceeds those of the inputs by more than this number. Wallets
+ * stop scanning after 20 to 1,000 unused addresses.
+ */
 const FAR = 100;
-/** An input is tiny if another one is more than so many times as large. */
+/** An input counts as tiny if another input is larger by more than this factor. */
 const TINY = 100n;
 /** A block takes ten minutes on average. */
 const BLOCKS_PER_DAY = 144;
@@ -60,7 +66,11 @@ export function summaryOf(spending: Spending, context: Context): Summary {
   );
 }
 
-/** Change that a wallet may not find. Anybody can send a tiny coin to any path, so such an input shows nothing of the wallet. */
+/**
+ * Returns a warning if the wallet may not find the change, because its path or index is far from those of the
+ * inputs. Tiny inputs are ignored: anybody can send a tiny coin to any path, so such an input does not show
+ * which paths the wallet watches.
+ */
 function farChange({ inputs, change }: Spending): readonly string[] {
   const real = inputs.filter(({ amount }) => inputs.every((other) => amount * TINY >= other.amount));
   const paths = inputs[0]!.wallet === undefined ? change.flatMap(({ paths }) => paths) : [];
@@ -70,7 +80,10 @@ function farChange({ inputs, change }: Spending): readonly string[] {
   return real.every(({ index }) => farthest > index + FAR) ? [`change at the far index ${farthest}`] : [];
 }
 
-/** A relative lock that delays the payment by more than a day if its coin is new. */
+/**
+ * Returns a warning if a relative timelock would delay the payment by more than a day, assuming that the coin
+ * is new.
+ */
 function longLock({ inputs }: Spending): readonly string[] {
   const blocks = Math.max(...inputs.map(({ confirmations }) => confirmations));
   if (blocks <= BLOCKS_PER_DAY) return [];
@@ -86,7 +99,10 @@ function paymentText({ inputs, change }: Spending, outflows: readonly Outflow[])
   return `a payment of ${outflowsText(outflows)}${wallet === undefined ? '' : ` from ${payer}`}`;
 }
 
-/** Addresses whose hash is zero or nearly so, and well-known ones that spell words or stand for the empty key. */
+/**
+ * Matches known burn addresses: those whose hash is zero or nearly zero, those that spell words, and those
+ * derived from an empty public key.
+ */
 const BURN_ADDRESS =
   /^((bc|tb|bcrt)1[qp]q{24}|1{16}|31h1vYVSYuKP6AhS86fb|mfWxJ45yp2SFn7UciZyN|2MsFDzHRUAMpjHxKyoEH|1BitcoinEaterAddress|1HT7xU2Ngenf7D4yocz2|1QLbz7JHiBTspS962RLK)|X{12}/;
 
@@ -132,7 +148,10 @@ export function fieldsOf(
 
 const OP_PUSHDATA1 = 0x4c;
 
-/** The script in hex, and the text that it pushes, if it pushes just one. */
+/**
+ * Returns the display fields of an OP_RETURN output: the script in hex and, if the script pushes a single
+ * printable text, that text.
+ */
 function dataFields(script: Uint8Array): readonly Field[] {
   const start = script[1] === OP_PUSHDATA1 ? 3 : 2;
   const isOnePush = script[1]! <= OP_PUSHDATA1 && script[start - 1] === script.length - start;

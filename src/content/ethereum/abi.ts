@@ -1,6 +1,7 @@
 /**
- * The arguments of a call, by the ABI of Solidity. Only the canonical encoding is read: contracts differ in what they make
- * of the others. The library decodes, and must encode the same bytes again.
+ * Decodes the arguments of a contract call according to the Solidity ABI. Only the canonical encoding is
+ * accepted, because contracts differ in how they interpret other encodings. To enforce this, the decoded
+ * values are encoded again, and must give the same bytes.
  */
 import { bytesToBigint, equalBytes, toHex } from '../../core/bytes.js';
 import type { MpcError } from '../../core/errors.js';
@@ -9,25 +10,28 @@ import { refusal } from '../kind.js';
 import type { Library } from './library.js';
 import type { AbiType, Parameter, Signature } from './signature.js';
 
-/** An address is a text with checksum. A `string` is its bytes, which need not be UTF-8. Tuples and lists are arrays. */
+/**
+ * A decoded argument. An address is a checksummed string. A Solidity `string` is kept as bytes, because it
+ * need not be valid UTF-8. Tuples and lists are arrays.
+ */
 export type Value = string | bigint | boolean | Uint8Array | readonly Value[];
 
-/** A value that has no others inside: a plain one, or an empty list. */
+/** A value that contains no other values: either an elementary value or an empty list. */
 export interface Leaf {
-  /** `orders[2].receiver`. */
+  /** The full path with list indexes, such as `orders[2].receiver`. */
   readonly path: string;
-  /** `orders.receiver`. */
+  /** The path without list indexes, such as `orders.receiver`. */
   readonly name: string;
-  /** `undefined`: an empty list. */
+  /** The Solidity type. Undefined for an empty list. */
   readonly type: string | undefined;
   readonly value: Value;
 }
 
-/** Plain values in their tuples and lists. */
+/** Leaves, nested in the same way as the tuples and lists that contain them. */
 export type Tree = Leaf | readonly Tree[];
 
 export interface Decoded {
-  /** In the order of the parameters. */
+  /** The argument values, in the order of the parameters. */
   readonly values: readonly Value[];
   readonly leaves: readonly Leaf[];
   readonly tree: readonly Tree[];
@@ -35,18 +39,27 @@ export interface Decoded {
   readonly rest: Uint8Array;
 }
 
-/** Most bytes of arguments. Nodes take no larger transaction. Each value has 32 bytes, so this limits their number, too. */
+/**
+ * The maximum size of the encoded arguments. Nodes do not accept larger transactions. Each value takes at
+ * least 32 bytes, so this also limits the number of values.
+ */
 export const MAX_CALL_BYTES = 128 * 1024;
 const WORD = 32;
 
-/** The first four bytes of a call, as in a {@link Signature}. */
+/**
+ * Returns the function selector (the first four bytes of the call data) in the format that {@link Signature}
+ * uses.
+ */
 export const selectorOf = (data: Uint8Array): string => `0x${toHex(data.subarray(0, 4))}`;
 
-/** The arguments of a call that has the selector of `signature`. Throws `CONTENT` unless they are canonical. */
+/**
+ * Decodes the arguments of a call whose selector matches the given function signature. Throws `CONTENT`
+ * unless their encoding is canonical.
+ */
 export const decodeCall = ({ parameters, text }: Signature, data: Uint8Array, library: Library): Decoded =>
   decodeArguments(parameters, data.subarray(4), library, `the call of ${printable(text, 120)}`);
 
-/** Like {@link decodeCall}, for bytes without a selector. `subject` begins a refusal. */
+/** Like {@link decodeCall}, for bytes without a selector. Error messages begin with `subject`. */
 export function decodeArguments(
   parameters: readonly Parameter[],
   bytes: Uint8Array,
@@ -93,7 +106,9 @@ export function decodeArguments(
 
 const valueIn = (tree: Tree): Value => ('path' in tree ? tree.value : tree.map(valueIn));
 
-/** A type as the library takes it. Without names, it gives tuples as arrays. */
+/**
+ * An ABI type in the library's format. Members have no names, so that the library returns tuples as arrays.
+ */
 interface Component {
   readonly type: string;
   readonly components?: readonly Component[];
@@ -114,7 +129,7 @@ function coderOf(parameters: readonly Parameter[], { createContract }: Library) 
   const inputs = parameters.map(({ type }) => componentOf(type));
   const abi: readonly Component[] = [{ type: 'function', name: 'call', inputs, outputs: inputs }];
   const { decodeOutput, encodeInput } = createContract(abi as ParsedAbi).call!;
-  // The library gives and takes a single value without a list around it.
+  // If there is only one parameter, the library takes and returns the value itself, not an array.
   const isSingle = inputs.length === 1;
   return {
     decode: (bytes: Uint8Array) => (isSingle ? [decodeOutput(bytes)] : decodeOutput(bytes)) as Value[],
@@ -131,7 +146,10 @@ interface Input {
 
 const SHORT = 'ends before its arguments do';
 
-/** The bytes of each value of a type. `undefined`: they differ, and an offset points to the value. */
+/**
+ * Returns the encoded size of a static type in bytes. Returns undefined for a dynamic type, whose value is
+ * reached through an offset.
+ */
 function sizeOf(type: AbiType): number | undefined {
   if (type.kind === 'plain') return type.name === 'bytes' || type.name === 'string' ? undefined : WORD;
   if (!SIZES.has(type)) {
@@ -145,7 +163,10 @@ function sizeOf(type: AbiType): number | undefined {
 
 const SIZES = new WeakMap<AbiType, number | undefined>();
 
-/** An offset or a length. No true one is larger than the input. */
+/**
+ * Reads an offset or a length. Throws if it exceeds the size of the input, which no valid offset or length
+ * does.
+ */
 function numberAt(at: number, { bytes, refuse }: Input): number {
   const number = bytesToBigint(bytes.subarray(at, at + WORD));
   if (at + WORD > bytes.length || number > bytes.length) throw refuse(SHORT);
@@ -153,8 +174,9 @@ function numberAt(at: number, { bytes, refuse }: Input): number {
 }
 
 /**
- * Where `count` values end that begin at `start`. Each offset must point to the end of what is before it. So no byte is
- * read twice, and the library never gets a count for which there are no bytes.
+ * Returns the end position of `count` values whose encoding begins at `start`. Throws unless each offset
+ * points exactly to the end of the preceding data. This ensures that no byte is decoded twice, and that the
+ * library never sees a list length for which the data is missing.
  */
 function endOfAll(count: number, typeAt: (index: number) => AbiType, start: number, input: Input): number {
   const pointers: (readonly [at: number, type: AbiType])[] = [];
@@ -175,7 +197,7 @@ function endOfAll(count: number, typeAt: (index: number) => AbiType, start: numb
   return end;
 }
 
-/** Where the value ends that an offset points to. */
+/** Returns the end position of a dynamic value that begins at `start`. */
 function endOf(type: AbiType, start: number, input: Input): number {
   if (type.kind === 'tuple')
     return endOfAll(type.members.length, (index) => type.members[index]!.type, start, input);

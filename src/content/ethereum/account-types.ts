@@ -1,4 +1,7 @@
-/** The types of typed data that hold calls. Their reader is loaded with the first such message. */
+/**
+ * The known EIP-712 types of smart accounts, which can contain calls. Their decoder is loaded when the first
+ * such message arrives.
+ */
 import { onDemand } from '../../core/on-demand.js';
 import type { SafeTx } from './signed-calls.js';
 import type { KnownType } from './typed-meaning.js';
@@ -7,7 +10,7 @@ import { USER_OPERATION_MEMBERS, type UserOperation } from './user-operation.js'
 const loadSignedCalls = onDemand('chains', () => import('./signed-calls.js'));
 
 export const ACCOUNT_TYPES: readonly KnownType[] = [
-  // Before version 1.0, baseGas was called dataGas.
+  // Before Safe version 1.0, `baseGas` was called `dataGas`.
   ...['baseGas', 'dataGas'].map(
     (gas): KnownType => ({
       type: `SafeTx(address to,uint256 value,bytes data,uint8 operation,uint256 safeTxGas,uint256 ${gas},uint256 gasPrice,address gasToken,address refundReceiver,uint256 nonce)`,

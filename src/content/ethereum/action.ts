@@ -1,4 +1,4 @@
-/** What the readers of calls and of typed data are given, and what they find. */
+/** The input and result types that the decoders of calls and of typed data share. */
 
 import type { GraveReading } from '../grave.js';
 import type { Context, Facts, Field, InnerCall } from '../kind.js';
@@ -10,19 +10,21 @@ export type { Library };
 export const NO_ADDRESS = `0x${'0'.repeat(40)}`;
 
 export interface Call {
-  /** Contract or receiver, with checksum. */
+  /** The checksummed address of the called contract or of the recipient. */
   readonly to: string;
-  /** In wei. */
+  /** The attached amount of the native coin, in wei. */
   readonly value: bigint;
   readonly data: Uint8Array;
 }
 
-/** Where a call is made, and by whom. Addresses have a checksum. */
+/**
+ * The context of a call: the chain that it runs on, and the account that makes it. Addresses are checksummed.
+ */
 export interface Scene {
   readonly chain: number;
   /** The address of the key that signs. */
   readonly signer: string;
-  /** Who makes the call, and so pays: the signer, or a smart account. */
+  /** The account that makes the call and pays for it: the signer itself, or a smart account. */
   readonly account: string;
   readonly context: Context;
   readonly library: Library;
@@ -34,12 +36,18 @@ export interface Phrase {
   readonly isWarning?: boolean | undefined;
 }
 
-/** What a call does: the beginning of a summary, and the fields and facts that only this call has. */
+/**
+ * The decoded effect of a call: the start of the summary, and the display fields and decoded fields that are
+ * specific to this call.
+ */
 export interface Action extends Phrase {
   readonly fields: readonly Field[];
   readonly facts: Facts;
   readonly grave?: readonly GraveReading[] | undefined;
-  /** What the call pays or permits, without coin that is only attached. */
+  /**
+   * The payments and allowances of the call. Native coin that is merely attached to a contract call is not
+   * included.
+   */
   readonly outflows?: readonly Outflow[] | undefined;
   /** The calls inside, if the call is a wrapper. */
   readonly calls?: readonly InnerCall[] | undefined;

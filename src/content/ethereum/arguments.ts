@@ -1,4 +1,4 @@
-/** The arguments of a call, as fields for approvers and as facts for rules. */
+/** Converts the arguments of a call to display fields for approvers, and to decoded fields for rules. */
 
 import { type Arguments, type Field, timeText, utf8 } from '../kind.js';
 import { marked } from '../marks.js';
@@ -11,11 +11,11 @@ import { partnersIn, selected } from './selection.js';
 import { addressInSummary, addressText, hexText, quotation } from './shown.js';
 import { plainTypesOf, type Signature } from './signature.js';
 
-/** The text of a `string`, if it is UTF-8. */
+/** Returns the text of a `string` argument. Returns undefined for other types, and for invalid UTF-8. */
 const textOf = ({ type, value }: Leaf): string | undefined =>
   type === 'string' ? utf8(value as Uint8Array) : undefined;
 
-/** Whether nobody can tell what a value means: `bytes`, and a `string` that is no text. */
+/** Whether a value is opaque to approvers: non-empty `bytes`, or a `string` that is not valid UTF-8. */
 export const isUnread = (leaf: Leaf): boolean =>
   (leaf.type === 'bytes' && (leaf.value as Uint8Array).length > 0) ||
   (leaf.type === 'string' && textOf(leaf) === undefined);
@@ -29,7 +29,10 @@ export function argumentFacts({ parameters }: Signature, { leaves }: Decoded): A
   return Object.fromEntries(all);
 }
 
-/** One field for each value. A point before its name tells it from the fields of this program. */
+/**
+ * Returns one display field for each value. The field names start with a dot, so that an argument cannot be
+ * mistaken for a field that ecdsa-mpc adds itself.
+ */
 export function argumentFields({ leaves, tree }: Decoded, roles: Roles, scene: Scene): readonly Field[] {
   const counted = countedTexts(tree, roles, scene);
   const likely = likelyAmounts(leaves, scene);
@@ -43,7 +46,10 @@ export function argumentFields({ leaves, tree }: Decoded, roles: Roles, scene: S
   }));
 }
 
-/** The first single amount in the `units` of an entry, for a summary: the least output of a swap, for one. */
+/**
+ * Returns a secondary amount for the summary, such as the minimum output of a swap. It is the first argument
+ * in the catalog entry's `units` that is a single amount, not a time or a list.
+ */
 export function otherAmount({ tree }: Decoded, roles: Roles, scene: Scene): string | undefined {
   const units = roles.units.filter(([numbers, unit]) => unit !== 'time' && !numbers.includes('all'));
   const [first] = countedTexts(tree, { ...roles, amount: undefined, units }, scene);
@@ -56,7 +62,10 @@ const LAST_TIME = 253_402_300_799n;
 export const secondsText = (seconds: bigint): string =>
   seconds > 0n && seconds <= LAST_TIME ? `${seconds} (${timeText(Number(seconds))})` : String(seconds);
 
-/** The numbers whose unit the entry knows. An amount in a list of payments has its payee beside it. */
+/**
+ * Formats each number whose unit the catalog entry defines. An amount in a list of payments is followed by
+ * its recipient.
+ */
 function countedTexts(
   tree: Tree,
   { asset, amount, to, units }: Roles,
@@ -93,7 +102,7 @@ function valueText(leaf: Leaf, scene: Scene): string {
   return text === undefined ? plainText(leaf.value) : quotation(text);
 }
 
-/** Permit2 counts in 160 bits, and takes their largest number for all. */
+/** Permit2 amounts have 160 bits, and the maximum value means "unlimited". */
 const ALL_OF_160_BITS = 2n ** 160n - 1n;
 
 export function amountText(amount: bigint, unit: Unit | undefined, type?: string): string {

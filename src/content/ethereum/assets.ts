@@ -1,4 +1,7 @@
-/** What moves on chains like Ethereum: their own coins, and the tokens that the organisation has listed. */
+/**
+ * Looks up and formats the assets of EVM chains: their native coins, and the tokens that the organisation has
+ * listed.
+ */
 
 import { memoized } from '../../core/memoized.js';
 import { decimal } from '../amount.js';
@@ -6,7 +9,10 @@ import type { Catalog, ChainId, Contract, Token } from '../catalog.js';
 import { marked } from '../marks.js';
 import { shownName } from '../names.js';
 
-/** Chains whose names people know, by chain id (EIP-155), with their coins. All have 18 decimals. */
+/**
+ * The built-in chains by chain id (EIP-155), each with its name and native coin. All these coins have 18
+ * decimals.
+ */
 const CHAINS: Readonly<Record<number, readonly [name: string, coin: string]>> = {
   1: ['Ethereum', 'ETH'],
   10: ['OP Mainnet', 'ETH'],
@@ -21,13 +27,19 @@ const CHAINS: Readonly<Record<number, readonly [name: string, coin: string]>> = 
 };
 export const COIN_DECIMALS = 18;
 
-/** Whether a built-in chain also charges for a transaction's data. No field of a transaction caps that fee of the OP Stack. */
+/**
+ * Whether a built-in chain also charges a fee for the transaction's data, as OP Stack chains do. No field of
+ * a transaction caps that fee.
+ */
 export const hasDataFee = (chain: ChainId): boolean => chain === 10 || chain === 8453;
 
-/** What has the list of chains: a reader's context, or a file. */
+/** Any object with a list of chains, such as a decoder's context or a configuration file. */
 type Listing = Partial<Pick<Catalog, 'chains'>>;
 
-/** Name and coin of a chain. The list may rename a chain that is built in, but never its coin. */
+/**
+ * Returns the name and the native coin of a built-in or listed chain. The catalog may rename a built-in
+ * chain, but cannot change its coin.
+ */
 function known(chain: ChainId, { chains }: Listing = {}): readonly [name: string, coin: string] | undefined {
   if (chain === 'solana') return ['Solana', 'SOL'];
   const listed = chains?.find((entry) => entry.chain === chain);
@@ -37,70 +49,80 @@ function known(chain: ChainId, { chains }: Listing = {}): readonly [name: string
 export const chainName = (chain: ChainId, listing?: Listing): string =>
   known(chain, listing)?.[0] ?? `chain ${chain}`;
 
-/** Name and number of a chain. */
+/** Formats a chain with its name and id, such as `Ethereum (chain 1)`. */
 export const chainText = (chain: ChainId, listing?: Listing): string =>
   `${chainName(chain, listing)}${chain === 'solana' || known(chain, listing) === undefined ? '' : ` (chain ${chain})`}`;
 
-/** The symbol of the chain's own coin, if it is known. */
+/** Returns the symbol of the chain's native coin, or undefined if the chain is unknown. */
 export const coinOf = (chain: ChainId, listing?: Listing): string | undefined => known(chain, listing)?.[1];
 
-/** What follows an amount of the chain's own coin. */
+/**
+ * Returns the unit to print after an amount of the native coin: its symbol, or a description if the chain is
+ * unknown.
+ */
 export const coinName = (chain: ChainId, listing?: Listing): string =>
   coinOf(chain, listing) ?? `of the coin of chain ${chain}`;
 
-/** An amount of the chain's own coin, given in its smallest unit (wei). */
+/** Formats an amount of the native coin, which is given in wei. */
 export const coins = (chain: number, wei: bigint, listing?: Listing): string =>
   `${marked('amount', decimal(wei, COIN_DECIMALS))} ${coinName(chain, listing)}`;
 
-/** A price of gas. */
+/** Formats a gas price in gwei. */
 export const gwei = (wei: bigint): string => `${marked('amount', decimal(wei, 9))} gwei`;
 
 export const coinAmount = (wei: bigint): string => decimal(wei, COIN_DECIMALS);
 
 const keyOf = (chain: ChainId, address: string): string => `${chain} ${address.toLowerCase()}`;
 
-/** A call can have thousands of addresses, and a list thousands of items. The first item of an address counts. */
+/**
+ * Indexes a list by chain and address. A linear search would be too slow, because a call can contain
+ * thousands of addresses and a list can have thousands of items. If an address is listed twice, the first
+ * item wins.
+ */
 const indexOf = memoized(
   (list: readonly (Token | Contract)[]) =>
     new Map(list.toReversed().map((item) => [keyOf(item.chain, item.address), item])),
 );
 
-/** The item of a list that has this chain and address. */
+/** Returns the item of `list` that has this chain and address. */
 const itemAt = <T extends Token | Contract>(list: readonly T[] | undefined, chain: number, address: string) =>
   list && (indexOf(list).get(keyOf(chain, address)) as T | undefined);
 
 export const tokenAt = itemAt<Token>;
 export const contractAt = itemAt<Contract>;
 
-/** What amounts are counted in: a token, or the coin of a chain. */
+/** The unit of an amount: a token, or the native coin of a chain. */
 export type Unit = Pick<Token, 'symbol' | 'decimals'>;
 
-/** The coin or listed token of a chain that has this symbol. */
+/** Returns the native coin or the listed token that has `symbol` on the chain. */
 export function unitNamed(symbol: string, chain: number, catalog: Partial<Catalog>): Unit | undefined {
   if (symbol === coinOf(chain, catalog)) return { symbol, decimals: COIN_DECIMALS };
   return catalog.tokens?.find((token) => token.chain === chain && token.symbol === symbol);
 }
 
-/** Addresses that contracts take for the coin of the chain, where they expect a token (ERC-7528). */
+/**
+ * Matches the placeholder addresses that contracts accept instead of a token address to mean the native coin:
+ * the zero address, and 0xEeee…EEeE (ERC-7528).
+ */
 export const COIN_ADDRESS = /^0x(0{40}|e{40})$/i;
 
-/** The listed token or the coin that an address stands for. */
+/** Returns the listed token at `address`, or the native coin if `address` is a placeholder for it. */
 export function unitAt(address: string, chain: number, catalog: Partial<Catalog>): Unit | undefined {
   const coin = COIN_ADDRESS.test(address) ? coinOf(chain, catalog) : undefined;
   return coin === undefined ? tokenAt(catalog.tokens, chain, address) : unitNamed(coin, chain, catalog);
 }
 
-/** The largest amount that a contract can hold. As a permission it means: all, for ever. */
+/** The largest uint256. As an allowance, it means "unlimited". */
 export const UNLIMITED = 2n ** 256n - 1n;
 
-/** An amount of a token, given in its smallest unit. */
+/** Formats a token amount, which is given in the token's smallest unit. */
 export const tokens = ({ symbol, decimals }: Unit, value: bigint): string =>
   `${value === UNLIMITED ? 'all' : marked('amount', decimal(value, decimals))} ${symbol}`;
 
 /** Permit2 has this address on all chains. */
 export const PERMIT2 = '0x000000000022D473030F116dDEE9F6B43aC78BA3';
 
-/** The name of a contract that is listed or built in. */
+/** Returns the name of a listed or built-in contract. */
 export const contractName = (
   contracts: readonly Contract[] | undefined,
   chain: number,

@@ -1,4 +1,7 @@
-/** `ethereum-authorization`: the key's account runs the code of a listed contract from now on (EIP-7702). */
+/**
+ * The message type `ethereum-authorization`: an EIP-7702 authorization, after which the key's account runs
+ * the code of a listed contract.
+ */
 
 import { bigintToBytes, bytesToBigint, concatBytes, equalBytes, fromHex, toHex } from '../../core/bytes.js';
 import { HEX } from '../forms.js';
@@ -9,14 +12,14 @@ import { chainName, chainText } from './assets.js';
 import { readDelegation } from './delegation.js';
 import { loadLibrary } from './library.js';
 
-/** The first byte of what is signed. No transaction has this type. */
+/** The first byte of the signed data. No transaction type uses this byte. */
 export const AUTHORIZATION = 0x05;
 
 const MAX_JSON = 1000;
-/** EIP-2681. */
+/** The largest valid nonce (EIP-2681). */
 const MAX_NONCE = 2n ** 64n - 2n;
 
-/** The object of viem and ethers: `{"chainId": 1, "address": "0x…", "nonce": 0}`. */
+/** The JSON input format that viem and ethers use: `{"chainId": 1, "address": "0x…", "nonce": 0}`. */
 const JSON_FORM: TextForm = {
   name: 'JSON',
   decode: (text) => {
@@ -80,7 +83,10 @@ function partsOf(message: Uint8Array): { chain: number; address: Uint8Array; non
   return { chain: Number(chain), address, nonce };
 }
 
-/** The three items of `message`, if it is 0x05 and the one encoding of a list of three short strings. */
+/**
+ * Returns the three items of an authorization. Returns undefined unless `message` is the byte 0x05, followed
+ * by the canonical RLP of a list of three strings of at most 32 bytes.
+ */
 function itemsOf(message: Uint8Array): readonly Uint8Array[] | undefined {
   const items: Uint8Array[] = [];
   let at = message[1] === 0xf8 ? 3 : 2;
@@ -97,7 +103,10 @@ function itemsOf(message: Uint8Array): readonly Uint8Array[] | undefined {
 const encoded = (items: readonly Uint8Array[]): Uint8Array =>
   concatBytes(Uint8Array.of(AUTHORIZATION), list(items));
 
-/** The RLP of at most six strings of at most 32 bytes. Forms cannot wait for the library to load. */
+/**
+ * Encodes a list in RLP. Supports at most six strings of at most 32 bytes each. The Ethereum library is not
+ * used, because it loads asynchronously and input formats are converted synchronously.
+ */
 function list(items: readonly Uint8Array[]): Uint8Array {
   const body = items.flatMap((item) =>
     item.length === 1 && item[0]! < 0x80 ? [...item] : [0x80 + item.length, ...item],

@@ -1,4 +1,7 @@
-/** Functions that need no entry: those of the wrapped coin, of collections (ERC-721, ERC-1155), and `approve` of Permit2. */
+/**
+ * The built-in functions, which can be decoded without a declaration in the catalog: those of the wrapped
+ * native coin, those of NFT collections (ERC-721, ERC-1155), and `approve` of Permit2.
+ */
 import type { Contract, ListedFunction, Token } from '../catalog.js';
 import { countOf } from '../kind.js';
 import type { Value } from './abi.js';
@@ -10,13 +13,16 @@ import type { Meaning } from './listed-call.js';
 import { addressInSummary, payeeText } from './shown.js';
 
 export interface BuiltIn {
-  /** Says the roles of its parameters by their places, because the contract's entry may give them other names. */
+  /**
+   * The function's declaration. `roles` identifies the parameters by position, because the contract's catalog
+   * entry may give them different names.
+   */
   readonly abi: ListedFunction;
   readonly roles: (names: readonly string[]) => Omit<ListedFunction, 'abi'>;
   readonly meaning: Meaning;
 }
 
-/** What the lists say about the address that is called. */
+/** The catalog's information about the called address. */
 export interface Callee {
   readonly name: string;
   readonly token: Token | undefined;
@@ -37,11 +43,13 @@ const TRANSFER_BATCH = {
   abi: 'safeBatchTransferFrom(address from, address to, uint256[] ids, uint256[] values, bytes data)',
 };
 const APPROVE_ALL = { abi: 'setApprovalForAll(address operator, bool approved)' };
-/** Tokens (ERC-20) have these two, too, with an amount in the place of the item. */
+/**
+ * ERC-20 tokens have the next two functions too, but their last argument is an amount instead of an item id.
+ */
 const TRANSFER_ITEM = { abi: 'transferFrom(address from, address to, uint256 tokenId)' };
 const APPROVE_ITEM = { abi: 'approve(address to, uint256 tokenId)' };
 
-/** The functions that are built in for a callee. */
+/** Returns the built-in functions that apply to the called contract. */
 export function builtInsOf(call: Call, callee: Callee, scene: Scene): readonly BuiltIn[] {
   const { token, contract, name } = callee;
   const isPermit2 = call.to === PERMIT2 || (token === undefined && /permit.?2/i.test(name));
@@ -50,7 +58,10 @@ export function builtInsOf(call: Call, callee: Callee, scene: Scene): readonly B
   return token === undefined && contract !== undefined ? collection(contract, scene) : [];
 }
 
-/** The wrapped coin is known by its name. WETH on a chain with another coin is a bridge's token, and its functions differ. */
+/**
+ * Whether the called contract is the chain's wrapped native coin, judging by its listed name. The name must
+ * match the chain's coin: on a chain whose coin is not ETH, WETH is a bridged token with different functions.
+ */
 function isWrappedCoin({ token, name }: Callee, { chain, context }: Scene): boolean {
   const coin = (coinOf(chain, context) ?? 'ETH').toUpperCase();
   const coins = [coin, ...(coin === 'ETH' ? ['ETHER'] : []), ...(coin === 'POL' ? ['MATIC'] : [])];
@@ -105,7 +116,10 @@ const ONLY_OF_COLLECTIONS = [
   APPROVE_ALL,
 ];
 
-/** No function of a collection has `asset` or `amount`, so no rule for a token allows one. */
+/**
+ * Returns the built-in functions of an NFT collection. They never set the decoded fields `asset` and
+ * `amount`, so that a rule for a token cannot allow them.
+ */
 function collection({ name, functions }: Contract, scene: Scene): readonly BuiltIn[] {
   const listed = new Set(functions.map((entry) => signatureOf(entry).text));
   const isCollection = ONLY_OF_COLLECTIONS.some((entry) => listed.has(signatureOf(entry).text));
@@ -153,7 +167,9 @@ function collection({ name, functions }: Contract, scene: Scene): readonly Built
           `${approved ? 'a permission' : 'the end of the permission'} for ${who(operator)} to take all items of ${name}`,
       },
     },
-    // A contract with other functions may be a token, too, such as a vault. Its entry says what may be called.
+    // Offer `transferFrom` and `approve` only for a known collection, or for an entry without functions. A
+    // contract that lists other functions may be a fungible token, such as a vault, so its entry decides what
+    // may be called.
     ...(isCollection || functions.length === 0 ? likeTokens : []),
   ];
 }

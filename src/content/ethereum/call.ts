@@ -1,4 +1,6 @@
-/** One call: a payment, a function of a listed token or contract, or a function that is built in. */
+/**
+ * Decodes a single call: a payment, a call of a listed token or contract, or a call of a built-in function.
+ */
 import { toHex } from '../../core/bytes.js';
 import type { MpcError } from '../../core/errors.js';
 import type { ListedFunction } from '../catalog.js';
@@ -14,7 +16,10 @@ import { readListedCall } from './listed-call.js';
 import { readCoinPayment, readTokenCall, TOKEN_FUNCTIONS } from './payment.js';
 import { MAX_REFERENCE, referenceIn } from './shown.js';
 
-/** Reads a payment, or a call that has no other calls inside. Throws `CONTENT` unless the lists say what it is. */
+/**
+ * Decodes a payment, or a call that contains no inner calls. Throws `CONTENT` if the contract or the function
+ * is not in the catalog.
+ */
 export function readCall(call: Call, scene: Scene): Action {
   const { chain, context } = scene;
   if (call.data.length === 0) return readCoinPayment(call, undefined, scene);
@@ -28,7 +33,10 @@ export function readCall(call: Call, scene: Scene): Action {
   return readCoinPayment(call, reference, scene);
 }
 
-/** The standard functions that spend by an allowance (ERC-20, 721, 1155, 4626, Permit2), with the place of the owner. */
+/**
+ * The standard functions that can spend another account's assets through an allowance (ERC-20, ERC-721,
+ * ERC-1155, ERC-4626, Permit2). Maps each selector to the position of the owner argument.
+ */
 const OWNER_ARGUMENTS: ReadonlyMap<string, number> = new Map(
   Object.entries({
     'transferFrom(address,address,uint256)': 0,
@@ -43,11 +51,15 @@ const OWNER_ARGUMENTS: ReadonlyMap<string, number> = new Map(
   }).map(([abi, place]) => [signatureOf({ abi }).selector, place]),
 );
 
-/** `action` with the fact `account`, if the call spends what another account than the caller owns. */
+/**
+ * Adds the decoded field `account` to `action` if the call spends assets that belong to an account other than
+ * the caller.
+ */
 function withOwner(action: Action, { data, value }: Call, { account, library }: Scene): Action {
   const place = OWNER_ARGUMENTS.get(selectorOf(data));
   if (place === undefined || data.length < 36 + 32 * place) return action;
-  // Other functions have the signatures of a vault's, with another meaning.
+  // Unrelated functions can have the same signature as a vault's `withdraw` or `redeem`. So for these two,
+  // the argument must also be named `owner` or `from`.
   const name = Object.keys(action.facts.arguments ?? {})[place] ?? '';
   if (place > 0 && !/^_*(owner|from)_*$/.test(name)) return action;
   const owner = library.addr.addChecksum(toHex(data.subarray(16 + 32 * place, 36 + 32 * place)));
@@ -62,7 +74,7 @@ function readFunction(call: Call, callee: Callee, scene: Scene): Action {
   const selector = selectorOf(call.data);
   const isCalled = (entry: ListedFunction): boolean => signatureOf(entry).selector === selector;
   const listed = contract?.functions.find(isCalled);
-  // Another function can have the same selector.
+  // Compare the full signature, because a different function can have the same selector.
   const isListedAs = (entry: ListedFunction): boolean =>
     listed !== undefined && signatureOf(listed).text === signatureOf(entry).text;
 
@@ -80,7 +92,7 @@ function readFunction(call: Call, callee: Callee, scene: Scene): Action {
   return readListedCall(call, name, listed, scene);
 }
 
-/** Whether an entry says nothing about its arguments. */
+/** Whether a catalog entry assigns no roles or units to its arguments. */
 const isBare = ({ asset, amount, to, units }: ListedFunction): boolean =>
   [asset, amount, to, units].every((role) => role === undefined);
 

@@ -1,18 +1,28 @@
-/** The arguments that a summary names where an entry does not say what its function pays, or whom. */
+/**
+ * Selects the arguments to show in a summary when the catalog entry does not define the function's amount or
+ * recipient.
+ */
 import type { Leaf } from './abi.js';
 import type { Scene } from './action.js';
 import { COIN_ADDRESS } from './assets.js';
 import { isLargest, isLikelyReceiver, isLikelyTime, likelyAmounts } from './likely-units.js';
 import { isStranger, lossAt, payeeText } from './shown.js';
 
-/** A summary always has so many addresses that are in no list, and so many amounts. */
+/**
+ * The number of unlisted addresses, and also the number of amounts, that a summary always shows, whatever
+ * their length.
+ */
 const ALWAYS = 2;
-/** Further values stand in a summary while all have at most so many characters. */
+/** Further values are added as long as the whole list has at most this many characters. */
 const ROOM = 80;
 
 const isReceiver = (leaf: Leaf): boolean => isLikelyReceiver(leaf) || /operator|owner/i.test(leaf.name);
 
-/** The addresses that are in no list, each once. Receivers come first, so that a path of tokens hides none. */
+/**
+ * Returns the address arguments that are in no list or are recipients that cannot spend funds, without
+ * duplicates. Recipients come first, so that the token addresses of a swap path cannot push them out of the
+ * summary.
+ */
 function strangersIn(leaves: readonly Leaf[], scene: Scene): readonly Leaf[] {
   const seen = new Set<unknown>();
   const isLost = (leaf: Leaf): boolean =>
@@ -41,11 +51,14 @@ function strangerTexts(strangers: readonly Leaf[], scene: Scene): readonly strin
 
 const bracketed = (texts: readonly string[]): string => (texts.length === 0 ? '' : ` (${texts.join(', ')})`);
 
-/** Only the addresses that are in no list. */
+/** Formats only the unlisted addresses among the arguments, for a summary. */
 export const strangeValues = (leaves: readonly Leaf[], scene: Scene): string =>
   bracketed(strangerTexts(strangersIn(leaves, scene), scene));
 
-/** The addresses that are in no list, then the amounts, then what else fits. Texts and bytes stand in the fields only. */
+/**
+ * Formats the most important arguments for a summary: unlisted addresses first, then amounts, then other
+ * values that still fit. Strings and bytes appear only in the display fields.
+ */
 export function chiefValues(leaves: readonly Leaf[], scene: Scene): string {
   const strangers = strangersIn(leaves, scene);
   const likely = likelyAmounts(leaves, scene);

@@ -1,4 +1,7 @@
-/** One delegation (EIP-7702), which is signed by itself or stands in a transaction of type 4. */
+/**
+ * Decodes an EIP-7702 delegation, which is either signed as a separate authorization or contained in a type 4
+ * transaction.
+ */
 import { refusal } from '../kind.js';
 import { catalogFile, shownName } from '../names.js';
 import { type Action, NO_ADDRESS, type Scene } from './action.js';
@@ -6,14 +9,17 @@ import { chainText, contractAt } from './assets.js';
 import { addressText } from './shown.js';
 
 export interface Delegation {
-  /** The account that gets code. */
+  /** The account that delegates to the contract's code. */
   readonly authority: string;
-  /** The contract whose code it gets. The address 0 takes the code away. */
+  /** The contract whose code the account will run. The zero address removes the delegation. */
   readonly delegate: string;
   readonly nonce: bigint;
 }
 
-/** Throws `CONTENT` unless the delegate is listed as one. */
+/**
+ * Decodes a delegation. Throws `CONTENT` unless the target is the zero address or a contract that is listed
+ * with `"delegate": true`.
+ */
 export function readDelegation({ authority, delegate, nonce }: Delegation, scene: Scene): Action {
   const { chain, context, signer } = scene;
   const listed = contractAt(context.contracts, chain, delegate);

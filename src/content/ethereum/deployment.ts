@@ -1,4 +1,7 @@
-/** A new contract. Nobody can read its code here: the approver compares the code's hash with that of a build. */
+/**
+ * Decodes a contract deployment. The code itself cannot be decoded, so approvers compare its hash with the
+ * hash of their own build.
+ */
 import { keccak_256 } from '@noble/hashes/sha3.js';
 import { bigintToBytes, concatBytes, fromHex, toHex } from '../../core/bytes.js';
 import { countOf, refusal } from '../kind.js';
@@ -7,20 +10,23 @@ import { coinAmount, coins } from './assets.js';
 import { hexText } from './shown.js';
 
 export interface Deployment extends Omit<Call, 'to'> {
-  /** Of the transaction. It decides the address of the contract. */
+  /** The nonce of the transaction, which determines the address of the new contract. */
   readonly nonce?: bigint | undefined;
 }
 
-/** Reads a transaction without a receiver. */
+/** Decodes a transaction that has no recipient, and therefore creates a contract. */
 export function readDeployment({ value, data, nonce }: Deployment, scene: Scene): Action {
   const origin = nonce === undefined ? undefined : accountAndNonce(scene.account, nonce);
   return deploymentOf(data, value, origin, scene);
 }
 
-/** The factory with which Foundry and others make contracts by CREATE2. No other code can be at its address on any chain. */
+/**
+ * The CREATE2 factory that Foundry and other tools use. It needs no catalog entry, because no other code can
+ * exist at this address on any chain.
+ */
 export const FACTORY = '0x4e59b44847b379578588920cA78FbF26c0B4956C';
 
-/** Reads a call of the {@link FACTORY}: a salt of 32 bytes, then the code. */
+/** Decodes a call of the {@link FACTORY}. The call data is a 32-byte salt, followed by the creation code. */
 export function readFactoryCall({ to, value, data }: Call, scene: Scene): Action {
   const [salt, code] = [data.subarray(0, 32), data.subarray(32)];
   const origin = concatBytes(Uint8Array.of(0xff), fromHex(to.slice(2))!, salt, keccak_256(code));
@@ -37,7 +43,10 @@ export function readFactoryCall({ to, value, data }: Call, scene: Scene): Action
   };
 }
 
-/** The hash of `origin` ends with the address of the contract. */
+/**
+ * Describes a deployment. `origin` is the preimage of the new contract's address: the address is the last 20
+ * bytes of its Keccak-256 hash.
+ */
 function deploymentOf(code: Uint8Array, value: bigint, origin: Uint8Array | undefined, scene: Scene): Action {
   const { chain, context, library } = scene;
   if (code.length === 0)
@@ -59,7 +68,10 @@ function deploymentOf(code: Uint8Array, value: bigint, origin: Uint8Array | unde
   };
 }
 
-/** The list of both in RLP. A nonce has at most 8 bytes (EIP-2681), so the list is a short one. */
+/**
+ * Returns the RLP list of an account and a nonce. A nonce has at most 8 bytes (EIP-2681), so the short list
+ * encoding always applies.
+ */
 function accountAndNonce(account: string, nonce: bigint): Uint8Array {
   const digits = nonce === 0n ? new Uint8Array() : bigintToBytes(nonce);
   const number = nonce > 0n && nonce < 0x80n ? digits : Uint8Array.of(0x80 + digits.length, ...digits);

@@ -1,4 +1,7 @@
-/** A listed function: its signature, and the arguments that its entry names. */
+/**
+ * Interprets the catalog entry of a function: parses its signature, and finds the arguments that hold the
+ * asset, the amount and the recipient.
+ */
 import { MpcError } from '../../core/errors.js';
 import { memoized } from '../../core/memoized.js';
 import { quoted } from '../../core/untrusted.js';
@@ -7,23 +10,32 @@ import { coinOf, type Unit, unitNamed } from './assets.js';
 import type { Selection } from './selection.js';
 import { type AbiType, type Parameter, parseSignature, plainTypesOf, type Signature } from './signature.js';
 
-/** Throws `CONFIG` unless the entry declares a function. */
+/** Returns the parsed signature of a catalog entry. Throws `CONFIG` unless the entry declares a function. */
 export const signatureOf = memoized(({ abi }: ListedFunction): Signature => parseSignature(abi));
 
-/** What amounts are counted in: what the entry says, or the tokens that arguments name. */
+/**
+ * The source of an amount's unit: either a fixed unit from the catalog entry, or the arguments that hold the
+ * token address.
+ */
 export type UnitSource = Unit | { readonly selection: Selection };
 
-/** What an entry says about the arguments of its function. */
+/** The roles that a catalog entry assigns to the arguments of its function. */
 export interface Roles {
   readonly asset: UnitSource | undefined;
-  /** `undefined` beside the coin as asset: the attached coin. */
+  /**
+   * The arguments that hold the amount. If this is undefined and the asset is the native coin, the amount is
+   * the value attached to the call.
+   */
   readonly amount: Selection | undefined;
   readonly to: Selection | undefined;
-  /** What other arguments are counted in. */
+  /** The units of other numeric arguments. */
   readonly units: readonly (readonly [numbers: Selection, unit: UnitSource | 'time'])[];
 }
 
-/** Where `text` leads, such as `params.recipient`, `payments[].amount` or `path[-1]`. `undefined`: to no plain value. */
+/**
+ * Resolves an argument path such as `params.recipient`, `payments[].amount` or `path[-1]`. Returns undefined
+ * if the path does not lead to an elementary value.
+ */
 function follow(text: string, parameters: readonly Parameter[]) {
   const selection: (number | 'all')[] = [];
   let type: AbiType = { kind: 'tuple', members: parameters };
@@ -47,11 +59,14 @@ function follow(text: string, parameters: readonly Parameter[]) {
   return type.kind === 'plain' ? { selection, type: type.name } : undefined;
 }
 
-/** The message continues a sentence that begins with the entry's place in its file. */
+/**
+ * Creates a `CONFIG` error. The caller puts the entry's location in the configuration file before the
+ * message.
+ */
 const fault = (field: string, text: string, message: string, hint: string): MpcError =>
   new MpcError('CONFIG', `${field} ${quoted(text, 60)} ${message}`, { hint });
 
-/** The arguments whose type begins with `wanted`, for a hint. */
+/** Returns an error hint that lists the arguments whose type begins with `wanted`. */
 function choices({ parameters, name }: Signature, wanted: string): string {
   const names = [...plainTypesOf(parameters)]
     .filter(([, type]) => type.startsWith(wanted))
@@ -61,7 +76,10 @@ function choices({ parameters, name }: Signature, wanted: string): string {
     : `name an argument of type ${wanted}: ${names.slice(0, 12).join(', ')}`;
 }
 
-/** Throws `CONFIG` unless all that the entry names is there, and has the right type. */
+/**
+ * Resolves the roles of a catalog entry. Throws `CONFIG` if the entry refers to an argument or asset that
+ * does not exist, or to an argument of the wrong type.
+ */
 export function rolesOf(entry: ListedFunction, chain: number, catalog: Partial<Catalog>): Roles {
   const signature = signatureOf(entry);
   const argument = (field: string, text: string, wanted: 'address' | 'uint'): Selection => {

@@ -1,4 +1,7 @@
-/** A call that has no other calls inside, as its way changes it: self-calls, delegatecalls, and `initCode`. */
+/**
+ * Decodes an innermost call, taking into account how it is made. Self-calls, delegatecalls and `initCode` are
+ * treated differently from ordinary calls.
+ */
 import type { Contract } from '../catalog.js';
 import { graveOf } from '../grave.js';
 import { type Facts, refusal } from '../kind.js';
@@ -18,15 +21,21 @@ const OWN_FUNCTIONS = new Map(
   [...SAFE_FUNCTIONS, APPROVE_HASH].map((abi) => [parseSignature(abi).selector, abi]),
 );
 
-/** The function that the list gives `contract` for this selector. */
+/** Returns the signature of the function that the catalog lists for `contract` under this selector. */
 export const listedSignature = (contract: Contract | undefined, selector: string): Signature | undefined =>
   contract?.functions.map(signatureOf).find((each) => each.selector === selector);
 
-/** Whether an account calls itself. A transaction that only pays the key's own address does not count. */
+/**
+ * Whether an account calls itself. A transaction without data that only pays the key's own address is not a
+ * self-call.
+ */
 export const isSelfCall = ({ to, account, way, data }: Move): boolean =>
   to === account && way !== 'init' && (way !== 'entry' || data.length > 0);
 
-/** Throws `CONTENT` if the call cannot be read. The caller has checked that the target of a delegatecall is listed as one. */
+/**
+ * Decodes a call that contains no inner calls. Throws `CONTENT` if it cannot be decoded. For a delegatecall,
+ * the caller must have checked that the target is listed as a delegate.
+ */
 export function readLeaf(move: Move, scene: Scene): Action {
   if (move.way === 'init') return readInitCode(move, scene);
   if (move.way === 'delegatecall') return readDelegatecall(move, scene);
@@ -50,7 +59,10 @@ export function readLeaf(move: Move, scene: Scene): Action {
   };
 }
 
-/** `scene`, as if the contract at `address` listed the function too. A contract that is not listed stays so. */
+/**
+ * Returns a copy of `scene` in which the contract at `address` also lists the function `abi`. Returns `scene`
+ * unchanged if the contract is not listed.
+ */
 function withFunction(scene: Scene, address: string, abi: string): Scene {
   const { context, chain } = scene;
   const contract = contractAt(context.contracts, chain, address);
@@ -60,7 +72,11 @@ function withFunction(scene: Scene, address: string, abi: string): Scene {
   return { ...scene, context: { ...context, contracts } };
 }
 
-/** The code works on the account's own storage and coins, so the call moves nothing of what it would move otherwise. */
+/**
+ * Decodes a delegatecall. The target's code runs on the account's own storage and balance, so the function
+ * does not make the payment that it would make in an ordinary call. The decoded fields for a payment are
+ * therefore removed.
+ */
 function readDelegatecall({ to, data }: Move, scene: Scene): Action {
   if (data.length === 0 || tokenAt(scene.context.tokens, scene.chain, to) !== undefined)
     throw refusal(`the delegatecall to ${to} names no function of a library`, 'make it an ordinary call');
@@ -82,8 +98,9 @@ const withoutPayment = (facts: Facts): Facts => ({
 });
 
 /**
- * `initCode` is a call of the factory that makes the account. Of an account with a delegation (EIP-7702) the delegate is
- * signed in the place of the factory, and the account itself gets the call.
+ * Decodes the `initCode` of a user operation. Normally it is a call of the factory that creates the account.
+ * For an account with an EIP-7702 delegation, the signed data has the delegate's address instead of a
+ * factory, and the call goes to the account itself.
  */
 function readInitCode({ to, data, account }: Move, scene: Scene): Action {
   const listed = contractAt(scene.context.contracts, scene.chain, to);

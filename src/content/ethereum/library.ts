@@ -1,4 +1,4 @@
-/** The library for Ethereum. */
+/** Loads the Ethereum library, micro-eth-signer, on demand. */
 import { loadEthAbi, loadEthSigner } from '../packages.js';
 
 export type Library = typeof import('micro-eth-signer') &

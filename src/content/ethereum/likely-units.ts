@@ -1,13 +1,17 @@
 /**
- * What a number probably counts, by the names that Uniswap and others give their arguments. The guess helps where an entry
- * says nothing. It stands beside the number itself, and gives no fact.
+ * Guesses the token of a numeric argument from the argument names that Uniswap and other contracts commonly
+ * use. This helps approvers when the catalog entry defines no units. A guess is only displayed next to the
+ * raw number. It never becomes a decoded field, so rules ignore it.
  */
 import { grouped } from '../outflows.js';
 import type { Leaf } from './abi.js';
 import type { Scene } from './action.js';
 import { tokenAt, tokens, type Unit } from './assets.js';
 
-/** Names of numbers, and of the arguments beside them that have their token. `path` is a list: its first or last item counts. */
+/**
+ * Pairs a pattern for the name of a number with the names of the arguments that usually hold its token. If
+ * such an argument is a list, such as `path`, `end` says whether the first or the last item applies.
+ */
 const PAIRS: readonly (readonly [numbers: RegExp, tokens: readonly string[], end?: 'first' | 'last'])[] = [
   [/^amountIn(Max|Maximum)?$/, ['tokenIn', 'path'], 'first'],
   [/^amountOut(Min|Minimum)?$/, ['tokenOut', 'path'], 'last'],
@@ -18,30 +22,36 @@ const RECEIVER = /(^|\.)_?(to|dst|onBehalfOf)$|receiver|recipient|beneficiar|spe
 
 export const isLikelyReceiver = ({ name }: Pick<Leaf, 'name'>): boolean => RECEIVER.test(name);
 
-/** Whether the name of a number says that it is a time. */
+/** Whether the name of a numeric argument suggests that it is a time. */
 export const isLikelyTime = ({ name, type }: Leaf): boolean =>
   type?.startsWith('uint') === true && /(^|\.)(deadline|expiry|expiration)$/.test(name);
 
-/** Whether a value is the largest number of a type that is wide enough for amounts. Contracts take it for "no limit". */
+/**
+ * Whether a value is the maximum of an unsigned type that is wide enough for amounts. Contracts treat that
+ * value as "unlimited".
+ */
 export const isLargest = ({ type = '', value }: Leaf): boolean =>
   /^uint(96|\d{3})$/.test(type) && value === 2n ** BigInt(type.slice('uint'.length)) - 1n;
 
-/** The path of the tuple that has a value, and the name of the member. */
+/** Splits the path of a value into the path of the enclosing tuple and the member name. */
 function placeOf({ path, name }: Leaf): readonly [owner: string, member: string] {
   return [path.slice(0, path.lastIndexOf('.') + 1), name.replace(/^(.*\.)?_*/, '')];
 }
 
-/** The amount that a number would be, and the argument that has its token. */
+/** A guess for a number: the formatted amount, and the argument that probably holds its token. */
 interface Guess {
   readonly amount: string;
   readonly source: string;
   readonly token: Unit;
-  /** Whether the number is what the caller spends, and who probably gets that or its proceeds. */
+  /**
+   * Whether the caller spends this amount, as opposed to receiving it. `receiver` is the address that
+   * probably gets the amount, or the proceeds of the swap.
+   */
   readonly isSpent: boolean;
   readonly receiver: string | undefined;
 }
 
-/** A guess for each number whose token is probably a listed one. */
+/** Returns a guess for each number that is probably an amount of a listed token. */
 export function likelyAmounts(leaves: readonly Leaf[], { chain, context }: Scene): ReadonlyMap<Leaf, Guess> {
   const keyOf = (leaf: Leaf): string => placeOf(leaf)[0] + (isLikelyReceiver(leaf) ? 'to' : placeOf(leaf)[1]);
   const all = leaves.filter(({ type }) => type === 'address');
@@ -50,7 +60,7 @@ export function likelyAmounts(leaves: readonly Leaf[], { chain, context }: Scene
   for (const leaf of leaves.filter(({ type }) => type?.startsWith('uint'))) {
     const [owner, member] = placeOf(leaf);
     const [, names = [], end] = PAIRS.find(([numbers]) => numbers.test(member)) ?? [];
-    // Lists side by side are paired by their indices.
+    // Items of parallel lists belong together if they have the same index.
     const index = Number(/\[(\d+)\]$/.exec(leaf.path)?.[1] ?? Number.NaN);
     const beside = (list: readonly Leaf[] = []): Leaf | undefined => list[list.length === 1 ? 0 : index];
     const found = names.map((name) => addresses.get(owner + name) ?? addresses.get(name)).find(Boolean);

@@ -1,4 +1,7 @@
-/** The call of a function that a contract's entry lists. Every argument is shown; the entry says which ones pay whom. */
+/**
+ * Decodes a call of a function that is listed in the catalog. Approvers see every argument. The catalog entry
+ * defines which arguments are the asset, the amount and the recipient.
+ */
 
 import { decimal } from '../amount.js';
 import type { ListedFunction } from '../catalog.js';
@@ -16,26 +19,28 @@ import { likelyAmounts } from './likely-units.js';
 import { partnersIn, type Selection, selected } from './selection.js';
 import { isStranger, lossAt, outflowOf, payeeText, recipientOf, restFields } from './shown.js';
 
-/** What a call moves, as far as its entry says. */
+/** The payment that a call makes, according to its catalog entry. */
 export interface Movement {
   readonly unit: Unit | undefined;
-  /** In the smallest unit. */
+  /** The amounts, in the asset's smallest unit. */
   readonly amounts: readonly bigint[] | undefined;
   readonly payees: readonly string[];
-  /** What each payee gets. Empty unless each amount has one payee. */
+  /**
+   * The total amount for each recipient. Empty unless each amount can be matched to exactly one recipient.
+   */
   readonly shares: ReadonlyMap<string, bigint>;
 }
 
-/** What a function that is built in knows beyond its entry. */
+/** The custom wording of a built-in function, which a catalog entry cannot express. */
 export interface Meaning {
-  /** The beginning of the summary. */
+  /** Returns the beginning of the summary. */
   readonly what: (values: readonly Value[], movement: Movement) => string;
-  /** Whether those words have the attached coin. */
+  /** Whether the text from `what` already mentions the attached native coin. */
   readonly namesCoin?: boolean;
   readonly remark?: string | undefined;
 }
 
-/** Reads a call that has the selector of `entry`. `name` is that of the contract. */
+/** Decodes a call whose selector matches `entry`. `name` is the name of the contract. */
 export function readListedCall(
   { to, value, data }: Call,
   name: string,
@@ -63,7 +68,8 @@ export function readListedCall(
     return roles.to === undefined ? strangeValues(decoded.leaves, scene) : '';
   };
   const guesses = outflows.filter(({ qualifier }) => qualifier);
-  // `chiefValues` tells a single guess, but its recipient only if that is in no list.
+  // Do not repeat a guess that the summary already contains. `chiefValues` shows a single guessed amount, but
+  // shows its recipient only if that address is unlisted.
   const isGuessSaid = guesses.every(
     ({ to: { name, isOwn, address } }) =>
       details === '' && guesses.length === 1 && (!name || isOwn || address === to),
@@ -102,7 +108,10 @@ const field = (name: string, value: string | undefined): readonly Field[] =>
 
 const sum = (amounts: readonly bigint[]): bigint => amounts.reduce((all, amount) => all + amount, 0n);
 
-/** Throws `CONTENT` unless the call has all that the entry names, and moves one asset that is known. */
+/**
+ * Extracts the payment from the arguments. Throws `CONTENT` if a value that the catalog entry refers to is
+ * missing, or unless the call moves a single known asset.
+ */
 function movementOf(roles: Roles, { tree }: Decoded, value: bigint, scene: Scene, subject: string): Movement {
   const { chain, context } = scene;
   const all = <T extends Value>(role: string, selection: Selection): readonly T[] => {
@@ -152,7 +161,10 @@ function sharesOf({ amount, to }: Roles, tree: Tree): ReadonlyMap<string, bigint
   return shares;
 }
 
-/** What the entry says that the call pays, or else what its arguments suggest. Without a payee, the contract is the recipient. */
+/**
+ * Returns the outflows that the catalog entry defines, or, if it defines none, the outflows guessed from the
+ * argument names. If there is no recipient argument, the contract counts as the recipient.
+ */
 function outflowsOf(
   { unit, amounts, shares, payees }: Movement,
   { leaves }: Decoded,
@@ -170,7 +182,10 @@ function outflowsOf(
   );
 }
 
-/** An empty list of payees is no fact: it would meet every rule about payees. */
+/**
+ * Converts a payment to decoded fields. An empty list of recipients is omitted, because it would satisfy
+ * every rule that restricts recipients.
+ */
 function movementFacts({ unit, amounts, payees }: Movement): Facts {
   const facts = {
     asset: unit?.symbol,
@@ -180,7 +195,10 @@ function movementFacts({ unit, amounts, payees }: Movement): Facts {
   return Object.fromEntries(Object.entries(facts).filter(([, fact]) => fact !== undefined));
 }
 
-/** The amount and the payee, or the payee who gets most and those who are in no list. */
+/**
+ * Formats the amount and the recipient for a summary. If there are several recipients, it names the one that
+ * receives the most, and the unlisted ones.
+ */
 function movementText(
   { unit, amounts, payees, shares }: Movement,
   outflows: readonly Outflow[],

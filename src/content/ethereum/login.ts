@@ -1,6 +1,7 @@
 /**
- * A login at a site: Sign-In with Ethereum (EIP-4361). Sites differ in what they forgive. So only a text in the exact form,
- * for the account that signs, gives rules a `domain`.
+ * Decodes a Sign-In with Ethereum message (EIP-4361). Sites differ in which deviations from the format they
+ * accept. So rules get the decoded field `domain` only if the text has exactly the standard format and names
+ * the signing account.
  */
 import { visible } from '../../core/untrusted.js';
 import { type Context, countOf, excerpt, type Field, type Reading } from '../kind.js';
@@ -15,11 +16,14 @@ const HOST = `(?:\\[[\\da-fA-F:.]+\\]|${charOf('')}+)(?::\\d*)?`;
 const PATH = `${charOf(':@/')}*`;
 const TAIL = `${charOf(':@/?')}*`;
 const URI = `${SCHEME}:(?://${USER}(?:${HOST})?(?:/${PATH})?|(?!//)${PATH})(?:\\?${TAIL})?(?:#${TAIL})?`;
-/** RFC 3339 §5.6. */
+/** A date and time as defined in RFC 3339 §5.6. */
 const CLOCK = String.raw`(?:[01]\d|2[0-3]):[0-5]\d`;
 const TIME = String.raw`\d{4}-\d\d-\d\d[Tt]${CLOCK}:(?:[0-5]\d|60)(?:\.\d+)?(?:[Zz]|[+-]${CLOCK})`;
 
-/** The grammar of EIP-4361. Statement and request id may be any one line, as viem writes them. */
+/**
+ * The grammar of EIP-4361. It is relaxed in one respect, to accept what viem writes: the statement and the
+ * request id may be any single line.
+ */
 const LOGIN = new RegExp(
   [
     `^(?<scheme>${SCHEME}://)?(?<user>${USER})(?<host>${HOST}) wants you to sign in with your Ethereum account:`,
@@ -36,12 +40,15 @@ type Parts = Readonly<
 >;
 
 const MAX_CHARACTERS = 32 * 1024;
-/** A name in the DNS, and a port. */
+/** The maximum length of a DNS name, plus a colon and a port. */
 const MAX_HOST = 253 + 6;
 
 type Login = Pick<Reading, 'summary' | 'fields' | 'facts' | 'basicFacts'>;
 
-/** What `text` is as a login of the account `signer`. `undefined` for a text that does not look like a login. */
+/**
+ * Decodes `text` as a login for the account `signer`. Returns undefined if the text does not look like a
+ * login.
+ */
 export function readLogin(text: string, signer: string, context: Context): Login | undefined {
   if (!/wants\s+you\s+to\s+sign\s+in\s+with/i.test(text)) return undefined;
   const parts = partsOf(text);
@@ -55,7 +62,8 @@ export function readLogin(text: string, signer: string, context: Context): Login
   const optional = (name: string, value: string | undefined): readonly Field[] =>
     value === undefined ? [] : [{ name, value: visible(value) }];
   return {
-    // The summary leaves the user out: bank.example@evil.example is a login at evil.example.
+    // The summary omits the user part, which could mislead: bank.example@evil.example is a login at
+    // evil.example.
     summary: `a login at ${scheme === 'http://' ? scheme : ''}${host} with its Ethereum account${access}`,
     fields: [
       { name: 'site', value: scheme + host },
@@ -77,13 +85,19 @@ function partsOf(text: string): Parts | undefined {
   return parts !== undefined && isValid(parts) ? parts : undefined;
 }
 
-/** What an editor or a shell has added to a login, and no eye sees. */
+/**
+ * Explains a format error that is caused by invisible whitespace, which an editor or a shell may have added.
+ * Returns an empty string if there is no such whitespace.
+ */
 function causeOf(text: string): string {
   if (text.endsWith('\n')) return ', as it has a newline at its end';
   return text === text.trim() ? '' : ', as it has a space at its start or end';
 }
 
-/** What the grammar above leaves open. */
+/**
+ * Checks the parts that the regular expression cannot: the length of the host, the syntax of an IPv6 address,
+ * and that the dates exist.
+ */
 function isValid({ host, issued, start, end }: Parts): boolean {
   const isDay = (day: string): boolean => new Date(day).toJSON()?.startsWith(day) === true;
   return (

@@ -1,4 +1,7 @@
-/** `ethereum-message`: a text for people, signed as wallets do it on `personal_sign` (EIP-191, version 0x45). */
+/**
+ * The message type `ethereum-message`: a human-readable text, signed as wallets do for `personal_sign`
+ * (EIP-191, version 0x45).
+ */
 
 import { concatBytes, toHex } from '../../core/bytes.js';
 import { visible } from '../../core/untrusted.js';
@@ -7,18 +10,19 @@ import { loadEthSigner, loadSha3 } from '../packages.js';
 import { readText } from '../text.js';
 import { readLogin } from './login.js';
 
-/** What wallets return: r, s and v in hex. */
+/** The signature format that wallets return: r, s and v in hex. */
 export const walletSignature: SignedForm = { write: (_message, { next }) => `0x${toHex(next().ethereum)}` };
 
 export const ethereumMessage: Kind = {
   about: 'a text, signed as Ethereum wallets sign messages',
   hash: 'Keccak-256',
   curves: ['secp256k1'],
-  // A text such as 0x1234 is signed as these six characters.
+  // There are no input formats: a text such as 0x1234 is signed as these six characters, not decoded as hex.
   forms: undefined,
   signed: walletSignature,
   read: async (message, context) => {
-    // A hash that is also a readable text can be found by trying.
+    // Requiring a readable text is not enough here. By brute force, an attacker can find a 32-byte hash that
+    // is also a valid text.
     if (message.length === 32)
       throw refusal(
         'the message has 32 bytes: a Safe or another smart account could take it for the hash of an order',

@@ -1,32 +1,38 @@
-/** What a wrapper has inside, before anybody has read it. A wrapper is a call or typed data that holds other calls. */
+/**
+ * The types for the inner calls of a wrapper before they are decoded. A wrapper is a call, or typed data,
+ * that contains other calls.
+ */
 import type { GraveReading } from '../grave.js';
 import type { Field } from '../kind.js';
 import type { Call } from './action.js';
 
-/** A call, and how it is made. */
+/** A call that is not decoded yet, with the account that makes it and the way in which it is made. */
 export interface Move extends Call {
-  /** Who makes the call, and so pays. */
+  /** The account that makes the call and pays for it. */
   readonly account: string;
   /**
-   * - `entry`: the call of a transaction or a user operation. An account may begin with its own `execute`.
-   * - `shared`: a call of `multicall`. All of them see the same attached coin.
+   * How the call is made. Besides an ordinary `call` and a `delegatecall`, there are:
+   *
+   * - `entry`: the top-level call of a transaction or user operation. Here an account may call its own
+   *   `execute` without being flagged for a self-call.
+   * - `shared`: a call inside `multicall`. All calls of one `multicall` see the same attached value.
    * - `init`: the `initCode` of a user operation.
    */
   readonly way: 'entry' | 'call' | 'shared' | 'delegatecall' | 'init';
-  /** What the wrapper says about this call besides. */
+  /** Display fields for the wrapper's other arguments that apply to this call. */
   readonly fields?: readonly Field[] | undefined;
   readonly grave?: readonly GraveReading[] | undefined;
 }
 
 export interface Contents {
-  /** All arguments of the wrapper that belong to no move. */
+  /** Display fields for the wrapper's arguments that do not belong to any one inner call. */
   readonly fields: readonly Field[];
   readonly moves: readonly Move[];
-  /** Whether a Safe pays somebody for gas, at a price that the message chooses. */
+  /** Whether a Safe pays a gas refund, at a price that the message sets. */
   readonly hasRefund?: boolean | undefined;
 }
 
-/** Most wrappers around a call. */
+/** The maximum number of nested wrappers around a call. */
 export const MAX_DEPTH = 4;
-/** Most calls in a message, with wrappers and delegations. */
+/** The maximum number of calls in a message, including wrappers and delegations. */
 export const MAX_CALLS = 256;

@@ -1,6 +1,7 @@
 /**
- * The reader of calls inside calls. It opens the wrappers of wrappers.ts and collects the innermost calls. After a call that
- * it cannot read it goes on, so that such a call hides nothing grave behind it.
+ * Decodes nested calls. It unwraps the wrappers defined in `wrappers.ts`, and collects the innermost calls.
+ * If one call cannot be decoded, decoding continues, so that such a call cannot hide a high-risk call that
+ * follows it.
  */
 import { MpcError } from '../../core/errors.js';
 import { type GraveReading, graveOf } from '../grave.js';
@@ -16,18 +17,18 @@ import { addressText, restFields } from './shown.js';
 import type { Step } from './steps.js';
 import { WRAPPERS, type Wrapper } from './wrappers.js';
 
-/** Where a call stands in the message. */
+/** The position of a call in the nesting of the message. */
 interface Place {
-  /** How many wrappers stand around it. */
+  /** The number of wrappers around the call. */
   readonly depth: number;
-  /** What it inherits from these wrappers. */
+  /** The risk flags that the call inherits from those wrappers. */
   readonly grave: readonly GraveReading[];
   readonly purse?: number | undefined;
 }
 
 const TOP: Place = { depth: 0, grave: [] };
 
-/** All that a wrapper which cannot be opened may hold. */
+/** The risk flags of a wrapper that cannot be decoded. It could contain anything, so the worst is assumed. */
 const WORST: readonly GraveReading[] = ['calls', 'delegatecalls', 'self-calls', 'unread-bytes'];
 
 export const REFUND = 'a refund of gas, which can empty the Safe';
@@ -36,8 +37,9 @@ export const isRefusal = (error: unknown): error is MpcError =>
   error instanceof MpcError && error.code === 'CONTENT';
 
 /**
- * Reads the calls of one message. Its methods throw `CONTENT` only past the limits: other faults stand in the steps. Fields
- * number the calls as rules and records do.
+ * Decodes the calls of one message. The methods throw `CONTENT` only if a limit on depth or count is
+ * exceeded. Any other error is recorded in the affected item of `steps`. Display fields use the same call
+ * numbers as rules and audit records.
  */
 export class CallReader {
   readonly steps: Step[] = [];
@@ -52,7 +54,10 @@ export class CallReader {
     return graveOf(...this.steps.map(({ grave }) => grave));
   }
 
-  /** Reads a call. Returns the name of its function if the call is a wrapper. */
+  /**
+   * Decodes a call and its inner calls. Returns the function name if the call is a wrapper, and undefined
+   * otherwise.
+   */
   read(move: Move, outer: Place = TOP): string | undefined {
     const { chain, context } = this.scene;
     const place = { ...outer, grave: graveOf(outer.grave, move.grave) };
@@ -75,7 +80,7 @@ export class CallReader {
     return wrapper?.signature.name;
   }
 
-  /** Reads what a wrapper holds. */
+  /** Decodes the inner calls of a wrapper. */
   readContents({ fields, moves, hasRefund }: Contents, { depth, grave, purse }: Place = TOP): void {
     if (depth >= MAX_DEPTH)
       throw refusal(
@@ -103,7 +108,7 @@ export class CallReader {
       });
   }
 
-  /** Takes a call of the key that another reader has read. */
+  /** Adds an action of the signing key that was decoded elsewhere, such as a delegation. */
   take(action: Action): void {
     this.#tally(1);
     this.#add(action, this.scene.signer, TOP, this.#nextCall);
@@ -124,13 +129,14 @@ export class CallReader {
     const wrapper = WRAPPERS.get(selectorOf(data));
     if (wrapper === undefined || way === 'init') return undefined;
     const contract = contractAt(context.contracts, chain, to);
-    // The key gives its own address no other code than that of a listed delegate.
+    // The key's own address needs no catalog entry for account functions if any delegate is listed for the
+    // chain. The key signs delegations only to listed delegates, so its account cannot have any other code.
     const isOwn = to === signer && account === signer && wrapper.sort === 'account';
     if (contract === undefined)
       return isOwn && context.contracts?.some((each) => each.chain === chain && each.delegate)
         ? wrapper
         : undefined;
-    // Another function can have the same selector.
+    // Compare the full signature, because a different listed function can have the same selector.
     const { selector, text } = wrapper.signature;
     const listed = listedSignature(contract, selector);
     return listed === undefined || listed.text === text ? wrapper : undefined;
@@ -173,7 +179,8 @@ export class CallReader {
       ...restFields(rest),
     ]);
     const [first, at] = [this.steps.length + 1, this.fields.length];
-    // The contract keeps the attached coin, or spends it in its own name.
+    // Coin attached to the wrapper is a separate payment: the wrapper contract keeps it, or spends it as its
+    // own.
     if (value !== 0n && !isDelegated && to !== account && contents.moves[0]!.way !== 'shared') {
       const payment = readCall({ to, value, data: new Uint8Array() }, { ...scene, account });
       this.#add(payment, account, place, this.#nextCall);
@@ -187,7 +194,8 @@ export class CallReader {
   #readLeaf(move: Move, place: Place): void {
     try {
       const action = readLeaf(move, { ...this.scene, account: move.account });
-      // The coin of a multicall stands once, at the wrapper.
+      // The value attached to a `multicall` is shown once, with the wrapper, and not again for each inner
+      // call.
       const own = action.fields.filter(({ name }) => move.way !== 'shared' || name !== 'attached');
       const fields = [...moveFields(move, this.scene), ...own];
       const isAlone = place.depth === 0 && this.steps.length === 0;
@@ -210,13 +218,14 @@ export class CallReader {
     { grave, purse }: Place,
     label: string,
   ): void {
-    // The payer stands wherever it changes. At first the key pays.
+    // Show the payer whenever it differs from that of the previous call. The initial payer is the signing
+    // key.
     if (account !== (this.#lastPayer ?? this.scene.signer))
       this.#show(label, [{ name: 'by', value: addressText(account, this.scene) }]);
     this.#lastPayer = account;
     this.#show(label, fields);
     const paid = account === this.scene.signer ? facts : { ...facts, account: facts.account ?? account };
-    // A wrapper around the call can be a self-call, too.
+    // Also warn if it is an enclosing wrapper, and not this call, that is a self-call.
     const isWarned = grave.includes('self-calls') && !isWarning;
     const text = isWarned ? `a self-call with ${what}` : what;
     this.steps.push({
@@ -256,14 +265,17 @@ export class CallReader {
   }
 }
 
-/** What the wrapper around a call says about it. */
+/** Returns the display fields that the enclosing wrapper contributes to a call. */
 function moveFields({ fields = [], way, value }: Move, { chain, context }: Scene): readonly Field[] {
   return way === 'delegatecall' && value !== 0n
     ? [...fields, { name: 'unused value', value: coins(chain, value, context) }]
     : fields;
 }
 
-/** What to list, if the call looks like a wrapper at a contract that is not listed. */
+/**
+ * If the call looks like a wrapper but its contract is not listed, returns an error that says what to add to
+ * the catalog.
+ */
 function unlistedWrapper({ to, data }: Move, { chain, context, signer }: Scene): MpcError | undefined {
   const wrapper = WRAPPERS.get(selectorOf(data));
   if (wrapper === undefined || contractAt(context.contracts, chain, to) !== undefined) return undefined;
@@ -275,7 +287,10 @@ function unlistedWrapper({ to, data }: Move, { chain, context, signer }: Scene):
   );
 }
 
-/** What is known to be grave about a call that cannot be read. */
+/**
+ * Returns the risk flags that follow from the way in which a call is made, for a call whose data cannot be
+ * decoded.
+ */
 function gravityUnread(move: Move): readonly GraveReading[] {
   return graveOf(
     ['calls'],

@@ -1,4 +1,7 @@
-/** Orders of CoW Protocol. They give rules no asset and no amount: a limit on what is sold says nothing of the price. */
+/**
+ * Decodes CoW Protocol orders. They provide no decoded fields `asset` and `amount` to rules, because a limit
+ * on the amount sold would not protect against a bad price.
+ */
 
 import { recipientText, withGist } from '../outflows.js';
 import { tokens, type Unit, unitAt } from './assets.js';
@@ -28,7 +31,8 @@ export const ORDER_TYPES: readonly KnownType[] = [
     read: (message, scene) => {
       const order = message as Readonly<Record<keyof Order, unknown>> as Order;
       if (scene.domain.name !== 'Gnosis Protocol') return undefined;
-      // The contract takes the fee beside the amount, and pays the owner if the receiver is 0.
+      // The contract takes the fee in addition to the sell amount. If the receiver is the zero address, the
+      // proceeds go to the order's owner.
       const [unit, most] = [unitOf(order.sellToken, scene), order.sellAmount + order.feeAmount];
       const [sold, bought] = [tokens(unit, most), tokens(unitOf(order.buyToken, scene), order.buyAmount)];
       const isOwn = /^0x0+$/.test(order.receiver);

@@ -1,4 +1,7 @@
-/** Payments: in the coin of the chain, and by the three functions of a listed token (ERC-20) that move it. */
+/**
+ * Decodes payments in the native coin, and calls of `transfer`, `transferFrom` and `approve` of a listed
+ * ERC-20 token.
+ */
 import { decimal } from '../amount.js';
 import type { ListedFunction, Token } from '../catalog.js';
 import type { GraveReading } from '../grave.js';
@@ -19,10 +22,16 @@ import {
   restFields,
 } from './shown.js';
 
-/** A payment with more bytes is a call to whatever code receives them, even if they are a text. */
+/**
+ * The risk flags of a payment with extra bytes. The receiving contract treats these bytes as call data, even
+ * if they are a readable text.
+ */
 const WITH_BYTES: readonly GraveReading[] = ['calls', 'unread-bytes'];
 
-/** Reads a payment in the coin of the chain. Its data is `reference`, or empty. */
+/**
+ * Decodes a payment in the native coin. `reference` is the text in the call data, or undefined if the call
+ * data is empty.
+ */
 export function readCoinPayment({ to, value }: Call, reference: string | undefined, scene: Scene): Action {
   const { chain, context } = scene;
   const token = tokenAt(context.tokens, chain, to);
@@ -58,14 +67,17 @@ export function readCoinPayment({ to, value }: Call, reference: string | undefin
 const referenceText = (reference: string | undefined): string =>
   reference === undefined ? '' : ` with the reference ${excerpt(reference)}`;
 
-/** Each function ends with the receiver and the amount. */
+/**
+ * The built-in ERC-20 functions. In each of them, the last two arguments are the recipient (or spender) and
+ * the amount.
+ */
 export const TOKEN_FUNCTIONS: readonly ListedFunction[] = [
   { abi: 'transfer(address to, uint256 amount)' },
   { abi: 'transferFrom(address from, address to, uint256 amount)' },
   { abi: 'approve(address spender, uint256 amount)' },
 ];
 
-/** Reads the call of one of {@link TOKEN_FUNCTIONS}, whose arguments have the names of `entry`. */
+/** Decodes a call of one of the {@link TOKEN_FUNCTIONS}. The argument names are taken from `entry`. */
 export function readTokenCall(call: Call, token: Token, entry: ListedFunction, scene: Scene): Action {
   const { chain, context, library } = scene;
   if (call.value !== 0n)

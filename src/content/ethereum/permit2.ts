@@ -1,6 +1,7 @@
 /**
- * Permit2: one contract that hands on the permissions that it has for many tokens. Its types are read at its usual address,
- * which follows from its code (CREATE2), and at listed contracts, for copies elsewhere.
+ * Decodes the typed data of Permit2, a contract that holds allowances for many tokens and passes them on to
+ * spenders. The types are recognised at Permit2's standard address, which is determined by its code
+ * (CREATE2). They are also recognised at listed contracts, to support copies of Permit2 at other addresses.
  */
 import { decimal, unitsOf } from '../amount.js';
 import { countOf, type Facts, type Field } from '../kind.js';
@@ -16,11 +17,11 @@ import {
   warned,
 } from './typed-meaning.js';
 
-/** What may be taken of one token. */
+/** The amount of one token that the spender may take. */
 interface Grant {
   readonly token: string;
   readonly amount: bigint;
-  /** The end of an allowance. A grant without one is for a single transfer. */
+  /** The expiry time of an allowance. Absent if the grant is for a single transfer. */
   readonly expiration?: bigint;
 }
 
@@ -40,7 +41,7 @@ interface Permission {
   readonly grants: readonly Grant[];
   readonly spender: string;
   readonly deadline: bigint;
-  /** The amount that means all. */
+  /** The amount that means "unlimited". */
   readonly unlimited: bigint;
 }
 
@@ -61,7 +62,10 @@ const DETAILS = 'PermitDetails(address token,uint160 amount,uint48 expiration,ui
 const PERMISSIONS = 'TokenPermissions(address token,uint256 amount)';
 const TERMS = 'address spender,uint256 nonce,uint256 deadline';
 
-/** A transfer with one more member, the witness. Only the spender checks the witness, so it changes nothing of the permission. */
+/**
+ * Returns a pattern for a transfer type that has one more member, the witness. Only the spender checks the
+ * witness, so it does not narrow the permit.
+ */
 function withWitness(beginning: string): RegExp {
   const literal = (text: string): string => text.replace(/[()[\]]/g, '\\$&');
   return new RegExp(`^${literal(`${beginning},${TERMS}`)},[^,)]+\\)(?:.*\\))?${literal(PERMISSIONS)}`);
@@ -94,7 +98,8 @@ function read({ grants, spender, deadline, unlimited }: Permission, scene: Typed
       scene,
     );
   const sums = sumsOf(grants).map((sum) => portionOf(sum, unlimited, scene));
-  // The summary names unlimited permissions first, and every listed token. Further unlisted ones are only counted.
+  // The summary names unlimited allowances first, and names every listed token. Several further unlisted
+  // tokens are only counted.
   const sizeOf = ({ facts }: Portion): bigint => unitsOf(facts.amount ?? '0');
   const [first, ...others] = sums.toSorted(
     (a, b) => Number(b.isAll) - Number(a.isAll) || Number(sizeOf(b) - sizeOf(a)),
@@ -122,7 +127,10 @@ function read({ grants, spender, deadline, unlimited }: Permission, scene: Typed
   };
 }
 
-/** One grant for each token: a limit on the amount must hold for all entries of a token together. */
+/**
+ * Adds up the grants for each token, because a rule's amount limit must apply to the total of all entries for
+ * that token.
+ */
 function sumsOf(grants: readonly Grant[]): readonly Grant[] {
   const sums = new Map<string, bigint>();
   for (const { token, amount } of grants) sums.set(token, (sums.get(token) ?? 0n) + amount);

@@ -1,4 +1,7 @@
-/** Typed data that a token's own contract accepts: permissions (EIP-2612, and the older form of DAI) and payments (EIP-3009). */
+/**
+ * Decodes the typed data that a token contract itself accepts: permits (EIP-2612, and DAI's older format) and
+ * payments (EIP-3009).
+ */
 import { decimal } from '../amount.js';
 import type { Token } from '../catalog.js';
 import { tokenAt, tokens } from './assets.js';
@@ -15,7 +18,10 @@ import {
   warned,
 } from './typed-meaning.js';
 
-/** A type that means something at a listed token. Any other contract may do anything with it. */
+/**
+ * Defines a type that is decoded only if the verifying contract is a listed token. Any other contract could
+ * give the type a different meaning, so approvers get only a warning.
+ */
 function ofToken<M>(type: string, read: (message: M, token: Token, scene: TypedScene) => Meaning): KnownType {
   return {
     type,
@@ -32,7 +38,10 @@ function ofToken<M>(type: string, read: (message: M, token: Token, scene: TypedS
   };
 }
 
-/** The owner of the tokens, if that is not the key: a smart account can accept the key's signature (ERC-1271). */
+/**
+ * Describes the owner of the tokens if it is not the signing key. This can happen because a smart account can
+ * accept the key's signature as its own (ERC-1271).
+ */
 function payerOf(owner: string, scene: TypedScene) {
   const account = owner === scene.signer ? undefined : owner;
   return {
@@ -114,7 +123,7 @@ export const TOKEN_TYPES: readonly KnownType[] = [
       return { ...meaning, basicFacts: meaning.facts };
     },
   ),
-  // DAI permits all or nothing, and takes the expiry 0 for none.
+  // A DAI permit allows either an unlimited amount or nothing. An expiry of 0 means that it never expires.
   ofToken<DaiPermit>(
     'Permit(address holder,address spender,uint256 nonce,uint256 expiry,bool allowed)',
     ({ holder, spender, expiry, allowed }, token, scene) =>

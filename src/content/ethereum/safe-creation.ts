@@ -1,4 +1,7 @@
-/** A new Safe. Its factory gets owners and threshold as the bytes of a call of `setup`. */
+/**
+ * Decodes the creation of a Safe. The factory receives the owners and the threshold in a `bytes` argument
+ * that encodes a call of `setup`.
+ */
 import { graveOf } from '../grave.js';
 import { countOf } from '../kind.js';
 import { decodeCall, selectorOf } from './abi.js';
@@ -15,8 +18,11 @@ const SETUP = {
 };
 
 /**
- * `action`, with the arguments of `setup` if `call` makes a Safe. Their bytes stay unread for rules: the caller chooses the code
- * that gets them. Throws `CONTENT` unless they are canonical.
+ * If `call` creates a Safe, adds the arguments of `setup` to `action`. Throws `CONTENT` unless their encoding
+ * is canonical.
+ *
+ * The call keeps its risk flag `unread-bytes`. The requester chooses the code that receives these bytes, and
+ * that code may interpret them differently.
  */
 export function withSafeSetup(action: Action, call: Call, scene: Scene): Action {
   const { chain, context, library } = scene;

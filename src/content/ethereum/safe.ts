@@ -1,10 +1,13 @@
-/** The formats of Safe, versions 1.0 to 1.5: its transaction, the batch of MultiSend, and the functions that change a Safe. */
+/**
+ * The formats of Safe, versions 1.0 to 1.5: the Safe transaction, the MultiSend batch, and the management
+ * functions.
+ */
 import { bytesToBigint, toHex } from '../../core/bytes.js';
 import { refusal } from '../kind.js';
 import { type Call, NO_ADDRESS, type Scene } from './action.js';
 import { MAX_CALLS, type Move } from './move.js';
 
-/** A Safe takes these calls only from itself. */
+/** The management functions of a Safe. A Safe accepts these calls only from itself. */
 export const SAFE_FUNCTIONS: readonly string[] = [
   'function addOwnerWithThreshold(address owner, uint256 threshold)',
   'function removeOwner(address prevOwner, address owner, uint256 threshold)',
@@ -18,10 +21,16 @@ export const SAFE_FUNCTIONS: readonly string[] = [
   'function changeMasterCopy(address masterCopy)',
 ];
 
-/** With this call an owner signs the Safe's transaction that has the hash, whatever that transaction does. */
+/**
+ * By calling this function, an owner approves the Safe transaction with the given hash. The content of that
+ * transaction is not visible.
+ */
 export const APPROVE_HASH = 'function approveHash(bytes32 hashToApprove)';
 
-/** The call that `safe` makes. Whatever `operation` is not 0 counts as a delegatecall: a Safe refuses all but 0 and 1. */
+/**
+ * Returns the inner call that `safe` makes. Any `operation` other than 0 is treated as a delegatecall. A Safe
+ * itself accepts only 0 and 1.
+ */
 export const safeMove = (call: Call, operation: bigint, safe: string): Move => ({
   ...call,
   account: safe,
@@ -29,10 +38,13 @@ export const safeMove = (call: Call, operation: bigint, safe: string): Move => (
   fields: operation === 0n ? [] : [{ name: 'operation', value: `${operation} (delegatecall)` }],
 });
 
-/** Operation, address, value and the length of the data. */
+/** The size of the header of a packed call: operation, address, value and data length. */
 const HEAD = 1 + 20 + 32 + 32;
 
-/** The calls in the argument of `multiSend`, which `account` makes. Stops after one call too many. */
+/**
+ * Splits the argument of `multiSend` into the calls that `account` makes. Stops at one call more than
+ * {@link MAX_CALLS}, which is enough for the caller to reject the message.
+ */
 export function multiSendMoves(packed: Uint8Array, account: string, { library }: Scene): readonly Move[] {
   const moves: Move[] = [];
   for (let at = 0; at < packed.length && moves.length <= MAX_CALLS; ) {
@@ -52,7 +64,10 @@ export function multiSendMoves(packed: Uint8Array, account: string, { library }:
   return moves;
 }
 
-/** MultiSend 1.5 takes the address 0 for the account itself. Earlier versions call the address 0, where coins are lost. */
+/**
+ * Treats a call to the zero address as a call to the account itself, as MultiSend 1.5 does. Earlier versions
+ * really call the zero address, where coins are lost, so such a call must not have a value.
+ */
 function toItself(move: Move): Move {
   if (move.value !== 0n)
     throw refusal(

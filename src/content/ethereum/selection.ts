@@ -1,13 +1,22 @@
-/** The values of a call that an entry names, such as all `payments.amount`, and which of them belong together. */
+/**
+ * Selects the argument values that a catalog entry refers to, such as all values of `payments.amount`, and
+ * matches values that belong together, such as an amount and its recipient.
+ */
 import type { Leaf, Tree } from './abi.js';
 
-/** The way to some values. A step leads to a member or item, counted from the end if negative, or to all items of a list. */
+/**
+ * A path to one or more argument values. Each step is the index of a tuple member or list item (counted from
+ * the end if negative), or `all` for every item of a list.
+ */
 export type Selection = readonly (number | 'all')[];
 
-/** The indices that the steps to all items have taken. */
+/** The position of a selected value: the list index that was taken at each `all` step. */
 type Place = readonly number[];
 
-/** The values that a selection leads to. An index beyond the end of its list leads to no leaf. */
+/**
+ * Returns the values that a selection leads to, each with its position. If an index is beyond the end of its
+ * list, the leaf is undefined.
+ */
 export function selected(
   selection: Selection,
   tree: Tree | undefined,
@@ -22,8 +31,9 @@ export function selected(
 }
 
 /**
- * Finds the value of `selection` that belongs to a place: the only one, or the one at the same index of its own list, or
- * the one of the tuple around the place.
+ * Returns a function that finds the value of `selection` that belongs to the position of another value. That
+ * is the selection's only value, or the value at the same index of a parallel list, or the value in the
+ * enclosing tuple.
  */
 export function partnersIn(selection: Selection, tree: Tree): (place: Place) => Leaf | undefined {
   const depth = selection.filter((step) => step === 'all').length;

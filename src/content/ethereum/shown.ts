@@ -1,4 +1,7 @@
-/** How the parts of a call are written for approvers. Nothing is cut, so different calls never look alike. */
+/**
+ * Formats addresses, texts and bytes of a call for approvers. Nothing is truncated, so different calls never
+ * look the same.
+ */
 
 import { toHex } from '../../core/bytes.js';
 import { visible } from '../../core/untrusted.js';
@@ -9,22 +12,25 @@ import { type Outflow, type Recipient, recipientText } from '../outflows.js';
 import { NO_ADDRESS, type Scene } from './action.js';
 import { contractName, PERMIT2, tokenAt, type Unit } from './assets.js';
 
-/** What is needed to name an address. */
+/** The context that is needed to look up the name of an address. */
 export type Place = Pick<Scene, 'chain' | 'signer' | 'context'> & Partial<Pick<Scene, 'account'>>;
 
 export const hexText = (bytes: Uint8Array): string => `0x${toHex(bytes)}`;
 
-/** The name of an account that is read like a listed contract, though no list has it. It never stands beside the address. */
+/**
+ * The placeholder name of an unlisted account whose calls are decoded as if it were a listed contract. This
+ * name is never shown next to the address.
+ */
 export const UNLISTED_ACCOUNT = 'an unlisted account';
 
-/** The name of a listed token or contract. */
+/** Returns the name of a listed token or contract. */
 function catalogName(address: string, { chain, context }: Place): string | undefined {
   const name =
     tokenAt(context.tokens, chain, address)?.symbol ?? contractName(context.contracts, chain, address);
   return name === UNLISTED_ACCOUNT ? undefined : name;
 }
 
-/** An address for a field, with all that the lists say about it. */
+/** Formats an address for a display field, with every name and role that is known for it. */
 export function addressText(address: string, place: Place): string {
   const { chain, signer, account, context } = place;
   const token = tokenAt(context.tokens, chain, address);
@@ -47,18 +53,27 @@ const nameOf = (address: string, place: Place): string | undefined =>
   catalogName(address, place) ??
   (address === place.signer ? 'this key' : undefined);
 
-/** An address for a summary: with its name, if it has one. */
+/** Formats an address for a summary, with its name if it has one. */
 export const addressInSummary = (address: string, place: Place): string =>
   labelled(address, nameOf(address, place));
 
-/** Whether an address is in no list, and is neither the key's nor that of the account that pays. */
+/**
+ * Whether an address is unknown: it is in no list, and is neither the key's address nor the paying account.
+ */
 export const isStranger = (address: string, place: Place): boolean =>
   address !== place.account && nameOf(address, place) === undefined;
 
-/** 0x…dEaD, the precompiles, and placeholders. */
+/** Matches addresses that nobody owns: 0x…dEaD, the precompiles, and common placeholders. */
 const BURN_ADDRESS = /^0x(0{36}|dead0{16}|(dead){10}|e{40}|f{40})/i;
 
-/** How an address receives. The contract of a token wraps or refuses coin, and routers take the arguments 1 and 2 for caller and router. */
+/**
+ * The way in which an address receives funds, which decides whether they would be lost.
+ *
+ * - `coin`: as native coin. A token contract is not a loss here, because it wraps or rejects the coin.
+ * - `token`: as a token transfer.
+ * - `argument`: as an argument of a contract call. The addresses 1 and 2 are not a loss here, because routers
+ *   interpret them as the caller and the router.
+ */
 type Receipt = 'coin' | 'token' | 'argument';
 
 export function lossAt(address: string, { chain, context }: Place, as: Receipt): string | undefined {
@@ -78,7 +93,7 @@ export function recipientOf(address: string, place: Place, as: Receipt = 'token'
   };
 }
 
-/** A recipient for a summary, with a warning if nobody can spend what it gets. */
+/** Formats a recipient for a summary, with a warning if the funds would be lost. */
 export const payeeText = (address: string, place: Place, as?: Receipt): string =>
   recipientText(recipientOf(address, place, as));
 
@@ -86,18 +101,23 @@ export function outflowOf({ symbol, decimals }: Unit, value: bigint, to: Recipie
   return { asset: symbol, amount: decimal(value, decimals), to };
 }
 
-/** A text from a call. The quotes tell it from hex, and from the words of this program. */
+/**
+ * Formats a text from a call. The quotation marks distinguish it from hex, and from the words of ecdsa-mpc.
+ */
 export const quotation = (text: string): string => `"${visible(text)}"`;
 
-/** Most bytes of the reference of a payment. */
+/** The maximum size of a payment reference, in bytes. */
 export const MAX_REFERENCE = 256;
 
-/** The text that `bytes` are, if it is short enough for the reference of a payment, and has no control characters. */
+/**
+ * Returns `bytes` as a payment reference. Returns undefined unless they are a short UTF-8 text without
+ * control characters.
+ */
 export function referenceIn(bytes: Uint8Array): string | undefined {
   const text = bytes.length > 0 && bytes.length <= MAX_REFERENCE ? utf8(bytes) : undefined;
   return text === undefined || /\p{Cc}/u.test(text) ? undefined : text;
 }
 
-/** The bytes after the arguments of a call. */
+/** Returns the display field for any bytes that follow the arguments of a call. */
 export const restFields = (rest: Uint8Array): readonly Field[] =>
   rest.length === 0 ? [] : [{ name: 'unread bytes', value: hexText(rest) }];

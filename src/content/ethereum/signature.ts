@@ -1,20 +1,23 @@
 /**
- * The signature of a contract's function, read from its declaration as Solidity, ethers, viem and cast write it. Files are
- * checked while a party starts, so this loads none of the libraries for wallets.
+ * Parses the declaration of a contract function, in the syntax of Solidity, ethers, viem or cast. A party
+ * validates the declarations in its configuration at startup, so this file imports no wallet library, which
+ * would slow the start.
  */
 import { keccak_256 } from '@noble/hashes/sha3.js';
 import { toHex } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import { quoted } from '../../core/untrusted.js';
 
-/** A type of the ABI. A list without `length` has any length. No type has the size 0. */
+/**
+ * An ABI type. A list without `length` is dynamic. The parser rejects types of size 0, such as empty tuples.
+ */
 export type AbiType =
   | { readonly kind: 'plain'; readonly name: string }
   | { readonly kind: 'list'; readonly item: AbiType; readonly length: number | undefined }
   | { readonly kind: 'tuple'; readonly members: readonly Parameter[] };
 
 export interface Parameter {
-  /** A parameter without a name is called by its place: `arg0`, `arg1`, … */
+  /** The parameter name. Unnamed parameters are named after their position: `arg0`, `arg1`, … */
   readonly name: string;
   readonly type: AbiType;
 }
@@ -22,18 +25,18 @@ export interface Parameter {
 export interface Signature {
   readonly name: string;
   readonly parameters: readonly Parameter[];
-  /** `transfer(address,uint256)`. */
+  /** The canonical signature, such as `transfer(address,uint256)`. */
   readonly text: string;
-  /** The first four bytes of a call: `0x` and 8 hex digits. */
+  /** The selector, which is the first four bytes of a call: `0x` and 8 hex digits. */
   readonly selector: string;
 }
 
 export const MAX_DECLARATION = 8192;
-/** Most tuples and lists around a value. */
+/** The maximum nesting depth of tuples and lists. */
 export const MAX_NESTING = 12;
-/** Most characters in the name of a function or parameter. */
+/** The maximum length of a function name or parameter name. */
 const MAX_NAME = 64;
-/** Most items in a list of fixed length. No transaction has room for more. */
+/** The maximum length of a fixed-size list. A longer list would not fit into a transaction. */
 const MAX_LENGTH = 4096;
 
 const NAME = /^[A-Za-z_$][\w$]*$/;
@@ -53,13 +56,15 @@ const PLAIN: ReadonlySet<string> = new Set([
 
 const EXAMPLE = 'write it like "function deposit(uint256 assets, address receiver)"';
 
-/** The message continues a sentence that begins with the declaration. */
+/**
+ * Creates a `CONFIG` error. The message has no subject, because the caller puts the declaration before it.
+ */
 const fault = (message: string, hint = EXAMPLE): MpcError => new MpcError('CONFIG', message, { hint });
 
-/** The words and signs of a declaration that are not read yet, the next one last. */
+/** The remaining tokens of a declaration, in reverse order, so that `pop` returns the next one. */
 type Words = string[];
 
-/** Takes the next word, if it is `word`. */
+/** Consumes the next token if it equals `word`, and returns whether it did. */
 const take = (words: Words, word: string): boolean => words.at(-1) === word && words.pop() === word;
 
 function expect(words: Words, sign: string): void {
@@ -70,7 +75,10 @@ function expect(words: Words, sign: string): void {
   );
 }
 
-/** Throws `CONFIG` unless `declaration` is one function. What follows the parameters changes no call, and is passed over. */
+/**
+ * Parses a function declaration. Throws `CONFIG` unless it declares exactly one function. Modifiers and
+ * return types after the parameters are ignored, because they do not affect the encoding of a call.
+ */
 export function parseSignature(declaration: string): Signature {
   if (declaration.length > MAX_DECLARATION)
     throw fault(`has more than ${MAX_DECLARATION} characters`, 'shorten the names of its parameters');
@@ -164,14 +172,16 @@ function nestingOf(type: AbiType): number {
   return 1 + Math.max(0, ...inner.map(nestingOf));
 }
 
-/** A type as the selector covers it. */
+/** Returns the canonical name of a type, from which the selector is computed. */
 function typeText(type: AbiType): string {
   if (type.kind === 'plain') return type.name;
   if (type.kind === 'list') return `${typeText(type.item)}[${type.length ?? ''}]`;
   return `(${type.members.map((member) => typeText(member.type)).join(',')})`;
 }
 
-/** The plain types of all values, by their names without indices: `orders.receiver`. */
+/**
+ * Returns the type of every elementary value, by its path without list indexes, such as `orders.receiver`.
+ */
 export function plainTypesOf(parameters: readonly Parameter[]): ReadonlyMap<string, string> {
   const types = new Map<string, string>();
   const visit = (type: AbiType, name: string): void => {

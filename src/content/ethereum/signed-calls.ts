@@ -1,4 +1,7 @@
-/** Typed data with which an owner signs the calls of a smart account: a Safe's transaction, and a user operation. */
+/**
+ * Decodes the typed data with which an owner authorises the calls of a smart account: Safe transactions, Safe
+ * messages and user operations.
+ */
 
 import type { Contract } from '../catalog.js';
 import { graveOf } from '../grave.js';
@@ -35,7 +38,10 @@ const sceneOf = ({ signer, context, library }: TypedScene, chain: number): Scene
   library,
 });
 
-/** The entries of the Safe for which typed data is meant: without a chain id, those of all chains. */
+/**
+ * Returns the catalog entries of the Safe that the typed data is for. If the domain has no chain id, returns
+ * the entries for that address on all chains.
+ */
 const entriesOf = ({ chain, contract, domain, context }: TypedScene): readonly Contract[] =>
   (context.contracts ?? []).filter(
     (entry) =>
@@ -43,7 +49,10 @@ const entriesOf = ({ chain, contract, domain, context }: TypedScene): readonly C
       (domain.chainId === undefined || entry.chain === chain),
   );
 
-/** The bytes of a `SafeMessage` are mostly a hash. Whatever has that hash counts as signed by the Safe (ERC-1271). */
+/**
+ * Describes a `SafeMessage`. Its bytes are usually a hash, so this is blind signing: any data with that hash
+ * counts as signed by the Safe (ERC-1271).
+ */
 export const readSafeMessage = (typed: TypedScene): Meaning => ({
   summary: `WARNING: a blind signature of the Safe, which can stand for any permission or order; in ${typed.plainSummary}`,
   fields: [],
@@ -59,7 +68,8 @@ export function readSafeTx(
   if (safe === undefined) return undefined;
   const moves = [safeMove({ to, value, data }, operation, safe)];
   const contents = { fields: [], moves, hasRefund: gasPrice !== 0n };
-  // Before version 1.3 the domain has no chain id. The list says where the Safe is, but the calls get no fact `chain`.
+  // Before Safe 1.3, the domain has no chain id. The calls are then decoded for the chain on which the Safe
+  // is listed, but they get no decoded field `chain`, because the signature is valid on every chain.
   const isChainless = domain.chainId === undefined;
   const entries = entriesOf(typed);
   if (entries.length === 0) return atUnlistedSafe(contents, safe, typed);
@@ -81,7 +91,10 @@ export function readSafeTx(
   return isChainless ? { ...meaning, fields: [everywhere, ...meaning.fields] } : meaning;
 }
 
-/** Rules learn nothing, and nothing is grave. Approvers are warned all the same. */
+/**
+ * Describes a transaction of a Safe that is not listed. Rules get no decoded fields and no risk flags from
+ * its calls, but approvers still see the warnings.
+ */
 function atUnlistedSafe(contents: Contents, safe: string, typed: TypedScene): Meaning {
   const { chain = 0, context, plainSummary } = typed;
   const entry: Contract = { chain, address: safe, name: UNLISTED_ACCOUNT, functions: [] };
@@ -129,7 +142,10 @@ export function readUserOperation(operation: UserOperation, typed: TypedScene): 
   return meaningOf(reader, scene, typed, { fee: coinAmount(fee) }, highFee(fee, 0n, scene));
 }
 
-/** `whole` has the facts that each call inherits. */
+/**
+ * Builds the result from the decoded calls. `whole` holds the message's decoded fields, which every call
+ * inherits.
+ */
 function meaningOf(
   { steps, fields, grave }: CallReader,
   scene: Scene,
@@ -149,7 +165,10 @@ function meaningOf(
   };
 }
 
-/** Without calls and new facts, the message meets no rule for payments. All that its calls hold is grave. */
+/**
+ * Builds the result for a message whose calls cannot all be decoded. It has no inner calls and no additional
+ * decoded fields, so it matches no payment rule. It gets `unread-bytes` and the risk flags of all its calls.
+ */
 function unread(
   steps: readonly Step[],
   scene: Scene,
@@ -167,7 +186,10 @@ function unread(
   };
 }
 
-/** The worst first: a delegatecall that cannot be read, a refund, and the gravest of the other calls that take control. */
+/**
+ * Returns up to three warnings, the worst first: a delegatecall that cannot be decoded, a gas refund, and the
+ * riskiest of the other calls that can take control of the account.
+ */
 function warningsOf(steps: readonly Step[]): readonly string[] {
   const isTakeover = ({ fault, own }: Step): boolean => fault !== undefined && own.includes('delegatecalls');
   const others = steps
@@ -180,7 +202,10 @@ function warningsOf(steps: readonly Step[]): readonly string[] {
   );
 }
 
-/** A call that cannot be read hides neither the payments nor the permissions beside it. */
+/**
+ * Builds a summary that starts with warnings. It still shows the payments and allowances of the other calls,
+ * so that an undecodable call cannot hide them.
+ */
 function warnedSummary(
   faults: readonly string[],
   steps: readonly Step[],

@@ -1,4 +1,7 @@
-/** The result of `eth_signTransaction` as geth gives it, and as web3.py expects it: `{raw, tx}`. */
+/**
+ * Builds the result of `eth_signTransaction` in the format that geth returns and web3.py expects: `{raw,
+ * tx}`.
+ */
 import { loadEthSigner } from '../packages.js';
 import { transactionHash } from './unsigned.js';
 
@@ -15,7 +18,7 @@ export async function signedObject(raw: string): Promise<object> {
     to: to === '0x' ? null : to,
     gas: gasLimit,
     input: data || '0x',
-    // EIP-155 puts the chain into v.
+    // For a legacy transaction, v includes the chain id (EIP-155).
     v: isLegacy ? 2n * same.chainId! + 35n + BigInt(yParity!) : yParity,
     yParity: isLegacy ? undefined : yParity,
     hash: await transactionHash(raw),

@@ -1,4 +1,4 @@
-/** The innermost calls of a message, and the one line that tells the most important of them. */
+/** Summarises the innermost calls of a message in one line, which names the most important ones. */
 
 import type { MpcError } from '../../core/errors.js';
 import { DIGITS, decimal, larger, sumOf, unitsOf } from '../amount.js';
@@ -19,23 +19,28 @@ import { COIN_ADDRESS, COIN_DECIMALS, coinName } from './assets.js';
 import { isLikelyReceiver } from './likely-units.js';
 import { addressInSummary, isStranger, lossAt, recipientOf } from './shown.js';
 
-/** One innermost call. Its facts lack what the whole message gives it: `chain`, `fee` and `type`. */
+/**
+ * A decoded innermost call. Its decoded fields do not yet include those of the whole message: `chain`, `fee`
+ * and `type`.
+ */
 export interface Step extends InnerCall, Phrase, Pick<Action, 'outflows'> {
   /** The account that makes the call. */
   readonly payer: string | undefined;
-  /** What is grave about the call itself, without the wrappers around it. */
+  /** The risk flags of the call itself, without those inherited from its wrappers. */
   readonly own: readonly GraveReading[];
-  /** Why the call cannot be read. `what` is a warning then. */
+  /** The error, if the call cannot be decoded. In that case `what` is a warning. */
   readonly fault?: MpcError | undefined;
 }
 
 export const phraseText = ({ what, isWarning }: Phrase): string => (isWarning ? `WARNING: ${what}` : what);
 
-/** The calls for rules, each with the facts of the whole message. */
+/**
+ * Converts the calls to the form that rules evaluate, and adds the whole message's decoded fields to each.
+ */
 export const callsOf = (steps: readonly Step[], whole: Facts): readonly InnerCall[] =>
   steps.map(({ facts, grave, purse }) => ({ facts: { ...facts, ...whole }, grave, purse }));
 
-/** From the least grave to the gravest. */
+/** The risk flags in ascending order of severity. */
 const ORDER: readonly GraveReading[] = [
   'calls',
   'unread-bytes',
@@ -46,7 +51,10 @@ const ORDER: readonly GraveReading[] = [
 
 export const gravityOf = ({ own }: Step): number => ORDER.findLastIndex((name) => own.includes(name)) + 1;
 
-/** Nobody knows prices here, so amounts of different assets are compared by their numbers. */
+/**
+ * Returns the size of a call, for ranking. No prices are known, so amounts of different assets are compared
+ * as plain numbers.
+ */
 const sizeOf = ({ facts: { amount = '0', value = '0' } }: Step): bigint =>
   larger(unitsOf(amount), unitsOf(value));
 
@@ -55,14 +63,19 @@ const isPermission = ({ facts }: Step): boolean =>
 
 const valuesOf = ({ facts }: Step): readonly string[] => Object.values(facts.arguments ?? {}).flat();
 
-/** From this number on, a permission has no limit that counts. Permit2 takes it for all. */
+/**
+ * An allowance of at least this amount is effectively unlimited. Permit2 uses this value to mean "unlimited".
+ */
 const BOUNDLESS = 2n ** 160n - 1n;
 
 const permitsAll = (step: Step): boolean =>
   isPermission(step) &&
   valuesOf(step).some((value) => value === 'true' || (/^\d+$/.test(value) && BigInt(value) >= BOUNDLESS));
 
-/** Who gets something by a call, and is in no list. Where an entry names no payee, each address in the call may be one. */
+/**
+ * Returns the unlisted recipients and spenders of a call. If the catalog entry defines no recipient, every
+ * address argument counts as a possible one.
+ */
 function strangersOf(step: Step, scene: Scene): readonly string[] {
   const { function: name, to, amount, account = scene.signer } = step.facts;
   const isRevocation =
@@ -75,7 +88,10 @@ function strangersOf(step: Step, scene: Scene): readonly string[] {
 
 type CallOutflow = Outflow & { readonly step: Step };
 
-/** What the calls pay and permit, with attached coin. Coin that calls share counts once. */
+/**
+ * Returns the payments and limited allowances of the calls, including attached native coin. A value that
+ * several calls share (in a `multicall`) is counted once.
+ */
 export function outflowsOf(steps: readonly Step[], scene: Scene): CallOutflow[] {
   const asset = coinName(scene.chain, scene.context);
   return grouped(steps, (step) => step.purse ?? step)
@@ -99,8 +115,9 @@ const asPermitted = (each: CallOutflow): CallOutflow =>
     : each;
 
 /**
- * The calls that a summary names beside the largest outflows. Each sort of danger has a place of its own, so that a call of
- * another sort cannot push it out. Within a sort the largest call counts.
+ * Selects the calls that the summary names in addition to the largest outflows. Each category of risk has its
+ * own slot, so that a call of another category cannot push it out of the summary. Within a category, the
+ * largest call is chosen.
  */
 function chiefSteps(steps: readonly Step[], scene: Scene): Record<'warnings' | 'dangers' | 'others', Step[]> {
   const bySize = steps.toSorted((a, b) => Number(sizeOf(b) - sizeOf(a)));
@@ -114,7 +131,8 @@ function chiefSteps(steps: readonly Step[], scene: Scene): Record<'warnings' | '
     bySize.find((step) => losesItems(step, scene)),
   ].filter((step) => step !== undefined);
   const dangers = [
-    // Items, and the proceeds of a swap, have no size here.
+    // Calls without an amount, such as NFT transfers or swaps with another recipient, cannot be ranked by
+    // size, so they have their own slot.
     limited.find(({ facts }) => facts.amount === undefined),
     limited.find((step) => step.facts.amount !== undefined && sizeOf(step) > 0n),
   ].filter((step) => step !== undefined);
@@ -131,7 +149,7 @@ function chiefSteps(steps: readonly Step[], scene: Scene): Record<'warnings' | '
   };
 }
 
-/** Whether a call gives items or proceeds to an address that can spend nothing. */
+/** Whether a call sends NFTs or the proceeds of a swap to an address that cannot spend them. */
 function losesItems(step: Step, scene: Scene): boolean {
   const { to, amount, arguments: all = {} } = step.facts;
   if (amount === '0' || isPermission(step) || step.outflows?.some((each) => each.to.loss)) return false;
@@ -140,7 +158,10 @@ function losesItems(step: Step, scene: Scene): boolean {
   return payees.some((payee) => payee.length === 42 && lossAt(payee, scene, 'argument'));
 }
 
-/** Names the chief calls. Then it counts all calls, what they pay, their other permissions, and the addresses in no list. */
+/**
+ * Builds the summary of several calls. It names the most important calls. It then gives the number of calls,
+ * the totals that they pay, the number of other allowances, and the number of unlisted addresses.
+ */
 export function headline(steps: readonly Step[], scene: Scene): Phrase {
   const { warnings, dangers, others } = chiefSteps(steps, scene);
   const largest = largestOutflows(
@@ -177,7 +198,11 @@ export function headline(steps: readonly Step[], scene: Scene): Phrase {
   return { what: `${text} (in all ${steps.length} calls${sums}${more})`, isWarning };
 }
 
-/** The sum of each asset, the coin first, unless only `chief` calls pay. What passes through an account counts once. */
+/**
+ * Formats the total paid in each asset, the native coin first. Returns an empty string if only the `chief`
+ * calls pay, because the summary already names those. Funds that only pass through an account are counted
+ * once.
+ */
 function totals(steps: readonly Step[], chief: readonly Step[], scene: Scene): string {
   const outflows = outflowsOf(steps, scene).filter(({ qualifier }) => qualifier === undefined);
   if (outflows.every(({ step }) => chief.includes(step))) return '';
@@ -201,11 +226,14 @@ export const warningTexts = (steps: readonly Step[], scene: Scene): string[] =>
     permitsAll(step) ? `no limit in ${step.what}` : step.what,
   );
 
-/** `fee` and `value` are in wei. */
+/** Returns a warning if the fee is high. `fee` and `value` are in wei. */
 export const highFee = (fee: bigint, value: bigint, { chain, context }: Scene): string | undefined =>
   feeWarning(fee, value, coinName(chain, context), COIN_DECIMALS);
 
-/** The phrase after the warning of a high `fee`, and its gist. `faults` are the warnings of calls that cannot be read. */
+/**
+ * Builds the final summary and its gist. `fee` is the warning about a high fee, if any, and is put before the
+ * phrase. `faults` are the warnings about calls that cannot be decoded.
+ */
 export function summaryOf(
   phrase: Phrase,
   steps: readonly Step[],

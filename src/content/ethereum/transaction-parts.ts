@@ -1,4 +1,7 @@
-/** The parts of an unsigned transaction, and the fields for those that belong to no call. Every signed byte shows in them. */
+/**
+ * Parses an unsigned transaction, and builds the display fields for the parts that do not belong to a call,
+ * such as the chain, gas and nonce. Together with the fields of the call, they reflect every signed byte.
+ */
 import { keccak_256 } from '@noble/hashes/sha3.js';
 import { equalBytes, fromHex } from '../../core/bytes.js';
 import { type Context, countOf, type Field, refusal } from '../kind.js';
@@ -14,13 +17,16 @@ export interface Transaction {
   readonly type: keyof typeof TYPES;
   readonly chain: number;
   readonly nonce: bigint;
-  /** Contract or receiver, with checksum. `undefined`: the transaction makes a contract. */
+  /**
+   * The checksummed address of the called contract or the recipient. Undefined if the transaction creates a
+   * contract.
+   */
   readonly to: string | undefined;
-  /** In wei, as are the prices. */
+  /** The attached value in wei. The gas prices are in wei too. */
   readonly value: bigint;
   readonly data: Uint8Array;
   readonly gasLimit: bigint;
-  /** The most that one unit of gas costs. */
+  /** The maximum price of one unit of gas. */
   readonly price: bigint;
   readonly tip: bigint | undefined;
   readonly accessList: readonly { readonly address: string; readonly storageKeys: readonly string[] }[];
@@ -28,13 +34,16 @@ export interface Transaction {
 }
 
 export interface Authorization extends Delegation {
-  /** r, s and yParity in hex. */
+  /** The authorization's signature: r, s and yParity in hex. */
   readonly signature: string;
 }
 
 const MAX_BYTES = 128 * 1024;
 
-/** Throws `CONTENT` unless `message` is the one encoding of an unsigned transaction of a type that is known here. */
+/**
+ * Parses an unsigned transaction. Throws `CONTENT` unless its type is supported and its encoding is
+ * canonical.
+ */
 export function partsOf(message: Uint8Array, library: Library): Transaction {
   if (message.length > MAX_BYTES)
     throw refusal(
@@ -123,7 +132,10 @@ export function frameFields(transaction: Transaction, context: Context): readonl
   ];
 }
 
-/** Accounts that the transaction names beforehand, which changes what it costs and nothing else. */
+/**
+ * Returns the display fields for the access list (EIP-2930). The list only affects the cost of the
+ * transaction, so its size and hash are shown instead of its content.
+ */
 function accessFields(list: Transaction['accessList'], chain: number): readonly Field[] {
   if (list.length === 0) return [];
   const keys = list.reduce((sum, { storageKeys }) => sum + storageKeys.length, 0);

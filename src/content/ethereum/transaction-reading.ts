@@ -1,4 +1,4 @@
-/** What a transaction does: its authorizations, and its call or new contract. */
+/** Decodes the effects of a transaction: its authorizations, and its call or contract deployment. */
 import { keccak_256 } from '@noble/hashes/sha3.js';
 import { type Context, type Facts, one, publicKeyOf, type Reading } from '../kind.js';
 import { type Action, NO_ADDRESS, type Scene } from './action.js';
@@ -13,7 +13,7 @@ import { frameFields, partsOf, type Transaction } from './transaction-parts.js';
 
 type Calls = Action & { readonly steps?: readonly Step[] };
 
-/** Throws `CONTENT` unless it reads all of `message`. */
+/** Decodes an unsigned transaction. Throws `CONTENT` unless all of `message` can be decoded. */
 export async function readTransaction(message: Uint8Array, context: Context): Promise<Reading> {
   const library = await loadLibrary();
   const transaction = partsOf(message, library);
@@ -31,7 +31,8 @@ export async function readTransaction(message: Uint8Array, context: Context): Pr
     calls,
     steps = [],
   }: Calls = to === undefined ? readDeployment(transaction, scene) : readCalls(transaction, to, whole, scene);
-  // Only a payment, or a function that every token has, is not grave.
+  // Rules without `allow` see only these decoded fields. They are used only for a transaction without risk
+  // flags, which is either a plain payment or a call of a standard ERC-20 function.
   const basic = {
     asset: facts.asset,
     function: facts.function,
@@ -55,7 +56,10 @@ export async function readTransaction(message: Uint8Array, context: Context): Pr
   };
 }
 
-/** Reads the authorizations and the call. Each inner call inherits the facts `whole`. Throws `CONTENT` unless it reads all. */
+/**
+ * Decodes the authorizations and the call. Each inner call inherits the decoded fields in `whole`. Throws
+ * `CONTENT` if any call cannot be decoded.
+ */
 function readCalls(transaction: Transaction, to: string, whole: Facts, scene: Scene): Calls {
   const { value, data, authorizations } = transaction;
 
@@ -64,7 +68,8 @@ function readCalls(transaction: Transaction, to: string, whole: Facts, scene: Sc
     const action = readDelegation(each, scene);
     reader.take({ ...action, fields: [...action.fields, { name: 'signature', value: each.signature }] });
   }
-  // A transaction of type 4 needs a receiver, even if it only carries authorizations.
+  // A type 4 transaction must have a recipient even if it only carries authorizations. An empty call to one
+  // of these addresses is only such a placeholder, and is not decoded as a call.
   const idle = [scene.signer, NO_ADDRESS, ...authorizations.map(({ authority }) => authority)];
   const isIdle = authorizations.length > 0 && value === 0n && data.length === 0 && idle.includes(to);
   const wrapper = isIdle ? undefined : reader.read({ to, value, data, account: scene.signer, way: 'entry' });
@@ -83,8 +88,11 @@ function readCalls(transaction: Transaction, to: string, whole: Facts, scene: Sc
 }
 
 /**
- * `scene`, in which `to` has the functions of its delegate, if the transaction gives it just one. Anybody can delegate an account
- * to listed code and keep its key, so the account does not get the delegate's name.
+ * If the transaction delegates the account `to` to exactly one contract, returns a copy of `scene` in which
+ * `to` has that delegate's functions.
+ *
+ * An account other than the signer does not get the delegate's name. Anybody can delegate their own account
+ * to a listed contract and still control it with their key, so the name would suggest unjustified trust.
  */
 function withDelegate({ authorizations }: Transaction, to: string, scene: Scene): Scene {
   const { chain, context } = scene;

@@ -1,6 +1,19 @@
 /**
- * `ethereum`: an unsigned transaction as its digest covers it: type 2 (EIP-1559), type 1 (EIP-2930), type 4 (EIP-7702), or
- * legacy with a chain id (EIP-155). It makes a contract or one call, and that call may have others inside.
+ * The message type `ethereum`: an unsigned transaction, in the encoding that is hashed for signing. It may be
+ * of type 2 (EIP-1559), type 1 (EIP-2930), type 4 (EIP-7702), or legacy with a chain id (EIP-155). A
+ * transaction either deploys a contract or makes one call, which may contain inner calls.
+ *
+ * This folder decodes the four Ethereum message types. The other three are in `typed-data.ts`, `message.ts`
+ * and `authorization.ts`.
+ *
+ * - `transaction-reading.ts` decodes a transaction.
+ * - `nested.ts` unwraps the wrappers of `wrappers.ts`, such as Safe transactions and batches.
+ * - `leaf.ts` and `call.ts` decode each innermost call, using `payment.ts`, `listed-call.ts` and
+ *   `built-in.ts`.
+ * - `signature.ts`, `entry.ts` and `abi.ts` parse function declarations and decode arguments.
+ * - `steps.ts` and `shown.ts` write the text that approvers see.
+ * - `typed-json.ts` and `typed-values.ts` parse and hash typed data. `permits.ts`, `permit2.ts`, `orders.ts`
+ *   and `signed-calls.ts` decode its known types.
  */
 
 import { bytesToBigint } from '../../core/bytes.js';
@@ -28,7 +41,7 @@ export const ethereum: Kind = {
   read: async (message, context) => (await loadTransactionReading()).readTransaction(message, context),
 };
 
-/** Whether `message` is one list of RLP, with or without a type before it (EIP-2718). */
+/** Whether `message` is a single RLP list, optionally preceded by a transaction type byte (EIP-2718). */
 function isEnvelope(message: Uint8Array): boolean {
   if (message[0] === AUTHORIZATION) return false;
   const list = message.subarray(message[0]! < 0x20 ? 1 : 0);

@@ -1,6 +1,7 @@
 /**
- * `ethereum-typed-data`: the JSON that wallets get for `eth_signTypedData_v4` (EIP-712). Every value is shown. Of the types in
- * {@link KNOWN_TYPES}, approvers and rules also learn what they do.
+ * The message type `ethereum-typed-data`: the JSON that wallets receive for `eth_signTypedData_v4` (EIP-712).
+ * Approvers see every value. For the types in {@link KNOWN_TYPES}, the effect of the signature is also
+ * decoded for approvers and rules.
  */
 
 import { quoted, visible } from '../../core/untrusted.js';
@@ -30,7 +31,10 @@ import { encodeType, parseTypedData } from './typed-json.js';
 import { addressShown, type KnownType, type TypedScene } from './typed-meaning.js';
 import { type Hashed, hashTypedData, type Leaf } from './typed-values.js';
 
-/** A type is known by its whole text, never by its name: anybody can call a type `Permit`. */
+/**
+ * The types whose meaning is decoded. A type is recognised by its full definition and never by its name
+ * alone, because anybody can name a type `Permit`.
+ */
 const KNOWN_TYPES: readonly KnownType[] = [
   ...TOKEN_TYPES,
   ...PERMIT2_TYPES,
@@ -38,7 +42,10 @@ const KNOWN_TYPES: readonly KnownType[] = [
   ...ACCOUNT_TYPES,
 ];
 
-/** The JSON inside a string of JSON, as it stands among the parameters of `eth_signTypedData_v4`. */
+/**
+ * The input format for JSON that is wrapped in a JSON string, as it appears in the parameters of
+ * `eth_signTypedData_v4`.
+ */
 const JSON_STRING: TextForm = {
   name: 'a string of JSON',
   decode: (text) => {
@@ -84,7 +91,7 @@ export const ethereumTypedData: Kind = {
   },
 };
 
-/** Whether `message` is a JSON object in UTF-8 that names a part of typed data. */
+/** Whether `message` looks like a UTF-8 JSON object that has `types`, `primaryType` or `domain`. */
 function looksTyped(message: Uint8Array): boolean {
   return matches(message, /^[ \t\r\n]*\{.*?"(?:types|primaryType|domain)"/s);
 }
@@ -106,7 +113,7 @@ function sceneOf(type: string, { domain, leaves }: Hashed, context: Context, lib
       : chain === undefined
         ? `chain ${chainId}`
         : chainName(chain, context);
-  // The name in the domain is the word of whoever asks. That of the list counts more.
+  // Prefer the contract's name from the catalog, because the requester can put any name into the domain.
   const title =
     shownName(contractAt(context.contracts, chain ?? 0, contract ?? '')?.name) ??
     (name === undefined ? undefined : excerpt(name));
@@ -125,7 +132,10 @@ function shown({ type, text }: Leaf, scene: TypedScene): string {
 
 const MAX_UNSIGNED_SHOWN = 10;
 
-/** What is in no type is only named. Its values bind nobody, and could mislead an approver. */
+/**
+ * Lists the names of the members that no type declares. Their values are not shown, because they are not
+ * signed and could mislead an approver.
+ */
 function unsignedFields(names: readonly string[]): readonly Field[] {
   if (names.length === 0) return [];
   const first = names.slice(0, MAX_UNSIGNED_SHOWN).map((name) => quoted(name, 80));

@@ -1,6 +1,7 @@
 /**
- * The JSON of typed data (EIP-712): its types, domain and message. Wallets and libraries forgive much here. What all of them
- * read alike is taken, and what they read differently is refused.
+ * Parses the JSON of typed data (EIP-712) into its types, domain and message. Wallets and libraries accept
+ * many irregular inputs. This parser accepts an input if all of them interpret it in the same way, and
+ * rejects it otherwise.
  */
 import type { MpcError } from '../../core/errors.js';
 import { isObject, type Json, type JsonObject, readObject } from '../json.js';
@@ -13,12 +14,12 @@ export interface Member {
 export type Types = ReadonlyMap<string, readonly Member[]>;
 
 export interface TypedData {
-  /** The types that are hashed: that of the domain, the primary type, and all that they hold. */
+  /** The types that are hashed: the domain type, the primary type, and all types that these refer to. */
   readonly types: Types;
   readonly primaryType: string;
   readonly domain: JsonObject;
   readonly message: JsonObject;
-  /** The names of what stands beside these parts, and is not signed. */
+  /** The names of any other top-level JSON members. They are not signed. */
   readonly others: readonly string[];
 }
 
@@ -33,10 +34,13 @@ const DOMAIN: readonly Member[] = [
   { name: 'salt', type: 'bytes32' },
 ];
 
-/** Nobody reads more, and types that hold one another take long to hash. */
+/** Size limits. No approver would read more, and types that refer to one another are slow to hash. */
 const MAX_BYTES = 128 * 1024;
 const MAX_TYPES = 100;
-/** Most characters in a type, or in a name such as `message.orders[0].price`. A list repeats both for each entry. */
+/**
+ * The maximum length of a type, or of a value's name such as `message.orders[0].price`. The limit matters
+ * because both are repeated for each item of a list.
+ */
 export const MAX_NAME = 256;
 
 export const tooLarge = (most: string): MpcError =>
@@ -76,16 +80,23 @@ function part(name: string, value: Json | undefined): JsonObject {
   return value;
 }
 
-/** Whether a number of JSON is the same integer for programs that keep its digits and for those that round it to 53 bits. */
+/**
+ * Whether a JSON number has the same integer value for a parser that keeps all digits and for a parser that
+ * rounds to 53 bits.
+ */
 function isExact(token: string): boolean {
   const rounded = Number(token);
-  // No type takes a fraction, so a fraction stands only where nothing is signed.
+  // A fraction is harmless. No EIP-712 type accepts one, so it can only appear in a member that is not
+  // signed.
   if (!Number.isInteger(rounded)) return Number.isFinite(rounded);
   const digits = (text: string): string => /[1-9](?:\d*[1-9])?/.exec(text)?.[0] ?? '';
   return digits(token.replace(/[eE].*/, '').replace('.', '')) === digits(String(BigInt(rounded)));
 }
 
-/** The type of the message. Without `primaryType`, ethers takes the one type that no other holds. */
+/**
+ * Returns the type of the message. If `primaryType` is missing, it is the only type that no other type refers
+ * to, as in ethers.
+ */
 function primaryOf(named: Json | undefined, types: Types, message: JsonObject): string {
   const held = new Set([...types.values()].flatMap((members) => members.map(({ type }) => itemOf(type))));
   const roots = [...types.keys()].filter((type) => !held.has(type));
@@ -112,7 +123,10 @@ function primaryOf(named: Json | undefined, types: Types, message: JsonObject): 
   return primary;
 }
 
-/** The type of the domain. viem hashes the type that is declared, and ethers the one that follows from the values. */
+/**
+ * Returns the members of the domain type. viem hashes the declared type, while ethers derives the type from
+ * the domain's values. Throws `CONTENT` if the two would differ.
+ */
 function domainTypeOf(declared: Json | undefined, domain: JsonObject): readonly Member[] {
   const usual = DOMAIN.filter(({ name }) => (domain[name] ?? null) !== null);
   if (declared === undefined) return usual;
@@ -138,18 +152,22 @@ function misfitOf(declared: readonly Member[], usual: readonly Member[]): string
 }
 
 /**
- * No name has a comma or a bracket, and no type has a space. So {@link encodeType} gives different texts for different types.
- * No member has a point in its name, so that none passes for the member of another structure.
+ * The allowed names of types and members. Names cannot contain commas or brackets, and type names cannot
+ * contain spaces, so {@link encodeType} gives different strings for different types. Member names cannot
+ * contain dots, so a member cannot be mistaken for a member of a nested structure.
  */
 const TYPE_NAME = /^[\w$:]+$/;
 const MEMBER_NAME = /^[\w$]+(?:[ -][\w$]+)*$/;
 
-/** A type and the lengths of lists of it: `uint256[2][]`. */
+/** Matches a type name followed by any array dimensions, such as `uint256[2][]`. */
 const TYPE = /^([\w$:]+)(?:\[(?:[1-9]\d*)?\])*$/;
 
 const itemOf = (type: string): string => TYPE.exec(type)?.[1] ?? '';
 
-/** Whether values of `type` are no structures. Not so `uint` and `int`: some hash them under these names, some do not. */
+/**
+ * Whether `type` is an elementary type. `uint` and `int` without a size are not accepted, because some
+ * libraries hash them under these names and others do not.
+ */
 function isElementary(type: string): boolean {
   const [, bytes] = /^bytes([1-9]\d?)$/.exec(type) ?? [];
   const [, bits] = /^u?int([1-9]\d{0,2})$/.exec(type) ?? [];
@@ -186,7 +204,7 @@ function membersOf(type: string, members: Json | undefined): readonly Member[] {
   return read;
 }
 
-/** `type` and the types of all that it holds, each once. */
+/** Returns `type` and all types that it refers to, directly or indirectly, without duplicates. */
 function typesIn(types: Types, type: string): readonly string[] {
   const found = new Set([type]);
   for (const name of found)
@@ -205,7 +223,10 @@ function typesIn(types: Types, type: string): readonly string[] {
 const listOf = (members: readonly Member[]): string =>
   members.map(({ name, type }) => `${type} ${name}`).join(',');
 
-/** The whole type: the type itself, then those of all that it holds, sorted by name (EIP-712, "Definition of encodeType"). */
+/**
+ * Returns the full definition of a type: the type itself, followed by all types that it refers to, sorted by
+ * name (EIP-712, "Definition of encodeType").
+ */
 export function encodeType(types: Types, type: string): string {
   const [, ...others] = typesIn(types, type);
   return [type, ...others.sort()].map((name) => `${name}(${listOf(types.get(name)!)})`).join('');

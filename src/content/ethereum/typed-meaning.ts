@@ -1,4 +1,7 @@
-/** What the reader of one known type of typed data is given, and what it finds. typed-data.ts has the table of these types. */
+/**
+ * The input and result types of the decoders for known EIP-712 types. The table of these types is in
+ * `typed-data.ts`.
+ */
 
 import type { GraveReading } from '../grave.js';
 import { type Context, type Facts, type Field, type InnerCall, timeText } from '../kind.js';
@@ -7,9 +10,15 @@ import type { Library } from './action.js';
 import { addressInSummary, addressText, type Place } from './shown.js';
 import type { Struct } from './typed-values.js';
 
-/** For whom typed data is meant. Addresses have a checksum. */
+/**
+ * The context of typed data: the chain and contract that it is for, and the signer. Addresses are
+ * checksummed.
+ */
 export interface TypedScene {
-  /** `chainId` and `verifyingContract` of the domain, if they are signed. */
+  /**
+   * The domain's `chainId` and `verifyingContract`. Each is undefined if the signed domain does not include
+   * it.
+   */
   readonly chain: number | undefined;
   readonly contract: string | undefined;
   /** All values of the domain that are signed. */
@@ -18,34 +27,46 @@ export interface TypedScene {
   readonly signer: string;
   /** The chain for a summary: its name, or "any chain". */
   readonly where: string;
-  /** The summary of this typed data if nothing more is known of it. */
+  /** The generic summary, which is used if the meaning of the typed data is not known. */
   readonly plainSummary: string;
-  /** The facts that all typed data has. */
+  /** The decoded fields that all typed data has. */
   readonly facts: Facts;
   readonly context: Context;
   readonly library: Library;
 }
 
 export interface Meaning extends Summary {
-  /** These fields stand before the values of domain and message, which are always shown. */
+  /**
+   * Display fields that are shown before the raw values of the domain and the message. Those values are
+   * always shown too.
+   */
   readonly fields: readonly Field[];
-  /** Facts besides `chain`, `contract`, `type` and `arguments`, which all typed data has. */
+  /** Decoded fields in addition to `chain`, `contract`, `type` and `arguments`, which all typed data has. */
   readonly facts: Facts;
-  /** The part of `facts` that rules without `allow` see, too. Default: none. */
+  /** The part of `facts` that is also visible to rules without `allow`. By default, none of it is. */
   readonly basicFacts?: Facts | undefined;
   readonly grave?: readonly GraveReading[] | undefined;
-  /** Each call is given the `chain` and `type` of the typed data. */
+  /** The inner calls. The `chain` and `type` of the typed data are added to each of them later. */
   readonly calls?: readonly InnerCall[] | undefined;
 }
 
 export interface KnownType {
-  /** The whole type, as `encodeType` of EIP-712 writes it, or a pattern for whole types. */
+  /**
+   * The full type definition, as EIP-712's `encodeType` writes it, or a pattern that matches such
+   * definitions.
+   */
   readonly type: string | RegExp;
-  /** `message` has the members of `type`. `undefined`: nothing is known here, for instance of a contract that is not listed. */
+  /**
+   * Decodes a `message` of this type. Returns undefined if its meaning is unknown in this context, for
+   * example because the contract is not listed.
+   */
   readonly read: (message: Struct, scene: TypedScene) => Meaning | undefined | Promise<Meaning | undefined>;
 }
 
-/** No list has the chain 0, so typed data without a chain has no listed tokens and contracts. */
+/**
+ * Returns the context for looking up address names. Typed data without a chain uses chain 0, which is never
+ * listed, so that no token or contract is found for it.
+ */
 export const placeOf = ({ chain = 0, signer, context }: TypedScene): Place => ({ chain, signer, context });
 
 export const addressShown = (address: string, scene: TypedScene): string =>
@@ -54,7 +75,9 @@ export const addressShown = (address: string, scene: TypedScene): string =>
 export const addressInLine = (address: string, scene: TypedScene): string =>
   addressInSummary(address, placeOf(scene));
 
-/** Typed data of a known type in an unknown place: no facts, and a warning. */
+/**
+ * Returns the result for a known type at an unknown contract: a warning, and no additional decoded fields.
+ */
 export const warned = (warning: string, { plainSummary }: TypedScene): Meaning => ({
   summary: `${plainSummary}; warning: it may give tokens away`,
   fields: [{ name: 'warning', value: warning }],
@@ -63,11 +86,14 @@ export const warned = (warning: string, { plainSummary }: TypedScene): Meaning =
 
 const YEAR_10000 = 253_402_300_800n;
 
-/** A time in seconds since 1970. `undefined` for one that nobody will see, such as the largest number of its type. */
+/**
+ * Formats a Unix time. Returns undefined from the year 10000 on, which includes the maximum values that mean
+ * "never".
+ */
 export const dateOf = (seconds: bigint): string | undefined =>
   seconds < YEAR_10000 ? timeText(Number(seconds)) : undefined;
 
-/** Until when a contract takes the signature. */
+/** Returns the display field for the deadline until which a contract accepts the signature. */
 export const deadlineField = (seconds: bigint): Field => ({
   name: 'usable until',
   value: dateOf(seconds) ?? 'no end',

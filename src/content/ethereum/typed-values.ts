@@ -1,6 +1,7 @@
 /**
- * The values of typed data (EIP-712, "Definition of encodeData"). Each value is hashed and noted in the same step, so that
- * nothing is signed that is not shown, and no value is shown that is not signed.
+ * Hashes the values of typed data (EIP-712, "Definition of encodeData"). Each value is hashed and recorded
+ * for display in the same step. This ensures that every signed value is shown, and that every shown value is
+ * signed.
  */
 import { bigintToBytes, concatBytes, fromHex, toHex } from '../../core/bytes.js';
 import { isObject, type Json } from '../json.js';
@@ -15,29 +16,35 @@ import {
   tooLong,
 } from './typed-json.js';
 
-/** A value that fits its type: integers are `bigint`, addresses have a checksum, bytes are `Uint8Array`. */
+/**
+ * A value that has been validated against its type. Integers are `bigint`, addresses are checksummed, and
+ * bytes are `Uint8Array`.
+ */
 export type Value = Elementary | readonly Value[] | Struct;
 type Elementary = bigint | boolean | string | Uint8Array;
 export interface Struct {
   readonly [member: string]: Value;
 }
 
-/** A value that holds no other. */
+/** A value that contains no other values. */
 export interface Leaf {
-  /** Where the value stands: `message.orders[0].price`. */
+  /** The path of the value, such as `message.orders[0].price`. */
   readonly name: string;
   readonly type: string;
-  /** The value as `Arguments` has it. `undefined`: an empty list or structure. */
+  /** The value as a string, in the format of {@link Arguments}. Undefined for an empty list or structure. */
   readonly text: string | undefined;
 }
 
 export interface Hashed {
   readonly digest: Uint8Array;
-  /** Domain and message have only what is signed. */
+  /** The signed values of the domain and the message. Undeclared members are removed. */
   readonly domain: Struct;
   readonly message: Struct;
   readonly leaves: readonly Leaf[];
-  /** The names of what the JSON has besides. They are texts of others. */
+  /**
+   * The names of the JSON members that are not signed. They are untrusted text, and must be escaped for
+   * display.
+   */
   readonly unsigned: readonly string[];
 }
 
@@ -61,7 +68,7 @@ export function hashTypedData(data: TypedData, tools: Tools): Hashed {
   };
 }
 
-/** A value, and the 32 bytes that stand for it. */
+/** A value, and its 32-byte EIP-712 encoding. */
 interface Encoded<T extends Value = Value> {
   readonly value: T;
   readonly word: Uint8Array;
@@ -154,7 +161,10 @@ function described(json: Json): string {
 }
 
 interface ElementaryType {
-  /** `size` is the number in the name of the type, or 0. The result is `undefined` for what is no value of the type. */
+  /**
+   * Validates and encodes a value. `size` is the number in the type's name, or 0 if there is none. Returns
+   * undefined if `json` is not a valid value of the type.
+   */
   readonly read: (json: Json, size: number, tools: Tools) => Encoded<Elementary> | undefined;
   readonly hint: string;
 }
@@ -197,7 +207,10 @@ const ELEMENTARY = {
   },
 } as const satisfies Record<string, ElementaryType>;
 
-/** An integer that `fit` leaves as it is. The parser has checked that numbers of JSON are exact. */
+/**
+ * Parses and encodes an integer. Returns undefined if it is out of range, which is the case if `fit` changes
+ * it. The parser has already checked that JSON numbers are exact.
+ */
 function integerOf(json: Json, fit: (value: bigint) => bigint): Encoded<bigint> | undefined {
   const isInteger =
     typeof json === 'string' ? /^(?:-?\d{1,100}|0x[\da-f]{1,100})$/i.test(json) : Number.isInteger(json);

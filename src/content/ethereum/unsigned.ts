@@ -1,11 +1,14 @@
-/** Writes the message of the kind `ethereum` from the fields of a transaction. */
+/** Builds an unsigned transaction, which is a message of type `ethereum`, from its fields. */
 
 import { fromHex, toHex } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
 import { loadEthSigner, loadSha3 } from '../packages.js';
 
-/** The price of gas: one price for the types 0 and 1, and two for the others (EIP-1559). */
+/**
+ * The gas price: a single price for transaction types 0 and 1, and a maximum fee with a tip for the other
+ * types (EIP-1559).
+ */
 export type Fees =
   | { readonly gasPrice: bigint }
   | { readonly maxFeePerGas: bigint; readonly maxPriorityFeePerGas: bigint };
@@ -25,13 +28,16 @@ export interface Authorization {
   readonly s: bigint;
 }
 
-/** Addresses and `data` are hex with `0x`. The type follows from the fees and from the lists that are there. */
+/**
+ * The fields of a transaction. Addresses and `data` are hex with `0x`. The transaction type is inferred from
+ * the fees and from which lists are present.
+ */
 export interface TransactionFields {
   readonly chain: number;
   readonly nonce: bigint;
   readonly gas: bigint;
   readonly fees: Fees;
-  /** Undefined for a new contract. */
+  /** The recipient. Undefined for a contract deployment. */
   readonly to: string | undefined;
   readonly value: bigint;
   readonly data: string;
@@ -39,7 +45,7 @@ export interface TransactionFields {
   readonly authorizationList: readonly Authorization[] | undefined;
 }
 
-/** Throws `USAGE` for fields that no transaction can have. */
+/** Serialises an unsigned transaction. Throws `USAGE` if the fields do not form a valid transaction. */
 export async function unsignedTransaction(fields: TransactionFields): Promise<Uint8Array> {
   const { Transaction } = await loadEthSigner();
   const { chain, nonce, gas, fees, to = '0x', value, data, accessList, authorizationList } = fields;
@@ -65,14 +71,14 @@ export async function unsignedTransaction(fields: TransactionFields): Promise<Ui
   }
 }
 
-/** The same unsigned transaction with another nonce. */
+/** Returns a copy of an unsigned transaction with a different nonce. */
 export async function withNonce(message: Uint8Array, nonce: bigint): Promise<Uint8Array> {
   const { Transaction } = await loadEthSigner();
   const { type, raw } = Transaction.fromBytes(message);
   return new Transaction(type, { ...raw, nonce }, { strict: false }).toBytes();
 }
 
-/** The gas limit, the highest price of gas and the highest tip of a signed or unsigned transaction. */
+/** Returns the gas limit, the maximum gas price and the maximum tip of a signed or unsigned transaction. */
 export async function limitsOf(transaction: Uint8Array): Promise<bigint[]> {
   const { Transaction } = await loadEthSigner();
   const { raw } = Transaction.fromBytes(transaction);
@@ -81,7 +87,7 @@ export async function limitsOf(transaction: Uint8Array): Promise<bigint[]> {
     : [raw.gasLimit, raw.maxFeePerGas, raw.maxPriorityFeePerGas];
 }
 
-/** The hash by which a chain knows a signed transaction. Both are hex with `0x`. */
+/** Returns the transaction hash of a signed transaction. The argument and the result are hex with `0x`. */
 export async function transactionHash(signed: string): Promise<string> {
   const { keccak_256 } = await loadSha3();
   return `0x${toHex(keccak_256(fromHex(signed.slice(2))!))}`;

@@ -1,4 +1,4 @@
-/** A user operation of ERC-4337, as the EntryPoint of version 0.8 takes it. */
+/** Unpacks an ERC-4337 user operation in the format of EntryPoint version 0.8. */
 import { bytesToBigint, toHex } from '../../core/bytes.js';
 import { type Field, refusal } from '../kind.js';
 import type { Scene } from './action.js';
@@ -21,17 +21,20 @@ export const USER_OPERATION_MEMBERS =
   'address sender,uint256 nonce,bytes initCode,bytes callData,bytes32 accountGasLimits,uint256 preVerificationGas,bytes32 gasFees,bytes paymasterAndData';
 
 export interface Unpacked {
-  /** The most that gas costs, in wei. */
+  /** The maximum gas cost, in wei. */
   readonly fee: bigint;
   readonly fields: readonly Field[];
-  /** Never empty. */
+  /** The calls of the operation. There is always at least one. */
   readonly moves: readonly Move[];
 }
 
-/** The paymaster's address and its two limits of gas. */
+/** The size of the fixed part of `paymasterAndData`: the paymaster's address and its two gas limits. */
 const PAYMASTER_HEAD = 20 + 16 + 16;
 
-/** Throws `CONTENT` if a packed member is cut off. */
+/**
+ * Unpacks a user operation into its fee, display fields and calls. Throws `CONTENT` if a packed member is
+ * truncated.
+ */
 export function unpack(operation: UserOperation, scene: Scene): Unpacked {
   const { sender, initCode, callData, preVerificationGas, paymasterAndData: paid } = operation;
   checkLength('initCode', initCode, 20);

@@ -1,4 +1,7 @@
-/** The functions that hold other calls. Each is known by its whole signature, and only at a listed contract. */
+/**
+ * The wrappers: functions that contain other calls. A wrapper is recognised by its full signature, and only
+ * at a listed contract.
+ */
 import { type Field, refusal } from '../kind.js';
 import type { Scene } from './action.js';
 import { secondsText } from './arguments.js';
@@ -10,9 +13,12 @@ import { USER_OPERATION_MEMBERS, unpack } from './user-operation.js';
 
 export interface Wrapper {
   readonly signature: Signature;
-  /** `account`: an account runs its calls with it. `library`: it may be the target of a delegatecall. */
+  /**
+   * `account` marks a function with which a smart account executes its calls. `library` marks a function that
+   * may be the target of a delegatecall.
+   */
   readonly sort: 'account' | 'library' | 'other';
-  /** `values` are the arguments of `move`. */
+  /** Extracts the inner calls. `values` are the decoded arguments of `move`. */
   readonly open: (values: readonly unknown[], move: Move, scene: Scene) => Contents;
 }
 
@@ -29,7 +35,10 @@ type Bytes = Uint8Array;
 
 const field = (name: string, value: bigint | boolean | string): Field => ({ name, value: String(value) });
 
-/** The contract calls itself in the name of its caller, each time with all of the attached coin. */
+/**
+ * Unwraps a `multicall`. The contract runs each inner call on itself on behalf of the original caller, and
+ * each call sees the whole attached value.
+ */
 const multicall = (calls: readonly Bytes[], { to, value, account }: Move, ...fields: Field[]): Contents => ({
   fields,
   moves: calls.map((data) => ({ to, value, data, account, way: 'shared' })),
@@ -37,7 +46,7 @@ const multicall = (calls: readonly Bytes[], { to, value, account }: Move, ...fie
 
 type Item = readonly [to: string, value: bigint, data: Bytes, ...fields: Field[]];
 
-/** The contract makes the calls in its own name. */
+/** Unwraps a batch in which the wrapper contract itself is the sender of the inner calls. */
 const batch = (items: readonly Item[], { to: account }: Move, ...fields: Field[]): Contents => ({
   fields,
   moves: items.map(([to, value, data, ...fields]) => ({ to, value, data, fields, account, way: 'call' })),
@@ -138,7 +147,10 @@ const MULTICALL3: readonly Wrapper[] = [
 
 type Packed = readonly [string, bigint, Bytes, Bytes, Bytes, bigint, Bytes, Bytes, Bytes];
 
-/** The moves of an operation that its account has signed already. The first one carries the fields of the operation. */
+/**
+ * Returns the calls of a user operation that its account has already signed. The operation's display fields
+ * are attached to the first call.
+ */
 function movesOf(packed: Packed, scene: Scene): readonly Move[] {
   const [
     sender,
@@ -193,7 +205,7 @@ const ACCOUNTS: readonly Wrapper[] = [
   ),
 ];
 
-/** By their selectors. */
+/** All wrappers, by selector. */
 export const WRAPPERS: ReadonlyMap<string, Wrapper> = new Map(
   [...SAFE, ...MULTICALL, ...MULTICALL3, ...ACCOUNTS].map((each) => [each.signature.selector, each]),
 );

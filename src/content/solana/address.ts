@@ -1,19 +1,27 @@
-/** Addresses on Solana: 32 bytes in base58, without a checksum. The address of a key is its public key. */
+/** Solana addresses: 32 bytes in base58, without a checksum. The address of a key is its public key. */
 import { base58 } from '@scure/base';
 import type { Point } from '../../crypto/curve/curve.js';
 
-/** The chain, as files and facts name it. No message names its network, so all networks are this one chain. */
+/**
+ * The chain's name in configuration files and decoded fields. All Solana networks share it, because a message
+ * does not identify its network.
+ */
 export const SOLANA = 'solana';
 
 export const addressOf = (bytes: Uint8Array): string => base58.encode(bytes);
 
 export const bytesOf = (address: string): Uint8Array => base58.decode(address);
 
-/** An address of Bitcoin in base58 has 25 bytes, so no text is both. */
+/**
+ * Whether `text` is a Solana address. A base58 Bitcoin address never passes, because it decodes to 25 bytes.
+ */
 export const isSolanaAddress = (text: string): boolean =>
   /^[1-9A-HJ-NP-Za-km-z]{32,44}$/.test(text) && bytesOf(text).length === 32;
 
-/** The address of a key that signs `kinds`, if `solana` is among them. */
+/**
+ * Returns the Solana address of an Ed25519 key whose message types include `solana`, and undefined for any
+ * other key.
+ */
 export const solanaAddressOf = (publicKey: Point, kinds: readonly string[]): string | undefined =>
   kinds.includes(SOLANA) && publicKey.curve.name === 'Ed25519'
     ? addressOf(publicKey.toBytes().subarray(1))

@@ -1,23 +1,31 @@
-/** The most that a transaction costs the key beside its payments, in lamports. */
+/**
+ * Computes the maximum that a transaction can cost the key in addition to its payments. All amounts are in
+ * lamports.
+ */
 import { refusal } from '../kind.js';
 import type { Setting, Step } from './instructions.js';
 import type { Message } from './message.js';
 
 const PER_SIGNATURE = 5000n;
-/** What makes a token account of 165 bytes exempt from rent, at the highest rate that Solana has had. */
+/**
+ * The deposit that makes a 165-byte token account rent-exempt, at the highest rate that Solana has ever had.
+ */
 export const ACCOUNT_RENT = 2_039_280n;
 const MAX_UNITS = 1_400_000n;
-/** Without a limit, nodes grant each instruction at most so many compute units. */
+/** The maximum number of compute units that nodes grant each instruction if the transaction sets no limit. */
 const DEFAULT_UNITS = { budget: 3000n, other: 200_000n };
 
 export interface Costs {
   readonly budget: ReadonlyMap<Setting, bigint>;
   readonly units: bigint;
-  /** For signatures and priority, whoever pays that. */
+  /** The network fee for signatures and priority. Another signer may be the one who pays it. */
   readonly network: bigint;
-  /** For the accounts that the key pays for. Their owners can close them, and keep it. */
+  /**
+   * The rent for the new accounts that the key pays for. It counts as a cost, because their owners can close
+   * the accounts and keep the rent.
+   */
   readonly rent: bigint;
-  /** All that the key pays. */
+  /** The total that the key pays. */
   readonly fee: bigint;
 }
 

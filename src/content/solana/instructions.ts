@@ -1,4 +1,7 @@
-/** The instructions that the reader knows. Each must have exactly its usual accounts and data, and may spend only what the key owns. */
+/**
+ * Decodes the supported instructions. Each instruction must have exactly its standard accounts and data, and
+ * may only spend assets that the key owns.
+ */
 
 import type { MpcError } from '../../core/errors.js';
 import { isEdwardsPoint } from '../../crypto/curve/edwards-point.js';
@@ -21,11 +24,14 @@ const TOKEN_2022 = 'TokenzQdBNbLqP5VEhdkAS6EPFLC1PHnBqCXEpPxuEb';
 const RECENT_HASHES = 'SysvarRecentB1ockHashes11111111111111111111';
 const RENT = 'SysvarRent111111111111111111111111111111111';
 
-/** The settings of the compute budget, by their first byte, from 1. */
+/** The compute budget settings, in the order of their instruction codes, which start at 1. */
 const SETTINGS = ['heap', 'limit', 'price', 'loaded data'] as const;
 export type Setting = (typeof SETTINGS)[number];
 
-/** `to` is an owner, never a token account. Without a token, the amount is in lamports. */
+/**
+ * A decoded instruction. `to` is always the owner's address, never a token account. If there is no `token`,
+ * the amount is in lamports.
+ */
 export type Step =
   | { readonly is: 'transfer'; readonly to: string; readonly amount: bigint; readonly token?: Token }
   | { readonly is: 'creation'; readonly to: string; readonly payer: string; readonly token: Token }
@@ -33,7 +39,7 @@ export type Step =
   | { readonly is: 'budget'; readonly setting: Setting; readonly value: bigint }
   | { readonly is: 'memo'; readonly text: string };
 
-/** An instruction in its message. `own` is the address of the key. */
+/** An instruction with the context that is needed to decode it. `own` is the address of the signing key. */
 interface Place extends Instruction {
   readonly index: number;
   readonly message: Message;
@@ -44,7 +50,9 @@ interface Place extends Instruction {
 const refuse = ({ index }: Place, what: string, hint: string): MpcError =>
   refusal(`instruction ${index + 1} ${what}`, hint);
 
-/** Whether the data, in hex, and the number of accounts are these. */
+/**
+ * Whether the instruction's data, in hex, matches `pattern`, and its number of accounts is one of `counts`.
+ */
 const has = ({ data, accounts }: Instruction, pattern: RegExp, ...counts: readonly number[]): boolean =>
   pattern.test(data.toString('hex')) && counts.includes(accounts.length);
 
@@ -168,7 +176,11 @@ function memo(place: Place): Step {
   return { is: 'memo', text };
 }
 
-/** An address off the curve has no private key. A program may sign for it, as for the vault of a multisig, so a list can vouch for it. */
+/**
+ * Describes a recipient, with a warning if funds sent to it would be lost. An address that is not on the
+ * curve has no private key. A program may still sign for it, as for a multisig vault, so it gets no warning
+ * if it is listed and is not a known token account.
+ */
 export async function recipientOf(address: string, own: string, context: Context): Promise<Recipient> {
   if (address === own) return { address, name: 'this key', isOwn: true };
   const name = listedName(address, context);
@@ -176,7 +188,8 @@ export async function recipientOf(address: string, own: string, context: Context
   const mints = context.tokens?.filter(({ chain }) => chain === SOLANA) ?? [];
   const mint = mints.find((token) => token.address === address);
   if (mint !== undefined) return noWallet(`the mint of ${mint.symbol}`);
-  // The incinerator and the native programs are names that are padded with the digit for zero.
+  // The addresses of the incinerator and the native programs are words padded with `1`, which is the base58
+  // digit for zero.
   if (
     /1{12}/.test(address) ||
     [TOKEN_PROGRAM, TOKEN_2022, ACCOUNT_PROGRAM, ...MEMO_PROGRAMS].includes(address)

@@ -1,4 +1,11 @@
-/** `solana`: the message of a transaction, legacy or of version 0, which Ed25519 signs whole. docs/integrations/solana.md says what is read. */
+/**
+ * The message type `solana`: the message of a legacy or version 0 transaction. Ed25519 signs the whole
+ * message. docs/integrations/solana.md lists the supported instructions.
+ *
+ * This folder decodes Solana messages. `message.ts` parses the wire format, and `instructions.ts` decodes the
+ * instructions. `token-accounts.ts` finds the owners of token accounts, and `costs.ts` computes the fee.
+ * `reading.ts` combines their results for rules and approvers.
+ */
 import { onDemand } from '../../core/on-demand.js';
 import { unwrapped } from '../../core/saved-text.js';
 import { BASE64, HEX } from '../forms.js';
@@ -8,7 +15,10 @@ import { fits, transactionOf, withoutEmptySignatures } from './message.js';
 
 const loadReading = onDemand('always', () => import('./reading.js'));
 
-/** Decoding takes quadratic time. The longest transaction has fewer than 1,700 digits. */
+/**
+ * The base58 input format. The length is limited because decoding base58 takes quadratic time. The longest
+ * transaction has fewer than 1,700 digits.
+ */
 const BASE58: TextForm = {
   name: 'base58',
   decode: (text) => {
@@ -22,7 +32,7 @@ export const solana: Kind = {
   hash: 'SHA-256',
   curves: ['Ed25519'],
   alone: true,
-  // Most texts in base58 are base64, too.
+  // Try base58 before base64, because most base58 texts are also valid base64.
   forms: { fits, texts: [HEX, BASE58, BASE64], inner: withoutEmptySignatures },
   signed: {
     write: (message, { next, publicKey }) => {

@@ -1,15 +1,18 @@
-/** The wire format of Solana: a message, legacy or of version 0, and the transaction that has signatures before it. */
+/**
+ * Solana's wire format. A message is legacy or of version 0. A transaction is a list of signatures followed
+ * by the message.
+ */
 import { concatBytes } from '../../core/bytes.js';
 import type { MpcError } from '../../core/errors.js';
 import { refusal } from '../kind.js';
 import { addressOf } from './address.js';
 
-/** Nodes take no longer transaction. */
+/** The maximum size of a transaction that nodes accept. */
 const MAX_BYTES = 1232;
-/** No more signers fit into it. */
+/** The maximum number of signers that fit into a transaction. */
 const MAX_SIGNERS = 12;
 const SIGNATURE_BYTES = 64;
-/** This bit of the first byte says that the other bits are a version. */
+/** If this bit of the first byte is set, the other bits are the message version. */
 const VERSIONED = 0x80;
 
 export interface Instruction {
@@ -20,21 +23,24 @@ export interface Instruction {
 
 export interface Message {
   readonly version: 'legacy' | 0;
-  /** In the order of their signatures. The first pays the fee. */
+  /** The signers, in the order of their signatures. The first signer pays the fee. */
   readonly signers: readonly string[];
   /** A recent block hash, or the value of a durable nonce. */
   readonly blockHash: string;
   readonly instructions: readonly Instruction[];
 }
 
-/** How many signatures `bytes` need, if they begin like a message. */
+/**
+ * Returns the number of required signatures if `bytes` begin with a plausible message header, and undefined
+ * otherwise.
+ */
 function signersIn(bytes: Uint8Array): number | undefined {
   const [signers = 0, readOnly = 0, others = 0, accounts = 0] = bytes.subarray(bytes[0]! < VERSIONED ? 0 : 1);
   const isHeader = readOnly < signers && signers <= MAX_SIGNERS && signers + others <= accounts;
   return isHeader && bytes.length > 32 * accounts ? signers : undefined;
 }
 
-/** The parts of `bytes`, if they look like a whole transaction. */
+/** If `bytes` look like a whole transaction, returns its message and whether it has any signature. */
 function transactionIn(bytes: Uint8Array): { message: Uint8Array; isSigned: boolean } | undefined {
   const [count = 0] = bytes;
   const start = 1 + SIGNATURE_BYTES * count;
@@ -46,13 +52,20 @@ function transactionIn(bytes: Uint8Array): { message: Uint8Array; isSigned: bool
 
 export const fits = (bytes: Uint8Array): boolean => (signersIn(bytes) ?? transactionIn(bytes)) !== undefined;
 
-/** The message of a transaction whose signatures are all zeros. No message begins so: it would have no account. */
+/**
+ * Extracts the message from a transaction whose signatures are all zeros. Returns any other input unchanged.
+ * A plain message cannot be mistaken for such a transaction, because a message that began with these zeros
+ * would have no accounts.
+ */
 export function withoutEmptySignatures(bytes: Uint8Array): Uint8Array {
   const transaction = transactionIn(bytes);
   return transaction === undefined || transaction.isSigned ? bytes : transaction.message;
 }
 
-/** The transaction with the signature of `signer`. Those of other signers are zeros, as Solana's libraries leave them. */
+/**
+ * Builds the transaction with the signature of `signer`. The signatures of other signers are left as zeros,
+ * as Solana's libraries do.
+ */
 export function transactionOf(message: Uint8Array, signer: string, signature: Uint8Array): Uint8Array {
   const { signers } = parseMessage(message);
   const signatures = signers.map((each) => (each === signer ? signature : new Uint8Array(SIGNATURE_BYTES)));
@@ -63,7 +76,10 @@ const GIVE = 'give the message of the transaction: serializeMessage() or message
 
 const malformed = (what: string): MpcError => refusal(`the message of Solana ${what}`, GIVE);
 
-/** Throws `CONTENT` unless `bytes` are one message in its one encoding, and name all their accounts. */
+/**
+ * Parses a message. Throws `CONTENT` unless `bytes` are exactly one canonically encoded message that lists
+ * all its accounts itself, without lookup tables.
+ */
 export function parseMessage(bytes: Uint8Array): Message {
   try {
     return messageOf(new Cursor(bytes));
@@ -138,7 +154,10 @@ class Cursor {
     return this.take(1)[0]!;
   }
 
-  /** A length has seven bits in each byte, the lowest first. Two bytes suffice for all that fits into a transaction. */
+  /**
+   * Reads a compact-u16 length, which has seven bits in each byte, the lowest bits first. Two bytes are
+   * enough for any length that fits into a transaction.
+   */
   length(): number {
     const low = this.byte();
     if (low < 0x80) return low;

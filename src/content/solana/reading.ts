@@ -1,4 +1,4 @@
-/** Reads a message of Solana: the facts that rules judge, and the words for approvers. */
+/** Decodes a Solana message into the decoded fields that rules evaluate, and the text that approvers see. */
 
 import { visible } from '../../core/untrusted.js';
 import { isSegwit } from '../addresses.js';
@@ -32,7 +32,7 @@ import { type Message, parseMessage } from './message.js';
 
 const SOL = { symbol: 'SOL', decimals: 9 };
 
-/** All that moves of one asset. */
+/** The total amount and all recipients of one asset. */
 interface Total {
   readonly asset: string;
   readonly to: readonly string[];
@@ -56,7 +56,8 @@ export async function readMessage(bytes: Uint8Array, context: Context): Promise<
     );
   const steps = await stepsOf(message, own, context);
   const [costs, totals] = [costsOf(message, steps, own), totalsOf(steps)];
-  // Lists know such a text in either case, as an address of Bitcoin.
+  // Reject a recipient that also looks like a SegWit address. Lists compare SegWit addresses without regard
+  // to case, so it could match a different listed address.
   const mistaken = totals.flatMap(({ to }) => to).find(isSegwit);
   if (mistaken !== undefined)
     throw refusal(
@@ -70,7 +71,8 @@ export async function readMessage(bytes: Uint8Array, context: Context): Promise<
   return {
     ...(await summaryOf(transaction, context)),
     fields: [...fieldsOf(transaction, context)],
-    // No sum spans several assets: each is a call, which rules with `allow` judge by itself.
+    // Amounts of different assets cannot be added up. If there are several assets, each becomes an inner
+    // call, which rules with `allow` evaluate separately.
     facts: parts.length === 1 ? parts[0]! : shared,
     calls: parts.length === 1 ? undefined : parts.map((facts) => ({ facts, grave })),
     grave,
@@ -79,7 +81,10 @@ export async function readMessage(bytes: Uint8Array, context: Context): Promise<
   };
 }
 
-/** The owner of a new account counts as a recipient of its token, also without a transfer: the rent goes there. */
+/**
+ * Adds up the transfers of each asset. The owner of a new token account counts as a recipient of that token
+ * even without a transfer, because the rent goes to that owner.
+ */
 function totalsOf(steps: readonly Step[]): Total[] {
   const moves = steps.filter((step) => step.is === 'transfer' || step.is === 'creation');
   const tokens = new Set(moves.length === 0 ? [undefined] : moves.map(({ token }) => token));

@@ -1,6 +1,7 @@
 /**
- * Associated token accounts. A transfer names the account that gets the tokens, and not its owner. The address of that account is a
- * hash of owner and mint, so the reader derives it for every owner that it knows, and believes nobody.
+ * Finds the owners of associated token accounts. A transfer names the token account that receives the tokens,
+ * but not its owner. The address of that account is a hash of the owner and the mint. So the decoder derives
+ * the address for every owner that it knows, and does not have to trust the requester.
  */
 import { setImmediate } from 'node:timers/promises';
 import { concatBytes } from '../../core/bytes.js';
@@ -14,7 +15,10 @@ export const ACCOUNT_PROGRAM = 'ATokenGPvbdGVxr1b2hvZbsiqW5xWH25efTNsLJA8knL';
 
 const ENDING = concatBytes(bytesOf(ACCOUNT_PROGRAM), new TextEncoder().encode('ProgramDerivedAddress'));
 
-/** The first hash that is no point, as a byte counts down from 255. Each try succeeds with a chance of one half. */
+/**
+ * Derives the associated token account of an owner for a mint. It is the first hash that is not a curve
+ * point, as the bump byte counts down from 255. Each attempt succeeds with probability 1/2.
+ */
 export function associatedAccount(owner: string, mint: string): string {
   const seeds = [owner, TOKEN_PROGRAM, mint].map(bytesOf);
   for (let bump = 255; ; bump -= 1) {
@@ -25,7 +29,10 @@ export function associatedAccount(owner: string, mint: string): string {
 
 type Addresses = NonNullable<Context['names' | 'payees']>;
 
-/** The addresses of a policy by their accounts. Computed once for each policy and token, with pauses: a list can be long. */
+/**
+ * Maps the token account of each address in the approval policy to that address. The map is computed once for
+ * each policy and mint. The list can be long, so the loop regularly yields to the event loop.
+ */
 const listedOwners = memoized(async (addresses: Addresses, mint: string) => {
   const owners = new Map<string, string>();
   for (const owner of addresses.keys()) {
@@ -36,7 +43,9 @@ const listedOwners = memoized(async (addresses: Addresses, mint: string) => {
   return owners;
 });
 
-/** The owner of `account`, if it is among `known` or in the approval policy. */
+/**
+ * Returns the owner of the token account `account`, if that owner is in `known` or in the approval policy.
+ */
 export async function ownerOf(
   account: string,
   mint: string,

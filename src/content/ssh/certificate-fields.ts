@@ -1,17 +1,17 @@
-/** The fields of an SSH certificate (OpenSSH's PROTOCOL.certkeys), whoever has issued it. */
+/** Parses the fields of an SSH certificate (OpenSSH's PROTOCOL.certkeys) from any issuer. */
 import { quoted } from '../../core/untrusted.js';
 import { refusal, timeText, utf8 } from '../kind.js';
 import { CERTIFIED, KEY_TYPES, type PublicKey, takeKey } from './keys.js';
 import { Fields } from './wire.js';
 
 export const MAX_CERTIFICATE_BYTES = 64 * 1024;
-/** The limit of OpenSSH. */
+/** The maximum number of principals that OpenSSH accepts. */
 const MAX_PRINCIPALS = 256;
-/** The end of the year 9999. A later end counts as none. */
+/** The last second of the year 9999. A certificate that expires later is treated as never expiring. */
 const LAST_SECOND = 253_402_300_799n;
 
 export interface Certificate {
-  /** Such as `ssh-ed25519-cert-v01@openssh.com`. */
+  /** The certificate's key type, such as `ssh-ed25519-cert-v01@openssh.com`. */
   readonly algorithm: string;
   readonly nonce: Uint8Array;
   readonly holder: PublicKey;
@@ -19,11 +19,11 @@ export interface Certificate {
   readonly type: 'user' | 'host';
   readonly id: string;
   readonly principals: readonly string[];
-  /** In seconds since 1970. */
+  /** The start of the validity period, in seconds since 1970. */
   readonly begins: bigint;
-  /** `undefined`: never. */
+  /** The end of the validity period. Undefined if the certificate never expires. */
   readonly ends: bigint | undefined;
-  /** These three fields are not taken apart. */
+  /** The critical options, the extensions and the reserved field are kept as raw bytes. */
   readonly criticalOptions: Uint8Array;
   readonly extensions: Uint8Array;
   readonly reserved: Uint8Array;
@@ -41,8 +41,10 @@ export const malformed = (): Error =>
   );
 
 /**
- * The type that a certificate begins with; `undefined` for other bytes. A login begins with a string, too. But there the byte 50
- * follows, and here the first byte of a length, which is 0.
+ * Returns the key type with which a certificate begins, or undefined if `message` is not a certificate.
+ *
+ * A login also begins with a string, so the byte after that string tells them apart. In a login it is the
+ * message number 50. In a certificate it is the first byte of the next length, which is 0.
  */
 export function certificateTypeOf(message: Uint8Array): string | undefined {
   const end = 4 + (message[3] ?? 0);
@@ -51,7 +53,10 @@ export function certificateTypeOf(message: Uint8Array): string | undefined {
   return type?.endsWith(CERTIFIED) ? type : undefined;
 }
 
-/** Takes a certificate apart, with or without its signature. Throws `CONTENT` for other bytes. */
+/**
+ * Parses a certificate, with or without its signature. Throws `CONTENT` if the bytes are not a valid
+ * certificate.
+ */
 export function parseCertificate(bytes: Uint8Array): Certificate {
   if (certificateTypeOf(bytes) === undefined)
     throw refusal(
@@ -105,7 +110,10 @@ export function parseCertificate(bytes: Uint8Array): Certificate {
   };
 }
 
-/** A whole certificate with its signature, which is not verified; `undefined` for other bytes. */
+/**
+ * Parses a certificate that has a signature, without verifying the signature. Returns undefined for any other
+ * bytes.
+ */
 export function issuedCertificate(bytes: Uint8Array): Certificate | undefined {
   try {
     const certificate = parseCertificate(bytes);
@@ -123,7 +131,7 @@ function principalsOf(fields: Fields): readonly string[] {
   return principals;
 }
 
-/** Whether the certificate is valid at any time. */
+/** Whether the certificate's validity period is not empty. */
 export const hasLifetime = ({ begins, ends = LAST_SECOND }: Certificate): boolean => begins < ends;
 
 export function validityText(certificate: Certificate): string {

@@ -1,4 +1,15 @@
-/** `ssh-certificate`: an SSH certificate for a user or a host without its signature, as `ssh-keygen -s -U` gives it to an agent. */
+/**
+ * The message type `ssh-certificate`: an SSH user or host certificate without its signature, as `ssh-keygen
+ * -s -U` passes it to an agent.
+ *
+ * This folder decodes SSH certificates and logins:
+ *
+ * - `certificate-fields.ts`, `options.ts` and `keys.ts` parse the parts of a certificate.
+ * - `login.ts` decodes a login for the message type `ssh`.
+ * - `server.ts` and `host-names.ts` identify the server of a login, and `verify.ts` verifies the signatures
+ *   of servers and CAs.
+ * - `wire.ts` implements SSH's binary encoding.
+ */
 import { concatBytes, equalBytes } from '../../core/bytes.js';
 import { savedBase64 } from '../../core/saved-text.js';
 import { quoted, visible } from '../../core/untrusted.js';
@@ -35,7 +46,7 @@ import {
 } from './options.js';
 import { fingerprintOf, keyBlob, signatureBlob, string } from './wire.js';
 
-/** The line of a `-cert.pub` file: a type, base64, and perhaps a comment. */
+/** The input format of a `-cert.pub` file: one line with a key type, base64 data and an optional comment. */
 export const CERTIFICATE_LINE: TextForm = {
   name: 'a line of OpenSSH',
   decode: (text) => {
@@ -97,7 +108,7 @@ function read(message: Uint8Array, context: Context): Reading {
   };
 }
 
-/** OpenSSH writes 32 bytes. */
+/** The allowed size of the certificate's nonce. OpenSSH writes 32 bytes. */
 const NONCE_BYTES = { least: 16, most: 64 };
 
 function checkWhole(certificate: Certificate, context: Context): void {
@@ -147,7 +158,10 @@ function checkPrincipals({ principals, type }: Certificate): void {
   }
 }
 
-/** A certificate without an end has neither fact, so it meets no limit. */
+/**
+ * Returns the decoded fields `days` and `expires`. A certificate that never expires has neither, so it
+ * matches no rule that limits the lifetime.
+ */
 function lifetimeOf({ begins, ends }: Certificate): Pick<Facts, 'days' | 'expires'> {
   if (ends === undefined) return {};
   return { days: lifetimeDays(Number(ends - begins)), expires: Number(ends) };
@@ -163,7 +177,7 @@ function lifetimeText({ begins, ends }: Certificate): string {
 
 function summaryOf(certificate: Certificate, critical: Options, extensions: Options): string {
   const { type, principals, holder } = certificate;
-  // Patterns and root come first, so that no long list hides them.
+  // Show patterns and root first, so that a long list of principals cannot hide them.
   const rank = (name: string): number => Number(isPattern(name) || name === 'root');
   const first = principals.toSorted((a, b) => rank(b) - rank(a)).slice(0, 3);
   const more = principals.length > first.length ? ` and ${principals.length - first.length} more` : '';

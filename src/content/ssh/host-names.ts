@@ -1,6 +1,9 @@
 /**
- * The names in a line of `known_hosts` (sshd(8)), and which of them belong to one server. A login is bound to a host key and not to
- * a name, so it is good at every server that has the key. Where the file leaves it open whether two lines are one server, they are two.
+ * Interprets the host names in `known_hosts` (sshd(8)), and determines which names belong to the same server.
+ *
+ * This matters because a login is bound to a host key and not to a name, so it is valid at every server that
+ * has that key. If the file does not show whether two lines are the same server, they are treated as two
+ * servers.
  */
 import { createHmac } from 'node:crypto';
 import { memoized } from '../../core/memoized.js';
@@ -11,19 +14,22 @@ export type Hosts = NonNullable<Context['hosts']>;
 /** The names of one server. */
 export type Names = readonly string[];
 
-/** `|1|SALT|HASH`, as `ssh-keygen -H` and `HashKnownHosts` write a name. */
+/** Whether a name is hashed, in the format `|1|SALT|HASH` that `ssh-keygen -H` and `HashKnownHosts` write. */
 export const isHashed = (name: string): boolean => name.startsWith('|');
 
 export const isHostPattern = (name: string): boolean => /[*?]/.test(name);
 
-/** Whether `hashed` hides `name`. OpenSSH hashes names in lower case. */
+/** Whether `hashed` is the hash of `name`. OpenSSH converts names to lower case before it hashes them. */
 export function isHashOf(hashed: string, name: string): boolean {
   const [, salt, hash] = /^\|1\|([^|]+)\|([^|]+)$/.exec(hashed) ?? [];
   if (salt === undefined) return false;
   return createHmac('sha1', Buffer.from(salt, 'base64')).update(name.toLowerCase()).digest('base64') === hash;
 }
 
-/** Whether a name fits a list of patterns such as `*.example.com,!lab.example.com` (ssh_config(5), PATTERNS). */
+/**
+ * Whether a name matches a list of patterns such as `*.example.com,!lab.example.com` (ssh_config(5),
+ * PATTERNS).
+ */
 export function fitsList(name: string, list: string): boolean {
   if (isHashed(list)) return isHashOf(list, name);
   const fitting = list.split(',').filter((pattern) => {
@@ -35,13 +41,16 @@ export function fitsList(name: string, list: string): boolean {
   return fitting.length > 0 && !fitting.some((pattern) => pattern.startsWith('!'));
 }
 
-/** The host and the port of `[HOST]:PORT`. Any other name has no port. */
+/** Splits `[HOST]:PORT` into host and port. A name in any other format has no port. */
 function partsOf(name: string): { readonly host: string; readonly port: string | undefined } {
   const [, host = name, port] = /^\[(.+)\]:(\d+)$/.exec(name) ?? [];
   return { host, port };
 }
 
-/** The names of a line are one server. A pattern stands for many, so it is no alias of the others. */
+/**
+ * Returns the servers on one line. All plain names on the line are aliases of one server. Each pattern counts
+ * as a separate server, because it can match many hosts.
+ */
 function serversIn(line: string): readonly Names[] {
   const excluded = line.split(',').filter((name) => name.startsWith('!'));
   const names = line.split(',').filter((name) => name !== '' && !name.startsWith('!'));
@@ -52,26 +61,38 @@ function serversIn(line: string): readonly Names[] {
   return aliases.length === 0 ? patterns : [aliases, ...patterns];
 }
 
-/** Only IPv6 has colons. */
+/** Matches an IPv4 or IPv6 address. Any host with a colon is an IPv6 address. */
 const IP_ADDRESS = /^\d+(?:\.\d+){3}$|:/;
 
 const withoutAddresses = (names: Names): Names =>
   names.filter((name) => !IP_ADDRESS.test(partsOf(name).host));
 
-/** The names that tell a server from others. Addresses count only if it has no other name: they change, and networks reuse them. */
+/**
+ * Returns the names that identify a server. IP addresses are used only if the server has no other name,
+ * because addresses change and different networks reuse them.
+ */
 const identityOf = (names: Names): Names =>
   withoutAddresses(names).length > 0 ? withoutAddresses(names) : names;
 
-/** The order in which a line comes after every line that it could repeat. */
+/**
+ * Sorts lines so that each comes after every line whose names it could be repeating: plain names before
+ * hashed names, and longer lists first.
+ */
 const longestFirst = (a: Names, b: Names): number =>
   Number(a.some(isHashed)) - Number(b.some(isHashed)) ||
   withoutAddresses(b).length - withoutAddresses(a).length ||
   b.length - a.length;
 
-/** The most hashes that are computed for the lines of one key. Beyond that, each hashed name is another server. */
+/**
+ * The maximum number of hashes to compute for the lines of one key. If more would be needed, each hashed name
+ * counts as a separate server.
+ */
 const MAX_HASHES = 64 * 64;
 
-/** Returns the function that gives equal texts for equal names: the lower case, also of what a hash hides. */
+/**
+ * Returns a function that normalises a name for comparison. It converts the name to lower case, and replaces
+ * a hashed name with its plain name if that is among `names`.
+ */
 function spellingAmong(names: Names): (name: string) => string {
   const plain = [...new Set(names.filter((name) => !isHashed(name)).map((name) => name.toLowerCase()))];
   const hashed = names.filter(isHashed);
@@ -82,11 +103,14 @@ function spellingAmong(names: Names): (name: string) => string {
 
 interface KnownServer {
   readonly at: number;
-  /** Its names as they were first written, by their spelling. */
+  /** The server's names as they were first written, keyed by their normalised form. */
   readonly names: Map<string, string>;
 }
 
-/** The servers of the lines of one key, in their order. A line that only repeats names of a longer one is that server again. */
+/**
+ * Groups the lines of one host key into servers, in the order of the file. A line that only repeats names
+ * from a longer line is the same server.
+ */
 export function serversOf(lines: readonly string[]): readonly Names[] {
   const entries = lines.flatMap(serversIn).map((names, at) => ({ names, at }));
   const spell = spellingAmong(entries.flatMap(({ names }) => names));
@@ -109,19 +133,22 @@ export function serversOf(lines: readonly string[]): readonly Names[] {
   return [...servers].sort((a, b) => a.at - b.at).map(({ names }) => [...names.values()]);
 }
 
-/** The same for a key of the file. Only such a key may be asked for, because each answer is kept. */
+/**
+ * Like {@link serversOf}, for a host key in `known_hosts`. Call it only for keys that are in the file,
+ * because every result stays in the cache.
+ */
 export const serversOfKey = memoized((hosts: Hosts, fingerprint: string): readonly Names[] =>
   serversOf(hosts.get(fingerprint)!.split(' ')),
 );
 
-/** The ports at which these lines have `host`. `undefined` stands for the default port. */
+/** Returns the ports at which these lines list `host`. The default port is returned as undefined. */
 function portsOf(host: string, lines: string): readonly (string | undefined)[] {
   const entries = lines.split(/[ ,]/).map(partsOf);
   const ports = entries.filter((each) => each.port && fitsList(host, each.host)).map(({ port }) => port);
   return lines.split(' ').some((line) => fitsList(host, line)) ? [undefined, ...ports] : ports;
 }
 
-/** Whether the file has the key `fingerprint` at every port at which it has `host`. */
+/** Whether the key `fingerprint` is listed for `host` at every port at which the file lists that host. */
 const isAtEveryPort = memoized((hosts: Hosts, fingerprint: string, host: string): boolean => {
   const own = new Set(portsOf(host, hosts.get(fingerprint) ?? ''));
   return [...hosts].every(
@@ -129,7 +156,10 @@ const isAtEveryPort = memoized((hosts: Hosts, fingerprint: string, host: string)
   );
 });
 
-/** Each host costs a pass over the whole file. A key with more of them has its names only with their ports. */
+/**
+ * The maximum number of hosts with ports that are checked for one key, because each check scans the whole
+ * file. If a key has more, rules must name these hosts with their ports.
+ */
 const MAX_HOSTS_WITH_PORTS = 64;
 
 const hasFewPorts = memoized((hosts: Hosts, fingerprint: string): boolean => {
@@ -137,7 +167,10 @@ const hasFewPorts = memoized((hosts: Hosts, fingerprint: string): boolean => {
   return new Set(entries.filter(({ port }) => port).map(({ host }) => host)).size <= MAX_HOSTS_WITH_PORTS;
 });
 
-/** The host of each `[HOST]:PORT` among `names`, unless it could mean a server with another key at another port. */
+/**
+ * Returns the bare host of each `[HOST]:PORT` in `names`, so that rules can omit the port. A host is left out
+ * if it could also refer to a server with a different key at another port.
+ */
 export const withoutPorts = (names: Names, fingerprint: string, hosts: Hosts): Names =>
   [...new Set(names.map((name) => partsOf(name).host))].filter(
     (host) =>

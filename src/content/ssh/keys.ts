@@ -1,25 +1,28 @@
-/** The public key inside an SSH certificate: its types, and what approvers read of it. */
+/** Parses the public key inside an SSH certificate, and describes it for approvers. */
 import { bytesToBigint, concatBytes } from '../../core/bytes.js';
 import { refusal, utf8 } from '../kind.js';
 import { type Fields, fingerprintOf, string } from './wire.js';
 
 export interface PublicKey {
-  /** The key without its certificate, as a `.pub` file has it. */
+  /** The encoded key without its certificate, as in a `.pub` file. */
   readonly blob: Uint8Array;
-  /** Type, size and fingerprint. */
+  /** The description for approvers: type, size and fingerprint. */
   readonly words: string;
-  /** What a weak key is called. */
+  /** A description of the key's weakness. Undefined if the key is not weak. */
   readonly weakness: string | undefined;
 }
 
 interface KeyType {
-  /** What the type is called outside a certificate. */
+  /** The name of the key type when it is used without a certificate. */
   readonly name: string;
-  /** Whether each field of a key is well formed. */
+  /** One validation function for each field of the key. */
   readonly fields: readonly ((field: Uint8Array) => boolean)[];
 }
 
-/** The longest modulus that OpenSSH takes has 16,384 bits. Another spelling of a number would give another fingerprint. */
+/**
+ * Whether a field is a positive mpint of at most 16,384 bits, the largest modulus that OpenSSH accepts. The
+ * encoding must be minimal, because another encoding of the same number would give a different fingerprint.
+ */
 const isNumber = (field: Uint8Array): boolean =>
   field.length > 0 && field.length <= 2049 && field[0]! < 0x80 && (field[0]! > 0 || (field[1] ?? 0) >= 0x80);
 const isEdwards = (field: Uint8Array): boolean => field.length === 32;
@@ -38,17 +41,17 @@ const TYPES: readonly KeyType[] = [
   { name: 'sk-ecdsa-sha2-nistp256@openssh.com', fields: [...onCurve(256), isApplication] },
 ];
 
-/** The end of the name of every type of certificate. */
+/** The suffix of every certificate type name. */
 export const CERTIFIED = '-cert-v01@openssh.com';
 
-/** The types of keys by the types of their certificates. */
+/** The key types, keyed by the name of their certificate type. */
 export const KEY_TYPES: ReadonlyMap<string, KeyType> = new Map(
   TYPES.map((type) => [type.name.replace('@openssh.com', '') + CERTIFIED, type]),
 );
 
 const LEAST_RSA_BITS = 2048;
 
-/** Takes the fields of a key. Throws `CONTENT` unless they are well formed. */
+/** Reads the fields of a public key from `fields`. Throws `CONTENT` unless they are well-formed. */
 export function takeKey({ name, fields: checks }: KeyType, fields: Fields): PublicKey {
   const parts = checks.map(() => fields.string());
   if (!checks.every((isSound, at) => isSound(parts[at]!)))

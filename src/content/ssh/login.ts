@@ -1,9 +1,11 @@
 /**
- * An SSH login with a key or its certificate (RFC 4252 §7). OpenSSH's host-bound method names the server, and no other server takes
- * the signature. The plain method names only a session, and is grave.
+ * Decodes an SSH login with a key or its certificate (RFC 4252 §7). With OpenSSH's host-bound method, the
+ * signed data includes the server's key, so no other server accepts the signature. With the plain method, the
+ * signed data identifies only a session, so the login has the risk flag `unbound-logins`.
  *
- * A plain login may come with a claim: a server's signature on the session, from `session-bind@openssh.com`. Every signer verifies
- * the claim. It is no proof, because whoever has that server's key can sign the session of another server.
+ * A plain login may come with a claim, which is a server's signature on the session id (from
+ * `session-bind@openssh.com`). Every party verifies the claim. It does not prove which server the login is
+ * for, because anyone who has that server's host key can sign the session id of another server.
  */
 import { concatBytes, equalBytes, toHex } from '../../core/bytes.js';
 import { quoted, visible } from '../../core/untrusted.js';
@@ -27,11 +29,14 @@ import { algorithmOf, Fields, fingerprintOf, keyBlob, string, unreadable } from 
 const USERAUTH_REQUEST = 50;
 const PLAIN = 'publickey';
 const HOSTBOUND = 'publickey-hostbound-v00@openssh.com';
-/** The id of a session is a hash, at least one of SHA-1. */
+/** The minimum length of a session id. The id is a hash, and the shortest hash in use is SHA-1. */
 const LEAST_SESSION_BYTES = 20;
 
 export const SESSION_BIND = 'session-bind@openssh.com';
-/** The first bytes of a login with a claim. The last one begins a length, where a login has its type. */
+/**
+ * The prefix of a login with a claim. Its last byte, 0, is the start of the next length field. A login
+ * without a claim has its message number at that position, so the two cannot be confused.
+ */
 const CLAIMED = concatBytes(string(SESSION_BIND), Uint8Array.of(0));
 
 export interface Login {
@@ -40,17 +45,17 @@ export interface Login {
   readonly algorithm: string;
   /** The user's key or certificate. */
   readonly key: Uint8Array;
-  /** The server's key or certificate; `undefined` in the plain method. */
+  /** The server's key or certificate. Undefined for the plain method. */
   readonly hostKey: Uint8Array | undefined;
 }
 
-/** A server's key, and its signature on the id of a session. */
+/** A server's host key, and its signature on the session id. */
 export interface Claim {
   readonly hostKey: Uint8Array;
   readonly signature: Uint8Array;
 }
 
-/** Throws `CONTENT` for other bytes than those that a client signs to log in. */
+/** Parses the data that an SSH client signs to log in. Throws `CONTENT` for any other bytes. */
 export function parseLogin(message: Uint8Array): Login {
   const fields = new Fields(message);
   const session = fields.string();
@@ -66,7 +71,7 @@ export function parseLogin(message: Uint8Array): Login {
   return { session, user, algorithm, key, hostKey };
 }
 
-/** The message of a plain login with a claim. Only `login` is signed. */
+/** Builds the message for a plain login with a claim. Only the `login` part is signed. */
 export const withClaim = (login: Uint8Array, { hostKey, signature }: Claim): Uint8Array =>
   concatBytes(...[SESSION_BIND, hostKey, signature, login].map(string));
 
@@ -78,7 +83,8 @@ function withoutClaim(message: Uint8Array): { readonly signed: Uint8Array; reado
   const fields = new Fields(message.subarray(CLAIMED.length - 1));
   const [hostKey, signature, signed] = [fields.string(), fields.string(), fields.string()];
   fields.end();
-  // `readContent` has checked only the beginning of the claim.
+  // Repeat the check of `readContent` for the signed part. That function saw only the start of the whole
+  // message, which is the claim.
   if (startsLikeToken(signed))
     throw refusal(
       'the login could be mistaken for a message of type jwt',
@@ -108,7 +114,10 @@ export function readLogin(message: Uint8Array, context: Context): Reading {
   };
 }
 
-/** Checks that the login is with the key that signs. Returns the fields of its certificate, which the server judges. */
+/**
+ * Checks that the login uses the signing key. If the login uses a certificate, returns the certificate's
+ * display fields. The certificate is not verified here, because the server does that.
+ */
 function readUserKey({ algorithm, key }: Login, context: Context): readonly Field[] {
   const own = algorithmOf(publicKeyOf(context));
   const certificate = algorithm === own + CERTIFIED ? parseCertificate(key) : undefined;
@@ -129,7 +138,7 @@ function readUserKey({ algorithm, key }: Login, context: Context): readonly Fiel
   ];
 }
 
-/** What a login tells of its server. `words` end the summary. */
+/** The decoded information about the server of a login. `words` is the end of the summary. */
 type Place = Pick<Reading, 'fields' | 'facts' | 'grave'> & { readonly words: string };
 
 const UNBOUND: Place = {

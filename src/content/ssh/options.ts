@@ -1,19 +1,22 @@
-/** The critical options and the extensions of an SSH certificate. Both are lists of names, some with a value. */
+/**
+ * Parses the critical options and the extensions of an SSH certificate. Both are lists of names, some of
+ * which have a value.
+ */
 import { quoted } from '../../core/untrusted.js';
 import { refusal, utf8 } from '../kind.js';
 import { malformed } from './certificate-fields.js';
 import { Fields } from './wire.js';
 
-/** Values by their names, in the order of the certificate. A flag has no value. */
+/** Option values by name, in the order of the certificate. The value of a flag is undefined. */
 export type Options = ReadonlyMap<string, string | undefined>;
 
 export const FORCE_COMMAND = 'force-command';
 export const SOURCE_ADDRESS = 'source-address';
 
-/** The critical options of OpenSSH. Each takes rights away. */
+/** The critical options that OpenSSH defines. Each of them restricts what the certificate allows. */
 export const USUAL_CRITICAL_OPTIONS: readonly string[] = [FORCE_COMMAND, SOURCE_ADDRESS, 'verify-required'];
 
-/** The extensions that ssh-keygen gives a user unless it is told otherwise. */
+/** The extensions that ssh-keygen adds to a user certificate by default. */
 export const USUAL_EXTENSIONS: readonly string[] = [
   'permit-X11-forwarding',
   'permit-agent-forwarding',
@@ -24,14 +27,17 @@ export const USUAL_EXTENSIONS: readonly string[] = [
 
 const MAX_OPTIONS = 64;
 
-/** `title` is what one of them is called. Throws `CONTENT` for a list that servers could read in different ways. */
+/**
+ * Parses a list of options. `title` names an item in error messages. Throws `CONTENT` if servers could
+ * interpret the list in different ways.
+ */
 export function parseOptions(bytes: Uint8Array, title: string): Options {
   const fields = new Fields(bytes, malformed);
   const options = new Map<string, string | undefined>();
   while (fields.left > 0) {
     const [name, data] = [fields.text(), fields.string()];
     const refuse = (what: string, hint: string) => refusal(`the ${title} ${quoted(name, 60)} ${what}`, hint);
-    // Facts have `=` between name and value.
+    // A name must not contain `=`, because the decoded fields use it to separate name and value.
     if (!/^[!-<>-~]+$/.test(name))
       throw refuse('has no usual name', 'write names in ASCII, without spaces and =');
     if (options.has(name)) throw refuse('occurs twice', 'give each option once');
@@ -46,13 +52,16 @@ export function parseOptions(bytes: Uint8Array, title: string): Options {
   return options;
 }
 
-/** A value stands in a string of its own. */
+/**
+ * Decodes the data of an option, which must be exactly one nested SSH string with UTF-8 text and no NUL.
+ * Returns undefined otherwise.
+ */
 function textIn(data: Uint8Array): string | undefined {
   if (data.length < 4 || new Fields(data).uint32() !== data.length - 4) return undefined;
   const text = utf8(data.subarray(4));
   return text?.includes('\0') ? undefined : text;
 }
 
-/** Each option as `ssh-keygen -O` takes it: `name`, or `name=value`. */
+/** Formats each option in the syntax of `ssh-keygen -O`: `name` or `name=value`. */
 export const optionTexts = (options: Options): string[] =>
   Array.from(options, ([name, value]) => (value === undefined ? name : `${name}=${value}`));

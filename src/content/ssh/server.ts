@@ -1,4 +1,4 @@
-/** The server of an SSH login, named by its key or by its certificate. */
+/** Identifies the server of an SSH login by its host key or host certificate. */
 import { printable, visible } from '../../core/untrusted.js';
 import type { Facts, Field } from '../kind.js';
 import { type Certificate, issuedCertificate, validityText } from './certificate-fields.js';
@@ -16,14 +16,17 @@ import { isSignatureOf } from './verify.js';
 import { Fields, fingerprintOf } from './wire.js';
 
 export interface Server extends Pick<Facts, 'servers'> {
-  /** See `Facts.host`. */
+  /** The decoded field `host`. See `Facts.host`. */
   readonly host: string;
-  /** For summaries. */
+  /** The description of the server for a summary. */
   readonly words: string;
   readonly fields: readonly Field[];
 }
 
-/** `title` is what the fields call the server. */
+/**
+ * Looks up the server that has `hostKey` in the known hosts. `title` is the name of the server's display
+ * field.
+ */
 export function serverOf(hostKey: Uint8Array, title: string, hosts: Hosts = new Map()): Server {
   const certificate = issuedCertificate(hostKey);
   const key = certificate?.holder.blob ?? hostKey;
@@ -45,7 +48,8 @@ export function serverOf(hostKey: Uint8Array, title: string, hosts: Hosts = new 
       words: `an unknown server, ${fingerprint}`,
       fields: [{ name: title, value: 'not among the known hosts' }, ...keyFields],
     };
-  // The fingerprint of a shared key is no name of one server: a rule's author may not know of the others.
+  // Rules may name the server by its fingerprint only if a single server has this key. If the key is shared,
+  // the author of the rule may not know about the other servers.
   const own = servers.length === 1 && !servers[0]!.some(isHostPattern) ? [fingerprint] : [];
   const first = lines.find((line) => !isHashed(line)) ?? certified[0];
   const isShared = servers.length > 1 && new Set(entries).size > 1;
@@ -62,7 +66,7 @@ export function serverOf(hostKey: Uint8Array, title: string, hosts: Hosts = new 
 
 const HASHED = 'a server with a hashed name';
 
-/** A summary names so many servers. The fields have all. */
+/** The maximum number of servers that a summary names. The display fields list all of them. */
 const MAX_NAMED = 3;
 
 function wordsOf(texts: readonly string[]): string {
@@ -72,7 +76,10 @@ function wordsOf(texts: readonly string[]): string {
   return `ANY of ${texts.length} servers that share a host key: ${named.join(' or ')}${more}`;
 }
 
-/** Anybody can write any name into a certificate, so only those of a known authority are shown. */
+/**
+ * Returns the display field for a host certificate. Its details are shown only if a known CA has signed it,
+ * because anybody can create a certificate with any content.
+ */
 const certificateField = (certificate: Certificate, isCertified: boolean): Field => ({
   name: 'server certificate',
   value: isCertified
@@ -80,7 +87,10 @@ const certificateField = (certificate: Certificate, isCertified: boolean): Field
     : 'by no known authority for its names',
 });
 
-/** The principals for which an authority of the known hosts has signed, and may sign. */
+/**
+ * Returns the principals of a host certificate that a CA from the known hosts has signed and is trusted to
+ * sign.
+ */
 function certifiedNames(certificate: Certificate, hosts: Hosts): Names {
   const { type, authority, content, signature, principals, criticalOptions } = certificate;
   const fingerprint = fingerprintOf(authority);
@@ -88,9 +98,10 @@ function certifiedNames(certificate: Certificate, hosts: Hosts): Names {
   if (lists === undefined || hosts.has(`@revoked ${fingerprint}`)) return [];
   if (type !== 'host' || criticalOptions.length > 0 || signature === undefined) return [];
   if (!isSignatureOf(authority, content, signature)) return [];
-  // OpenSSH takes no certificate that is signed with SHA-1.
+  // OpenSSH rejects certificates that are signed with SHA-1.
   if (new Fields(signature).text() === 'ssh-rsa') return [];
-  // A name that looked like a fingerprint would meet the rules for another server.
+  // Accept only host names and IP addresses. A principal that looked like a fingerprint could match the rules
+  // for another server.
   const isHostName = (name: string): boolean => /^(?:[\w.-]{1,253}|[\da-f:]{2,39})$/.test(name);
   return principals.filter((name) => isHostName(name) && lists.some((list) => fitsList(name, list)));
 }

@@ -1,6 +1,6 @@
 /**
- * Verifies the signature of an SSH server or authority: RSA (RFC 4253 §6.6, RFC 8332), ECDSA (RFC 5656 §3.1), Ed25519 (RFC 8709), and
- * OpenSSH's certificates and security keys (PROTOCOL.certkeys, PROTOCOL.u2f).
+ * Verifies the signature of an SSH server or CA. Supports RSA (RFC 4253 §6.6, RFC 8332), ECDSA (RFC 5656
+ * §3.1), Ed25519 (RFC 8709), and OpenSSH's certificates and security keys (PROTOCOL.certkeys, PROTOCOL.u2f).
  */
 import { createPublicKey, type JsonWebKey, verify } from 'node:crypto';
 import { bigintToBytes, bytesToBigint, concatBytes } from '../../core/bytes.js';
@@ -20,10 +20,12 @@ const RSA_HASHES: ReadonlyMap<string, string> = new Map([
   ['rsa-sha2-256', 'sha256'],
   ['rsa-sha2-512', 'sha512'],
 ]);
-/** The sizes that OpenSSH takes. A longer modulus or exponent would keep the daemon busy. */
+/**
+ * The RSA sizes that OpenSSH accepts. Verification with a longer modulus or exponent could block the daemon.
+ */
 const RSA_BYTES = { least: 128, most: 2048, exponent: 8 };
 
-/** A key and a signature, as Node.js takes them. */
+/** A key and a signature in the formats that Node.js verifies. */
 interface Check {
   readonly key: JsonWebKey;
   readonly hash: string | null;
@@ -31,15 +33,15 @@ interface Check {
 }
 
 /**
- * Whether `signature` is one of `signer` on `data`. False also for what cannot be read. Of a certificate only the key counts:
- * the caller judges who has issued it.
+ * Whether `signature` is a valid signature on `data` by `signer`. Returns false for malformed input. If
+ * `signer` is a certificate, only its key is used, and the caller must check the issuer.
  */
 export function isSignatureOf(signer: Uint8Array, data: Uint8Array, signature: Uint8Array): boolean {
   try {
     const [key, signed] = [new Fields(signer), new Fields(signature)];
     const named = key.text();
     const isCertificate = named.endsWith(CERTIFIED);
-    if (isCertificate) key.string(); // The nonce.
+    if (isCertificate) key.string(); // Skip the nonce.
     const type = named.replace(CERTIFIED, '').replace(/@openssh\.com$/, '');
     const algorithm = signed.text().replace(/@openssh\.com$/, '');
     if (type === 'ssh-rsa' ? !RSA_HASHES.has(algorithm) : algorithm !== type) return false;
@@ -66,7 +68,7 @@ function rsaCheck(hash: string, key: Fields, signature: Uint8Array): Check | und
   const [e, n] = [withoutZeros(key.string()), withoutZeros(key.string())];
   if (n.length < RSA_BYTES.least || n.length > RSA_BYTES.most || e.length > RSA_BYTES.exponent)
     return undefined;
-  // Some servers leave out the zeros before a signature.
+  // Restore the leading zeros of the signature, which some servers omit.
   const whole = concatBytes(new Uint8Array(n.length - signature.length), signature);
   return { key: { kty: 'RSA', n: base64url(n), e: base64url(e) }, hash, signature: whole };
 }
@@ -84,7 +86,10 @@ function ecdsaCheck(algorithm: string, key: Fields, signature: Uint8Array): Chec
   return { key: { kty: 'EC', crv, x, y }, hash, signature: concatBytes(r!, s!) };
 }
 
-/** What a security key signs in the place of `data`: its application, a byte of flags, four of a counter, and the data. */
+/**
+ * Returns the data that a security key signs instead of `data`: the hash of its application, one byte of
+ * flags, a four-byte counter, and the hash of `data`.
+ */
 function bySecurityKey(key: Fields, signed: Fields, data: Uint8Array): Uint8Array {
   const state = Uint8Array.from({ length: 5 }, () => signed.byte());
   return concatBytes(sha256(key.string()), state, sha256(data));

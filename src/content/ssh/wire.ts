@@ -1,4 +1,7 @@
-/** The fields of SSH's messages (RFC 4251 §5), and keys and signatures in that form: on P-256 (RFC 5656 §3.1) and Ed25519 (RFC 8709). */
+/**
+ * SSH's binary encoding (RFC 4251 §5), and the encoding of keys and signatures for P-256 (RFC 5656 §3.1) and
+ * Ed25519 (RFC 8709).
+ */
 
 import { createHash, ECDH } from 'node:crypto';
 import { bytesToBigint, concatBytes } from '../../core/bytes.js';
@@ -8,10 +11,10 @@ import { refusal, utf8 } from '../kind.js';
 const ECDSA = 'ecdsa-sha2-nistp256';
 const ED25519 = 'ssh-ed25519';
 
-/** The type of a public key of 33 bytes, which is also that of its signatures. */
+/** Returns the SSH algorithm name for a 33-byte public key. Keys and signatures use the same name. */
 export const algorithmOf = (publicKey: Uint8Array): string => (isOnEd25519(publicKey) ? ED25519 : ECDSA);
 
-/** A text or bytes with the length before them. */
+/** Encodes a text or bytes as an SSH string, which has a length prefix. */
 export function string(value: string | Uint8Array): Uint8Array {
   const bytes = typeof value === 'string' ? new TextEncoder().encode(value) : value;
   return concatBytes(uint32(bytes.length), bytes);
@@ -23,21 +26,24 @@ export function uint32(value: number): Uint8Array {
   return bytes;
 }
 
-/** A positive integer of big-endian bytes: as few as possible, and a zero before a high bit (mpint). */
+/**
+ * Encodes a positive big-endian integer as an mpint. Leading zeros are removed, and one zero byte is added if
+ * the high bit is set.
+ */
 function integer(bytes: Uint8Array): Uint8Array {
   const first = bytes.findIndex((byte) => byte !== 0);
   const digits = bytes.subarray(first);
   return string(digits[0]! >= 0x80 ? concatBytes(Uint8Array.of(0), digits) : digits);
 }
 
-/** A public key, given in 33 bytes. */
+/** Encodes a 33-byte public key in SSH's format. */
 export function keyBlob(publicKey: Uint8Array): Uint8Array {
   if (isOnEd25519(publicKey)) return concatBytes(string(ED25519), string(publicKey.subarray(1)));
   const point = ECDH.convertKey(publicKey, 'prime256v1', undefined, undefined, 'uncompressed') as Buffer;
   return concatBytes(...[ECDSA, 'nistp256', new Uint8Array(point)].map(string));
 }
 
-/** A signature of the key `publicKey`, given in 64 bytes. */
+/** Encodes a 64-byte signature by `publicKey` in SSH's format. */
 export function signatureBlob(publicKey: Uint8Array, compact: Uint8Array): Uint8Array {
   const body = isOnEd25519(publicKey)
     ? compact
@@ -55,14 +61,16 @@ export const unreadable = (): Error =>
     'ask for a login, or a signature of git or ssh-keygen -Y; sign certificates as type ssh-certificate',
   );
 
-/** Takes fields off the beginning of a message. Throws `fault()` for a field that is not there. */
+/**
+ * Reads the fields of an SSH message one after another. Throws the error from `fault` if a field is missing.
+ */
 export class Fields {
   constructor(
     private rest: Uint8Array,
     private readonly fault: () => Error = unreadable,
   ) {}
 
-  /** How many bytes have not been taken. */
+  /** The number of unread bytes. */
   get left(): number {
     return this.rest.length;
   }
@@ -84,7 +92,10 @@ export class Fields {
     return this.#take(this.uint32());
   }
 
-  /** UTF-8 without control characters, which programs cut off or skip. */
+  /**
+   * Reads a UTF-8 string. Rejects control characters, because other software may skip them or cut the string
+   * there.
+   */
   text(): string {
     const text = utf8(this.string());
     if (text === undefined || /\p{Cc}/u.test(text)) throw this.fault();

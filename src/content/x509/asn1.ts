@@ -1,4 +1,7 @@
-/** The ASN.1 library, and how a value is read with it so that nothing is overlooked. */
+/**
+ * Loads the ASN.1 library, and parses values with it in a way that cannot silently skip any part of the
+ * input.
+ */
 
 import { equalBytes } from '../../core/bytes.js';
 import { refusal } from '../kind.js';
@@ -16,7 +19,10 @@ export const loadAsn1 = async (): Promise<Asn1> => ({
   ...(await loadAsn1X509()),
 });
 
-/** Enough for thousands of names. The library can take 350 bytes of memory for each byte. */
+/**
+ * The maximum size of DER input. It is enough for thousands of names. The limit is needed because the library
+ * can use 350 bytes of memory for each input byte.
+ */
 export const MAX_BYTES = 128 * 1024;
 
 export function checkSize(der: Uint8Array, what: string): void {
@@ -25,8 +31,8 @@ export function checkSize(der: Uint8Array, what: string): void {
 }
 
 /**
- * `der` as a value of `type`. Throws `CONTENT` unless it is the one encoding of it: what the library has overlooked is
- * missing when it writes the value again.
+ * Parses `der` as a value of `type`. The value is serialised again and must give the same bytes, or `CONTENT`
+ * is thrown. This rejects non-canonical encodings, and detects any part that the library has skipped.
  */
 export function exactly<T>({ AsnConvert }: Asn1, der: Uint8Array, type: new () => T, what: string): T {
   checkSize(der, what);

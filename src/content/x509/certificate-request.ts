@@ -1,4 +1,7 @@
-/** `certificate-request`: the CertificationRequestInfo (RFC 2986 §4.1) by which this key asks for a certificate of itself. */
+/**
+ * The message type `certificate-request`: an unsigned CSR for the signing key itself, as a
+ * CertificationRequestInfo (RFC 2986 §4.1).
+ */
 
 import { element } from '../../core/der.js';
 import { countOf, type Kind, one, refusal, sha256 } from '../kind.js';
@@ -24,14 +27,20 @@ const REQUEST = 'the request';
 const ATTRIBUTES_TAG = 0xa0;
 const MAX_VALUES = 1000;
 
-/** The attributes that ask for extensions: that of PKCS #9, and Microsoft's older one. */
+/** The attributes that request extensions: the one from PKCS #9, and Microsoft's older one. */
 const EXTENSION_REQUESTS = ['1.2.840.113549.1.9.14', '1.3.6.1.4.1.311.2.1.14'];
 
-/** Whoever knows the password can enrol with the CA, or revoke. Approvers need only know that there is one. */
+/**
+ * Hides the challenge password, because anyone who knows it can enrol with the CA or revoke the certificate.
+ * Approvers only need to know that the CSR has one.
+ */
 const password: Reader = (given) =>
   saying(given, `a secret of ${countOf([...textIn(given.der, given.what)].length, 'character')}, not shown`);
 
-/** The other attributes that are known here. Microsoft's pairs of names and values are not: they can ask for any name. */
+/**
+ * The other known attributes. Microsoft's name-value pairs are deliberately missing, so that they get a risk
+ * flag: they can request any name.
+ */
 const ATTRIBUTES: Readers = {
   '1.2.840.113549.1.9.2': ['unstructured name', asName('unstructuredName')],
   '1.2.840.113549.1.9.7': ['challenge password', password],
@@ -54,7 +63,7 @@ export const certificateRequest: Kind = {
     const parts = membersOf(elementOf(message, REQUEST), REQUEST);
     const attributes = parts[3];
     if (parts.length !== 4 || attributes?.tag !== ATTRIBUTES_TAG) throw notDer(REQUEST);
-    // The library reads all but the attributes.
+    // Let the library parse everything except the attributes, which are decoded separately below.
     const rest = element(
       TAGS.sequence,
       ...parts.slice(0, 3).map(({ whole }) => whole),
@@ -71,7 +80,8 @@ export const certificateRequest: Kind = {
     const { extensions, statements } = readAttributes(asn1, attributes.content);
     const holder = holderOf(asn1, content.subject, extensions, statements);
     const { names, ca, grave } = holder;
-    // A request that names no purpose leaves the choice to the CA. A request that names a template has chosen.
+    // Unlike in a certificate, a missing purpose does not mean `any` here, because the CA then chooses the
+    // purposes. A template counts as a purpose, because it determines that choice.
     const purposes = new Set([
       ...holder.purposes,
       ...holder.usages,
@@ -87,7 +97,10 @@ export const certificateRequest: Kind = {
   },
 };
 
-/** The extensions that are asked for, and what the other attributes say. */
+/**
+ * Decodes the attributes of a CSR. Returns the DER of the requested extensions, and the decoded form of all
+ * other attributes.
+ */
 function readAttributes(asn1: Asn1, attributes: Uint8Array) {
   const values = elementsIn(attributes, REQUEST).flatMap((attribute) => {
     const [id, set, ...others] = membersOf(attribute, REQUEST);
@@ -103,7 +116,8 @@ function readAttributes(asn1: Asn1, attributes: Uint8Array) {
       'use fewer attributes',
     );
   const [list, ...otherLists] = values.filter(({ type }) => EXTENSION_REQUESTS.includes(type));
-  // A CA reads one list only, so a second list could show a limit that the CA never sees.
+  // A CA uses only one list of extensions. A second list could show approvers a restriction that the CA
+  // ignores.
   if (otherLists.length > 0)
     throw refusal('the request has two lists of extensions', 'ask for all extensions in one attribute');
   const statements = values

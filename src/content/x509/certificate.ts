@@ -1,4 +1,15 @@
-/** `certificate`: the TBSCertificate (RFC 5280 §4.1) that a CA signs with ECDSA and SHA-256. */
+/**
+ * The message type `certificate`: the TBSCertificate (RFC 5280 §4.1) that a CA signs with ECDSA and SHA-256.
+ *
+ * This folder decodes the four X.509 message types. The other three are in `certificate-request.ts`, `crl.ts`
+ * and `ocsp.ts`.
+ *
+ * - `holder.ts` collects the names and permissions of a certificate's subject, using `names.ts`,
+ *   `purposes.ts` and the table in `extensions.ts`.
+ * - `revocation.ts` has the parts that CRLs and OCSP responses share.
+ * - `asn1.ts`, `values.ts` and `cursor.ts` parse DER.
+ * - `forms.ts` has the input formats and the signed forms.
+ */
 import type { TBSCertificate } from '@peculiar/asn1-x509';
 import { toHex } from '../../core/bytes.js';
 import { type DerElement, element, sequenceOf } from '../../core/der.js';
@@ -14,9 +25,11 @@ import { ANY_PURPOSE, purposesText, templatePurpose } from './purposes.js';
 import { elementOf, isShortest, membersOf, notDer, TAGS } from './values.js';
 
 const [V1, V3] = [0, 2];
-/** RFC 5280 allows 20 bytes. Some CAs have issued a few more. */
+/**
+ * RFC 5280 limits serial numbers to 20 bytes. Longer ones are accepted, because some CAs have issued them.
+ */
 const [REGULAR_SERIAL_BYTES, MAX_SERIAL_BYTES] = [20, 64];
-/** The tag of the extensions, which stand last. */
+/** The tag of the extensions, which are the last member of a certificate. */
 const EXTENSIONS = 0xa3;
 const UNIQUE_IDS = [
   [0x82, 'holder unique id'],
@@ -48,7 +61,8 @@ export const certificate: Kind = {
     const purposes = new Set([
       ...(holder.purposes.length > 0 ? holder.purposes : [ANY_PURPOSE]),
       ...holder.usages,
-      // Windows takes the holder of this template for a server of Kerberos. Other templates are labels in a certificate.
+      // Windows accepts a certificate with this template as a Kerberos server, so the template counts as a
+      // purpose. In an issued certificate, all other templates are only labels.
       ...holder.templates.filter((name) => /DomainController/i.test(name)).map(templatePurpose),
     ]);
     const title = holder.isPrecertificate ? 'precertificate' : 'certificate';
@@ -77,7 +91,10 @@ export const certificate: Kind = {
   },
 };
 
-/** The DER of the extensions, the unique identifiers, and all else as the library reads it. */
+/**
+ * Splits a certificate into the DER of its extensions, its unique identifiers, and the remaining content as
+ * parsed by the library.
+ */
 function partsOf(asn1: Asn1, message: Uint8Array) {
   const what = 'the certificate';
   checkSize(message, what);
@@ -91,7 +108,10 @@ function partsOf(asn1: Asn1, message: Uint8Array) {
   return { content: exactly(asn1, rest, asn1.TBSCertificate, what), extensions, identifiers };
 }
 
-/** Before version 3, a certificate has no extension that could say that its holder is no CA. */
+/**
+ * Checks the version. A certificate before version 3 counts as a CA, because it has no extension that could
+ * say otherwise.
+ */
 function versionOf({ version }: TBSCertificate, extensions: Uint8Array | undefined): Statement {
   if (version === V3) return { fields: [] };
   if (!(version >= V1 && version < V3) || extensions !== undefined)
@@ -102,14 +122,20 @@ function versionOf({ version }: TBSCertificate, extensions: Uint8Array | undefin
   return { fields: [{ name: 'version', value: String(version + 1) }], caBy: `its version ${version + 1}` };
 }
 
-/** Takes the unique identifiers from the end of `parts`. No standard gives them a meaning. */
+/**
+ * Removes the unique identifiers from the end of `parts`. They are treated as unknown content, because no
+ * standard gives them a meaning.
+ */
 function takeIdentifiers(parts: DerElement[]): readonly Statement[] {
   return UNIQUE_IDS.flatMap(([tag, title]) =>
     parts.at(-1)?.tag === tag ? asOther({ title, der: parts.pop()!.content }) : [],
   );
 }
 
-/** Whether a date is before the year 100, which the library cannot read. Go writes the year 1 for a date that is not set. */
+/**
+ * Whether a date is before the year 100, which the library cannot parse. This happens in practice, because Go
+ * writes the year 1 for an unset date.
+ */
 const isAncient = ({ tag, content }: DerElement): boolean =>
   tag === GENERALIZED_TIME && Buffer.from(content).toString('latin1').startsWith('00');
 

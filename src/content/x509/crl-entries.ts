@@ -1,4 +1,7 @@
-/** The entries of a revocation list (RFC 5280 §5.1.2.6, §5.3), and how an approver reads few or very many of them. */
+/**
+ * Decodes the entries of a CRL (RFC 5280 §5.1.2.6, §5.3), and formats them for approvers, even if there are
+ * thousands.
+ */
 import { equalBytes, toHex } from '../../core/bytes.js';
 import { element } from '../../core/der.js';
 import { countOf, type Field, refusal, timeText } from '../kind.js';
@@ -28,24 +31,33 @@ export interface Entry {
   readonly at: number;
   readonly reason: string | undefined;
   readonly isPostdated: boolean;
-  /** Whether the entry names another issuer than the list, and so says nothing of this CA's certificates. */
+  /**
+   * Whether the entry names a different issuer than the CRL does. Such an entry does not revoke a certificate
+   * of this CA.
+   */
   readonly isForeign: boolean;
-  /** Whether it has an unknown critical extension. */
+  /** Whether the entry has an unknown critical extension. */
   readonly isUnusable: boolean;
-  /** All of the entry, on one line. */
+  /** The whole entry, formatted as one line. */
   readonly text: string;
 }
 
 export interface Entries {
-  /** Those that leave a certificate good come first, then the latest. */
+  /**
+   * The entries. Those that leave a certificate valid (removals and future revocations) come first. Within
+   * each group, the latest come first.
+   */
   readonly entries: readonly Entry[];
-  /** The other issuers that entries name by a number. */
+  /** The display fields for the other issuers. Entries refer to them by number. */
   readonly issuers: readonly Field[];
   readonly hasExtensions: boolean;
   readonly isOther: boolean;
 }
 
-/** Numbers the issuers of an indirect list. Each is read once, because the library is slow. */
+/**
+ * Assigns numbers to the issuers of an indirect CRL. Each issuer is parsed only once, because the library is
+ * slow.
+ */
 class Issuers {
   readonly fields: Field[] = [];
   readonly #titles = new Map<string, string>();
@@ -68,11 +80,14 @@ class Issuers {
   }
 }
 
-/** `list` is the content of `revokedCertificates`, and `own` the DER of the list's issuer. */
+/**
+ * Decodes the entries. `list` is the content of `revokedCertificates`, and `own` is the DER of the CRL's
+ * issuer name.
+ */
 export function readEntries(asn1: Asn1, list: Uint8Array, period: Period, own: Uint8Array): Entries {
   const ownNames = element(TAGS.sequence, element(tagged(4), own));
   const issuers = new Issuers(asn1);
-  /** An issuer holds for the entries after it, too. */
+  /** The current issuer. An issuer that one entry names also applies to the following entries. */
   let issuer: string | undefined;
   let isForeign = false;
   const readers: Readers = {
@@ -115,10 +130,16 @@ export function readEntries(asn1: Asn1, list: Uint8Array, period: Period, own: U
   return { entries, issuers: issuers.fields, hasExtensions, isOther };
 }
 
-/** So many entries get a field each. The rest share one, so that a console has no field for each of thousands. */
+/**
+ * The number of entries that get their own display field. The rest share one field, so that the console does
+ * not have to render thousands of fields.
+ */
 const SINGLE_FIELDS = 20;
 
-/** The first entries, each under `name`, and the rest. */
+/**
+ * Returns the display fields for the entries: `first` has one field called `name` for each of the first
+ * entries, and `rest` has one field for all others.
+ */
 export function entryFields(name: string, entries: readonly Entry[]): { first: Field[]; rest: Field[] } {
   const first = entries.slice(0, SINGLE_FIELDS).map(({ text }) => ({ name, value: text }));
   const others = entries.slice(SINGLE_FIELDS).map(({ text }) => text);
@@ -129,7 +150,7 @@ export function entryFields(name: string, entries: readonly Entry[]): { first: F
   };
 }
 
-/** How many certificates the entries name, and for which reasons. */
+/** Formats the number of entries, in total and for each revocation reason. */
 export function countsText(entries: readonly Entry[]): string {
   const counts = new Map<string, number>();
   for (const { reason = 'without a reason' } of entries) counts.set(reason, (counts.get(reason) ?? 0) + 1);

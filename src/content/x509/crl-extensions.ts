@@ -1,4 +1,4 @@
-/** The extensions of a whole revocation list that are known here (RFC 5280 §5.2, and Microsoft's). */
+/** The decoders for the known CRL-level extensions, from RFC 5280 §5.2 and from Microsoft. */
 import { bytesToBigint } from '../../core/bytes.js';
 import { element } from '../../core/der.js';
 import { visible } from '../../core/untrusted.js';
@@ -12,7 +12,7 @@ import { elementOf, flagsIn, isShortest, notDer, TAGS } from './values.js';
 export const DELTA = '2.5.29.27';
 export const SCOPE = '2.5.29.28';
 
-/** RFC 5280 §5.2.3 allows 20 bytes. */
+/** The maximum size of a CRL number. This is more lenient than RFC 5280 §5.2.3, which allows 20 bytes. */
 const MAX_NUMBER_BYTES = 64;
 
 function numberIn({ der, what }: Given): bigint {
@@ -21,13 +21,16 @@ function numberIn({ der, what }: Given): bigint {
   return bytesToBigint(content);
 }
 
-/** By their bits (RFC 5280 §4.2.1.13). */
+/** The names of the reason flags, by bit position (RFC 5280 §4.2.1.13). */
 const REASON_FLAGS = [
   ...['unused', 'keyCompromise', 'cACompromise', 'affiliationChanged', 'superseded'],
   ...['cessationOfOperation', 'certificateHold', 'privilegeWithdrawn', 'aACompromise'],
 ];
 
-/** The issuing distribution point says for which certificates and reasons the list speaks (RFC 5280 §5.2.5). */
+/**
+ * Decodes the issuing distribution point, which limits the certificates and reasons that the CRL covers (RFC
+ * 5280 §5.2.5).
+ */
 const scope: Reader = (given) => {
   const { asn1, der, title, what } = given;
   const members = Cursor.of(der, what);

@@ -1,4 +1,7 @@
-/** `crl`: the TBSCertList (RFC 5280 §5.1) of a revocation list that is signed with ECDSA and SHA-256. */
+/**
+ * The message type `crl`: the TBSCertList (RFC 5280 §5.1) of a revocation list that is signed with ECDSA and
+ * SHA-256.
+ */
 import { toHex } from '../../core/bytes.js';
 import { lateStartText } from '../duration.js';
 import { type Kind, one, refusal, sha256 } from '../kind.js';
@@ -25,7 +28,10 @@ import {
 import { REMOVAL, type Status } from './statuses.js';
 import { TAGS } from './values.js';
 
-/** Enough for 100,000 entries with the longest serial numbers and a reason. A request to daemons has at most 1 MiB. */
+/**
+ * The maximum size of a CRL. It is enough for 100,000 entries with the longest serial numbers and a reason.
+ * Requests to a daemon have a lower limit, 1 MiB.
+ */
 const MAX_LIST_BYTES = 6 * 1024 * 1024;
 
 const WHAT = 'the revocation list';
@@ -43,7 +49,8 @@ export const crl: Kind = {
       );
     checkUnsigned(message, 'revocation list');
     const { issuer, period, extensions, entries, issuers, isOther } = partsOf(await loadAsn1(), message);
-    // A verifier may ignore an indicator that is not critical, and take the list for a full one.
+    // Treat the CRL as a delta only if the indicator is critical. A verifier may ignore a non-critical
+    // indicator, and then uses the CRL as a full one.
     const isDelta = extensions.some(({ id, isCritical }) => id === DELTA && isCritical);
     const scope = extensions.find(({ id }) => id === SCOPE);
     const removed = entries.filter(({ reason }) => reason === REMOVAL);
@@ -82,7 +89,7 @@ export const crl: Kind = {
         ...fieldsOf(extensions),
         hashField(message),
         ...rest,
-        // A terminal shows only the end of a long list.
+        // Repeat the summary at the end, because a terminal shows only the end of a long list.
         ...(rest.length > 0 ? [{ name: 'in short', value: summary }] : []),
       ],
       facts: {
@@ -111,7 +118,7 @@ function partsOf(asn1: Asn1, message: Uint8Array) {
     throw refusal(`${WHAT} is not to be signed with ECDSA and SHA-256`, 'set ecdsa-with-SHA256');
   const period = periodOf(from, next && secondsOf(next, WHAT));
   const read = readEntries(asn1, list, period, issuer.whole);
-  // Programs differ in whether they heed them.
+  // Reject extensions in a version 1 CRL, because some verifiers apply them and others ignore them.
   if (version === undefined && (extensions !== undefined || read.hasExtensions))
     throw refusal(`${WHAT} is of version 1, and has extensions`, 'create a CRL of version 2');
   return {
@@ -122,17 +129,23 @@ function partsOf(asn1: Asn1, message: Uint8Array) {
   };
 }
 
-/** The end of a long scope, where its restrictions follow the distribution point. */
+/**
+ * Formats the scope for the summary. A long scope is cut at the start, because the restrictions come last,
+ * after the distribution point.
+ */
 function scopeText({ fields }: Extension): string {
   const { value } = fields[0]!;
   return `(${value.length > 300 ? `...${value.slice(-300)}` : value})`;
 }
 
-/** What a verifier concludes from the entries. Of two entries for one certificate, it may follow the one that leaves it good. */
+/**
+ * Describes what a verifier concludes from the entries. If a certificate has two entries, assumes that the
+ * verifier follows the one that leaves it valid.
+ */
 function claimOf(entries: readonly Entry[]): string {
   const foreign = entries.filter(({ isForeign }) => isForeign);
   const own = entries.filter(({ isForeign }) => !isForeign);
-  // An issuer in another spelling may still be this CA.
+  // Include removals that name another issuer, because that name may be this CA in a different encoding.
   const removed = entries.filter(({ reason }) => reason === REMOVAL);
   const postdated = own.filter(({ reason, isPostdated }) => isPostdated && reason !== REMOVAL);
   const good = new Set([...removed, ...postdated].map(({ serial }) => serial));

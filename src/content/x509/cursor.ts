@@ -1,4 +1,7 @@
-/** Reads DER element by element. Lists of revoked certificates are too long for the ASN.1 library. */
+/**
+ * Reads DER one element at a time. The ASN.1 library cannot be used here, because lists of revoked
+ * certificates are too long for it.
+ */
 import { toHex } from '../../core/bytes.js';
 import { type DerElement, firstElement } from '../../core/der.js';
 import { refusal } from '../kind.js';
@@ -7,20 +10,23 @@ import { elementOf, isShortest, notDer, TAGS } from './values.js';
 export const [ENUMERATED, UTC_TIME, GENERALIZED_TIME] = [0x0a, 0x17, 0x18];
 export const TIMES: readonly number[] = [UTC_TIME, GENERALIZED_TIME];
 
-/** The tag `[number]` around other elements. */
+/** Returns the constructed context-specific tag `[number]`. */
 export const tagged = (number: number): number => 0xa0 + number;
 
-/** RFC 5280 allows 20 bytes, and some authorities use a few more. */
+/** The maximum size of a serial number. RFC 5280 allows 20 bytes, but some CAs use a few more. */
 const MAX_SERIAL_BYTES = 64;
 
-/** The members of a structure. Each method throws `CONTENT`, in which `what` names the structure. */
+/**
+ * Reads the members of a DER structure in order. The methods throw `CONTENT` for malformed input, and the
+ * error names the structure as `what`.
+ */
 export class Cursor {
   constructor(
     private rest: Uint8Array,
     readonly what: string,
   ) {}
 
-  /** The members of the SEQUENCE that is all of `der`. */
+  /** Returns a cursor over the members of `der`, which must be exactly one SEQUENCE. */
   static of(der: Uint8Array, what: string): Cursor {
     const whole = new Cursor(der, what);
     return whole.last(whole.enter(TAGS.sequence));
@@ -30,7 +36,7 @@ export class Cursor {
     return this.rest.length === 0;
   }
 
-  /** The next member, if it has one of these tags. */
+  /** Reads the next member if it has one of these tags, and returns undefined otherwise. */
   optional(...tags: readonly number[]): DerElement | undefined {
     if (!tags.includes(this.rest[0] ?? -1)) return undefined;
     const next = firstElement(this.rest);
@@ -49,20 +55,23 @@ export class Cursor {
     return new Cursor(this.take(tag).content, what);
   }
 
-  /** Returns `value`, if no member is left. */
+  /** Throws if any member is left, and otherwise returns `value`. */
   last<T>(value: T): T {
     if (!this.isAtEnd) throw notDer(this.what);
     return value;
   }
 
-  /** Whether the next member is a BOOLEAN with this tag. DER leaves out one that is false. */
+  /**
+   * Reads an optional BOOLEAN with this tag. If it is present, it must be true, because DER omits a default
+   * value of false.
+   */
   flag(tag: number): boolean {
     const content = this.optional(tag)?.content;
     if (content !== undefined && toHex(content) !== 'ff') throw notDer(this.what);
     return content !== undefined;
   }
 
-  /** A serial number in hex, as the reader of certificates shows it. */
+  /** Reads a serial number, and returns it in hex, as it is shown for certificates. */
   serial(): string {
     const { content } = this.take(TAGS.integer);
     if (!isShortest(content)) throw notDer(`a serial number in ${this.what}`);
@@ -74,19 +83,22 @@ export class Cursor {
 
 const TIME = /^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)(\.\d{1,3})?Z$/;
 
-/** A UTCTime or GeneralizedTime in seconds since 1970 (RFC 5280 §4.1.2.5). Some responders add milliseconds. */
+/**
+ * Converts a UTCTime or GeneralizedTime to seconds since 1970 (RFC 5280 §4.1.2.5). Milliseconds are accepted,
+ * because some OCSP responders add them.
+ */
 export function secondsOf({ tag, content }: DerElement, what: string): number {
   const text = String.fromCharCode(...content.subarray(0, 20));
   const century = tag !== UTC_TIME ? '' : text < '50' ? '20' : '19';
   const [, year, month, day, hour, minute, second, fraction = ''] = TIME.exec(century + text) ?? [];
   const written = `${year}-${month}-${day}T${hour}:${minute}:${second}`;
   const millis = Date.parse(`${written}${fraction}Z`);
-  // `Date` takes 30 February for a day in March.
+  // Check that the date exists, because `Date` turns 30 February into a day in March.
   const isReal = !Number.isNaN(millis) && new Date(millis).toISOString().startsWith(written);
   if (!TIMES.includes(tag) || !isReal || (tag === UTC_TIME && fraction !== ''))
     throw refusal(`${what} has a time that cannot be read`, 'write times in UTC, with seconds and a final Z');
   return millis / 1000;
 }
 
-/** The time that is all of `der`. */
+/** Parses `der`, which must be exactly one time value, as seconds since 1970. */
 export const secondsIn = (der: Uint8Array, what: string): number => secondsOf(elementOf(der, what), what);

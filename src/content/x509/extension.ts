@@ -1,4 +1,7 @@
-/** What an extension of a certificate says, and the usual ways to read one. extensions.ts has the table. */
+/**
+ * The types and the common helpers for decoding a certificate extension. The table of known extensions is in
+ * `extensions.ts`.
+ */
 import { toHex } from '../../core/bytes.js';
 import { visible } from '../../core/untrusted.js';
 import type { Field } from '../kind.js';
@@ -6,46 +9,48 @@ import { type Asn1, exactly } from './asn1.js';
 import { nameIn, plainName } from './names.js';
 import { derText, textIn } from './values.js';
 
-/** What an extension, or an attribute of a request, says of the holder. */
+/** The decoded content of an extension, or of a CSR attribute. */
 export interface Statement {
   readonly fields: readonly Field[];
-  /** See `Facts.names`. */
+  /** The names that it gives the certificate's subject. See `Facts.names`. */
   readonly names?: readonly string[];
-  /** Why some program lets the holder issue certificates. */
+  /**
+   * Set if some verifiers would let the subject issue certificates. The text names the part that causes this.
+   */
   readonly caBy?: string | undefined;
-  /** The extended key usage. */
+  /** The purposes in the extended key usage. */
   readonly purposes?: readonly string[];
-  /** Purposes that come on top of the extended key usage, also of a missing one. */
+  /** Additional purposes. They apply on top of the extended key usage, and also if there is none. */
   readonly usages?: readonly string[];
-  /** Microsoft's template: its name or object identifier. */
+  /** The name or object identifier of a Microsoft certificate template. */
   readonly template?: string;
-  /** Whether the meaning is not known here, which is grave. */
+  /** True if the meaning is unknown. The message then gets the risk flag `other-extensions`. */
   readonly isOther?: boolean;
 }
 
-/** The value of an extension or attribute, as its reader gets it. */
+/** The input of a decoder: the value of an extension or attribute. */
 export interface Given {
   readonly asn1: Asn1;
   readonly der: Uint8Array;
   readonly title: string;
-  /** What refusals call it. */
+  /** The name of the value in error messages. */
   readonly what: string;
 }
 
 export type Reader = (given: Given) => Statement;
 
-/** By object identifiers: what each is called, and its reader. */
+/** The title and the decoder of each known extension or attribute, by object identifier. */
 export type Readers = Readonly<Record<string, readonly [title: string, read: Reader]>>;
 
-/** One field with a text of others. */
+/** Returns a result with a single display field. `text` is untrusted, and is escaped here. */
 export const saying = ({ title }: Pick<Given, 'title'>, text: string): Statement => ({
   fields: [{ name: title, value: visible(text) }],
 });
 
-/** The value as a type of the library. */
+/** Parses the value as one of the ASN.1 library's types. */
 export const parsed = <T>({ asn1, der, what }: Given, type: new () => T): T => exactly(asn1, der, type, what);
 
-/** A value of the library as JSON, with names as text, and byte strings in hex. */
+/** Formats a value from the ASN.1 library as JSON, with names as text and byte strings in hex. */
 export const jsonOf = ({ asn1, what }: Given, value: unknown): string =>
   JSON.stringify(value, (_, item: unknown) => {
     if (item instanceof asn1.Name) return plainName(item);
@@ -54,22 +59,31 @@ export const jsonOf = ({ asn1, what }: Given, value: unknown): string =>
     return bytes instanceof ArrayBuffer ? toHex(new Uint8Array(bytes)) : item;
   });
 
-/** Shows a value that gives no right, and has this type in the library. */
+/**
+ * Creates a decoder for a value that grants no permission, and is only displayed. The value must have the
+ * given library type.
+ */
 export const asType =
   (typeIn: (asn1: Asn1) => new () => unknown): Reader =>
   (given) =>
     saying(given, jsonOf(given, parsed(given, typeIn(given.asn1))));
 
-/** Shows a value that gives no right, and has this tag. */
+/**
+ * Creates a decoder for a value that grants no permission, and is only displayed. The value must have the
+ * given tag.
+ */
 export const asValue =
   (tag: number): Reader =>
   (given) =>
     saying(given, derText(given.der, given.what, tag));
 
-/** Shows a text that gives no right. */
+/** Decodes a string that grants no permission, and is only displayed. */
 export const asText: Reader = (given) => saying(given, textIn(given.der, given.what));
 
-/** Shows a text that names the holder. */
+/**
+ * Creates a decoder for a string that names the subject. The string is added to the decoded field `names`
+ * with `prefix`.
+ */
 export const asName =
   (prefix: string, textOf = ({ der, what }: Given) => nameIn(der, what)): Reader =>
   (given) => {
@@ -77,7 +91,7 @@ export const asName =
     return { ...saying(given, text), names: [`${prefix}=${text}`] };
   };
 
-/** Shows a value whose meaning is not known here. */
+/** Shows an unknown value in hex, and marks it as unknown. */
 export const asOther = (given: Pick<Given, 'title' | 'der'>): Statement => ({
   ...saying(given, given.der.length === 0 ? 'empty' : toHex(given.der)),
   isOther: true,

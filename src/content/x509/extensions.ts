@@ -1,4 +1,7 @@
-/** The extensions of certificates that are known here (RFC 5280 §4.2 and others). Any other one is shown in hex, and is grave. */
+/**
+ * The decoders for the known certificate extensions (RFC 5280 §4.2 and others). Any other extension is shown
+ * in hex, and sets the risk flag `other-extensions`.
+ */
 import { toHex } from '../../core/bytes.js';
 import { visible } from '../../core/untrusted.js';
 import { refusal } from '../kind.js';
@@ -26,7 +29,7 @@ export const ALTERNATIVE_NAMES = '2.5.29.17';
 export const POISON = '1.3.6.1.4.1.11129.2.4.3';
 export const BY_CONSTRAINTS = 'the basic constraints';
 
-/** The tags of x400Address and ediPartyName, which the library cannot read. */
+/** The tags of x400Address and ediPartyName, which the library cannot parse. */
 const UNREAD_FORMS = [0xa3, 0xa5];
 
 const alternativeNames: Reader = (given) => {
@@ -70,12 +73,16 @@ const extendedKeyUsage: Reader = (given) => {
   const ids = membersOf(elementOf(given.der, given.what), given.what).map((id) =>
     identifierOf(id, given.what),
   );
-  // Some programs take an empty list for a missing one.
+  // An empty list adds no purposes, and so counts as `any`, because some verifiers treat it like a missing
+  // extension.
   const text = ids.length > 0 ? JSON.stringify(ids.map(purposeWords)) : 'an empty list';
   return { ...saying(given, text), purposes: ids.map(purposeName) };
 };
 
-/** The library cannot read names of X.400 and EDI, or a mask with gaps. A value in DER that has one is shown in hex. */
+/**
+ * Decodes name constraints. The library cannot parse X.400 and EDI names, or an IP mask with gaps. Such a
+ * value is treated as an unknown extension and shown in hex, as long as it is valid DER.
+ */
 const nameConstraints: Reader = (given) => {
   try {
     return constraints(given);
@@ -85,7 +92,7 @@ const nameConstraints: Reader = (given) => {
   }
 };
 
-/** An extension without a value, which means `words`. */
+/** Creates a decoder for an extension whose value is NULL. `words` describes what its presence means. */
 const asMark =
   (words: string, usages: readonly string[] = []): Reader =>
   (given) => {
@@ -98,7 +105,9 @@ const tlsFeatures: Reader = (given) => {
   return saying(given, text === '(5)' ? 'status_request (OCSP must-staple)' : text);
 };
 
-/** An extension that is not read, but is known to let the holder issue certificates. */
+/**
+ * Handles an extension that is known to let the subject issue certificates, but whose content is not decoded.
+ */
 const asIssuing: Reader = (given) => ({ ...asOther(given), caBy: given.what });
 
 const EXTENSIONS: Readers = {
@@ -125,7 +134,8 @@ const EXTENSIONS: Readers = {
   '1.3.6.1.5.5.7.1.14': ['proxy certificate', asIssuing],
   '1.3.6.1.4.1.3536.1.222': ['Globus proxy certificate', asIssuing],
   '1.3.6.1.5.5.7.1.24': ['TLS features', tlsFeatures],
-  // Only a responder should be beyond revocation, so the extension needs the purpose of one.
+  // Only an OCSP responder should be exempt from revocation checks, so this extension counts as the purpose
+  // `OCSPSigning`, which a rule must then allow.
   '1.3.6.1.5.5.7.48.1.5': [
     'ocsp-nocheck',
     asMark('nobody asks whether the certificate is revoked', ['OCSPSigning']),
@@ -146,12 +156,13 @@ export interface ReadExtension extends Statement {
   readonly critical: boolean;
 }
 
-/** Enough for any certificate. */
+/** The maximum number of extensions, which is enough for any real certificate. */
 const MAX_EXTENSIONS = 1000;
 
 /**
- * Reads the DER of a list of extensions. The ASN.1 library would refuse long object identifiers, such as those made of a UUID.
- * Throws `CONTENT` for a known extension that cannot be read, and for any that stands twice.
+ * Decodes a DER list of extensions. The ASN.1 library is not used for the list, because it rejects long
+ * object identifiers, such as those built from a UUID. Throws `CONTENT` if a known extension is malformed, or
+ * if any extension appears twice.
  */
 export function readExtensions(asn1: Asn1, list: Uint8Array): readonly ReadExtension[] {
   const what = 'the list of extensions';
@@ -162,7 +173,7 @@ export function readExtensions(asn1: Asn1, list: Uint8Array): readonly ReadExten
   return extensions.map((extension) => {
     const [first, ...others] = membersOf(extension, what);
     const value = others.pop();
-    // DER leaves out "not critical".
+    // The critical flag must be true or absent, because DER omits the default value false.
     const flags = others.map(({ whole }) => toHex(whole)).join('');
     if (first === undefined || value?.tag !== TAGS.octets || !['', '0101ff'].includes(flags))
       throw notDer(what);

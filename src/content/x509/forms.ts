@@ -1,6 +1,6 @@
 /**
- * Certificates, requests, revocation lists and OCSP answers as tools write them: before the signature, and with it (RFC 5280 §4.1
- * and §5.1, RFC 2986 §4, RFC 6960 §4.2.1).
+ * The input formats and the signed forms of certificates, CSRs, CRLs and OCSP responses (RFC 5280 §4.1 and
+ * §5.1, RFC 2986 §4, RFC 6960 §4.2.1).
  */
 import { type DerElement, element, firstElement } from '../../core/der.js';
 import { armored, BASE64, HEX, PEM } from '../forms.js';
@@ -17,7 +17,9 @@ const identifier = (hex: string): Uint8Array => element(OBJECT_IDENTIFIER, Buffe
 export const ALGORITHM = element(SEQUENCE, identifier('2a8648ce3d040302'));
 const BASIC_RESPONSE = identifier('2b0601050507300101');
 
-/** The first four elements of the SEQUENCE that is all of `der`. */
+/**
+ * Returns up to the first four members of `der`. Returns an empty list unless `der` is exactly one SEQUENCE.
+ */
 function elementsOf(der: Uint8Array): readonly DerElement[] {
   const sequence = firstElement(der);
   const elements: DerElement[] = [];
@@ -34,7 +36,10 @@ function elementsOf(der: Uint8Array): readonly DerElement[] {
 const isTime = (each?: DerElement): boolean => each?.tag === UTC_TIME || each?.tag === GENERALIZED_TIME;
 const isResponder = (each?: DerElement): boolean => each?.tag === TAG_1 || each?.tag === TAG_2;
 
-/** What `der` is the signed part of, by its tags. docs/reference/message-types.md has the table. */
+/**
+ * Determines from the tags of its members which kind of unsigned X.509 content `der` is.
+ * docs/reference/message-types.md has a table of these tags.
+ */
 export function subjectOf(der: Uint8Array): Subject | undefined {
   const [first, second, third, fourth] = elementsOf(der);
   if (isResponder(first?.tag === TAG_0 ? second : first)) return 'OCSP response';
@@ -42,14 +47,18 @@ export function subjectOf(der: Uint8Array): Subject | undefined {
   if (first?.tag === SEQUENCE && second?.tag === SEQUENCE && isTime(third)) return 'revocation list';
   if (first?.tag !== INTEGER || second?.tag !== SEQUENCE || third?.tag !== SEQUENCE) return undefined;
   if (isTime(fourth)) return 'revocation list';
-  // A certificate of version 1 has its algorithm where a request has a name.
+  // A version 1 certificate and a CSR begin with the same tags. The second member tells them apart: it is an
+  // algorithm in a certificate, and a name in a CSR.
   return second.content[0] === OBJECT_IDENTIFIER ? 'certificate' : 'request';
 }
 
-/** The signed part of something whole, which has an algorithm and a signature. */
+/**
+ * Extracts the signed content from a complete object, which also has an algorithm and a signature. Returns
+ * undefined if `der` is not such an object.
+ */
 function signedPartOf(der: Uint8Array): Uint8Array | undefined {
   const [status, bytes] = elementsOf(der);
-  // An OCSPResponse wraps what is signed once more.
+  // An OCSPResponse has one more wrapper around the signed content.
   const basic = status?.tag === ENUMERATED && bytes !== undefined ? elementsOf(bytes.content)[1] : undefined;
   const [content, , signature] = elementsOf(basic?.content ?? der);
   return signature?.tag === BIT_STRING ? content?.whole : undefined;
@@ -60,7 +69,10 @@ export const formsOf = (subject: Subject): Forms => ({
   texts: [HEX, PEM, BASE64],
 });
 
-/** Throws `CONTENT` for a message that has its signature: it may be a draft, or the wrong file. */
+/**
+ * Throws `CONTENT` if the message already has a signature. The user may have passed a signed draft, or the
+ * wrong file.
+ */
 export function checkUnsigned(message: Uint8Array, subject: Subject): void {
   const content = signedPartOf(message);
   if (content === undefined || subjectOf(content) !== subject) return;
@@ -71,16 +83,19 @@ export function checkUnsigned(message: Uint8Array, subject: Subject): void {
   );
 }
 
-/** All four wrap their content alike. */
+/** Wraps the content with the algorithm and the signature. All four message types use this structure. */
 const withSignature = (message: Uint8Array, { next }: Signer): Uint8Array =>
   element(SEQUENCE, message, ALGORITHM, element(BIT_STRING, Uint8Array.of(0), next().der));
 
-/** PEM with that label. */
+/** Returns the signed form as PEM with the given label. */
 export const signedAs = (label: string): SignedForm => ({
   write: (message, signer) => armored(label, withSignature(message, signer)),
 });
 
-/** A successful OCSPResponse without certificates. Its readers take no PEM. */
+/**
+ * The signed form of an OCSP response: a successful OCSPResponse without certificates. It is binary DER,
+ * because OCSP tools do not accept PEM.
+ */
 export const signedAnswer: SignedForm = {
   isBinary: true,
   write: (message, signer) => {

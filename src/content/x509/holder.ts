@@ -1,6 +1,7 @@
 /**
- * What a certificate, or the request for one, says of its holder. Each program believes another part. So the facts have every
- * name and every right that any part gives.
+ * Collects what a certificate or CSR states about its subject (the holder). Different verifiers trust
+ * different parts of a certificate, so the decoded fields include every name and every permission from any
+ * part.
  */
 import type { Name } from '@peculiar/asn1-x509';
 import { toHex } from '../../core/bytes.js';
@@ -12,24 +13,28 @@ import { ALTERNATIVE_NAMES, BY_CONSTRAINTS, POISON, readExtensions } from './ext
 import { nameFields, namesInSubject, namesText } from './names.js';
 
 export interface Holder {
-  /** See `Facts.names`. */
+  /** All names of the subject. See `Facts.names`. */
   readonly names: readonly string[];
   /** The first names, for a summary. */
   readonly title: string;
-  /** Whether any program lets the holder issue certificates. */
+  /** Whether any verifier would let the subject issue certificates. */
   readonly ca: boolean;
-  /** The purposes of the extended key usage; see `Facts.purposes`. Empty where it names none. */
+  /** The purposes in the extended key usage, or an empty list if it names none. See `Facts.purposes`. */
   readonly purposes: readonly string[];
-  /** What other extensions add to them. */
+  /** Additional purposes from other extensions. */
   readonly usages: readonly string[];
-  /** Microsoft's templates. */
+  /** The Microsoft certificate templates. */
   readonly templates: readonly string[];
   readonly isPrecertificate: boolean;
   readonly grave: readonly GraveReading[];
   readonly fields: readonly Field[];
 }
 
-/** `extensions` is the DER of their list. `others` is what the message says outside its subject and extensions. Throws `CONTENT` for what cannot be read. */
+/**
+ * Decodes the subject and the extensions. `extensions` is the DER of the extension list. `others` holds the
+ * decoded parts of the message outside the subject and the extensions. Throws `CONTENT` if any part cannot be
+ * decoded.
+ */
 export function holderOf(
   asn1: Asn1,
   subject: Name,
@@ -69,5 +74,8 @@ export function holderOf(
   };
 }
 
-/** The hash tells apart what differs only in its encoding, in the order of its parts, or in a secret. */
+/**
+ * Returns a display field with the hash of the message. It distinguishes messages whose other fields look the
+ * same, because they differ only in encoding, in the order of their parts, or in a hidden secret.
+ */
 export const hashField = (message: Uint8Array): Field => ({ name: 'SHA-256', value: toHex(sha256(message)) });

@@ -1,6 +1,6 @@
-/** What object identifiers of X.509 are called. */
+/** Readable names for X.509 object identifiers. */
 
-/** Attributes of distinguished names, by the names that OpenSSL gives them. */
+/** The attributes of distinguished names, with the names that OpenSSL uses for them. */
 export const ATTRIBUTES: ReadonlyMap<string, string> = new Map([
   ['2.5.4.3', 'CN'],
   ['2.5.4.4', 'SN'],
@@ -38,13 +38,13 @@ export const ATTRIBUTES: ReadonlyMap<string, string> = new Map([
   ['1.3.6.1.4.1.311.60.2.1.3', 'jurisdictionC'],
 ]);
 
-/** Attributes that tell where somebody is, and not who. */
+/** The attributes that describe a location and not an identity. */
 export const PLACES: readonly string[] = [
   ...['C', 'L', 'ST', 'street', 'postalAddress', 'postalCode', 'postOfficeBox'],
   ...['jurisdictionC', 'jurisdictionL', 'jurisdictionST'],
 ];
 
-/** Types of `otherName` whose value is one text. */
+/** The `otherName` types whose value is a single string. */
 export const OTHER_NAMES: ReadonlyMap<string, string> = new Map([
   ['1.3.6.1.4.1.311.20.2.3', 'UPN'],
   ['1.3.6.1.5.5.7.8.5', 'XmppAddr'],
@@ -52,7 +52,10 @@ export const OTHER_NAMES: ReadonlyMap<string, string> = new Map([
   ['1.3.6.1.5.5.7.8.9', 'SmtpUTF8Mailbox'],
 ]);
 
-/** Identifiers inside values: qualifiers of policies, statements of qualified certificates, ciphers of S/MIME. */
+/**
+ * Identifiers that occur inside extension values: policy qualifiers, statements of qualified certificates,
+ * and S/MIME ciphers.
+ */
 export const IDENTIFIER_WORDS: ReadonlyMap<string, string> = new Map([
   ['1.3.6.1.5.5.7.2.1', 'CPS'],
   ['1.3.6.1.5.5.7.2.2', 'notice'],

@@ -1,4 +1,4 @@
-/** The key of a certificate's holder. */
+/** Decodes the public key of a certificate's subject, and detects weak keys. */
 import { createPublicKey, type KeyObject } from 'node:crypto';
 import type { SubjectPublicKeyInfo } from '@peculiar/asn1-x509';
 import { equalBytes, toHex } from '../../core/bytes.js';
@@ -6,23 +6,32 @@ import { soundKey } from '../../core/sound-key.js';
 import { type Context, publicKeyOf, refusal, sha256 } from '../kind.js';
 import type { Asn1 } from './asn1.js';
 
-/** The algorithms of RSA, elliptic curves and DSA. Every version of Node.js reads their keys. */
+/**
+ * The algorithm identifiers of RSA, EC and DSA. Every version of Node.js can parse these keys, so a parse
+ * error means that the key is malformed.
+ */
 const USUAL_ALGORITHMS = ['1.2.840.113549.1.1.1', '1.2.840.10045.2.1', '1.2.840.10040.4.1'];
 
 const [MIN_RSA_BITS, MIN_CURVE_BITS] = [2048, 256];
 
 export interface HolderKey {
-  /** The kind and size of the key, its fingerprint as `certs request` prints it, and what else to know of it. */
+  /**
+   * The description for approvers: the key's type and size, its fingerprint as `certs request` prints it, and
+   * remarks such as a weakness.
+   */
   readonly text: string;
   readonly isWeak: boolean;
-  /** Whether the key is the one that is asked to sign. */
+  /** Whether this is the signing key itself. */
   readonly isSigning: boolean;
 }
 
-/** More than any key has. Node.js takes quadratic time for the exponent of RSA. */
+/**
+ * The maximum size of a key, which is more than any real key needs. The limit is needed because Node.js takes
+ * quadratic time in the length of an RSA exponent.
+ */
 const MAX_KEY_BYTES = 16 * 1024;
 
-/** The key of a SubjectPublicKeyInfo. */
+/** Parses a SubjectPublicKeyInfo. */
 function readKey(der: Uint8Array): KeyObject {
   try {
     return soundKey(createPublicKey({ key: Buffer.from(der), type: 'spki', format: 'der' }));
@@ -31,7 +40,10 @@ function readKey(der: Uint8Array): KeyObject {
   }
 }
 
-/** Throws `CONTENT` for a damaged key of a usual algorithm. */
+/**
+ * Describes the subject's key. Throws `CONTENT` for a malformed RSA, EC or DSA key. A key of an unknown
+ * algorithm is accepted, and is described by its hash.
+ */
 export function holderKeyOf({ AsnConvert }: Asn1, info: SubjectPublicKeyInfo, context: Context): HolderKey {
   const der = new Uint8Array(AsnConvert.serialize(info));
   if (der.length > MAX_KEY_BYTES)
@@ -68,7 +80,7 @@ function weaknessOf({ asymmetricKeyType: type, asymmetricKeyDetails = {} }: KeyO
   return publicExponent < 3n || publicExponent % 2n === 0n ? 'the exponent is 1 or even' : undefined;
 }
 
-/** Whether `key` is the one that is asked to sign. */
+/** Whether `key` is the signing key. */
 function isSigningKey(key: KeyObject, context: Context): boolean {
   const names: Readonly<Record<string, string>> = { prime256v1: 'P-256', secp256k1: 'secp256k1' };
   if (names[key.asymmetricKeyDetails?.namedCurve ?? ''] !== context.key.curve) return false;

@@ -1,25 +1,31 @@
-/** Distinguished names and general names (RFC 5280 §4.1.2.4, §4.2.1.6), as text. */
+/** Converts distinguished names and general names (RFC 5280 §4.1.2.4, §4.2.1.6) to text. */
 import type { AttributeTypeAndValue, GeneralName, Name, OtherName } from '@peculiar/asn1-x509';
 import { visible } from '../../core/untrusted.js';
 import { excerpt, type Field, refusal } from '../kind.js';
 import { ATTRIBUTES, OTHER_NAMES, PLACES } from './identifiers.js';
 import { derText, elementOf, stringOf, textIn } from './values.js';
 
-/** One part of a distinguished name. */
+/** One attribute of a distinguished name. */
 interface Attribute {
-  /** Its usual name, else its object identifier. `;DER` follows where the value is no text. */
+  /**
+   * The attribute's usual name, or its object identifier if it has none. `;DER` is appended if the value is
+   * not a string.
+   */
   readonly type: string;
   readonly value: string;
-  /** The type of the string, if few programs write that type. */
+  /** The ASN.1 string type, if it is an uncommon one. */
   readonly rareString?: string | undefined;
-  /** Whether the attribute shares its level with the one before. */
+  /** Whether the attribute is in the same level (relative distinguished name) as the previous attribute. */
   readonly isJoined: boolean;
 }
 
-/** Programs end a name at a control character, and read half a surrogate pair each in its own way. */
+/**
+ * Matches characters that make a name ambiguous. Some verifiers cut a name at a control character, and they
+ * differ in how they read an unpaired surrogate.
+ */
 const STRANGE = /[\p{Cc}\p{Cs}]/u;
 
-/** Attributes with a name whose values need not be text. */
+/** The named attributes whose value may be something other than a string. */
 const STRUCTURED = ['postalAddress', 'x500UniqueIdentifier'];
 
 function attributeOf({ type: id, value: given }: AttributeTypeAndValue, at: number): Attribute {
@@ -46,14 +52,20 @@ const EMPTY_LEVEL: Attribute = { type: 'emptyLevel', value: '', isJoined: false 
 const attributesOf = (name: Name): readonly Attribute[] =>
   Array.from(name).flatMap((level) => (level.length === 0 ? EMPTY_LEVEL : Array.from(level, attributeOf)));
 
-/** A field for each attribute. `+` marks an attribute that shares its level with the one before. */
+/**
+ * Returns one display field for each attribute. `+` marks an attribute that is in the same level as the
+ * previous one.
+ */
 export const nameFields = (title: string, name: Name): readonly Field[] =>
   attributesOf(name).map(({ type, value, rareString, isJoined }) => ({
     name: `${title} ${isJoined ? '+ ' : ''}${type}${rareString === undefined ? '' : ` (${rareString})`}`,
     value: visible(value),
   }));
 
-/** A name as `O=Example, CN=Ann + UID=7`. A backslash stands before each of these marks in a value. */
+/**
+ * Formats a name like `O=Example, CN=Ann + UID=7`. Commas, plus signs and backslashes in values are escaped
+ * with a backslash.
+ */
 export const plainName = (name: Name): string =>
   attributesOf(name)
     .map(({ type, value, isJoined }, at) => {
@@ -62,28 +74,38 @@ export const plainName = (name: Name): string =>
     })
     .join('');
 
-/** A distinguished name on one line of printable ASCII. Throws `CONTENT` if it cannot be read. */
+/** Formats a distinguished name as one line of printable ASCII. Throws `CONTENT` if it cannot be decoded. */
 export const nameText = (name: Name): string => visible(plainName(name));
 
-/** What a subject adds to the fact `names`. Only a common name has no prefix, unless it could pass for a name that has one. */
+/**
+ * Returns the values that a subject adds to the decoded field `names`. Each has its attribute type as a
+ * prefix, except for the common name. A common name that contains `=` also gets its prefix, because it could
+ * otherwise be mistaken for another attribute.
+ */
 export const namesInSubject = (subject: Name): readonly string[] =>
   attributesOf(subject)
     .filter(({ type }) => !PLACES.includes(type.replace(';DER', '')))
     .map(({ type, value }) => (type === 'CN' && !value.includes('=') ? value : `${type}=${value}`));
 
-/** A general name, which the fields of a reading show. */
+/** A decoded general name, such as a subject alternative name. */
 export interface Alternative {
-  /** What its form is called. */
+  /** The display name of its type, such as "DNS name". */
   readonly title: string;
-  /** Not yet safe to show. */
+  /** The raw value. It must be escaped before it is shown. */
   readonly value: string;
-  /** What stands before it in the fact `names`, with `=`. The four usual forms have nothing there. */
+  /**
+   * The prefix, followed by `=`, that the value gets in the decoded field `names`. Regular DNS names, IP
+   * addresses, email addresses and URIs have none.
+   */
   readonly prefix?: string | undefined;
-  /** Whether the value breaks the rules of its form, so that programs differ in what it means. */
+  /** True if the value violates the syntax of its type, so that verifiers may interpret it differently. */
   readonly isIrregular?: true;
 }
 
-/** The usual forms: what each is called, the prefix of its unusual names, and what its regular names look like. */
+/**
+ * The four common types of general names. Each has a display name, the prefix for its irregular values, and a
+ * pattern for its regular values.
+ */
 const USUAL = {
   dNSName: [
     'DNS name',
@@ -95,10 +117,16 @@ const USUAL = {
   uniformResourceIdentifier: ['URI', 'URI', /^[a-z][-+.\da-z]*:[!-~]+$/i],
 } as const;
 
-/** The beginning of every name with a prefix. An email address can begin so, too. */
+/**
+ * Matches the start of any prefixed name. A regular email address can also match, and then gets its own
+ * prefix, so that it cannot imitate another name.
+ */
 const PREFIXED = /^[\w.;]+=/;
 
-/** The one string that `der` is, as a name. Throws `CONTENT` for a text that programs read differently. */
+/**
+ * Decodes `der`, which must be exactly one string, as a name. Throws `CONTENT` if it has characters that
+ * verifiers interpret differently.
+ */
 export function nameIn(der: Uint8Array, what: string): string {
   const text = textIn(der, what);
   if (STRANGE.test(text))
@@ -114,7 +142,7 @@ function otherNameOf({ typeId, value }: OtherName): Alternative {
   return { title: prefix, prefix, value: nameIn(new Uint8Array(value), what) };
 }
 
-/** Throws `CONTENT` for a name that cannot be read. */
+/** Decodes a general name. Throws `CONTENT` if it cannot be decoded. */
 export function alternativeOf(name: GeneralName): Alternative {
   const { otherName, directoryName, registeredID } = name;
   if (otherName !== undefined) return otherNameOf(otherName);
@@ -134,17 +162,24 @@ export function alternativeOf(name: GeneralName): Alternative {
   );
 }
 
-/** A general name with its form, on one line of printable ASCII. Throws `CONTENT` if it cannot be read. */
+/**
+ * Formats a general name and its type as one line of printable ASCII. Throws `CONTENT` if it cannot be
+ * decoded.
+ */
 export function generalNameText(name: GeneralName): string {
   const { title, value } = alternativeOf(name);
   return `${title} ${visible(value)}`;
 }
 
-/** The first names, for a summary; those that could be more than one, or hold other words, in quotes. Accounts come first. */
+/**
+ * Formats the first three names for a summary, with account names first. A name is quoted if it could
+ * otherwise look like several names, or like part of the sentence.
+ */
 export function namesText(names: readonly string[], subject: Name): string {
   if (names.length === 0) return 'no name';
   const attributes = attributesOf(subject);
-  // In a directory, the last common name is the account. The domain and the other common names tell where it is kept.
+  // In a directory name (one with `DC` attributes), the last common name is the account. The domain and the
+  // other common names only give the account's location in the directory.
   const account = attributes.some(({ type }) => type === 'DC')
     ? attributes.findLast(({ type }) => type === 'CN')?.value
     : undefined;

@@ -1,4 +1,7 @@
-/** `ocsp`: the ResponseData (RFC 6960 §4.2.1) in which a CA or its responder says whether certificates are revoked. */
+/**
+ * The message type `ocsp`: the ResponseData (RFC 6960 §4.2.1) in which a CA or its responder states whether
+ * certificates are revoked.
+ */
 import { createHash, ECDH } from 'node:crypto';
 import { toHex } from '../../core/bytes.js';
 import { type Context, type Field, type Kind, one, publicKeyOf, refusal, sha256, timeText } from '../kind.js';
@@ -45,7 +48,7 @@ export const ocsp: Kind = {
     const asn1 = await loadAsn1();
     const isOwn = ownKeyHashes(context);
     const members = Cursor.of(message, WHAT);
-    // DER leaves version 1 out, but older versions of Go write it.
+    // DER omits the default version 1, but older versions of Go write it, so it is accepted.
     const version = members.optional(tagged(0));
     if (version !== undefined && toHex(version.content) !== '020100')
       throw refusal(`${WHAT} names a version other than 1`, 'leave the version out');
@@ -77,7 +80,10 @@ export const ocsp: Kind = {
   },
 };
 
-/** RFC 9654 allows 128 bytes, to which most programs add the head of an OCTET STRING. */
+/**
+ * The maximum size of a nonce. RFC 9654 allows 128 bytes, and most implementations add an OCTET STRING header
+ * of up to 3 bytes.
+ */
 const MAX_NONCE_BYTES = 131;
 
 const nonce: Reader = (given) =>
@@ -88,7 +94,10 @@ const extendedRevoke: Reader = (given) => {
   return saying(given, 'certificates that were never issued are called revoked');
 };
 
-/** Responders differ in where they put these. */
+/**
+ * Extensions that are accepted both in the response and in a SingleResponse, because responders differ in
+ * where they put them.
+ */
 const ANYWHERE: Readers = {
   '1.3.6.1.5.5.7.48.1.3': ['from the CRL', asValue(TAGS.sequence)],
   '1.3.6.1.5.5.7.48.1.6': ['archive cutoff', asTime],
@@ -107,7 +116,7 @@ const OF_ANSWER: Readers = {
   '1.3.6.1.4.1.11129.2.4.5': ['log timestamp (SCT)', timestamps],
 };
 
-/** The hashes that name a CA, by their object identifiers, and their lengths. */
+/** The hash functions that can identify a CA, with their output lengths, by object identifier. */
 const HASHES: Readonly<Record<string, readonly [name: string, bytes: number]>> = {
   '1.3.14.3.2.26': ['SHA-1', 20],
   '2.16.840.1.101.3.4.2.4': ['SHA-224', 28],
@@ -116,10 +125,13 @@ const HASHES: Readonly<Record<string, readonly [name: string, bytes: number]>> =
   '2.16.840.1.101.3.4.2.3': ['SHA-512', 64],
 };
 
-/** Whether `hash`, by the function `name`, is that of the key that signs. */
+/** Whether `hash` is the hash of the signing key, computed with the hash function `name`. */
 type IsOwn = (name: string, hash: Uint8Array) => boolean;
 
-/** A certificate may have the key in either form of SEC 1. */
+/**
+ * Returns a function that recognises hashes of the signing key. It tries both SEC 1 encodings, because a
+ * certificate may contain the compressed or the uncompressed key.
+ */
 function ownKeyHashes(context: Context): IsOwn {
   const compressed = publicKeyOf(context);
   const curve = context.key.curve === 'P-256' ? 'prime256v1' : context.key.curve;
@@ -138,7 +150,7 @@ function responderFields(asn1: Asn1, members: Cursor, isOwn: IsOwn): readonly Fi
   return [{ name: 'responder', value: keyHashText('SHA-1', hash, isOwn) }];
 }
 
-/** What the summary calls a certificate, the most important first. */
+/** The words with which the summary describes a certificate's status, the most important first. */
 const CLAIMS = [
   'good',
   'revoked only in the future',
@@ -151,7 +163,7 @@ const CLAIMS = [
 interface Answer {
   readonly serial: string;
   readonly claim: (typeof CLAIMS)[number];
-  /** All that some program may take it for. */
+  /** Every status that some verifier could conclude from this SingleResponse. */
   readonly statuses: readonly Status[];
   /** The time of the revocation. */
   readonly at: number | undefined;
@@ -197,7 +209,7 @@ function readAnswer(asn1: Asn1, members: Cursor, isOwn: IsOwn): Answer {
   };
 }
 
-/** Time and reason in the content of a RevokedInfo. */
+/** Parses the revocation time and reason from the content of a RevokedInfo. */
 function revocationIn(content: Uint8Array): { readonly at?: number; readonly reason?: string | undefined } {
   const members = new Cursor(content, WHAT);
   const at = secondsOf(members.take(GENERALIZED_TIME), WHAT);
@@ -205,7 +217,7 @@ function revocationIn(content: Uint8Array): { readonly at?: number; readonly rea
   return { at, reason: reason && reasonIn(reason.content) };
 }
 
-/** A CertID has only hashes of the CA's name and key. */
+/** Decodes a CertID. It has the serial number, and identifies the CA only by hashes of its name and key. */
 function certificateOf(members: Cursor, isOwn: IsOwn): { serial: string; issuer: readonly Field[] } {
   const algorithm = members.enter(TAGS.sequence);
   const id = identifierOf(algorithm.take(TAGS.identifier), WHAT);

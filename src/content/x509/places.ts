@@ -1,4 +1,7 @@
-/** The extensions that list general names, in words: name constraints, and where lists and issuers are found. */
+/**
+ * Decodes the extensions that contain general names: name constraints, CRL distribution points, information
+ * access, and issuer alternative names.
+ */
 import type { DistributionPointName, GeneralName, GeneralSubtree } from '@peculiar/asn1-x509';
 import { type Given, jsonOf, parsed, type Reader, saying } from './extension.js';
 
@@ -12,7 +15,7 @@ const FORMS: Readonly<Record<string, string>> = {
   otherName: 'other name',
 };
 
-/** The value stands in quotes, so that it cannot pass for the words around it. */
+/** Formats a general name. The value is quoted, so that it cannot be mistaken for the surrounding words. */
 const nameWords = (given: Given, name: GeneralName): string =>
   Object.entries(name)
     .filter(([, value]) => value !== undefined)
@@ -69,7 +72,10 @@ const METHODS: Readonly<Record<string, string>> = {
   '1.3.6.1.5.5.7.48.5': 'repository',
 };
 
-/** Access to information about the issuer or the holder: both have one syntax. */
+/**
+ * Decodes the authority information access or the subject information access. Both extensions have the same
+ * syntax.
+ */
 export const access: Reader = (given) => {
   const places = Array.from(
     parsed(given, given.asn1.AuthorityInfoAccessSyntax),

@@ -1,10 +1,14 @@
-/** Policies of a certificate (RFC 5280 §4.2.1.4, §4.2.1.11). The ASN.1 library cannot write all of them again. */
+/**
+ * Decodes certificate policies and policy constraints (RFC 5280 §4.2.1.4, §4.2.1.11). The ASN.1 library is
+ * not used, because it cannot serialise all of these values again, which the check for canonical encoding
+ * requires.
+ */
 import { type Given, type Reader, saying } from './extension.js';
 import { elementOf, identifierOf, membersOf, notDer, TAGS, valueText } from './values.js';
 
 export interface Policy {
   readonly policyIdentifier: string;
-  /** Links to the rules of the CA, and notices, as text. */
+  /** The policy qualifiers as text: links to the CA's practice statement, and user notices. */
   readonly qualifiers?: string | undefined;
 }
 
@@ -14,7 +18,7 @@ export const policiesOf = ({ der, what }: Given): readonly Policy[] =>
     if (id === undefined || others.length > 0 || (qualifiers && qualifiers.tag !== TAGS.sequence))
       throw notDer(what);
     const text = qualifiers && valueText(qualifiers, what);
-    // Single quotes need no backslash in JSON.
+    // Use single quotes, because the text is shown inside JSON, where double quotes would need backslashes.
     const readable = text?.replaceAll("'", '\\u0027').replaceAll('"', "'");
     return { policyIdentifier: identifierOf(id, what), qualifiers: readable };
   });

@@ -1,7 +1,13 @@
-/** What the holder of a certificate may use it for: the extended key usage of RFC 5280 §4.2.1.12. */
+/**
+ * The purposes for which a certificate may be used, which are mainly its extended key usage (RFC 5280
+ * §4.2.1.12).
+ */
 import { excerpt } from '../kind.js';
 
-/** By their object identifiers: the name in facts and rules, which is that of OpenSSL, and the words for approvers. */
+/**
+ * The named purposes, by object identifier. Each has a name for decoded fields and rules, which is the name
+ * that OpenSSL uses, and a description for approvers.
+ */
 const PURPOSES: ReadonlyMap<string, readonly [name: string, words: string]> = new Map([
   ['2.5.29.37.0', ['any', 'any']],
   ['1.3.6.1.5.5.7.3.1', ['serverAuth', 'TLS server']],
@@ -15,13 +21,21 @@ const PURPOSES: ReadonlyMap<string, readonly [name: string, words: string]> = ne
 /** The purpose of a certificate that names none. */
 export const ANY_PURPOSE = 'any';
 export const TLS_PURPOSES: readonly string[] = ['serverAuth', 'clientAuth'];
-/** A key usage. It counts as a purpose, because its holder can speak for a CA about revocation. */
+/**
+ * The key usage `cRLSign`. It counts as a purpose, because it lets the subject sign revocation lists on
+ * behalf of a CA.
+ */
 export const CRL_PURPOSE = 'cRLSign';
 
-/** Microsoft's template as a purpose: the template chooses what a certificate is good for. */
+/**
+ * Returns the purpose for a Microsoft template. A template counts as a purpose, because it determines what
+ * the certificate can be used for.
+ */
 export const templatePurpose = (template: string): string => `template=${template}`;
 
-/** Words for approvers about purposes that facts and rules know by their object identifiers. */
+/**
+ * Descriptions, for approvers, of purposes that decoded fields and rules identify only by object identifier.
+ */
 const OTHER_WORDS: ReadonlyMap<string, string> = new Map([
   ['1.3.6.1.4.1.311.20.2.1', 'asking for certificates of others'],
   ['1.3.6.1.4.1.311.20.2.2', 'login by smart card'],
@@ -41,13 +55,16 @@ export const isPurpose = (text: string): boolean =>
   /^template=.{1,200}$/.test(text) ||
   /^[0-2](\.(0|[1-9]\d{0,39})){1,30}$/.test(text);
 
-/** The name of the purpose with this object identifier. Any other text stays as it is. */
+/** Returns the name of the purpose with this object identifier. Any other text is returned unchanged. */
 export const purposeName = (id: string): string => PURPOSES.get(id)?.[0] ?? id;
 
 export const purposeWords = (id: string): string =>
   PURPOSES.get(id)?.[1] ?? (OTHER_WORDS.has(id) ? `${id} (${OTHER_WORDS.get(id)})` : id);
 
-/** By the names in facts, in the order in which a summary tells them. */
+/**
+ * The wording of each purpose in a summary, keyed by its name in the decoded fields. Summaries list purposes
+ * in this order.
+ */
 const SUMMARY_WORDS: ReadonlyMap<string, string> = new Map([
   ...[...PURPOSES.values()].filter(([name]) => !TLS_PURPOSES.includes(name)),
   [ANY_PURPOSE, 'any purpose'],
@@ -55,7 +72,10 @@ const SUMMARY_WORDS: ReadonlyMap<string, string> = new Map([
   ...OTHER_WORDS,
 ]);
 
-/** The end of a summary. Empty for what goes without saying: TLS alone, and that a CA signs lists and has no limit. */
+/**
+ * Returns the part of a summary that lists the purposes. Returns an empty string if they are all ordinary.
+ * TLS is always ordinary, and for a CA so are signing CRLs and `any`.
+ */
 export function purposesText(purposes: ReadonlySet<string>, ca: boolean): string {
   const usual = ca ? [...TLS_PURPOSES, ANY_PURPOSE, CRL_PURPOSE] : TLS_PURPOSES;
   const others = [...purposes].filter((name) => !usual.includes(name));

@@ -1,4 +1,7 @@
-/** What revocation lists (RFC 5280 §5) and OCSP answers (RFC 6960 §4.2) have in common: reasons, periods and extensions. */
+/**
+ * The parts that CRLs (RFC 5280 §5) and OCSP responses (RFC 6960 §4.2) have in common: revocation reasons,
+ * validity periods and extensions.
+ */
 import { DAY, lifetimeDays, periodText } from '../duration.js';
 import { type Facts, type Field, refusal, timeText } from '../kind.js';
 import type { Asn1 } from './asn1.js';
@@ -9,13 +12,13 @@ import { identifierOf, TAGS } from './values.js';
 
 export const REASON_CODE = '2.5.29.21';
 
-/** By their codes (RFC 5280 §5.3.1). */
+/** The revocation reasons, indexed by their codes (RFC 5280 §5.3.1). */
 const REASONS = [
   ...['unspecified', 'keyCompromise', 'cACompromise', 'affiliationChanged', 'superseded'],
   ...['cessationOfOperation', 'certificateHold', undefined, REMOVAL, 'privilegeWithdrawn', 'aACompromise'],
 ];
 
-/** The reason that is all of `der`. */
+/** Decodes `der`, which must be exactly one reason code. */
 export function reasonIn(der: Uint8Array): string {
   const [tag, length, code = -1] = der;
   const reason = tag === ENUMERATED && length === 1 && der.length === 3 ? REASONS[code] : undefined;
@@ -26,14 +29,17 @@ export function reasonIn(der: Uint8Array): string {
 
 export const asTime: Reader = (given) => saying(given, timeText(secondsIn(given.der, given.what)));
 
-/** The extensions about one certificate, in a list or in an answer. */
+/** The extensions that apply to a single certificate, in a CRL entry or in an OCSP response. */
 export const ENTRY_EXTENSIONS: Readers = {
   [REASON_CODE]: ['reason', (given) => saying(given, reasonIn(given.der))],
   '2.5.29.23': ['hold instruction', asValue(TAGS.identifier)],
   '2.5.29.24': ['invalid since', asTime],
 };
 
-/** Microsoft's authorities and responders say when they will write the next one. */
+/**
+ * The extension in which Microsoft's CAs and responders state when they will publish the next CRL or
+ * response.
+ */
 export const NEXT_PUBLICATION: Readers = { '1.3.6.1.4.1.311.21.4': ['next publication', asTime] };
 
 export interface Extension extends Statement {
@@ -42,10 +48,12 @@ export interface Extension extends Statement {
   readonly isCritical: boolean;
 }
 
-/** Far more than are defined. */
+/** The maximum number of extensions in one list, which is far more than the standards define. */
 const MAX_EXTENSIONS = 100;
 
-/** The extensions in the SEQUENCE `list`. One that `readers` lacks is shown in hex. */
+/**
+ * Decodes the extensions in the SEQUENCE `list`. An extension without a decoder in `readers` is shown in hex.
+ */
 export function extensionsIn(asn1: Asn1, list: Uint8Array | undefined, readers: Readers): Extension[] {
   const extensions: Extension[] = [];
   const members = list && Cursor.of(list, 'a list of extensions');
@@ -72,11 +80,14 @@ export const fieldsOf = (extensions: readonly Statement[]): Field[] =>
 export const hasOther = (extensions: readonly Statement[]): boolean =>
   extensions.some(({ isOther }) => isOther);
 
-/** A verifier must not use a list with a critical extension that it does not know (RFC 5280 §5.2, §5.3). */
+/**
+ * Whether there is an unknown critical extension. A verifier must not use a CRL that has a critical extension
+ * which it does not know (RFC 5280 §5.2, §5.3).
+ */
 export const isUnusable = (extensions: readonly Extension[]): boolean =>
   extensions.some(({ isOther, isCritical }) => isOther && isCritical);
 
-/** From this update to the next, in seconds since 1970. */
+/** The validity period, from `thisUpdate` to `nextUpdate`, in seconds since 1970. */
 export interface Period {
   readonly from: number;
   readonly until: number | undefined;
@@ -88,7 +99,10 @@ export function periodOf(from: number, until: number | undefined): Period {
   return { from, until };
 }
 
-/** The longest lifetime and the last end. Neither is known if one period has no end. */
+/**
+ * Returns the decoded fields `days` (the longest lifetime) and `expires` (the latest end). Returns neither if
+ * any period has no end.
+ */
 export function lifetimeOf(periods: readonly Period[]): Pick<Facts, 'days' | 'expires'> {
   let [days, expires] = [0, Number.NEGATIVE_INFINITY];
   for (const { from, until } of periods) {
@@ -110,7 +124,10 @@ export function periodFields(period: Period): Field[] {
   ];
 }
 
-/** `subject` and `claim` with the end of the periods. A missing end comes first. */
+/**
+ * Builds a summary from `subject`, `claim` and the end of the validity periods. If a period has no end, that
+ * is stated before the claim.
+ */
 export function summaryOf(subject: string, claim: string, periods: readonly Period[]): string {
   const { expires } = lifetimeOf(periods);
   const longest = periods.reduce((most, { from, until = from }) => Math.max(most, until - from), 0);
@@ -120,12 +137,15 @@ export function summaryOf(subject: string, claim: string, periods: readonly Peri
 }
 
 /**
- * Whether a revocation lies in the future. Java and Windows take the certificate for good until then. Authorities date their
- * updates back by up to some hours.
+ * Whether a revocation is dated in the future. Java and Windows accept such a certificate as valid until that
+ * date. A tolerance of one day applies, because CAs backdate `thisUpdate` by up to several hours.
  */
 export const isPostdated = (at: number, { from }: Period): boolean => at > from + DAY;
 
-/** The latest time of these revocations, if there is any. */
+/**
+ * Returns the decoded field `revokedFrom`, which is the latest of these revocation times. The field is
+ * omitted if there is no revocation.
+ */
 export function revokedFromOf(
   items: readonly { readonly at: number | undefined }[],
 ): Pick<Facts, 'revokedFrom'> {
@@ -135,7 +155,10 @@ export function revokedFromOf(
 
 export const POSTDATED = 'which is after this update: some programs take it for good until then';
 
-/** Room for one serial number of 20 bytes, or for several short ones. */
+/**
+ * The maximum length of the serial numbers in a summary. It fits several short ones. The first serial number
+ * is always shown, even if it is longer.
+ */
 const SUMMARY_CHARACTERS = 24;
 
 /** The first serial numbers, for a summary. */

@@ -1,6 +1,9 @@
-/** What a revocation list or an OCSP answer can say of a certificate. */
+/** The statuses that a CRL or an OCSP response can state for a certificate. */
 
-/** The reason that takes a revocation back. OpenSSL follows it in a full list, too. */
+/**
+ * The reason code that cancels a revocation. It is meant for delta CRLs, but OpenSSL also applies it in a
+ * full CRL.
+ */
 export const REMOVAL = 'removeFromCRL';
 
 export const STATUSES = ['good', 'revoked', 'unknown', REMOVAL] as const;

@@ -1,4 +1,7 @@
-/** Signed certificate timestamps (SCTs, RFC 6962 §3.3): the promises of logs to publish a certificate. */
+/**
+ * Decodes signed certificate timestamps (SCTs, RFC 6962 §3.3). Each is a promise by a transparency log to
+ * publish the certificate.
+ */
 import { toHex } from '../../core/bytes.js';
 import { type Field, refusal, timeText } from '../kind.js';
 import { asOther, type Reader } from './extension.js';
@@ -7,13 +10,16 @@ import { elementOf, TAGS } from './values.js';
 /** The end of the year 9999. */
 const MAX_MILLIS = 253_402_300_800_000;
 
-/** The bytes that a length of two bytes announces, and the rest. */
+/**
+ * Reads a byte string with a two-byte length prefix. Returns the string and the remaining bytes, or undefined
+ * if the input is truncated.
+ */
 function vectorOf(bytes: Buffer): readonly [content: Buffer, rest: Buffer] | undefined {
   const end = bytes.length < 2 ? 2 : 2 + bytes.readUInt16BE();
   return bytes.length < end ? undefined : [bytes.subarray(2, end), bytes.subarray(end)];
 }
 
-/** `undefined` for all but a timestamp of version 1. */
+/** Formats a timestamp. Returns undefined unless it is a well-formed timestamp of version 1. */
 function timestampText(bytes: Buffer): string | undefined {
   const [extensions, signed] = vectorOf(bytes.subarray(41)) ?? [];
   const [signature, rest] = (signed && vectorOf(signed.subarray(2))) ?? [];

@@ -1,4 +1,7 @@
-/** Values in DER (X.690) as text, for the parts of X.509 that the ASN.1 library has no type for. */
+/**
+ * Parses DER values (X.690) and formats them as text, for the parts of X.509 that the ASN.1 library has no
+ * type for.
+ */
 import { isUtf8 } from 'node:buffer';
 import { bytesToBigint, toHex } from '../../core/bytes.js';
 import { type DerElement, element, sequenceOf } from '../../core/der.js';
@@ -23,14 +26,17 @@ const ASCII = [0x12, 0x13, 0x16, 0x17, 0x18, 0x1a, 0x1b];
 const [CONSTRUCTED, CLASS, CONTEXT, NUMBER] = [0x20, 0xc0, 0x80, 0x1f];
 
 export const MAX_DEPTH = 16;
-/** Longer numbers are shown in hex, and longer object identifiers are refused: their decimal digits take quadratic time. */
+/**
+ * The maximum size of a number that is converted to decimal, because the conversion takes quadratic time.
+ * Longer integers are shown in hex, and longer object identifiers are rejected.
+ */
 const MAX_NUMBER_BYTES = 128;
 
-/** The refusal of a part, which `what` names. */
+/** Returns the error for a part that is not valid DER. `what` names the part. */
 export const notDer = (what: string): MpcError =>
   refusal(`${what} is not encoded in DER as X.509 describes it`, 'use an X.509 library for the encoding');
 
-/** The elements that stand one after another in `bytes`. */
+/** Parses `bytes` as a series of consecutive elements. */
 export function elementsIn(bytes: Uint8Array, what: string): readonly DerElement[] {
   const elements = sequenceOf(element(TAGS.sequence, bytes));
   if (elements === undefined || elements.some(({ tag }) => tag === 0 || (tag & NUMBER) === NUMBER))
@@ -38,7 +44,7 @@ export function elementsIn(bytes: Uint8Array, what: string): readonly DerElement
   return elements;
 }
 
-/** The one element that `der` is. It must have `tag`, if one is given. */
+/** Parses `der` as exactly one element. If `tag` is given, the element must have that tag. */
 export function elementOf(der: Uint8Array, what: string, tag?: number): DerElement {
   const [first, ...others] = elementsIn(der, what);
   if (first === undefined || others.length > 0 || first.tag !== (tag ?? first.tag)) throw notDer(what);
@@ -53,7 +59,10 @@ export function membersOf({ tag, content }: DerElement, what: string): readonly 
 
 const latin1 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1');
 
-/** The text of a string. `undefined` for other types, and for bytes that are no text of the type. */
+/**
+ * Returns the text of a string element. Returns undefined for other types, and for bytes that are not valid
+ * for the string type.
+ */
 export function stringOf({ tag, content }: DerElement): string | undefined {
   if (tag === UTF8) return isUtf8(content) ? Buffer.from(content).toString('utf8') : undefined;
   if (tag === BMP)
@@ -62,14 +71,14 @@ export function stringOf({ tag, content }: DerElement): string | undefined {
   return isText ? latin1(content) : undefined;
 }
 
-/** The text of the one string that `der` is. */
+/** Parses `der` as exactly one string element, and returns its text. */
 export function textIn(der: Uint8Array, what: string): string {
   const text = stringOf(elementOf(der, what));
   if (text === undefined) throw notDer(what);
   return text;
 }
 
-/** An object identifier with points. */
+/** Returns an object identifier in dotted notation. */
 export function identifierOf({ tag, content }: DerElement, what: string): string {
   if (tag !== TAGS.identifier || (content.at(-1) ?? 0x80) >= 0x80) throw notDer(what);
   if (content.length > MAX_NUMBER_BYTES)
@@ -98,8 +107,11 @@ export function isShortest(content: Uint8Array): boolean {
 }
 
 /**
- * The names of the bits that are set. DER ends with the last of them. Some CAs write whole bytes, or all nine bits of a key usage.
- * No bit may be set after the end: some programs read those, too.
+ * Returns the names of the bits that are set in a BIT STRING.
+ *
+ * DER requires the string to end with the last set bit. Two deviations are accepted, because some CAs write
+ * whole bytes, or all nine bits of a key usage. The unused bits must be zero, because some verifiers read
+ * them too.
  */
 export function flagsIn(der: Uint8Array, names: readonly string[], what: string): readonly string[] {
   const [unused, ...bytes] = elementOf(der, what, TAGS.bits).content;
@@ -139,7 +151,10 @@ function tagText(tag: number): string {
   return words[tag] ?? `tag ${tag}`;
 }
 
-/** All of a value on one line, with the members of a structure in brackets. The text is not yet safe to show. */
+/**
+ * Formats a whole value as one line, with the members of a structure in parentheses. The result must be
+ * escaped before it is shown.
+ */
 export function valueText(value: DerElement, what: string, depth = 1): string {
   const { tag, content } = value;
   if ((tag & CONSTRUCTED) === 0) return primitiveText(value, what);
@@ -150,6 +165,6 @@ export function valueText(value: DerElement, what: string, depth = 1): string {
   return `${tagText(tag)}(${members.join(', ')})`;
 }
 
-/** {@link valueText} of the one element that `der` is. */
+/** Parses `der` as exactly one element, and formats it with {@link valueText}. */
 export const derText = (der: Uint8Array | ArrayBuffer, what: string, tag?: number): string =>
   valueText(elementOf(new Uint8Array(der), what, tag), what);

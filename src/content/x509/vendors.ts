@@ -1,4 +1,7 @@
-/** Extensions of Netscape, Microsoft, Entrust and step-ca. Several give a name or a right, beside those of RFC 5280. */
+/**
+ * The decoders for the extensions of Netscape, Microsoft, Entrust and step-ca. Several of them give the
+ * subject a name or a permission in addition to those of RFC 5280.
+ */
 import {
   asName,
   asText,
@@ -14,7 +17,10 @@ import { policiesOf } from './policies.js';
 import { ANY_PURPOSE, purposeName, purposeWords } from './purposes.js';
 import { derText, elementOf, flagsIn, identifierOf, membersOf, notDer, TAGS, valueText } from './values.js';
 
-/** The bits of Netscape's type, by OpenSSL's names, and the purposes that the first four stand for. */
+/**
+ * The bits of the Netscape certificate type, with OpenSSL's names, and the purposes that correspond to the
+ * first four bits.
+ */
 const TYPES = ['client', 'server', 'email', 'objsign', 'reserved', 'sslCA', 'emailCA', 'objCA'];
 const TYPE_PURPOSES = ['clientAuth', 'serverAuth', 'emailProtection', 'codeSigning'];
 
@@ -27,7 +33,10 @@ const netscapeType: Reader = (given) => {
   };
 };
 
-/** Windows takes application policies in the place of the extended key usage. */
+/**
+ * Decodes Microsoft's application policies. They count as purposes, because Windows uses them instead of the
+ * extended key usage.
+ */
 const applicationPolicies: Reader = (given) => {
   const policies = policiesOf(given);
   const shown = policies.map((policy) =>
@@ -42,7 +51,7 @@ const templateName: Reader = (given) => {
   return { ...saying(given, template), template };
 };
 
-/** The object identifier of a template, and its versions. */
+/** Decodes the extension that has a template's object identifier and version numbers. */
 const templateId: Reader = (given) => {
   const { der, what } = given;
   const [id] = membersOf(elementOf(der, what), what);
@@ -50,7 +59,10 @@ const templateId: Reader = (given) => {
   return { ...saying(given, derText(der, what)), template: identifierOf(id, what) };
 };
 
-/** The account in Active Directory as which the holder logs in (MS-WCCE §2.2.2.7.7.4). */
+/**
+ * Decodes the security identifier (SID) of the Active Directory account that the subject logs in as (MS-WCCE
+ * §2.2.2.7.7.4).
+ */
 function securityIdentifier(given: Given): string {
   const [name, ...others] = parsed(given, given.asn1.GeneralNames);
   if (name?.otherName?.typeId !== '1.3.6.1.4.1.311.25.2.1' || others.length > 0) throw notDer(given.what);
@@ -60,7 +72,10 @@ function securityIdentifier(given: Given): string {
   return text;
 }
 
-/** The type, name and credential of the provisioner that has let the holder in, and further details. */
+/**
+ * Decodes the type, name and credential of the step-ca provisioner that authorised the certificate, and any
+ * further members.
+ */
 const provisioner: Reader = (given) => {
   const { der, what } = given;
   const members = membersOf(elementOf(der, what), what);
