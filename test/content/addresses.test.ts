@@ -1,4 +1,4 @@
-/** Addresses and extended public keys, against the examples of the BIPs and against viem. */
+/** Tests addresses and extended public keys against the examples of the BIPs and against viem. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { HDKey } from '@scure/bip32';
@@ -16,12 +16,12 @@ const readKey = (text: string, versions?: typeof ZPUB): ExtendedKey => {
   return { publicKey: curve.point(publicKey!)!, chainCode: chainCode! };
 };
 
-test('Bitcoin: the P2WPKH example of BIP-173', async () => {
+test('computes the Bitcoin address of the P2WPKH example in BIP-173', async () => {
   const addresses = await addressesOf(curve.G);
   assert.equal(addresses?.bitcoin, 'bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4');
 });
 
-test('Bitcoin: the first addresses of the account in BIP-84', async () => {
+test('computes the first Bitcoin addresses of the account in BIP-84', async () => {
   const account = readKey(
     'zpub6rFR7y4Q2AijBEqTUquhVz398htDFrtymD9xYYfG1m4wAcvPhXNfE3EfH1r1ADqtfSdVCToUG868RvUUkgDKf31mGDtKsAYz2oz2AGutZYs',
     ZPUB,
@@ -35,7 +35,7 @@ test('Bitcoin: the first addresses of the account in BIP-84', async () => {
     assert.equal((await addressesOf(deriveKey(account, path).publicKey))?.bitcoin, address);
 });
 
-test('Ethereum: the account of the example in EIP-155, and the addresses that viem computes', async () => {
+test('computes the Ethereum address of the example in EIP-155, and the same addresses as viem', async () => {
   const example = curve.multiplyBase(BigInt(`0x${'46'.repeat(32)}`));
   assert.equal((await addressesOf(example))?.ethereum, '0x9d8A62f656a8d1615C1294fd71e9CFb3E4855A4F');
   for (let i = 0; i < 20; i += 1) {
@@ -45,7 +45,7 @@ test('Ethereum: the account of the example in EIP-155, and the addresses that vi
   }
 });
 
-test('extended public keys: test vector 2 of BIP-32, whose root has depth 0', async () => {
+test('computes the extended public keys of BIP-32 test vector 2, whose root has depth 0', async () => {
   const xpub =
     'xpub661MyMwAqRbcFW31YEwpkMuc5THy2PSt5bDMsktWQcFF8syAmRUapSCGu8ED9W6oDMSgv6Zz8idoc4a6mr8BDzTJY47LJhkJ8UB7WEGuduB';
   const child =
@@ -54,7 +54,7 @@ test('extended public keys: test vector 2 of BIP-32, whose root has depth 0', as
   assert.equal((await extendedPublicKeysOf(readKey(xpub), [0]))?.xpub, child);
 });
 
-test('extended public keys: the root key of BIP-84 for native SegWit', async () => {
+test('computes the zpub of the root key in BIP-84', async () => {
   const zpub =
     'zpub6jftahH18ngZxLmXaKw3GSZzZsszmt9WqedkyZdezFtWRFBZqsQH5hyUmb4pCEeZGmVfQuP5bedXTB8is6fTv19U1GQRyQUKQGUTzyHACMF';
   assert.equal((await extendedPublicKeysOf(readKey(zpub, ZPUB), []))?.zpub, zpub);
@@ -67,7 +67,7 @@ test('a wallet that imports the xpub derives the same addresses', async () => {
   assert.deepEqual(wallet.derive('m/0/7').publicKey, publicKey.toBytes());
 });
 
-test('keys on P-256 have neither', async () => {
+test('a P-256 key has no addresses and no extended public keys', async () => {
   const { G } = curveByName('P-256');
   assert.equal(await addressesOf(G), undefined);
   assert.equal(await extendedPublicKeysOf({ publicKey: G, chainCode: new Uint8Array(32) }, []), undefined);

@@ -1,4 +1,4 @@
-/** `bitcoin-message`, against signatures of other programs. */
+/** Tests the message type `bitcoin-message` against signatures from other implementations. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
@@ -18,7 +18,7 @@ const secret = WIF().decode('L4rK1yDtCWekvXuE6oXD9jCYfFNV2cWRpVuPLBcCU2z8TrisoyY
 const key = keyOn('secp256k1', bytesToBigint(secret));
 const PREFIX = utf8(networks.bitcoin.messagePrefix as string);
 
-test('the signed form is that of bitcoinjs-message, for the address that the approver reads', async () => {
+test('produces the same signature as bitcoinjs-message, and shows the signing address to approvers', async () => {
   const message = utf8('This is an example of a signed message.');
   const { summary, fields, digests } = await readContent('bitcoin-message', message, { key });
   const address = 'bc1qngw83fg8dz0k749cg7k3emc7v98wy0c74dlrkd';
@@ -41,7 +41,7 @@ test('the signed form is that of bitcoinjs-message, for the address that the app
   ]);
 });
 
-test('the length is that of the bytes, written as Bitcoin writes lengths', async () => {
+test('encodes the message length in bytes as a CompactSize integer', async () => {
   for (const [text, length] of [
     ['', [0]],
     ['ü\n', [3]],
@@ -69,13 +69,13 @@ test('a derived key on a test network signs with its own address', async () => {
   assert.deepEqual(digests[0]!.path, [0, 5]);
 });
 
-test('no other kind of the same key can pass for a message, and no message for a transaction', async () => {
+test('a Bitcoin message cannot be confused with a transaction or another message type of the same key', async () => {
   checkKinds(['bitcoin', 'bitcoin-message', 'ethereum-message', 'bytes'], 'secp256k1');
   assert.throws(() => checkKinds(['bitcoin-message', 'digest'], 'secp256k1'), /in disguise/);
   assert.throws(() => checkKinds(['bitcoin-message'], 'P-256'), /cannot sign bitcoin-message/);
   const firstHash = crypto.sha256(concatBytes(PREFIX, Uint8Array.of(4), utf8('mine')));
   await refused('bytes', firstHash, { key }, /32 bytes/);
-  // All that a signature of a transaction covers ends with a sighash type.
+  // The signed data of every transaction ends with a four-byte sighash type.
   for (const type of ['\x01', '\x0a', '\x41'])
     await refused(
       'bitcoin-message',

@@ -1,4 +1,4 @@
-/** PSBTs of wallets in which the key is one of several signers, and the list of those wallets. */
+/** Tests PSBTs of multisig wallets in which the key is a cosigner, and the list of such wallets. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { HDKey } from '@scure/bip32';
@@ -41,7 +41,7 @@ const refuses = (psbt: Psbt, why: RegExp, by = context): Promise<void> =>
   refused('bitcoin', psbt.toBuffer(), by, why);
 const stranger = rootOf(10);
 
-test('a payment of a listed wallet is grave, and names the wallet', async () => {
+test('a payment from a listed multisig wallet has a risk flag, and names the wallet', async () => {
   const { summary, fields, facts, grave, change, digests } = await read(usual);
   assert.equal(summary, `a payment of 0.3 BTC to ${PAYEE} from the wallet "Reserve", fee 0.0001 BTC`);
   assert.deepEqual(facts, { asset: 'BTC', function: 'transfer', to: [PAYEE], amount: '0.3', fee: '0.0001' });
@@ -50,7 +50,7 @@ test('a payment of a listed wallet is grave, and names the wallet', async () => 
   assert.match((await read(paying(shared('m/0/5'), shared('m/1/5000')))).summary, /far index 5000$/);
 });
 
-test('the signature stands beside those of cosigners, before them or after them', async () => {
+test('adds its signature next to those of the cosigners, whether they sign earlier or later', async () => {
   for (const isSorted of [true, false])
     for (const isWrapped of [true, false]) {
       const shape = { isSorted, isWrapped, roots: [ben, own, ann] };
@@ -76,7 +76,7 @@ test('the signature stands beside those of cosigners, before them or after them'
     }
 });
 
-test('a key that stands for two signers gives one signature after the other', async () => {
+test('a key that controls two signers of a wallet adds one signature per request', async () => {
   const shape = { roots: [own.derive('m/1'), ann, own.derive('m/2')] };
   const listed = listing(descriptorOf(shape));
   const psbt = paying(shared('m/0/5', shape), shared('m/1/6', shape));
@@ -88,7 +88,7 @@ test('a key that stands for two signers gives one signature after the other', as
   finalised(await signedBy(own, Buffer.from(once, 'base64'), listed));
 });
 
-test('only an address of the same wallet is change', async () => {
+test('counts an output as change only if it pays to the same wallet', async () => {
   const others = { roots: [own, ann, stranger] };
   const listed = listing(descriptorOf(), descriptorOf(others));
   const { bip32Derivation } = shared('m/1/6');
@@ -111,7 +111,7 @@ test('only an address of the same wallet is change', async () => {
   assert.equal((await read(paying(single('m/0/5'), shared('m/1/6')))).facts.amount, '0.9999');
 });
 
-test('all inputs are of one listed wallet that has the key', async () => {
+test('requires all inputs to belong to one listed wallet in which the key is a signer', async () => {
   const [others, without] = [{ roots: [own, ann, stranger] }, { roots: [ann, ben, stranger] }];
   const listed = listing(descriptorOf(), descriptorOf(others), descriptorOf(without));
   const [coin, foreign] = [shared('m/0/5'), shared('m/0/5', others)];
@@ -137,7 +137,7 @@ const faultsOf = (...items: unknown[]): string[] =>
     ({ what }) => what,
   );
 
-test('descriptors are read as wallets export them', async () => {
+test('accepts descriptors in the formats that wallets export', async () => {
   const plain = descriptorOf();
   const withVersion = (version: number) => {
     const versions = { public: version, private: 0 };
@@ -152,7 +152,7 @@ test('descriptors are read as wallets export them', async () => {
     plain.replace(/\[\w+\]/g, ''),
     plain.replace(fingerprintOf(own), 'ABCDEF01').replaceAll(',', ', '),
     ...['/0/*', '/1/*', '/**', '/{0,1}/*'].map((steps) => descriptorOf({}, steps)),
-    // tpub, and the Zpub of Electrum
+    // The versions of tpub, and of Electrum's Zpub.
     ...[0x043587cf, 0x02aa7ed3].map(withVersion),
   ]) {
     assert.deepEqual(faultsOf(descriptor, { name: 'Reserve', descriptor }), []);
@@ -162,14 +162,14 @@ test('descriptors are read as wallets export them', async () => {
   assert.ok(bare.summary.includes(`from the wallet #${descriptorChecksum(plain)},`), bare.summary);
 });
 
-test('a wallet may have one address, of keys in hex', async () => {
+test('supports a single-address wallet whose keys are given in hex', async () => {
   const place = { ...shared('m'), bip32Derivation: [] };
   const listed = listing(`wsh(sortedmulti(2,${[own, ann, ben].map(({ publicKey }) => toHex(publicKey!))}))`);
   const { change, digests } = await read(paying(place, place), listed);
   assert.deepEqual([change, digests[0]!.path], [[[]], []]);
 });
 
-test('a faulty descriptor is named with its cause, and no key is repeated', () => {
+test('reports why a descriptor is invalid, without quoting any key', () => {
   const plain = descriptorOf();
   const xpub = ann.publicExtendedKey;
   const cases: readonly (readonly [descriptor: string, why: RegExp])[] = [
@@ -202,7 +202,7 @@ test('a faulty descriptor is named with its cause, and no key is repeated', () =
   assert.throws(() => faultsOf({ name: 'two\nlines', descriptor: plain }));
 });
 
-test('a payment to a listed wallet names it, if the PSBT proves the address', async () => {
+test('names the listed wallet that receives a payment, if the PSBT proves that it owns the address', async () => {
   const readTo = (place: Place) => read(paying(single('m/0/5'), place));
   const { script, bip32Derivation } = shared('m/0/7');
   const { summary, fields } = await readTo({ script, bip32Derivation });
@@ -217,7 +217,7 @@ test('a payment to a listed wallet names it, if the PSBT proves the address', as
     assert.doesNotMatch((await readTo(place)).summary, /Reserve/);
 });
 
-test('a wallet that is not listed names the one file that counts', async () => {
+test('the error for an unlisted wallet names the configuration in which to list it', async () => {
   await assert.rejects(read(usual, listing()), { hint: /wallet in the cluster.json of each party$/ });
   await assert.rejects(read(usual, { ...listing(), names: new Map() }), {
     hint: /wallet in the approval policy$/,

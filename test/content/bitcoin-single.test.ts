@@ -1,4 +1,7 @@
-/** PSBTs that spend the coins of one key: what wallets vary in them, and what approvers read. */
+/**
+ * Tests PSBTs that spend the coins of a single key: the variations that wallets produce, and the text that
+ * approvers see.
+ */
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -40,7 +43,7 @@ const finished = async (psbt: Psbt): Promise<Transaction> =>
 const valuesOf = ({ fields }: Reading, name: string): string[] =>
   fields.filter((field) => field.name === name).map(({ value }) => value);
 
-/** The same key, as a wallet names it that knows another origin. */
+/** Returns the same script, with a different key origin in its derivation entry. */
 const named = (
   { script, bip32Derivation: [derivation] }: Place,
   path: string,
@@ -50,7 +53,7 @@ const named = (
   bip32Derivation: [{ ...derivation!, path, masterFingerprint: hex(fingerprint) }],
 });
 
-test('any path whose end fits the key is read alike', async () => {
+test("accepts any derivation path whose end leads from the signing key to the input's key", async () => {
   const from = (origin: string) =>
     psbtOf([named(coin, `${origin}/0/5`)], [payment, rest(named(single('m/1/6'), `${origin}/1/6`))]);
   const plain = await read(from('m'));
@@ -64,7 +67,7 @@ test('any path whose end fits the key is read alike', async () => {
   await refuses(psbtOf([named(coin, "m/0'/5")], [payment]), /does not spend from this key/);
 });
 
-test('a sub-account is found by its path, or by its fingerprint', async () => {
+test('finds a sub-account by its path or by its fingerprint', async () => {
   const [input, change] = [single('m/7/0/5'), single('m/7/1/6')];
   const fingerprint = fingerprintOf(own.derive('m/7'));
   const short = psbtOf(
@@ -75,11 +78,11 @@ test('a sub-account is found by its path, or by its fingerprint', async () => {
   assert.deepEqual([reading.digests[0]!.path, reading.change], [[7, 0, 5], [[7, 1, 6]]]);
   assert.deepEqual(await read(psbtOf([input], [payment, rest(change)])), reading);
   await finished(short);
-  // The coins of another sub-account are no change.
+  // An output to another sub-account is a payment, not change.
   assert.equal((await read(psbtOf([input], [rest(single('m/8/1/6'))]))).facts.amount, '0.6999');
 });
 
-test('P2PKH is grave, and is signed beside SegWit', async () => {
+test('a P2PKH input has a risk flag, and can be signed together with SegWit inputs', async () => {
   const long = payments.p2pkh({ pubkey: secp256k1.getPublicKey(own.privateKey!, false) }).output!;
   const coins: Coin[] = [
     single('m/0/1', 'pkh'),
@@ -93,21 +96,21 @@ test('P2PKH is grave, and is signed beside SegWit', async () => {
   assert.equal((await finished(psbt)).ins.length, 4);
 });
 
-test('an output of P2PKH is a payment unless an input is of P2PKH', async () => {
+test('a P2PKH output counts as a payment unless an input is P2PKH too', async () => {
   const { facts, change } = await read(psbtOf([coin], [rest(single('m/1/6', 'pkh'))]));
   assert.deepEqual([facts.amount, change], ['0.6999', []]);
   const empty = { ...single('m/1/6', 'pkh'), value: 0n };
   assert.deepEqual((await read(psbtOf([coin], [payment, empty]))).change, []);
 });
 
-test('P2PKH needs its previous transaction', async () => {
+test('rejects a P2PKH input without its previous transaction', async () => {
   await refuses(
     psbtOf([{ ...single('m/0/1', 'pkh'), claimed: BTC }], [payment]),
     /without the whole transaction/,
   );
 });
 
-test('no input gets the digest of SIGHASH_SINGLE that fits every transaction', async () => {
+test('never signs the constant SIGHASH_SINGLE digest, which would be valid for any transaction', async () => {
   const psbt = psbtOf([single('m/0/1', 'pkh'), single('m/0/2', 'pkh')], [payment]);
   const transaction = Transaction.fromBuffer(psbt.data.getTransaction());
   const { script } = single('m/0/2', 'pkh');
@@ -121,7 +124,7 @@ test('no input gets the digest of SIGHASH_SINGLE that fits every transaction', a
     await refuses(psbt.clone().updateInput(1, { sighashType }), /input 2 .* a part of the transaction/);
 });
 
-test('witnessUtxo is enough for one SegWit input, where a lie makes the signature void', async () => {
+test('accepts witnessUtxo alone for a single SegWit input, because a false amount invalidates the signature', async () => {
   for (const place of [coin, single('m/0/5', 'wrapped')]) {
     const short = psbtOf([{ ...place, claimed: BTC }], [payment]);
     const whole = await read(psbtOf([place], [payment]));
@@ -132,7 +135,7 @@ test('witnessUtxo is enough for one SegWit input, where a lie makes the signatur
   }
 });
 
-test('witnessUtxo is not believed beside a second input, or against the previous transaction', async () => {
+test('rejects witnessUtxo alone if there is a second input, and one that contradicts the previous transaction', async () => {
   const [honest, lying] = [single('m/0/1'), { ...coin, claimed: 1n }];
   await refuses(psbtOf([honest, lying], [payment]), /input 2 .* without the whole transaction/);
   await refuses(psbtOf([lying, honest], [payment]), /input 1 .* without the whole transaction/);
@@ -140,8 +143,8 @@ test('witnessUtxo is not believed beside a second input, or against the previous
   await refuses(both, /witnessUtxo of an input differs/);
 });
 
-test('an input of value 0 is refused', async () => {
-  // The shape of a proof of BIP-322
+test('rejects an input with the value 0', async () => {
+  // A BIP-322 proof has this shape.
   const proof = { script: hex('6a'), value: 0n };
   for (const empty of [
     { ...coin, value: 0n },
@@ -152,7 +155,7 @@ test('an input of value 0 is refused', async () => {
   await refuses(psbtOf([coin, { ...coin, value: 0n }], [payment]), /input 2 .* value 0/);
 });
 
-test('a sequence number is refused only where it delays', async () => {
+test('rejects a sequence number only if it sets a relative timelock', async () => {
   const withSequence = (sequence: number, version: number) =>
     psbtOf([{ ...coin, sequence }], [payment]).setVersion(version);
   const harmless = [
@@ -174,7 +177,7 @@ test('a sequence number is refused only where it delays', async () => {
     await refuses(withSequence(sequence, version), /only after a delay/);
 });
 
-test('data is grave, and all of it is shown', async () => {
+test('an OP_RETURN output has a risk flag, and all its data is shown', async () => {
   const withData = (script: string) =>
     read(psbtOf([coin], [payment, rest(coin), { script: hex(script), value: 0n }]));
   const text = await withData(`6a0a${Buffer.from('Invoice 17').toString('hex')}`);
@@ -192,16 +195,16 @@ test('data is grave, and all of it is shown', async () => {
   }
 });
 
-test('Taproot is paid, and not spent', async () => {
+test('a secp256k1 key can pay to Taproot outputs, but cannot spend them', async () => {
   const script = hex(`5120${toHex(ann.publicKey!.subarray(1))}`);
   assert.match((await read(psbtOf([coin], [{ script, value: 1n }]))).facts.to![0]!, /^bc1p/);
   await refuses(psbtOf([{ script, bip32Derivation: [], claimed: BTC }], [payment]), /Taproot .* Schnorr/);
 });
 
-test('extended keys, proprietary and unknown fields change nothing, and stay in the signed PSBT', async () => {
+test('ignores extended keys, proprietary fields and unknown fields, and keeps them in the signed PSBT', async () => {
   const plain = psbtOf([coin], [payment]);
   const psbt = plain.clone();
-  // Depth 0, with a longer origin
+  // An extended key of depth 0 whose origin has a longer path.
   const extendedPubkey = Buffer.concat([hex(`0488b21e${'00'.repeat(9)}`), own.chainCode!, own.publicKey!]);
   psbt.data.globalMap.globalXpub = [
     { extendedPubkey, masterFingerprint: hex('01020304'), path: "m/84'/0'/0'" },
@@ -216,13 +219,13 @@ test('extended keys, proprietary and unknown fields change nothing, and stay in 
   assert.equal(signed.toHex(), psbt.toHex());
 });
 
-test('version 2 is read like version 0', async () => {
+test('decodes a PSBT of version 2 in the same way as version 0', async () => {
   const psbt = psbtOf([{ ...coin, sequence: 0 }, single('m/0/1', 'pkh')], [payment, rest(single('m/1/6'))]);
   const second = Draft.fromPSBT(psbt.setLocktime(800_000).toBuffer()).toPSBT(2);
   assert.deepEqual(await readContent('bitcoin', second, context), await read(psbt));
 });
 
-test('a previous transaction may have witnesses, odd outputs and any version, or be a coinbase', async () => {
+test('accepts a previous transaction with witnesses, unusual outputs, any version or a coinbase input', async () => {
   const changes: readonly ((previous: Transaction) => unknown)[] = [
     (previous) => previous.setWitness(0, [hex('01'), hex('')]),
     (previous) =>
@@ -249,7 +252,7 @@ test('a previous transaction may have witnesses, odd outputs and any version, or
 
 const other = address.fromOutputScript(single('m/0', 'wpkh', ann).script);
 
-test('the summary warns of a burn address first, and a cut keeps the warnings and the largest payment', async () => {
+test('the summary warns of a burn address first, and truncation keeps the warnings and the largest payment', async () => {
   const zeros = [
     address.toBech32(Buffer.alloc(20), 0, 'bc'),
     address.toBech32(Buffer.alloc(32), 0, 'bc'),
@@ -275,7 +278,7 @@ test('the summary warns of a burn address first, and a cut keeps the warnings an
   }
 });
 
-test('the summary names who gets most, also in many small outputs', async () => {
+test('the summary names the recipient with the largest total, even if it is split into small outputs', async () => {
   const small = { address: other, value: 20_000_000n };
   const psbt = psbtOf([coin], [payment, small, small, { ...single('m/1/6'), value: 29_990_000n }]);
   const names = new Map([[other, 'Acme Ltd']]);
@@ -314,7 +317,7 @@ test('the summary warns of a high fee and of change at a far index', async () =>
   );
 });
 
-test('a tiny coin among the inputs hides no change from the summary', async () => {
+test('a tiny input does not suppress the warning about change at a far path or index', async () => {
   const warningOf = async (other: string, change: string, value = 546n) => {
     const coins = [coin, { ...single(other), value }];
     const { summary } = await read(psbtOf(coins, [payment, rest(single(change))]));
@@ -327,7 +330,7 @@ test('a tiny coin among the inputs hides no change from the summary', async () =
   assert.equal(await warningOf('m/0/900', 'm'), undefined);
 });
 
-test('a key of a test network pays tBTC to the addresses of that network', async () => {
+test("a key on a test network shows amounts in tBTC, and uses that network's addresses", async () => {
   const psbt = psbtOf([coin], [payment, { script: single('m/0', 'pkh', ann).script, value: 69_990_000n }]);
   for (const [network, prefixes] of [
     ['signet', networks.testnet],

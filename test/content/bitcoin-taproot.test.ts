@@ -1,4 +1,5 @@
-// A key on BIP-340 reads and signs PSBTs. bitcoinjs-lib and the vectors of BIP-341 are the judges.
+// Tests the decoding and signing of PSBTs with a BIP-340 key, against bitcoinjs-lib and the test vectors of
+// BIP-341.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Transaction } from '@scure/btc-signer';
@@ -36,11 +37,14 @@ const read = (coins: readonly Coin[], outputs: readonly Output[] = [payment]) =>
 const refuses = (coins: readonly Coin[], why: RegExp) =>
   refused('bitcoin', psbtOf(coins, [payment]).toBuffer(), context, why);
 
-/** A PSBT with one more entry in a map, which bitcoinjs-lib might not write. */
+/**
+ * Adds a raw entry to the map number `at` of a PSBT. This allows entries that bitcoinjs-lib might refuse to
+ * write.
+ */
 const withEntry = (psbt: Psbt, at: number, key: Uint8Array, value: Uint8Array): Uint8Array =>
   withEntries(psbt.toBuffer(), at + 1, (all, map) => (map === at ? [...all, entry(key, value)] : all));
 
-test('BIP-341: the digest of the default type', () => {
+test('computes the digest of the BIP-341 test vector for the default sighash type', () => {
   const { version, lockTime, inputs, outputs } = RawOldTx.decode(
     hex(
       '02000000097de20cbff686da83a54981d2b9bab3586f4ca7e48f57f5b55963115f3b334e9c010000000000000000d7b7cab57b1393ace2d064f4d4a2cb8af6de' +
@@ -80,7 +84,7 @@ test('BIP-341: the digest of the default type', () => {
   );
 });
 
-test('a payment from several keys has the facts and words of one from SegWit, and is not grave', async () => {
+test('a Taproot payment from several keys is decoded like a SegWit payment, and has no risk flag', async () => {
   const change = 269_990_000n;
   const paths = ['m/0/5', 'm/1/2', 'm'];
   const coins = paths.map((path) => ({ ...taproot(path), claimed: BTC }));
@@ -102,7 +106,7 @@ test('a payment from several keys has the facts and words of one from SegWit, an
   assert.deepEqual((await read([coin], [payment, data])).grave, ['other-scripts']);
 });
 
-test('each way to write an input gives a PSBT that is finalised with one signature of 64 bytes', async () => {
+test('every supported way to describe an input gives a PSBT that finalises with one 64-byte signature', async () => {
   const { script, tapInternalKey, tapBip32Derivation } = taproot('m/0/5');
   const itself = taproot('m');
   const coins: Coin[] = [
@@ -127,7 +131,7 @@ test('each way to write an input gives a PSBT that is finalised with one signatu
   );
 });
 
-test('a PSBT of version 2 has the same digests, and is finalised', async () => {
+test('a PSBT of version 2 has the same digests as version 0, and can be finalised', async () => {
   const first = psbtOf([coin, { ...taproot('m/0/6'), claimed: BTC }], [payment]).toBuffer();
   const second = transactionOf(first).toPSBT(2);
   const [a, b] = await Promise.all([first, second].map((psbt) => readContent('bitcoin', psbt, context)));
@@ -136,14 +140,14 @@ test('a PSBT of version 2 has the same digests, and is finalised', async () => {
   finalised(Buffer.from(signed.toPSBT(0)).toString('base64'));
 });
 
-test('a lie about the amount of one input changes the digests of all', async () => {
+test('a false amount for one input changes the digests of all inputs', async () => {
   const [truth, lie] = await Promise.all(
     [BTC, BTC - 1n].map((claimed) => read([coin, { ...taproot('m/0/6'), claimed }])),
   );
   for (const at of [0, 1]) assert.notDeepEqual(truth!.digests[at], lie!.digests[at]);
 });
 
-test('an imported account and a test network', async () => {
+test('decodes a PSBT of an imported account on a test network', async () => {
   const account = own.derive("m/86'/1'/0'");
   const key = { ...keyOf(account, 'BIP-340'), network: 'signet' } as const;
   const outputs = [
@@ -156,7 +160,7 @@ test('an imported account and a test network', async () => {
   assert.match(facts.to!.join(), /^tb1p\w{58}$/);
 });
 
-test('an output is change only at the address of an own key without scripts', async () => {
+test('counts an output as change only if it pays to the key or a derived key, without scripts', async () => {
   const back = taproot('m/1/6');
   const [named] = back.tapBip32Derivation;
   const scriptTree = { output: Uint8Array.of(0x51) };
@@ -187,7 +191,7 @@ test('an output is change only at the address of an own key without scripts', as
   assert.equal(await isChange(withEntry(paying(bare), 2, Uint8Array.of(6), hex('00c00151'))), false);
 });
 
-test('scripts and annexes in an input are refused', async () => {
+test('rejects an input with scripts or an annex', async () => {
   const [named] = coin.tapBip32Derivation;
   const [leaf, signature] = [new Uint8Array(32), new Uint8Array(64).fill(1)];
   const controlBlock = Uint8Array.of(0xc0, ...coin.tapInternalKey);
@@ -207,12 +211,12 @@ test('scripts and annexes in an input are refused', async () => {
   await refuses([{ ...coin, tapBip32Derivation: [{ ...named!, leafHashes: [leaf] }] }], /a key of a leaf/);
 });
 
-test('other sighash types are refused', async () => {
+test('rejects sighash types other than the default', async () => {
   for (const sighashType of [1, 2, 3, 0x81, 0x82, 0x83])
     await refuses([coin, { ...coin, sighashType }], /input 2 .* with the default type only/);
 });
 
-test('inputs of other keys, without a value or with a delay are refused', async () => {
+test('rejects inputs of other keys, inputs with an invalid amount, and unsupported timelocks', async () => {
   const foreign = taproot('m/0/5', ann);
   const scriptTree = { output: Uint8Array.of(0x51) };
   const withTree = payments.p2tr({ internalPubkey: coin.tapInternalKey, scriptTree }).output!;
@@ -223,7 +227,7 @@ test('inputs of other keys, without a value or with a delay are refused', async 
   await refuses([{ ...coin, tapInternalKey: foreign.tapInternalKey }], /names an internal key other than/);
   await refuses([coin, { ...coin, claimed: 0n }], /has the value 0/);
   await refuses([coin, { ...coin, claimed: 21n * 10n ** 14n + 1n }], /more than 21 million/);
-  // A lock by time, and a lock with bits that no wallet sets.
+  // A time-based lock, and a lock with bits that no wallet sets.
   for (const sequence of [2 ** 22 + 5, 2 ** 16 + 5])
     await refuses([{ ...coin, sequence }], /only after a delay/);
   const silent = psbtOf([coin, coin], [payment]);
@@ -231,7 +235,7 @@ test('inputs of other keys, without a value or with a delay are refused', async 
   await refused('bitcoin', silent.toBuffer(), context, /input 2 .* does not state the output that it spends/);
 });
 
-test('BIP-326: a lock by confirmations is signed and shown, and the summary has a long one', async () => {
+test('signs and shows a BIP-326 lock by confirmations, and warns of a long one in the summary', async () => {
   const plain = await read([coin, coin]);
   for (const [sequence, warning] of [
     [1, ''],
@@ -254,7 +258,7 @@ test('BIP-326: a lock by confirmations is signed and shown, and the summary has 
   assert.equal(both.fields.filter(({ name }) => name === 'not before').length, 2);
 });
 
-test('mixed inputs are refused on both curves', async () => {
+test('rejects a mix of Taproot and other inputs, with a key on either curve', async () => {
   for (const other of [single('m/0/1'), single('m'), single('m/0/1', 'pkh'), shared('m/0/1')])
     await refuses([coin, other], /input 2 .* spends no Taproot output/);
   const ecdsa = { key: keyOf(own) };

@@ -1,4 +1,4 @@
-/** PSBTs of bitcoinjs-lib, with keys of @scure/bip32. */
+/** Tests the decoder with PSBTs built by bitcoinjs-lib, and keys derived by @scure/bip32. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { secp256k1 } from '@noble/curves/secp256k1.js';
@@ -80,14 +80,14 @@ const back = (path: Path, value: bigint): Output => ({
 const coin = { path: [0, 5], amount: 100_000_000n };
 const payment = { address: bob, value: 30_000_000n };
 
-/** What bitcoinjs-lib signs for input `index`. */
+/** Returns the digest that bitcoinjs-lib computes for input `index`. */
 function expected(psbt: Psbt, coins: readonly Coin[], index: number): string {
   const transaction = Transaction.fromBuffer(psbt.data.getTransaction());
   const script = payments.p2pkh({ pubkey: derived(coins[index]!.path).publicKey! }).output!;
   return toHex(transaction.hashForWitnessV0(index, script, coins[index]!.amount, Transaction.SIGHASH_ALL));
 }
 
-test('the key of a sharing has the derived keys of BIP-32', () => {
+test('a signing key derives the same child keys as BIP-32', () => {
   const { publicKey, chainCode } = master;
   const point = curveByName('secp256k1').point(publicKey!)!;
   const own = signingKeyOf(point, chainCode!);
@@ -107,7 +107,7 @@ test('bitcoinjs-lib computes the example of BIP-143', () => {
   assert.equal(toHex(digest), 'c37af31116d1b27caf68aae9e3ac82f1477929014d5b917657d0eb49478cb670');
 });
 
-test('signatures on the digests, one for each input, make a transaction that bitcoinjs-lib accepts', async () => {
+test('signing the digest of each input gives a transaction that bitcoinjs-lib accepts', async () => {
   const coins = [coin, { path: [], amount: 5000n }, { path: [1, 2], amount: 700n, isWrapped: true }];
   const psbt = psbtOf(coins, [payment, back([1, 6], 69_990_000n)]);
   const { digests, facts } = await readContent('bitcoin', psbt.toBuffer(), context);
@@ -130,7 +130,7 @@ test('signatures on the digests, one for each input, make a transaction that bit
   assert.equal(psbt.finalizeAllInputs().extractTransaction().ins.length, 3);
 });
 
-test('payments are told apart from what returns to the key', async () => {
+test('distinguishes payments from change', async () => {
   const psbt = psbtOf([coin], [back([1, 6], 69_990_000n), payment]).setLocktime(800_000);
   const final = await readContent('bitcoin', psbt.toBuffer(), context);
   assert.ok(!final.fields.some(({ name }) => name === 'not before'));
@@ -150,14 +150,14 @@ test('payments are told apart from what returns to the key', async () => {
   assert.deepEqual([all.facts.to, all.facts.amount], [[], '0']);
 });
 
-test('an output that only says that it returns to the key is a payment', async () => {
+test('treats an output as a payment if it only claims to be change', async () => {
   const address = addressOf([0, 1], false, stranger);
   const named = { ...derivation([1, 6])[0]!, pubkey: derived([0, 1], stranger).publicKey! };
   const cases: readonly (readonly [output: Output, to: string])[] = [
-    // A key of somebody else at the path of ours, and ours beside an address of somebody else.
+    // Another owner's key at our path, and our derivation entry on another owner's address.
     [{ address, value: 1n, bip32Derivation: [named] }, address],
     [{ address, value: 1n, bip32Derivation: derivation([1, 6]) }, address],
-    // Ours, but where nobody would look for it.
+    // Our own addresses, but at paths where a wallet would not look, or without a path.
     [back([1, 2_000_000_000], 1n), addressOf([1, 2_000_000_000])],
     [back([7, 6], 1n), addressOf([7, 6])],
     [back([1, HARDENED + 6], 1n), addressOf([1, HARDENED + 6])],
@@ -170,7 +170,7 @@ test('an output that only says that it returns to the key is a payment', async (
   }
 });
 
-test('the PSBT of an imported account may name the whole path from the seed', async () => {
+test('the PSBT of an imported account may give the whole path from the seed', async () => {
   const from = (origin: string): Uint8Array => {
     const psbt = psbtOf([coin], [payment, back([1, 6], 1n)]);
     for (const { bip32Derivation = [] } of [...psbt.data.inputs, ...psbt.data.outputs])
@@ -183,7 +183,7 @@ test('the PSBT of an imported account may name the whole path from the seed', as
   );
 });
 
-test('what could cost more than it shows is refused', async () => {
+test('rejects PSBTs that are malformed, or that could cost more than approvers see', async () => {
   const psbt = (change: (psbt: Psbt) => void): Uint8Array => {
     const made = psbtOf([coin], [payment]);
     change(made);
@@ -195,7 +195,7 @@ test('what could cost more than it shows is refused', async () => {
   const whole = toHex(psbtOf([coin], [payment]).toBuffer());
   const cases: readonly (readonly [message: Uint8Array, why: RegExp])[] = [
     [short.toBuffer(), /without the whole transaction/],
-    // One satoshi more in the transaction before.
+    // The previous transaction claims one more satoshi.
     [script(whole.replace('00e1f505', '01e1f505')), /can be read: .* a transaction other than/],
     [psbt((made) => made.updateInput(0, { sighashType: 0x81 })), /signature on a part/],
     [psbt((made) => made.updateInput(0, { sighashType: 3 })), /signature on a part/],
@@ -237,7 +237,7 @@ test('what could cost more than it shows is refused', async () => {
   );
 });
 
-test('an input that stands twice is refused', async () => {
+test('rejects a PSBT with a duplicate input', async () => {
   const other = { ...coin, path: [0, 6] };
   const parts = ({ path }: Coin): string[] => [
     toHex(paying({ ...coin, path }).getHash()),
@@ -253,7 +253,7 @@ test('an input that stands twice is refused', async () => {
   await refused('bitcoin', Buffer.from(message, 'hex'), context, /spends an output twice/);
 });
 
-test('a coin of a large payout is spent, and a PSBT of countless parts is not read', async () => {
+test('spends a coin from a transaction with 10,000 outputs, but rejects a PSBT that exceeds the size limits', async () => {
   const spending = (change: (previous: Transaction) => void): Uint8Array => {
     const previous = paying(coin);
     change(previous);

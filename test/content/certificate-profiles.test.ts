@@ -1,4 +1,7 @@
-/** Certificates and requests as authorities issue them: what is shown, and which names and rights the facts have. */
+/**
+ * Tests certificates and CSRs like those of real CAs: the text that approvers see, and the names and
+ * permissions in the decoded fields.
+ */
 import assert from 'node:assert/strict';
 import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { test } from 'node:test';
@@ -29,7 +32,7 @@ function shows({ fields }: Reading, ...wanted: readonly string[]): void {
   for (const line of wanted) assert.ok(lines.includes(line), `${line}\n\n${lines.join('\n')}`);
 }
 
-test('what usual issuers write is read, and is not grave', { skip }, async () => {
+test('decodes the certificates of common issuers without a risk flag', { skip }, async () => {
   const check = async (name: Parameters<typeof profile>[0], names: string[], ...lines: string[]) => {
     const reading = await read(profile(name));
     assert.deepEqual([reading.facts.names, reading.grave], [names, []]);
@@ -70,7 +73,7 @@ test('what usual issuers write is read, and is not grave', { skip }, async () =>
   );
 });
 
-test('a summary tells purposes beyond TLS, and the account before its domain', { skip }, async () => {
+test('the summary lists purposes other than TLS, and names the account before its domain', { skip }, async () => {
   for (const [line, end] of [
     ['extendedKeyUsage=serverAuth,clientAuth', ''],
     ['extendedKeyUsage=codeSigning', ', to be used for signing programs'],
@@ -95,7 +98,7 @@ test('a summary tells purposes beyond TLS, and the account before its domain', {
   );
 });
 
-test('a certificate tells its true lifetime, and a late start', { skip }, async (t) => {
+test("the summary shows a certificate's exact lifetime, and a start in the future", { skip }, async (t) => {
   t.mock.timers.enable({ apis: ['Date'], now: Date.UTC(2030, 0, 1) });
   const time = (text: string) => element(0x17, Buffer.from(`${text}Z`));
   for (const [from, until, words, days] of [
@@ -111,7 +114,7 @@ test('a certificate tells its true lifetime, and a late start', { skip }, async 
   }
 });
 
-test('constraints and places are told in words', { skip }, async () => {
+test('describes name constraints, information access and distribution points in words', { skip }, async () => {
   const reading = await read(
     server(
       'nameConstraints=permitted;DNS:.example.com,excluded;email:example.org',
@@ -128,7 +131,7 @@ test('constraints and places are told in words', { skip }, async () => {
   );
 });
 
-test('names of every string type and level are read', { skip }, async () => {
+test('decodes names of every string type, and multi-valued and empty levels', { skip }, async () => {
   const joined = await read(issued('/O=Example/CN=ann+UID=7', [SERVER]));
   assert.deepEqual(joined.facts.names, ['O=Example', 'ann', 'UID=7']);
   shows(joined, 'holder CN: ann', 'holder + UID: 7');
@@ -155,7 +158,7 @@ test('names of every string type and level are read', { skip }, async () => {
   assert.equal((await read(issued('/C=CH', [SERVER]))).summary, 'a certificate for no name, for 30 days');
 });
 
-test('no form of a name passes for another', { skip }, async () => {
+test('a name of one type cannot be mistaken for a name of another type', { skip }, async () => {
   const alternative = (line: string, ...more: string[]) => issued('/', [`subjectAltName=${line}`, ...more]);
   const cases: readonly (readonly [Uint8Array, string])[] = [
     [alternative(`${UPN}a@example.com`), 'UPN=a@example.com'],
@@ -176,7 +179,7 @@ test('no form of a name passes for another', { skip }, async () => {
   await refused('certificate', server(raw('2.5.29.17', element(0x30, upn))), context, /"UPN" cannot be read/);
 });
 
-test('no name or template has a control character, wherever it stands', { skip }, async () => {
+test('rejects a control character in a name or template inside an extension or attribute', { skip }, async () => {
   const cut = element(0x16, Buffer.from('a.example.com\0.other.example'));
   for (const id of ['2.16.840.1.113730.1.12', '1.3.6.1.4.1.311.20.2'])
     for (const text of [cut, hex('1e02d800')])
@@ -186,7 +189,7 @@ test('no name or template has a control character, wherever it stands', { skip }
   await refused('certificate-request', request, context, /"unstructured name" cannot be read/);
 });
 
-test('every part that makes a CA for some program makes the fact ca', { skip }, async () => {
+test('sets the decoded field ca for everything that some verifier treats as a CA', { skip }, async () => {
   const version1 = withPart(withPart(server(), 7), 0);
   for (const [message, by] of [
     [server('basicConstraints=CA:false', 'keyUsage=keyCertSign'), 'the key usage'],
@@ -207,7 +210,7 @@ test('every part that makes a CA for some program makes the fact ca', { skip }, 
   assert.equal((await read(server('nsCertType=server,client'))).facts.ca, false);
 });
 
-test('every part that gives a purpose adds it to the facts', { skip }, async () => {
+test('includes the purposes from every part of the certificate in the decoded fields', { skip }, async () => {
   for (const [line, ...more] of [
     ['nsCertType=server'],
     ['nsCertType=email,objsign', 'emailProtection', 'codeSigning'],
@@ -216,11 +219,11 @@ test('every part that gives a purpose adds it to the facts', { skip }, async () 
     [raw('1.3.6.1.4.1.311.21.10', hex('3000')), 'any'],
     ['1.3.6.1.4.1.311.20.2=ASN1:BMP:WebServer'],
     ['1.3.6.1.4.1.311.20.2=ASN1:BMP:DomainController', 'template=DomainController'],
-    // All nine bits of the key usage, as two public roots have them.
+    // A key usage that is written with all nine bits, as in two public root certificates.
     [raw('2.5.29.15', hex('0303078200')), 'cRLSign'],
   ])
     assert.deepEqual((await read(server(line!))).facts.purposes, ['serverAuth', ...more], line);
-  // Programs that ignore Netscape's type see no limit.
+  // The purposes include `any`, because verifiers that ignore the Netscape type see no restriction.
   assert.deepEqual((await read(issued('/CN=a', ['nsCertType=server']))).facts.purposes, [
     'any',
     'serverAuth',
@@ -230,13 +233,13 @@ test('every part that gives a purpose adds it to the facts', { skip }, async () 
   shows(signer, 'purposes: ["1.3.6.1.4.1.11129.2.4.4 (signing precertificates for the CA)"]');
 });
 
-test('only a critical poison makes a precertificate', { skip }, async () => {
+test('only a critical poison extension marks a precertificate', { skip }, async () => {
   const summaryOf = async (value: string) => (await read(server(`1.3.6.1.4.1.11129.2.4.3=${value}`))).summary;
   assert.equal(await summaryOf('critical,ASN1:NULL'), 'a precertificate for a.example.com, for 30 days');
   assert.equal(await summaryOf('ASN1:NULL'), 'a certificate for a.example.com, for 30 days');
 });
 
-test('what is not known is shown, and is grave', { skip }, async () => {
+test('shows unknown or irregular content, and sets a risk flag', { skip }, async () => {
   const uuid = '2.25.329800735698586629295641978511506172918';
   const plain = server();
   const withId = withPart(plain, 7, Buffer.concat([hex('820205a0'), sequenceOf(plain)![7]!.whole]));
@@ -259,7 +262,7 @@ test('what is not known is shown, and is grave', { skip }, async () => {
   }
 });
 
-test('a known extension that is damaged is refused', { skip }, async () => {
+test('rejects a known extension that is malformed', { skip }, async () => {
   for (const [id, value, why] of [
     ['2.5.29.15', '030100', /key usage is empty/],
     ['2.5.29.17', '3004a3023000', /name of X\.400 or EDI/],
@@ -289,7 +292,7 @@ test('a known extension that is damaged is refused', { skip }, async () => {
   );
 });
 
-test('weak keys and irregular serial numbers are said so', { skip }, async () => {
+test('points out weak keys and irregular serial numbers', { skip }, async () => {
   const plain = server();
   const withKey = ({ publicKey }: { publicKey: KeyObject }) =>
     read(withPart(plain, 6, publicKey.export({ type: 'spki', format: 'der' })));
@@ -318,7 +321,7 @@ test('weak keys and irregular serial numbers are said so', { skip }, async () =>
     );
 });
 
-test('a key that is the point at infinity, or is huge, is refused', { skip }, async () => {
+test('rejects a key that is the point at infinity, or is too large', { skip }, async () => {
   const infinity = hex('3019301306072a8648ce3d020106082a8648ce3d03010703020000');
   await refused('certificate', withPart(server(), 6, infinity), context, /key cannot be read/);
   await refused('certificate-request', withPart(asked([]), 2, infinity), context, /key cannot be read/);
@@ -326,7 +329,7 @@ test('a key that is the point at infinity, or is huge, is refused', { skip }, as
   await refused('certificate', withPart(server(), 6, huge), context, /more than 16384 bytes/);
 });
 
-test('certificates that differ only in their encoding do not read the same', { skip }, async () => {
+test('certificates that differ only in their encoding have different display fields', { skip }, async () => {
   const plain = server();
   const subjects = ['utf8only', 'nombstr'].map(
     (mask) => sequenceOf(issued('/CN=a', [SERVER], mask))![5]!.whole,
@@ -336,7 +339,7 @@ test('certificates that differ only in their encoding do not read the same', { s
   assert.notDeepEqual(one!.fields, other!.fields);
 });
 
-test('a request shows its attributes, but not its password', { skip }, async () => {
+test('shows the attributes of a CSR, but hides its challenge password', { skip }, async () => {
   const reading = await readRequest(
     asked(['challengePassword=open sesame', 'unstructuredName=router.example.com']),
   );
@@ -361,7 +364,7 @@ test('a request shows its attributes, but not its password', { skip }, async () 
   await refused('certificate-request', withAttribute('06022a03', ''), context, /has no value/);
 });
 
-test('the template of a request is a purpose', { skip }, async () => {
+test('the template in a CSR counts as a purpose', { skip }, async () => {
   const { facts } = await readRequest(asked([], ['1.3.6.1.4.1.311.20.2=ASN1:BMP:SubCA']));
   assert.deepEqual(facts.purposes, ['template=SubCA']);
 });

@@ -1,4 +1,7 @@
-/** Certificates and requests for them, as openssl makes them, and spoiled in what programs read differently. */
+/**
+ * Tests certificates and CSRs created by openssl, and modified ones that verifiers could interpret
+ * differently.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { createPrivateKey, createPublicKey, type KeyObject } from 'node:crypto';
@@ -54,7 +57,7 @@ interface Made {
   readonly context: Context;
 }
 
-/** What `openssl req` makes of {@link CONFIG}, with a new key. */
+/** Runs `openssl req` with {@link CONFIG} and a new key, and returns the result. */
 function made(...args: readonly string[]): Made {
   writeFileSync(join(folder, 'config'), CONFIG);
   openssl('ecparam', '-name', 'prime256v1', '-genkey', '-noout', '-out', 'key.pem');
@@ -85,7 +88,7 @@ const bytes = (value: unknown): Uint8Array => new Uint8Array(AsnConvert.serializ
 const contentOf = ({ der }: Made): x509.TBSCertificate =>
   AsnConvert.parse(der, x509.Certificate).tbsCertificate;
 
-test('a certificate is read whole, and with a signature on the digest openssl trusts it', {
+test('decodes a whole certificate, and openssl trusts it once its digest is signed', {
   skip,
 }, async () => {
   const leaf = made('-x509', '-days', '30', '-extensions', 'leaf');
@@ -133,7 +136,7 @@ test('a certificate is read whole, and with a signature on the digest openssl tr
   assert.match(openssl('verify', '-check_ss_sig', '-CAfile', 'ours.pem', 'ours.pem'), /ours\.pem: OK/);
 });
 
-test('a certificate of a CA says so first, and shows its limits', { skip }, async () => {
+test('the summary of a CA certificate starts by saying so, and the fields show its constraints', { skip }, async () => {
   const authority = made('-x509', '-days', '3650', '-extensions', 'authority', '-subj', '/CN=Example CA');
   const reading = await readContent('certificate', bytes(contentOf(authority)), authority.context);
   assert.equal(reading.summary, 'a certificate of a CA, for "Example CA", for 3650 days');
@@ -161,7 +164,7 @@ const alternatives = (...names: readonly Partial<x509.GeneralName>[]) =>
     new x509.SubjectAlternativeName(names.map((item) => new x509.GeneralName(item))),
   );
 
-test('a certificate that programs could take for another is refused', { skip }, async () => {
+test('rejects a certificate that verifiers could interpret differently', { skip }, async () => {
   const leaf = made('-x509', '-days', '30', '-extensions', 'leaf');
   type Content = x509.TBSCertificate;
   const replaceNames = (content: Content, ...names: readonly Partial<x509.GeneralName>[]) => {
@@ -171,7 +174,7 @@ test('a certificate that programs could take for another is refused', { skip }, 
   const dNSName = 'shop.example';
   type Case = readonly [change: (content: Content) => void, why: RegExp];
   const cases: readonly Case[] = [
-    // Names that some read to a point only, or not as letters.
+    // Names that some verifiers would truncate, or would not read as text.
     [
       ({ subject }) => subject.push(name(CN, { utf8String: 'shop.example\0.bank.example' })),
       /cannot be read/,
@@ -183,7 +186,7 @@ test('a certificate that programs could take for another is refused', { skip }, 
       (content) => replaceNames(content, { dNSName }, { dNSName: 'bank.example\0.x' }),
       /alternative name .* cannot/,
     ],
-    // Powers.
+    // Malformed or ambiguous extensions that affect permissions, and other invalid fields.
     [
       ({ extensions }) => extensions!.push(extension('2.16.840.1.113730.1.1', new OctetString())),
       /"Netscape type" is not encoded/,
@@ -225,7 +228,7 @@ test('a certificate that programs could take for another is refused', { skip }, 
   }
 });
 
-/** `der` with `from`, which it holds once, replaced by `to`, and its length, in two bytes, corrected. */
+/** Replaces the single occurrence of `from` in `der` with `to`, and corrects the outer two-byte length. */
 function replaced(der: Uint8Array, from: string, to: string): Uint8Array {
   const [before, after, ...more] = toHex(der.subarray(4)).split(from);
   assert.ok(before !== undefined && after !== undefined && more.length === 0);
@@ -233,7 +236,7 @@ function replaced(der: Uint8Array, from: string, to: string): Uint8Array {
   return Uint8Array.of(0x30, 0x82, content.length >> 8, content.length & 255, ...content);
 }
 
-test('a certificate has one encoding', { skip }, async () => {
+test('accepts only the canonical DER encoding of a certificate', { skip }, async () => {
   const leaf = made('-x509', '-days', '30', '-extensions', 'leaf');
   const der = bytes(contentOf(leaf));
   const version = 'a003020102';
@@ -242,20 +245,20 @@ test('a certificate has one encoding', { skip }, async () => {
     der.subarray(1),
     der.subarray(0, -1),
     Uint8Array.of(...der, 0),
-    // Lengths that are too long or open, and an integer with a zero before it.
+    // A non-minimal length, an indefinite length, and an integer with a leading zero.
     replaced(der, version, 'a08103020102'),
     replaced(der, version, 'a0800201020000'),
     replaced(der, version, 'a00402020002'),
   ];
   await readContent('certificate', replaced(der, version, version), leaf.context);
-  // A key usage with a bit after its end, and with none.
+  // Key usages with a wrong number of unused bits, or with no bit set.
   for (const bits of ['030207c0', '03020680', '03020700'])
     await refused('certificate', replaced(der, '03020780', bits), leaf.context, /key usage is not encoded/);
   for (const message of cases) await refused('certificate', message, leaf.context, /not encoded in DER/);
   await refused('certificate', leaf.der, leaf.context, /signed already/);
 });
 
-test('a request is for the key that signs it', { skip }, async () => {
+test('decodes a CSR for the signing key, and rejects a CSR for another key', { skip }, async () => {
   const request = made('-reqexts', 'asked');
   const { certificationRequestInfo: content } = AsnConvert.parse(request.der, CertificationRequest);
   const reading = await readContent('certificate-request', bytes(content), request.context);
@@ -279,7 +282,7 @@ test('a request is for the key that signs it', { skip }, async () => {
     await refused(kind, bytes(content), request.context, /DER|JWT|UTF-8|control/);
 });
 
-test('what is too long for a certificate is not read', async () => {
+test('rejects a certificate or CSR that exceeds the size limit', async () => {
   for (const kind of ['certificate', 'certificate-request'] as const)
     await refused(kind, new Uint8Array(131_073), { key: keyOn('P-256') }, /more than 131072 bytes/);
 });

@@ -1,4 +1,4 @@
-/** The checksums of addresses, against the examples of their specifications and against libraries for wallets. */
+/** Tests address checksums against the examples in their specifications, and against wallet libraries. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Address } from '@scure/btc-signer';
@@ -12,7 +12,7 @@ const bytes = (length: number) => fc.uint8Array({ minLength: length, maxLength: 
 const replaced = (text: string, at: number, by: string): string =>
   text.slice(0, at) + by + text.slice(at + 1);
 
-test('EIP-55: a letter in the wrong case is found, and an address in one case has no checksum', () => {
+test('detects a letter in the wrong case by EIP-55, and accepts an address that is all in one case', () => {
   assert.equal(hasWrongChecksum('0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed'), false);
   assert.equal(hasWrongChecksum('0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAeD'), true);
   assert.equal(hasWrongChecksum('0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAec'), true);
@@ -25,7 +25,7 @@ test('EIP-55: a letter in the wrong case is found, and an address in one case ha
   );
 });
 
-test('Bech32: version 0 has its checksum, and later versions have that of Bech32m', () => {
+test('requires a Bech32 checksum for witness version 0, and Bech32m for later versions', () => {
   for (const sound of [
     'BC1QW508D6QEJXTDG4Y5R3ZARVARY0C5XW7KV8F3T4',
     'bc1p0xlxvlhemja6c4dqv22uapctqupfhlxm9h8z3k2e72q4k9hcz7vqzk5jj0',
@@ -33,7 +33,8 @@ test('Bech32: version 0 has its checksum, and later versions have that of Bech32
     assert.equal(hasWrongChecksum(sound), false, sound);
   for (const wrong of [
     'bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t5',
-    // The checksum of the other version, twice; mixed case; a letter that is no digit.
+    // Two addresses with the other version's checksum, one in mixed case, and one with a letter outside the
+    // Bech32 alphabet.
     'bc1qw508d6qejxtdg4y5r3zarvary0c5xw7kemeawh',
     'bc1p0xlxvlhemja6c4dqv22uapctqupfhlxm9h8z3k2e72q4k9hcz7vqh2y7hd',
     'bc1qW508d6qejxtdg4y5r3zarvary0c5xw7kv8f3t4',
@@ -42,7 +43,7 @@ test('Bech32: version 0 has its checksum, and later versions have that of Bech32
     assert.equal(hasWrongChecksum(wrong), true, wrong);
 });
 
-test('every address of each network passes, and none with one other character', () => {
+test('accepts valid addresses of each network, and detects a change of one character', () => {
   const scripts = fc.oneof(
     fc.record({ type: fc.constantFrom('pkh', 'sh', 'wpkh'), hash: bytes(20) }),
     fc.record({ type: fc.constant('wsh'), hash: bytes(32) }),
@@ -65,13 +66,13 @@ test('every address of each network passes, and none with one other character', 
   );
 });
 
-test('Base58Check: zeros at the start count', () => {
+test('takes leading zeros into account in Base58Check', () => {
   assert.equal(hasWrongChecksum('1111111111111111111114oLvT2'), false);
   assert.equal(hasWrongChecksum('11111111111111111111114oLvT2'), true);
   assert.equal(hasWrongChecksum('11A1zP1eP5QGefi2DMPTfTL5SLmv7DivfNa'), true);
 });
 
-test('a text that is no address has no wrong checksum', () => {
+test('does not report a wrong checksum for a text that is not an address', () => {
   for (const text of [
     '',
     'deploy',

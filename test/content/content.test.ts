@@ -1,4 +1,5 @@
-// What holds for all kinds: which stand together, what no kind signs, and how a reading looks.
+// Tests the rules that apply to all message types: which types can share a key, which messages are always
+// rejected, and how a decoded message is displayed.
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -17,7 +18,7 @@ import { modulesIn, packagesIn } from '../support/processes/loaded-packages.js';
 const p256 = { key: keyOn('P-256') };
 const secp256k1 = { key: keyOn('secp256k1') };
 
-test('kinds that hash alike stand together only where none can pass for another', () => {
+test('message types with the same hash can share a key only if their messages cannot be confused', () => {
   const together =
     (names: readonly KindName[], curve: CurveName = 'secp256k1') =>
     () =>
@@ -47,7 +48,7 @@ test('kinds that hash alike stand together only where none can pass for another'
   assert.throws(together(['text', 'text']), { code: 'USAGE', message: /twice/ });
 });
 
-test('docs/reference/message-types.md lists every kind', () => {
+test('docs/reference/message-types.md lists every message type', () => {
   const root = join(dirname(fileURLToPath(import.meta.url)), '..', '..', '..');
   const rows = readFileSync(join(root, 'docs/reference/message-types.md'), 'utf8').matchAll(
     /^\| `([a-z-]+)` \| (.*) \| (.*) \| (.*) \|$/gm,
@@ -62,23 +63,23 @@ test('docs/reference/message-types.md lists every kind', () => {
   assert.deepEqual(listed, kinds);
 });
 
-test('libraries are loaded when a message needs them, not with the table of kinds', () => {
+test('loads libraries when a message needs them, and not with the table of message types', () => {
   const hooks = import.meta.resolve('../support/processes/loaded-modules.js');
   const source = `await import('${import.meta.resolve('#src/content/content.js')}')`;
   const options = ['--import', hooks, '--input-type=module', '--eval', source];
   const output = execFileSync(process.execPath, options, { encoding: 'utf8' });
   assert.ok(modulesIn(output).includes('content/x509/certificate'));
-  // Files name addresses of Solana, so every party needs this one small file at its start.
+  // This one small package is loaded at startup, because configuration files can contain Solana addresses.
   assert.deepEqual(packagesIn(output), ['@scure/base']);
 });
 
-test('kinds have names of their own only', () => {
+test('recognises only the exact names of message types', () => {
   assert.ok(isKindName('text'));
   for (const name of ['Text', '', 'toString', '__proto__']) assert.ok(!isKindName(name), name);
 });
 
-test('a message of 32 bytes is refused where its signature could pay on Bitcoin', async () => {
-  // A hash that is a readable text, as a search for payments finds them.
+test('rejects a 32-byte message if its signature could authorise a Bitcoin payment', async () => {
+  // By brute force, an attacker could find a payment whose hash is a readable text like this one.
   const message = utf8('approve the budget of next year.');
   assert.equal(message.length, 32);
   for (const kind of ['bytes', 'text'] as const) {
@@ -110,7 +111,7 @@ test('bytes are shown as text or in hex, with their size and hash', async () => 
   assert.match(long.fields.at(-1)?.value ?? '', /too long to read/);
 });
 
-test('a text is shown whole, and hides nothing', async () => {
+test('shows a whole text with unusual characters escaped, and rejects control characters', async () => {
   const reading = await readContent('text', utf8('Pay bob.\n\tThanks, \u0430lice'), p256);
   assert.deepEqual(describe(reading), [
     'the text "Pay bob.\\u{a}\\u{9}Thanks, \\u{430}lice"',
@@ -127,7 +128,7 @@ test('a text is shown whole, and hides nothing', async () => {
   await refused('text', Uint8Array.of(0x61, 0xff), p256, /not valid UTF-8/);
 });
 
-test('binary data is not told to become UTF-8', async () => {
+test('the hint for binary data does not suggest converting it to UTF-8', async () => {
   for (const [message, hint] of [
     [Buffer.from('PK\x03\x04\x14\0\xff', 'latin1'), /list of checksums.*message type bytes/],
     [Buffer.concat([utf8('a.txt'), Buffer.alloc(507)]), /list of checksums.*message type bytes/],
@@ -137,7 +138,7 @@ test('binary data is not told to become UTF-8', async () => {
     await assert.rejects(readContent('text', message, p256), { hint });
 });
 
-test('a digest is 32 bytes, and is said to be blind', async () => {
+test('a raw digest must have 32 bytes, and its summary says that the message is unknown', async () => {
   const digest = createHash('sha256').update('x').digest();
   const reading = await readContent('digest', digest, secp256k1);
   assert.match(reading.summary, /^the bare digest [0-9a-f]{64}; nobody can show you/);

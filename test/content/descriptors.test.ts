@@ -1,4 +1,7 @@
-/** Descriptors and addresses of each network, against the examples of the BIPs and against @scure/bip32. */
+/**
+ * Tests the descriptors and addresses of each network against the examples of the BIPs, and against
+ * @scure/bip32.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { HDKey } from '@scure/bip32';
@@ -13,12 +16,12 @@ import { curveByName } from '#src/crypto/curve/curve.js';
 const curve = curveByName('secp256k1');
 const master = HDKey.fromMasterSeed(Buffer.from('000102030405060708090a0b0c0d0e0f', 'hex'));
 const root = { publicKey: curve.point(master.publicKey!)!, chainCode: master.chainCode! };
-/** Of test vector 1 of BIP-32. */
+/** The fingerprint of the master key in BIP-32 test vector 1. */
 const FINGERPRINT = '3442193e';
 
 const checked = (text: string): string => `${text}#${descriptorChecksum(text)}`;
 
-test('the checksum: the examples of BIP-380 and of Bitcoin Core', () => {
+test('computes the descriptor checksums of the examples from BIP-380 and Bitcoin Core', () => {
   assert.equal(descriptorChecksum('raw(deadbeef)'), '89f8spxm');
   const xpub =
     'xpub6DJ2dNUysrn5Vt36jH2KLBT2i1auw1tTSSomg8PhqNiUtx8QX2SvC9nrHu81fT41fvDUnhMjEzQgXnQjKEu3oaqMSzhSrHMxyyoEAmUHQbY';
@@ -26,7 +29,7 @@ test('the checksum: the examples of BIP-380 and of Bitcoin Core', () => {
   assert.equal(descriptorChecksum('raw(Ü)'), undefined);
 });
 
-test('descriptors name the fingerprint of the stored key, and the path of a derived one', async () => {
+test('descriptors contain the fingerprint of the stored key, and the path of a derived key', async () => {
   for (const path of [[], [7, 3]]) {
     const own = path.reduce((key, index) => key.deriveChild(index), master);
     const origin = `[${[FINGERPRINT, ...path].join('/')}]`;
@@ -45,7 +48,7 @@ test('descriptors name the fingerprint of the stored key, and the path of a deri
   }
 });
 
-test('a key without a chain code has the descriptor of its one address', async () => {
+test('a key without a chain code has only the descriptor of its own address', async () => {
   const watched = await watchedKeyOf(signingKeyOf(root.publicKey, undefined), [], undefined);
   const address = checked(`wpkh([${FINGERPRINT}]${toHex(master.publicKey!)})`);
   assert.equal(
@@ -54,7 +57,7 @@ test('a key without a chain code has the descriptor of its one address', async (
   );
 });
 
-test('addresses and extended keys are those of the network', async () => {
+test("addresses and extended keys use the prefixes of the key's network", async () => {
   const { bitcoin, testnet, regtest } = networks;
   const theirs = { mainnet: bitcoin, testnet, testnet4: testnet, signet: testnet, regtest };
   for (const name of NETWORK_NAMES) {
@@ -67,7 +70,7 @@ test('addresses and extended keys are those of the network', async () => {
   }
 });
 
-test('networks have their usual names', () => {
+test('recognises the common names of the Bitcoin networks', () => {
   const names = ['main', 'Bitcoin', 'MAINNET', 'test', 'testnet3', 'testnet4', 'sig', 'constructor', ''];
   assert.deepEqual(names.map(networkNamed), [
     ...['mainnet', 'mainnet', 'mainnet', 'testnet', 'testnet', 'testnet4'],

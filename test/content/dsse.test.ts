@@ -13,7 +13,7 @@ const read = (message: Uint8Array) => readContent('dsse', message, context);
 const digest = { sha256: SHA256 };
 const envelope = { payloadType: IN_TOTO, payload: btoa(JSON.stringify(statement())) };
 
-test('the example of the specification of DSSE', async () => {
+test('decodes the example from the DSSE specification', async () => {
   const message = utf8('DSSEv1 29 http://example.com/HelloWorld 11 hello world');
   const reading = await read(message);
   assert.deepEqual(describe(reading, 100), [
@@ -24,7 +24,7 @@ test('the example of the specification of DSSE', async () => {
   assert.deepEqual(Buffer.from(reading.digests[0]!.digest), createHash('sha256').update(message).digest());
 });
 
-test('an approver reads the artifacts, their digests, and the whole predicate', async () => {
+test('shows approvers the artifacts, their digests, and the whole predicate', async () => {
   const subject = [
     { name: 'shop.tar', digest },
     { name: 'sh\u043ep.zip', digest: { gitCommit: 'c0ffee' }, uri: 'pkg:npm/shop' },
@@ -53,13 +53,13 @@ test('an approver reads the artifacts, their digests, and the whole predicate', 
   assert.deepEqual(reading.facts, { type: PROVENANCE, names: ['shop.tar', 'sh\u043ep.zip'] });
 });
 
-test('the names are not known if an artifact has none', async () => {
+test('omits the decoded field names if an artifact has no name', async () => {
   const { facts, summary } = await read(pae(statement({ subject: [{ digest }, { name: 'a', digest }] })));
   assert.equal(facts.names, undefined);
   assert.match(summary, /^an attestation of sha256:abab/);
 });
 
-test('other payloads are shown whole, and their type cannot pass for that of a predicate', async () => {
+test('shows other payloads in full, and does not let their type imitate a predicate type', async () => {
   const link = await read(pae({ _type: 'link', name: 'build' }));
   assert.deepEqual(
     [link.fields[0]!.value, link.facts],
@@ -70,7 +70,7 @@ test('other payloads are shown whole, and their type cannot pass for that of a p
   assert.equal((await read(pae('hello', PROVENANCE))).facts.type, undefined);
 });
 
-test('a statement that is faulty, or that receivers could read in two ways, is refused', async () => {
+test('rejects a statement that is invalid, or that consumers could interpret in two ways', async () => {
   const text = JSON.stringify(statement());
   const one = (subject: unknown) => pae(statement({ subject: [subject] }));
   const cases: readonly (readonly [Uint8Array, RegExp])[] = [
@@ -99,7 +99,7 @@ test('a statement that is faulty, or that receivers could read in two ways, is r
   for (const [message, why] of cases) await refused('dsse', message, context, why);
 });
 
-test('a message has one encoding', async () => {
+test('accepts only the canonical pre-authentication encoding', async () => {
   for (const text of [
     'DSSEv1 01 a 1 b',
     'DSSEv1 1 a 01 b',
@@ -112,7 +112,7 @@ test('a message has one encoding', async () => {
     await refused('dsse', utf8(text), context, /and the message says/);
 });
 
-test('an envelope without signatures stands for its encoding, however it was saved', async () => {
+test('converts an unsigned JSON envelope, in UTF-8 or UTF-16, to its pre-authentication encoding', async () => {
   const text = JSON.stringify({ ...envelope, signatures: [] }, null, 2).replaceAll('\n', '\r\n');
   for (const saved of [utf8(JSON.stringify(envelope)), Buffer.from(`\ufeff${text}`, 'utf16le')])
     assert.deepEqual(plainMessage('dsse', saved), pae(statement()));
@@ -136,7 +136,7 @@ test('the signed form is the envelope', async () => {
   assert.ok(p256.verify(Buffer.from(signatures[0].sig, 'base64'), message, publicKey, { format: 'der' }));
 });
 
-test('an attestation is a text, too, so no key signs both kinds', async () => {
+test('an attestation is also a valid text, so a key cannot sign both message types', async () => {
   for (const message of [pae(statement()), utf8('DSSEv1 and anything')])
     assert.match((await readContent('text', message, context)).summary, /^the text "DSSEv1 /);
   for (const other of ['text', 'bytes', 'digest'] as const)
@@ -151,7 +151,7 @@ test('the summary of a list of checksums names its files', async () => {
   assert.match(await summaryOf(`${list}I owe you 7 BTC\n`), /^the text "abab/);
 });
 
-test('only the variables of a build may differ in nothing but case', async () => {
+test('only the names of build variables may differ in case alone', async () => {
   const twins = { Path: 'one', PATH: 'two' };
   for (const predicate of [
     { buildDefinition: { externalParameters: { request: twins } } },

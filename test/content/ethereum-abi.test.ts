@@ -1,4 +1,4 @@
-/** Declarations of functions and the encoding of their arguments, compared with viem and ethers. */
+/** Tests the parsing of function declarations and the decoding of arguments against viem and ethers. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { FunctionFragment } from 'ethers';
@@ -24,7 +24,7 @@ import { cases, refusalWith } from '../support/input/fuzz.js';
 
 const library = await loadLibrary();
 
-test('a function is declared as Solidity, ethers, viem or cast write it', () => {
+test('parses function declarations in the syntax of Solidity, ethers, viem and cast', () => {
   const text = 'pay((address,uint256[2][])[],address,bytes,int256)';
   const { selector } = FunctionFragment.from(text);
   for (const declaration of [
@@ -48,7 +48,7 @@ test('a function is declared as Solidity, ethers, viem or cast write it', () => 
   assert.deepEqual(names, ['arg0', 'x', 'arg2']);
 });
 
-test('a declaration that is no function of the ABI is refused', () => {
+test('rejects a declaration that is not a valid ABI function', () => {
   const wrong: readonly (readonly [string, RegExp])[] = [
     ['', /is not a function/],
     ['0xa9059cbb', /is not a function/],
@@ -82,7 +82,7 @@ test('a declaration that is no function of the ABI is refused', () => {
   assert.ok(parseSignature(`f(uint${'[]'.repeat(12)})`));
 });
 
-/** An argument of viem, with hex for a string. */
+/** Returns a viem argument with all its strings converted to hex. */
 function withHex(parameter: AbiParameter, value: unknown): unknown {
   const [, item] = /^(.*)\[\d*\]$/.exec(parameter.type) ?? [];
   if (item !== undefined)
@@ -95,7 +95,7 @@ function withHex(parameter: AbiParameter, value: unknown): unknown {
 const asHex = (value: Value): unknown =>
   value instanceof Uint8Array ? bytesToHex(value) : Array.isArray(value) ? value.map(asHex) : value;
 
-test('what viem encodes for random functions is decoded to the same values', () => {
+test('decodes the arguments that viem encodes for random functions to the same values', () => {
   fc.assert(
     fc.property(randomCall, fc.uint8Array({ maxLength: 40 }), ({ declaration, inputs, args, data }, more) => {
       const signature = parseSignature(declaration);
@@ -115,7 +115,7 @@ test('what viem encodes for random functions is decoded to the same values', () 
   );
 });
 
-/** A byte changes, or the end moves. */
+/** A random mutation: it changes one byte, appends bytes, or truncates the data. */
 const change = fc.oneof(
   { weight: 5, arbitrary: fc.record({ at: fc.nat(), bits: fc.integer({ min: 1, max: 255 }) }) },
   { weight: 1, arbitrary: fc.record({ more: fc.uint8Array({ minLength: 1, maxLength: 33 }) }) },
@@ -126,12 +126,15 @@ function changed(data: Hex, how: typeof change extends fc.Arbitrary<infer T> ? T
   const bytes = hexToBytes(data);
   if ('more' in how) return concatHex([data, bytesToHex(how.more)]);
   if ('fewer' in how) return bytesToHex(bytes.subarray(0, -how.fewer));
-  // Half of the changes go to the last byte of a word, where few make the encoding wrong.
+  // Half of the changes hit the last byte of a word, where a change rarely makes the encoding invalid.
   const at = how.at % 2 === 0 ? how.at : 3 + 32 * (how.at % Math.ceil(bytes.length / 32));
   return bytesToHex(bytes.map((byte, index) => (index === at % bytes.length ? byte ^ how.bits : byte)));
 }
 
-/** Asserts that no two of the calls that are read have the same fields. Returns how many are read. */
+/**
+ * Asserts that different calls never decode to the same display fields. Returns the number of distinct calls
+ * that could be decoded.
+ */
 async function assertAllDiffer(
   calls: readonly Sent[],
   context: Parameters<typeof readSent>[1],
@@ -149,7 +152,7 @@ async function assertAllDiffer(
   return seen.size;
 }
 
-test('two calls that differ in any byte never have the same fields', async () => {
+test('two calls that differ in any byte never have the same display fields', async () => {
   let pairs = 0;
   await fc.assert(
     fc.asyncProperty(
@@ -166,7 +169,7 @@ test('two calls that differ in any byte never have the same fields', async () =>
   assert.ok(pairs > 100, `only ${pairs} changed calls were read`);
 });
 
-test('no byte of a payment, a function with units or one that is built in can change unseen', async () => {
+test('changing any byte of a payment, a function with units or a built-in function changes the display', async () => {
   const pay = 'pay(address token, (address to, uint256 sum)[] all, uint256 least, uint256 until)';
   const context = vaultWith({
     abi: pay,
@@ -202,7 +205,7 @@ test('no byte of a payment, a function with units or one that is built in can ch
 const words = (abi: string, ...numbers: readonly (number | bigint)[]): Hex =>
   concatHex([parseSignature(abi).selector as Hex, ...numbers.map((number) => toHex(number, { size: 32 }))]);
 
-test('only the canonical encoding is read', async () => {
+test('accepts only the canonical ABI encoding', async () => {
   const [lists, bytes, small] = [
     'f(uint256[][] a)',
     'g(bytes a, bytes b)',

@@ -1,4 +1,7 @@
-/** Calls of listed contracts, functions that are built in, references, and new contracts: what approvers and rules get. */
+/**
+ * Tests what approvers and rules see for calls of listed contracts, built-in functions, payment references
+ * and deployments.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Address, concatHex, getContractAddress, type Hex, keccak256, parseEther, toHex } from 'viem';
@@ -24,13 +27,13 @@ import { refused } from '../support/input/content.js';
 const refuses = (sent: Sent, context: Context, why: RegExp): Promise<void> =>
   refused('ethereum', transactionOf(sent), context, why);
 
-/** The facts of a payment that a reading has. */
+/** Returns the decoded fields that describe a payment. */
 const paid = ({ facts: { asset, amount, to } }: Reading): Facts =>
   Object.fromEntries(Object.entries({ asset, amount, to }).filter(([, fact]) => fact !== undefined));
 
 const DEPOSIT = 'deposit(uint256 assets, address receiver)';
 
-test('a listed function shows every argument, and has asset, amount and payee only where its entry names them', async () => {
+test('shows every argument of a listed function, and sets asset, amount and recipient only as its entry defines', async () => {
   const data = calldata(DEPOSIT, 1_500_000n, OWN);
   const bare = await readSent({ data }, vaultWith(`function ${DEPOSIT}`));
   assert.equal(bare.summary, `a call of deposit at Vault (assets 1500000, receiver ${OWN}) on Ethereum`);
@@ -61,7 +64,7 @@ test('a listed function shows every argument, and has asset, amount and payee on
   );
 });
 
-test('values of every type are shown whole, and addresses have the names of the lists', async () => {
+test('shows values of every type in full, and labels addresses with their listed names', async () => {
   const abi = 'f((address who, int8[2] by)[] all, (bool yes)[] none, string text, bytes2 id, address[] more)';
   const context = { ...vaultWith(abi), names: new Map([[BOB, 'Acme Ltd']]) };
   const data = calldata(abi, [[BOB, [-1, 2]]], [], 'a\u202e"', '0xABCD', [USDC, VAULT, CAROL]);
@@ -88,7 +91,7 @@ test('values of every type are shown whole, and addresses have the names of the 
   assert.deepEqual(reading.grave, ['calls']);
 });
 
-test('bytes that cannot be decoded are shown whole, and are grave', async () => {
+test('shows undecodable bytes in full, and sets a risk flag', async () => {
   const context = vaultWith('f(bytes data)', 'g(string text)');
   const long: Hex = `0x${'ab'.repeat(100_000)}`;
   const noText = concatHex([
@@ -108,7 +111,7 @@ test('bytes that cannot be decoded are shown whole, and are grave', async () => 
   assert.deepEqual((await readSent({ data: calldata('f(bytes)', '0x') }, context)).grave, ['calls']);
 });
 
-test('a payroll has the sum of all amounts and all payees, and its summary names the largest payment', async () => {
+test('a payroll call has the total amount and all recipients, and its summary names the largest payment', async () => {
   const lists = 'disperseToken(address token, address[] recipients, uint256[] values)';
   const tuples = 'pay((address token, address to, uint256 sum)[] payments)';
   const context = vaultWith(
@@ -144,7 +147,7 @@ test('a payroll has the sum of all amounts and all payees, and its summary names
   );
 });
 
-test('a swap shows its least output in the units of the other token', async () => {
+test('shows the minimum output of a swap in the units of the output token', async () => {
   const abi = 'swap(uint amountIn, uint amountOutMin, address[] path, address to, uint deadline)';
   const units = { amountOutMin: 'path[-1]', deadline: 'time' };
   const context = vaultWith({ abi, asset: 'path[0]', amount: 'amountIn', to: 'to', units });
@@ -169,7 +172,7 @@ test('a swap shows its least output in the units of the other token', async () =
   await refuses(swap(), context, /too short for the asset/);
 });
 
-test('where an entry says nothing, usual names give a likely amount beside the number, and no fact', async () => {
+test('guesses an amount from common argument names for display only, if the entry defines no units', async () => {
   const abi =
     'f((address tokenIn, uint amountIn)[] swaps, uint amountOutMin, address[] path, uint amount, uint deadline)';
   const data = calldata(
@@ -197,7 +200,7 @@ test('where an entry says nothing, usual names give a likely amount beside the n
   assert.deepEqual(paid(reading), {});
 });
 
-test('each amount in a list is counted in the token of its own item', async () => {
+test('shows each amount in a list in the token of its own list item', async () => {
   const abi = 'f((address token, uint256[] sums)[] orders)';
   const context = vaultWith({ abi, units: { 'orders.sums': 'orders.token' } });
   const reading = await readSent(
@@ -215,7 +218,7 @@ test('each amount in a list is counted in the token of its own item', async () =
   ]);
 });
 
-test('attached coin is always said, and is the amount of an entry for the coin', async () => {
+test("always shows attached coin, and uses it as the amount if the entry's asset is the native coin", async () => {
   const [value, data] = [parseEther('32'), calldata('submit(address)', BOB)];
   for (const amount of [undefined, 'value']) {
     const staked = await readSent(
@@ -235,14 +238,14 @@ test('attached coin is always said, and is the amount of an entry for the coin',
   assert.equal(more.summary, 'a call of pay at Vault: 1 ETH, with 32 ETH attached on Ethereum');
 });
 
-test('a function is no payment just because it is called transfer or approve', async () => {
+test('does not treat a function as a payment just because it is called transfer or approve', async () => {
   for (const abi of ['transfer(address to, uint256 amount)', 'approve(address to, uint256 amount)']) {
     const reading = await readSent({ data: calldata(abi, BOB, 5n) }, vaultWith(abi));
     assert.deepEqual([paid(reading), reading.grave], [{}, ['calls']]);
   }
 });
 
-test('a token may be a listed contract too, and its payments stay payments', async () => {
+test('a token can also be a listed contract, and its transfers are still plain payments', async () => {
   const functions = [
     'transfer(address dst, uint256 wad)',
     { abi: 'burn(uint256 shares)', asset: 'USDC', amount: 'shares' },
@@ -263,7 +266,7 @@ test('a token may be a listed contract too, and its payments stay payments', asy
   );
 });
 
-test('a short text after a payment is its reference, and is grave', async () => {
+test('treats a short text after a payment as its reference, and sets risk flags', async () => {
   const context = vaultWith();
   const transfer = calldata('transfer(address,uint256)', BOB, 5n);
   const reference = toHex('Invoice 7 \u00e4');
@@ -285,7 +288,7 @@ test('a short text after a payment is its reference, and is grave', async () => 
   await refuses({ value: 1n, data: reference }, context, /the function 0x496e766f of Vault .* is not listed/);
 });
 
-test('the wrapped coin is built in, however it is listed', async () => {
+test('the functions of the wrapped coin are built in, whether it is listed as a token or as a contract', async () => {
   const contract = { chain: 1, address: WETH, name: 'Wrapped Ether' };
   const functions = ['function deposit() payable', 'function withdraw(uint256 wad)'];
   const wrap = { to: WETH, value: parseEther('2'), data: calldata('deposit()') } as const;
@@ -306,7 +309,7 @@ test('the wrapped coin is built in, however it is listed', async () => {
     assert.match(callLines(unwrapped).at(-1)!, /^\.(amount|wad): 3 W?ETH$/);
   }
   await refuses({ ...wrap, to: USDC }, vaultWith(), /is not listed/);
-  // On Polygon, WETH belongs to a bridge.
+  // On Polygon, WETH is a bridged token and not the wrapped native coin.
   await refuses(
     { ...unwrap, chainId: 137 },
     contextWith({ tokens: [{ ...TOKENS[1], chain: 137 }] }),
@@ -314,7 +317,7 @@ test('the wrapped coin is built in, however it is listed', async () => {
   );
 });
 
-test('transfers and approvals of collections are built in, and never have an asset or an amount', async () => {
+test('transfers and approvals of NFT collections are built in, and never have an asset or an amount', async () => {
   const calls: readonly (readonly [Hex, string])[] = [
     [
       calldata('safeTransferFrom(address,address,uint256)', OWN, BOB, 7n),
@@ -374,7 +377,7 @@ test('transfers and approvals of collections are built in, and never have an ass
   assert.match(callLines(shares).at(-1)!, /if Vault is a token \(ERC-20\), the number is an amount/);
 });
 
-test('the shares of a vault do not leave by a function that its entry lacks', async () => {
+test("rejects approve and transferFrom of a vault's shares unless its entry lists them", async () => {
   for (const data of [
     calldata('approve(address,uint256)', BOB, 7n),
     calldata('transferFrom(address,address,uint256)', OWN, BOB, 7n),
@@ -395,7 +398,7 @@ test('approve of Permit2 is built in, for listed tokens', async () => {
   await refuses({ data: approve(USDC, 1n) }, vaultWith(), /is not listed/);
 });
 
-test('a new contract shows its address, its size and the hash of its code', async () => {
+test("a deployment shows the new contract's address, and the size and hash of its code", async () => {
   const [code, salt] = ['0x60006000f3', `0x${'01'.repeat(32)}`] as const;
   for (const nonce of [0, 1, 127, 128, 70_000]) {
     const reading = await readSent({ to: null, data: code, value: parseEther('1'), nonce }, vaultWith());
@@ -419,7 +422,7 @@ test('a new contract shows its address, its size and the hash of its code', asyn
   await refuses({ to: from, data: salt }, vaultWith(), /without code/);
 });
 
-test('a listed chain has its name and its coin', async () => {
+test('uses the name and the native coin of a listed chain', async () => {
   const context = contextWith({ chains: [{ chain: 42220, name: 'Celo', coin: 'CELO' }] });
   const reading = await readSent({ to: BOB, value: parseEther('1'), chainId: 42220 }, context);
   assert.deepEqual([reading.summary, reading.facts.asset], [`a payment of 1 CELO to ${BOB} on Celo`, 'CELO']);

@@ -1,4 +1,4 @@
-// EIP-7702: authorizations, and transactions of type 4.
+// Tests EIP-7702 authorizations and type 4 transactions.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { hashAuthorization as ethersHash } from 'ethers';
@@ -57,7 +57,7 @@ async function signedForm(kind: 'ethereum' | typeof KIND, bytes: Uint8Array): Pr
   return text as Hex;
 }
 
-test('an authorization has the digest of viem and ethers, and a signed form that names the key', async () => {
+test('an authorization has the same digest as in viem and ethers, and its signed form recovers to the key', async () => {
   for (const nonce of [0, 1, 127, 128, 2 ** 40]) {
     const request = { chainId: 1, address: DELEGATE, nonce };
     const reading = await readContent(KIND, message(DELEGATE, 1, nonce), CONTEXT);
@@ -86,7 +86,7 @@ test('an authorization has the digest of viem and ethers, and a signed form that
   }
 });
 
-test('an authorization is taken in hex and as JSON', () => {
+test('accepts an authorization in hex and as JSON', () => {
   const plain = message(DELEGATE);
   const forms = [
     utf8(`${bytesToHex(plain)}\r\n`),
@@ -101,7 +101,7 @@ test('an authorization is taken in hex and as JSON', () => {
   }
 });
 
-test('an authorization names one chain and a listed delegate, or ends the delegation', async () => {
+test('an authorization must name one chain, and either a listed delegate or the zero address', async () => {
   const cases = [
     [message(DELEGATE, 0), /holds on every chain/],
     [message(zeroAddress, 0), /holds on every chain/],
@@ -119,7 +119,7 @@ test('an authorization names one chain and a listed delegate, or ends the delega
   assert.deepEqual([end.facts.contract, end.grave], [zeroAddress, ['delegations']]);
 });
 
-test('no kind of Ethereum takes the message of another', async () => {
+test('each Ethereum message type rejects the messages of the others', async () => {
   const messages = [
     [KIND, message(DELEGATE)],
     ['ethereum', transaction(ether(1n))],
@@ -136,7 +136,7 @@ const authorized = async (address: Address, chainId = 1, wallet = WALLET) => ({
   authorizationList: [await wallet.signAuthorization({ address, chainId, nonce: 4 })],
 });
 
-test('each authorization of a transaction is a call of its own', async () => {
+test('treats each authorization in a transaction as a separate inner call', async () => {
   const more = await authorized(DELEGATE);
   const delegation = `key - ${DELEGATE} [delegations]`;
   const alone = await readSent({ to: KEY }, CONTEXT, more);
@@ -162,7 +162,7 @@ test('each authorization of a transaction is a call of its own', async () => {
   );
   assert.equal(outline(sponsored)?.[1], `${other.address} transfer 2 USDC [calls]`);
   assert.equal(fieldOf(sponsored, 'call 1 authority'), other.address);
-  // Anybody can delegate to listed code, and gets no name by that.
+  // Anybody can delegate to listed code, so the delegating account does not get the delegate's name.
   const paid = await readSent(
     ether(5n, other.address),
     { ...CONTEXT, names: new Map() },
@@ -178,7 +178,7 @@ test('each authorization of a transaction is a call of its own', async () => {
   assert.equal(await recoverTransactionAddress({ serializedTransaction }), KEY);
 });
 
-test('a transaction carries only authorizations for its chain and for listed delegates', async () => {
+test('rejects a transaction with an authorization for another chain or for an unlisted delegate', async () => {
   const cases = [
     [await authorized(DELEGATE, 0), /chain id 0, so it holds on every chain/],
     [await authorized(DELEGATE, 10), /has the chain id 10/],

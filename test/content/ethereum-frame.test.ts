@@ -1,4 +1,4 @@
-// What every transaction has around its call: fee, prices, type and access list.
+// Tests the parts of a transaction outside its call: the fee, gas prices, type and access list.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { getContractAddress, keccak256, zeroHash } from 'viem';
@@ -15,7 +15,7 @@ import {
   usdc,
 } from '../support/input/wrapped-calls.js';
 
-test('transactions that differ in their frame have different fields', async () => {
+test('transactions that differ only in gas settings, type or access list have different display fields', async () => {
   const legacy = { maxFeePerGas: undefined, maxPriorityFeePerGas: undefined, gasPrice: 10n ** 10n };
   const frames = [
     {},
@@ -33,7 +33,7 @@ test('transactions that differ in their frame have different fields', async () =
   assert.equal(new Set(readings.map(({ fields }) => JSON.stringify(fields))).size, frames.length);
 });
 
-test('a transaction on a chain with a data fee says that its fee is not all', async () => {
+test('points out the additional data fee on chains that charge one', async () => {
   for (const chainId of [1, 10, 8453, 42161]) {
     const { fields } = await readSent(ether(1n), CONTEXT, { chainId });
     assert.equal(
@@ -43,7 +43,7 @@ test('a transaction on a chain with a data fee says that its fee is not all', as
   }
 });
 
-test('a summary begins with a fee that is out of proportion', async () => {
+test('the summary begins with a warning if the fee is out of proportion', async () => {
   const cases = [
     [ether(1n), 900n * ETHER, `WARNING: a fee of up to 900 ETH for a payment of 1 ETH to ${BOB} on Ethereum`],
     [ether(1_000_000n), 900n * ETHER, 'WARNING: a fee of up to 900 ETH for'],
@@ -58,7 +58,7 @@ test('a summary begins with a fee that is out of proportion', async () => {
   }
 });
 
-test('rules without allow see a payment without contract, value and arguments', async () => {
+test('rules without allow do not see the contract, value and arguments of a payment', async () => {
   const { basicFacts, signer, calls } = await readSent(usdc(2n));
   assert.deepEqual(basicFacts, {
     chain: 1,
@@ -72,7 +72,7 @@ test('rules without allow see a payment without contract, value and arguments', 
   assert.deepEqual((await readSent(swap())).grave, ['calls']);
 });
 
-test('a transaction without a receiver is a deployment', async () => {
+test('a transaction without a recipient is a deployment', async () => {
   const reading = await readSent({ data: '0x6000', value: ETHER });
   assert.deepEqual(reading.facts, { chain: 1, fee: '0.001', codeHash: keccak256('0x6000'), value: '1' });
   assert.deepEqual(reading.grave, ['deployments']);

@@ -1,4 +1,4 @@
-/** Logins at sites (EIP-4361), as viem writes them. */
+/** Tests Sign-In with Ethereum messages (EIP-4361), as viem writes them. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { hashMessage, toHex } from 'viem';
@@ -30,7 +30,7 @@ const full = createSiweMessage({
   resources: ['ipfs://bafy/', 'urn:recap:eyJ9'],
 });
 
-test('a login names its site, and gives rules without allow no chain', async () => {
+test('a login shows its site, and rules without allow see its domain but not its chain', async () => {
   const reading = await read(full);
   assert.deepEqual(describe(reading, 120).slice(0, 11), [
     'a login at app.example.com with its Ethereum account, for 2 resources',
@@ -50,7 +50,7 @@ test('a login names its site, and gives rules without allow no chain', async () 
   assert.deepEqual([digestOf(reading), reading.signer], [hashMessage(full), address]);
 });
 
-test('the domain is all that stands for the site, and the summary names the host', async () => {
+test('the decoded field domain includes the user and port, and the summary omits the user', async () => {
   for (const domain of ['localhost:3000', '127.0.0.1', '[::1]:8080', 'bank.example@evil.example']) {
     const { facts, summary } = await read(createSiweMessage({ ...least, domain, resources: [] }));
     assert.equal(facts.domain, domain);
@@ -62,7 +62,7 @@ test('the domain is all that stands for the site, and the summary names the host
   );
 });
 
-test('what only looks like a login has a warning and no facts', async () => {
+test('a text that only looks like a login gets a warning and no decoded fields', async () => {
   const form = /does not have the form/;
   const cases = [
     [full.replace(address, `0x${'35'.repeat(20)}`), /names another account/],
@@ -90,7 +90,7 @@ test('what only looks like a login has a warning and no facts', async () => {
   }
 });
 
-test('a doubtful login names what an editor has added', async () => {
+test('the warning for a malformed login points out stray whitespace', async () => {
   for (const [text, cause] of [
     [`${full}\n`, 'a newline at its end'],
     [`${full} `, 'a space at its start or end'],

@@ -8,7 +8,7 @@ import { keyOn, refused, utf8 } from '../support/input/content.js';
 
 const context = { key: keyOn('secp256k1') };
 
-test('digests are those of wallets (EIP-191)', async () => {
+test('computes the same digests as wallets (EIP-191)', async () => {
   const hello = await readContent('ethereum-message', utf8('Hello World'), context);
   assert.equal(
     toHex(hello.digests[0]!.digest),
@@ -26,12 +26,12 @@ test('digests are those of wallets (EIP-191)', async () => {
   );
 });
 
-test('a message that nobody can read is refused', async () => {
+test('rejects a message that is not a readable text', async () => {
   await refused('ethereum-message', new Uint8Array(33).fill(0xa5), context, /not valid UTF-8/);
   await refused('ethereum-message', utf8('a\u001b[2Jb'), context, /control character U\+001b/);
 });
 
-test('any 32 bytes are refused, also a readable text', async () => {
+test('rejects every 32-byte message, even a readable text', async () => {
   for (const message of [
     utf8('approve the budget of next year.'),
     utf8('\u00e4'.repeat(16)),

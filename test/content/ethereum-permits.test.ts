@@ -1,4 +1,6 @@
-/** Permissions and payments in typed data: what approvers read, and what rules with and without `allow` learn. */
+/**
+ * Tests permits and payments in typed data: what approvers see, and what rules with and without `allow` see.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { computeAddress, toBeHex } from 'ethers';
@@ -23,7 +25,7 @@ const context: Context = {
   ],
 };
 
-/** Reads a message of the whole type `whole`. */
+/** Decodes a message whose full type definition is `whole`, and checks its digest against the libraries. */
 async function read(
   whole: string,
   domain: object,
@@ -40,14 +42,14 @@ async function read(
   return reading;
 }
 
-/** The facts besides those that all typed data has. */
+/** Returns the decoded fields without those that all typed data has. */
 function added({ chain: _a, contract: _b, type: _c, arguments: _d, ...facts }: Facts): Facts {
   return JSON.parse(JSON.stringify(facts));
 }
 
 const basic = ({ basicFacts, facts }: Reading): Facts => added(basicFacts ?? facts);
 
-/** The fields that explain the values. */
+/** Returns the display fields that explain the message, without its raw values. */
 const lines = ({ fields }: Reading): readonly string[] =>
   fields
     .filter(({ name }) => !/^(type$|domain\.|message\.)/.test(name))
@@ -64,7 +66,7 @@ const PERMIT = 'Permit(address owner,address spender,uint256 value,uint256 nonce
 const permit = { owner: OWN, spender: BOB, value: 2_500_000, nonce: 0, deadline: SOON };
 const permitted = { asset: 'USDC', function: 'permit', to: [BOB], amount: '2.5' };
 
-test('a permission of EIP-2612 is read in the units of its token, for all rules', async () => {
+test('decodes an EIP-2612 permit in the units of its token, for rules with and without allow', async () => {
   const reading = await read(PERMIT, at(USDC.toLowerCase()), permit);
   assert.equal(reading.summary, `a permission for ${BOB} to take 2.5 USDC on Ethereum`);
   assert.deepEqual(lines(reading), [
@@ -78,14 +80,14 @@ test('a permission of EIP-2612 is read in the units of its token, for all rules'
   assert.deepEqual(lines(all).slice(1), ['amount: all USDC', 'usable until: no end']);
 });
 
-test('an owner other than the key is the account', async () => {
+test('sets the decoded field account if the owner is not the key', async () => {
   const reading = await read(PERMIT, at(USDC), { ...permit, owner: OTHER });
   assert.match(reading.summary, new RegExp(`2.5 USDC out of ${OTHER} on`));
   for (const facts of [added(reading.facts), basic(reading)])
     assert.deepEqual(facts, { ...permitted, account: OTHER });
 });
 
-test('a permission is known by its whole type, at a listed token only', async () => {
+test('recognises a permit only by its full type definition, and only for a listed token', async () => {
   assertUnknown(await read(PERMIT.replace('uint256 value', 'uint128 value'), at(USDC), permit));
   for (const domain of [
     at(OTHER),
@@ -120,7 +122,7 @@ test('addresses and contracts are shown with their names', async () => {
   assert.equal(order.fields.at(-1)!.value, `${BOB} (Acme Ltd)`);
 });
 
-test('the permission of DAI is for all or nothing', async () => {
+test('a DAI permit allows either an unlimited amount or nothing', async () => {
   const type = 'Permit(address holder,address spender,uint256 nonce,uint256 expiry,bool allowed)';
   const message = { holder: OWN, spender: BOB, nonce: 0, expiry: 0, allowed: true };
   const all = await read(type, at(DAI), message);
@@ -131,7 +133,7 @@ test('the permission of DAI is for all or nothing', async () => {
   assert.deepEqual([added(none.facts), basic(none)], [{ ...permitted, asset: 'DAI', amount: '0' }, {}]);
 });
 
-test('a payment of EIP-3009 is a transfer, for rules with allow only', async () => {
+test('an EIP-3009 payment is a transfer, visible only to rules with allow', async () => {
   const members =
     '(address from,address to,uint256 value,uint256 validAfter,uint256 validBefore,bytes32 nonce)';
   const nonce = toBeHex(1, 32);
@@ -165,7 +167,7 @@ const grant = (token: string, amount: bigint, expiration = SOON) => ({ token, am
 const allowance = (details: object) => ({ details, spender: BOB, sigDeadline: SOON });
 const single = allowance(grant(USDC, 2_500_000n));
 
-test('an allowance of Permit2 is a permission, for rules with allow only', async () => {
+test('a Permit2 allowance is a permit, visible only to rules with allow', async () => {
   const reading = await read(SINGLE, permit2, single);
   assert.equal(reading.summary, `a permission for ${BOB} to take 2.5 USDC on Ethereum`);
   assert.deepEqual(lines(reading).slice(1), [
@@ -180,7 +182,7 @@ test('an allowance of Permit2 is a permission, for rules with allow only', async
   assert.deepEqual(added(unlisted.facts), { function: 'permit', to: [BOB] });
 });
 
-test('Permit2 is read at its usual address and at listed contracts only', async () => {
+test('decodes Permit2 types only at the standard address and at listed contracts', async () => {
   const contracts = [{ chain: 1, address: OTHER, name: 'Copy', functions: [] }];
   assert.deepEqual(added((await read(SINGLE, at(OTHER, 'Permit2'), single, { contracts })).facts), permitted);
   assertUnknown(await read(SINGLE, at(OTHER, 'Permit2'), single));
@@ -189,7 +191,7 @@ test('Permit2 is read at its usual address and at listed contracts only', async 
   assertUnknown(await read(SINGLE, { name: 'Permit2', verifyingContract: PERMIT2 }, single));
 });
 
-test('a batch of Permit2 has one sum for each token', async () => {
+test('a Permit2 batch has one total for each token', async () => {
   const twice = [grant(USDC, 2_000_000n), grant(USDC, 500_000n)];
   const one = await read(BATCH, permit2, allowance(twice));
   assert.deepEqual([added(one.facts), one.calls], [permitted, undefined]);
@@ -221,7 +223,7 @@ test('a batch of Permit2 has one sum for each token', async () => {
   assertUnknown(await read(BATCH, permit2, allowance([])));
 });
 
-test('a transfer of Permit2 is a permission for one use, with any witness', async () => {
+test('a Permit2 transfer is a single-use permit, whatever its witness', async () => {
   const [terms, permissions] = [
     'address spender,uint256 nonce,uint256 deadline',
     'TokenPermissions(address token,uint256 amount)',
@@ -247,7 +249,7 @@ test('a transfer of Permit2 is a permission for one use, with any witness', asyn
   }
 });
 
-test('an order of CoW Protocol tells what is sold with its fee, the least that is bought, and for whom', async () => {
+test('a CoW Protocol order shows the amount sold with its fee, the minimum bought, and the recipient', async () => {
   const type =
     'Order(address sellToken,address buyToken,address receiver,uint256 sellAmount,uint256 buyAmount,uint32 validTo,' +
     'bytes32 appData,uint256 feeAmount,string kind,bool partiallyFillable,string sellTokenBalance,string buyTokenBalance)';

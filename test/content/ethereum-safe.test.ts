@@ -1,4 +1,4 @@
-// A Safe's transactions, signed by an owner and sent by an executor.
+// Tests Safe transactions, both as typed data that an owner signs and as calls that an executor sends.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { TypedDataEncoder } from 'ethers';
@@ -41,7 +41,7 @@ import {
 const signed = (sent: Sent, context = without()) => readTyped(safeTx(sent), context);
 const REFUND: Sent = { ...usdc(1n), gasPrice: 1n };
 
-test('the payment in a SafeTx is a call of the Safe, and is not grave', async () => {
+test('a payment in a SafeTx is an inner call made by the Safe, and has no risk flag', async () => {
   const data = safeTx(usdc(250n));
   const reading = await readTyped(data);
   assert.equal(reading.summary, `a payment of 250 USDC to ${BOB}, by ${SAFE} (Treasury) on Ethereum`);
@@ -56,7 +56,7 @@ test('the payment in a SafeTx is a call of the Safe, and is not grave', async ()
   assert.equal(digest, TypedDataEncoder.hash(data.domain, data.types, data.message));
 });
 
-test('the summary of a batch has the largest payment, the count and the sums', async () => {
+test('the summary of a batch shows the largest payment, the number of calls and the totals', async () => {
   const reading = await signed(multiSend(usdc(1n, STRANGER), usdc(900n), ether(2n), usdc(99n)));
   assert.equal(
     reading.summary,
@@ -78,7 +78,7 @@ test('the summary of a batch has the largest payment, the count and the sums', a
   );
 });
 
-test('every way to a self-call is grave', async () => {
+test('every kind of self-call gets the risk flag self-calls', async () => {
   const changes = [
     addOwner(),
     call(SAFE, 'swapOwner(address,address,address)', BOB, BOB, STRANGER),
@@ -110,7 +110,7 @@ test('every way to a self-call is grave', async () => {
   assert.deepEqual(rejection.grave, ['self-calls']);
 });
 
-test('a delegatecall of an ordinary function is grave, and is no payment', async () => {
+test('a delegatecall of an ordinary function has a risk flag, and does not count as a payment', async () => {
   const migrate = { ...call(LIBRARY, 'migrate(address)', BOB), operation: 1, value: 5n };
   const functions = [{ abi: 'function migrate(address to)', asset: 'ETH', to: 'to' }];
   const contracts = CONTRACTS.map((each) => (each.address === LIBRARY ? { ...each, functions } : each));
@@ -165,7 +165,7 @@ const UNREAD: readonly (readonly [Sent, summary: RegExp, grave: string, refusal:
   ),
 ];
 
-test('a SafeTx that cannot be read has no new facts, warns first, and keeps all that is grave', async () => {
+test('an undecodable SafeTx adds no decoded fields, starts with a warning, and keeps all risk flags', async () => {
   for (const [sent, summary, grave] of [
     ...UNREAD,
     [UNKNOWN, /^WARNING: a call of 0x66\w+ that cannot/, 'calls'] as const,
@@ -179,7 +179,7 @@ test('a SafeTx that cannot be read has no new facts, warns first, and keeps all 
   }
 });
 
-test('an execTransaction that cannot be read is refused', async () => {
+test('rejects an execTransaction that cannot be decoded', async () => {
   for (const [sent, , , why] of UNREAD) await refused('ethereum', transaction(exec(sent)), CONTEXT, why);
   await assert.rejects(readSent(exec(usdc(1n)), without(SAFE)), {
     message: /is not in the list of contracts, so its execTransaction cannot be read/,
@@ -187,7 +187,7 @@ test('an execTransaction that cannot be read is refused', async () => {
   });
 });
 
-test('at a Safe that is not listed, rules learn nothing, and the summary warns all the same', async () => {
+test('for an unlisted Safe, rules see no calls or risk flags, but the summary still warns', async () => {
   const cases = [
     ...UNREAD,
     [addOwner(), /^WARNING: a self-call/],
@@ -207,7 +207,7 @@ test('at a Safe that is not listed, rules learn nothing, and the summary warns a
   assert.equal(elsewhere.calls, undefined);
 });
 
-test('a SafeTx without a chain id is read by the list, and meets no rule for one chain', async () => {
+test('a SafeTx without a chain id is decoded for the listed chain, but has no decoded field chain', async () => {
   const data = safeTx(usdc(3n), { verifyingContract: SAFE });
   const reading = await readTyped(data);
   assert.match(reading.summary, /^a payment of 3 USDC .* on any chain$/);
@@ -222,13 +222,13 @@ test('a SafeTx without a chain id is read by the list, and meets no rule for one
   assert.match(unlisted.summary, /^WARNING: a delegatecall/);
 });
 
-test('a type is known by its whole text, not by the name SafeTx', async () => {
+test('recognises a type by its full definition, not by the name SafeTx', async () => {
   const data = safeTx(usdc(1n));
   const other = { ...data, types: { SafeTx: data.types.SafeTx.toReversed() } };
   assert.equal((await readTyped(other)).calls, undefined);
 });
 
-test('an executor sees the call and the signatures, and coin for the Safe is a call of its own', async () => {
+test('execTransaction shows the call and the signatures, and attached coin is a separate payment', async () => {
   const reading = await readSent({ ...exec(usdc(7n)), value: 2n * ETHER });
   assert.deepEqual(outline(reading), ['key transfer 2 ETH [calls]', `${SAFE} transfer 7 USDC [calls]`]);
   assert.deepEqual(reading.calls?.[0]?.facts.to, [SAFE]);
@@ -247,7 +247,7 @@ test('an executor sees the call and the signatures, and coin for the Safe is a c
   assert.deepEqual(outline(await readSent(module)), [`${SAFE} transfer 1 ETH [calls]`]);
 });
 
-test('MultiSend that is called, and not delegated to, pays in its own name', async () => {
+test('MultiSend itself is the payer if it is reached by a call instead of a delegatecall', async () => {
   const reading = await signed({ ...multiSend(ether(1n)), operation: 0, value: ETHER });
   assert.deepEqual(outline(reading), [
     `${SAFE} transfer 1 ETH [calls]`,
@@ -281,7 +281,7 @@ test('a new Safe shows its owners and threshold', async () => {
   assert.deepEqual((await create(STRANGER)).grave, ['calls', 'delegatecalls', 'unread-bytes']);
 });
 
-test('a SafeMessage is a blind signature, and is grave at a listed Safe', async () => {
+test('a SafeMessage is a blind signature, and has a risk flag if the Safe is listed', async () => {
   const read = (domain: object) =>
     readTyped({
       types: { SafeMessage: [{ name: 'message', type: 'bytes' }] },
@@ -301,7 +301,7 @@ test('a SafeMessage is a blind signature, and is grave at a listed Safe', async 
   }
 });
 
-test('no call of a batch keeps another out of the summary', async () => {
+test('no call in a batch can hide another call from the totals in the summary', async () => {
   const endOf = async (...calls: readonly Sent[]) =>
     /in all \d+ calls(.*)\)/.exec((await signed(multiSend(usdc(1000n), ...calls))).summary)?.[1];
   const ofOther = (sent: Sent): Sent => exec(sent, OTHER_SAFE);

@@ -1,4 +1,4 @@
-// What a summary must not leave out, and which file an error names.
+// Tests what a summary must never omit, and which configuration an error tells the user to change.
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -108,7 +108,7 @@ test('no decoy pushes a dangerous call out of the summary of a batch', async () 
   for (const [, text] of [dangers[0], dangers[3], dangers[4]]) assert.ok(all.includes(text), all);
 });
 
-test('a summary counts the addresses in no list', async () => {
+test('the summary counts the unlisted addresses', async () => {
   assert.equal(
     await batch(usdc(1200n), ether(90n, STRANGER)),
     `a payment of 90 ETH to ${STRANGER} and a payment of 1200 USDC to ${BOB} (Acme), by ${SAFE} (Treasury) (in all 2 calls, with 1 address in no list) on Ethereum`,
@@ -124,7 +124,7 @@ test('a summary counts the addresses in no list', async () => {
   );
 });
 
-test('a call whose entry names no payee begins with the addresses in no list, and then has the amounts', async () => {
+test('if an entry defines no recipient, the summary shows unlisted addresses first and then the amounts', async () => {
   assert.equal(
     await alone(swapFor(STRANGER)),
     `a call of swapExact at Vault (to ${STRANGER}, amountIn probably 50000 USDC, amountOutMin 0, ...) on Ethereum`,
@@ -140,7 +140,7 @@ test('a call whose entry names no payee begins with the addresses in no list, an
   );
 });
 
-test('the largest number is called so', async () => {
+test('labels the maximum uint256 as the largest number', async () => {
   for (const contract of [VAULT, SHARES]) {
     const { summary, fields } = await readSent(call(contract, APPROVE, STRANGER, maxUint256), context);
     assert.match(summary, new RegExp(`${STRANGER}.* all \\(the largest number\\)`));
@@ -148,7 +148,7 @@ test('the largest number is called so', async () => {
   }
 });
 
-test('a summary warns of what goes to the zero address', async () => {
+test('the summary warns of funds that are sent to the zero address', async () => {
   const losses = [
     usdc(1n, zeroAddress),
     swapFor(zeroAddress),
@@ -163,7 +163,7 @@ test('a summary warns of what goes to the zero address', async () => {
   assert.doesNotMatch(await alone(ether(0n, zeroAddress)), /WARNING/);
 });
 
-test('a summary warns of burn addresses, and of tokens for the contract of a token', async () => {
+test('the summary warns of burn addresses, and of tokens that are sent to a token contract', async () => {
   const low = (digits: string): Address => getAddress(`0x${digits.padStart(40, '0')}`);
   for (const to of [low('dead'), low('9'), at('ee'), USDC]) {
     const losses = [
@@ -181,11 +181,11 @@ test('a summary warns of burn addresses, and of tokens for the contract of a tok
       ])
         assert.ok(summary.includes(`${to} (WARNING: `), summary);
   }
-  // Uniswap's routers take this address for themselves.
+  // Uniswap's routers interpret the address 2 as the router itself.
   assert.doesNotMatch(await alone(swapFor(low('2'))), /WARNING/);
 });
 
-test('guessed amounts name their largest recipient, and neither hide nor are hidden', async () => {
+test('guessed amounts name their largest recipient, and are shown next to known amounts', async () => {
   const sums = [1n, 1n, 500n, 400n, 400n].map((sum) => sum * 10n ** 6n);
   const send = call(VAULT, SEND, USDC, [OTHER, OTHER, THIRD, BOB, BOB], sums);
   for (const summary of [await alone(send), await batch(swap(OTHER), usdc(10n ** 6n), send)])
@@ -195,7 +195,7 @@ test('guessed amounts name their largest recipient, and neither hide nor are hid
     assert.ok(summary.includes(`${text} USDC to ${BOB}`), summary);
 });
 
-test('warnings and the largest outflow of each asset survive every wrapper, unreadable calls and a cut', async () => {
+test('warnings and the largest outflow of each asset stay visible despite wrappers, undecodable calls and truncation', async () => {
   const calls = [
     call(USDC, APPROVE, OTHER, maxUint256),
     swap(OTHER),
@@ -223,12 +223,12 @@ test('warnings and the largest outflow of each asset survive every wrapper, unre
   );
 });
 
-test('an unreadable call of an unlisted Safe shows its coin', async () => {
+test('shows the coin attached to an undecodable call of an unlisted Safe', async () => {
   const data = safeTx({ ...UNKNOWN, value: 900n * ETHER }, { chainId: 1, verifyingContract: OTHER });
   assert.match((await readTyped(data, context)).summary, new RegExp(`900 ETH to ${STRANGER}`));
 });
 
-test('what is not listed names the one file that counts', async () => {
+test('the hint for an unlisted contract or function names only the configuration that is in use', async () => {
   const unlisted = [
     UNKNOWN,
     { ...usdc(1n), to: STRANGER },

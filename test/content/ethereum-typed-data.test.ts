@@ -39,7 +39,7 @@ const mail = {
   },
 };
 
-test('the example of EIP-712', async () => {
+test('decodes and hashes the example from EIP-712', async () => {
   const reading = await readContent('ethereum-typed-data', json(mail), context);
   assert.equal(digestOf(reading), '0xbe609aee343fb3c4b28e1df9e632fca64fcfaede20f02e86244efddf30957bd2');
   assert.deepEqual(describe(reading, 120), [
@@ -78,16 +78,16 @@ test('the example of EIP-712', async () => {
   assert.deepEqual(short, reading);
 });
 
-/** The mail with something else in one place of it. */
+/** Returns the JSON of the example after `change` has modified a copy of it. */
 const changed = (change: (copy: typeof mail & Record<string, unknown>) => void): Uint8Array => {
   const copy = structuredClone(mail) as typeof mail & Record<string, unknown>;
   change(copy);
   return json(copy);
 };
 
-test('what is hidden or hashed differently by others is refused', async () => {
+test('rejects typed data that hides values, or that other libraries would hash differently', async () => {
   const cases: readonly (readonly [message: Uint8Array, why: RegExp])[] = [
-    // Members without values, which some hash as zero.
+    // Members without a value, which some wallets hash as zero.
     [changed(({ message }) => Reflect.deleteProperty(message, 'to')), /message\.to has no value/],
     [changed(({ message }) => Reflect.deleteProperty(message, 'contents')), /message\.contents has no value/],
     [
@@ -134,7 +134,7 @@ test('what is hidden or hashed differently by others is refused', async () => {
       ),
       /fits the primaryType Person and the type Mail/,
     ],
-    // Names that would give the whole type of another.
+    // Names that would produce the type definition of a different type.
     [
       changed(({ types }) => Object.assign(types, { 'A(bool b)C': [] })),
       /type "A\(bool b\)C" has no usual name/,
@@ -160,7 +160,7 @@ test('what is hidden or hashed differently by others is refused', async () => {
   for (const [message, why] of cases) await refused('ethereum-typed-data', message, context, why);
 });
 
-test('more values than anybody reads are refused', async () => {
+test('rejects typed data with more than 1000 values', async () => {
   const list = (count: number) =>
     json({
       types: { List: [{ name: 'items', type: 'uint8[]' }] },
@@ -172,7 +172,7 @@ test('more values than anybody reads are refused', async () => {
   await refused('ethereum-typed-data', list(1000), context, /more than 1000 values/);
 });
 
-test('names and types are short: a list repeats them for each entry', async () => {
+test('rejects names and types of more than 256 characters', async () => {
   const list = (name: string, type = 'uint8[]') =>
     utf8(
       JSON.stringify({
@@ -187,13 +187,13 @@ test('names and types are short: a list repeats them for each entry', async () =
     await refused('ethereum-typed-data', message, context, /more than 256 characters/);
 });
 
-/** Typed data with one value, which stands in the JSON as `literal`. */
+/** Returns typed data with a single value, which is written into the JSON exactly as `literal`. */
 const withValue = (type: string, literal: string): Uint8Array =>
   utf8(
     `{"types":{"One":[{"name":"x","type":"${type}"}]},"primaryType":"One","domain":{},"message":{"x":${literal}}}`,
   );
 
-test('a value is read in each spelling that has one meaning', async () => {
+test('accepts every unambiguous notation of a value', async () => {
   const { wallet } = mail.message.from;
   const spellings = [
     ['uint8', '255', ['"0xff"', '"0x00FF"', '"0XfF"', '"0255"', '255', '255.0', '2.55e2']],
@@ -215,7 +215,7 @@ test('a value is read in each spelling that has one meaning', async () => {
     }
 });
 
-test('a value with two meanings is refused', async () => {
+test('rejects an ambiguous value', async () => {
   // JavaScript rounds these numbers, and Go and Python do not. The first is how JavaScript writes 2^60.
   for (const literal of ['1152921504606847000', '9007199254740993', '1e23', '1.0000000000000000001', '1e999'])
     await refused(
@@ -237,7 +237,7 @@ test('a value with two meanings is refused', async () => {
       await refused('ethereum-typed-data', withValue(type, literal), context, /message\.x is not a value/);
 });
 
-test('types and domains are read as applications write them', async () => {
+test('accepts the variations of types and domains that real applications write', async () => {
   const one = (type: string, members: string, message: object) => ({
     types: { [type]: membersOf(members) },
     primaryType: type,
@@ -270,7 +270,7 @@ test('types and domains are read as applications write them', async () => {
   assert.deepEqual(plainMessage('ethereum-typed-data', json(JSON.stringify(mail))), json(mail));
 });
 
-test('what is not signed is only named, and is no fact', async () => {
+test('lists unsigned members by name only, and leaves them out of the decoded fields', async () => {
   const plain = await readContent('ethereum-typed-data', json(mail), context);
   const more = changed((data) => {
     Object.assign(data.message, { amount: '5' });
@@ -288,7 +288,7 @@ test('what is not signed is only named, and is no fact', async () => {
   assert.match(fields.at(-1)!.value, /"message\.9" and 490 more$/);
 });
 
-test('one name among the arguments has all values of a list', async () => {
+test('collects all values of a list under one argument name', async () => {
   const { from, to } = mail.message;
   const types = { Mail: membersOf('Person[] to,uint8[][] marks,bool[] none'), Person: mail.types.Person };
   const message = { to: [from, to], marks: [[1], ['0x02', 3]], none: [] };

@@ -1,4 +1,4 @@
-/** Typed data of random types, in random spellings, has the digest that viem and ethers compute. */
+/** Tests that typed data with random types and notations has the same digest as in viem and ethers. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
@@ -48,7 +48,7 @@ const elementary: fc.Arbitrary<Typed> = fc.oneof(
   size.map((n): Typed => [`int${8 * n}`, integer(-(2n ** BigInt(8 * n - 1)), 2n ** BigInt(8 * n - 1) - 1n)]),
 );
 
-/** The same, and lists of it, of any or a fixed length. */
+/** An elementary type, or a dynamic or fixed-length list of one. */
 const listed = elementary.chain(([type, value]) =>
   fc.constantFrom<Typed>(
     [type, value],
@@ -58,7 +58,10 @@ const listed = elementary.chain(([type, value]) =>
   ),
 );
 
-/** A type of up to three such members, and values of it, with one that is not signed. */
+/**
+ * A structure with up to three such members, and a value for it. The value has one extra member, which is not
+ * signed.
+ */
 const structure = fc.array(listed, { maxLength: 3 }).chain((types) =>
   fc.record({
     members: fc.constant(types.map(([type], i) => ({ name: `m${i}`, type }))),
@@ -69,7 +72,7 @@ const structure = fc.array(listed, { maxLength: 3 }).chain((types) =>
   }),
 );
 
-/** Names whose order depends on case and signs. */
+/** Type names whose sort order depends on case and punctuation. */
 const typeNames = fc.shuffledSubarray(['Order', 'item', 'App:Send', 'App', '_b', '$a', 'Z9', 'interest'], {
   minLength: 3,
   maxLength: 3,
@@ -99,7 +102,7 @@ const typedData = fc
     message: { ...first.value, one: second.value, many: [third.value, third.value] },
   }));
 
-test('digests are those of viem and ethers, whatever the types and spellings', async () => {
+test('computes the same digests as viem and ethers for all types and notations', async () => {
   await fc.assert(
     fc.asyncProperty(typedData.map(json), async (message) => {
       const reading = await readContent('ethereum-typed-data', message, context);
@@ -109,7 +112,7 @@ test('digests are those of viem and ethers, whatever the types and spellings', a
   );
 });
 
-test('a declared type of the domain is refused exactly if viem and ethers hash it differently', async () => {
+test('rejects a declared domain type exactly if viem and ethers hash it differently', async () => {
   const members = membersOf('string name,uint256 chainId,address verifyingContract');
   const values = Object.entries({ name: 'x', chainId: 1, verifyingContract: `0x${'11'.repeat(20)}` });
   await fc.assert(

@@ -45,7 +45,7 @@ import {
 
 const refund = call(ROUTER, 'refund()');
 
-test("the calls of a multicall are the caller's, and share its coin", async () => {
+test('the calls of a multicall are made by its caller, and share the attached coin', async () => {
   const calls = [swap().data, refund.data];
   const forms = [
     multicall(swap(), refund),
@@ -70,7 +70,7 @@ test("the calls of a multicall are the caller's, and share its coin", async () =
   assert.notEqual(one?.purse, other?.purse);
 });
 
-test('a wrapper is read at a listed contract only, and not if the list has another function for its selector', async () => {
+test('decodes a wrapper only at a listed contract that lists no other function with the same selector', async () => {
   await refused('ethereum', transaction(multicall(swap())), without(ROUTER), /its multicall cannot be read/);
   await refused(
     'ethereum',
@@ -85,7 +85,8 @@ test('a wrapper is read at a listed contract only, and not if the list has anoth
     /^call 2: the function 0x\w{8} of Router/,
   );
   await refused('ethereum', transaction(multicall()), CONTEXT, /has no calls/);
-  // This name was searched for its selector.
+  // The function name `clash_pltwghb` was found by brute force, so that it has the same selector as this
+  // call.
   const sent = call(MULTICALL3, 'tryBlockAndAggregate(bool,(address,bytes)[])', true, [[BOB, '0x']]);
   const contracts = [
     { chain: 1, address: MULTICALL3, name: 'Other', functions: [{ abi: 'function clash_pltwghb()' }] },
@@ -94,7 +95,7 @@ test('a wrapper is read at a listed contract only, and not if the list has anoth
   assert.deepEqual([facts.function, calls], ['clash_pltwghb', undefined]);
 });
 
-test('Multicall3 makes its calls in its own name', async () => {
+test('Multicall3 itself is the sender of its inner calls', async () => {
   const pair = [USDC, usdc(4n).data];
   const forms = [
     call(MULTICALL3, 'aggregate((address,bytes)[])', [pair]),
@@ -114,7 +115,7 @@ test('Multicall3 makes its calls in its own name', async () => {
   assert.match(reading.summary, /which pay 3 ETH\)/);
 });
 
-test('a smart account pays for what it executes', async () => {
+test('a smart account is the payer of the calls that it executes', async () => {
   const { data } = usdc(2n);
   const forms = [
     execute(ACCOUNT, usdc(2n)),
@@ -128,7 +129,7 @@ test('a smart account pays for what it executes', async () => {
   await refused('ethereum', transaction(uneven), CONTEXT, /differ in length/);
 });
 
-test("the key's own address executes calls if a delegate is listed", async () => {
+test("decodes execute calls at the key's own address if a delegate is listed", async () => {
   const sent = { ...executeBatch(KEY, usdc(2n), ether(1n)), value: ETHER };
   assert.deepEqual(outline(await readSent(sent)), [
     'key transfer 2 USDC [calls]',
@@ -152,7 +153,7 @@ test("the key's own address executes calls if a delegate is listed", async () =>
   assert.deepEqual((await readSent(ether(1n, KEY))).grave, []);
 });
 
-test('at most 4 wrappers stand around a call, and a message has at most 256 calls', async () => {
+test('allows at most 4 nested wrappers and 256 calls in a message', async () => {
   const nested = (depth: number): Sent => (depth === 0 ? swap() : multicall(nested(depth - 1)));
   const many = (count: number): Sent => multicall(...Array(count).fill(refund));
   assert.equal((await readSent(nested(4))).calls?.length, 1);
@@ -170,7 +171,7 @@ const PAYMASTER = {
   paymasterPostOpGasLimit: 250_000n,
 };
 
-test('a user operation has the digest of the EntryPoint, and all its gas as the fee', async () => {
+test("a user operation has the EntryPoint's digest, and its fee is its total gas cost", async () => {
   const cases = [
     [{}, '0.006', 'calls'],
     [PAYMASTER, '0.01', 'calls'],
@@ -193,7 +194,7 @@ test('a user operation has the digest of the EntryPoint, and all its gas as the 
   assert.match(dear.summary, /^WARNING: a fee of up to 900 ETH for a payment of 5 USDC/);
 });
 
-test('initCode is a call of its own, and a delegation', async () => {
+test('initCode is a separate inner call with the risk flag delegations', async () => {
   const factoryData = call(FACTORY, 'createAccount(address,uint256)', KEY, 0n).data;
   const read = async (sent: Sent, more: object) => outline(await readTyped(typedOperation(sent, more)));
   assert.deepEqual(await read(PAYING, { factory: FACTORY, factoryData }), [
@@ -212,7 +213,7 @@ test('initCode is a call of its own, and a delegation', async () => {
   assert.deepEqual([unlisted.calls, unlisted.grave], [undefined, ['calls', 'delegations', 'unread-bytes']]);
 });
 
-test('a user operation that does not execute is a self-call, and one at unlisted contracts gives no calls', async () => {
+test('a user operation without execute is a self-call, and one with unlisted contracts has no inner calls', async () => {
   const upgrade = call(ACCOUNT, 'upgradeTo(address)', STRANGER);
   const functions = [{ abi: 'function upgradeTo(address code)' }];
   const contracts = CONTRACTS.map((each) => (each.address === ACCOUNT ? { ...each, functions } : each));
@@ -229,7 +230,7 @@ test('a user operation that does not execute is a self-call, and one at unlisted
   await refused('ethereum-typed-data', json(short), CONTEXT, /fewer than 52 bytes/);
 });
 
-test('handleOps has the calls of all its operations', async () => {
+test('decodes the calls of all operations in handleOps', async () => {
   const operations = [PAYING, execute(KEY, ether(1n))].map((sent) =>
     toPackedUserOperation(userOperation(sent)),
   );

@@ -42,7 +42,7 @@ const read = (transaction: TransactionSerializable) => readContent('ethereum', e
 const fees = { maxFeePerGas: 30_000_000_000n, maxPriorityFeePerGas: 1_000_000_000n, gas: 21_000n };
 const payment = { type: 'eip1559', chainId: 1, nonce: 3, to: bob, value: 15n * 10n ** 17n, ...fees } as const;
 
-test('the example of EIP-155', async () => {
+test('decodes and hashes the example from EIP-155', async () => {
   const message = hexToBytes(
     '0xec098504a817c800825208943535353535353535353535353535353535353535880de0b6b3a764000080018080',
   );
@@ -72,7 +72,7 @@ test('the example of EIP-155', async () => {
   });
 });
 
-test('signatures on the digests make transactions that viem accepts, from the right sender', async () => {
+test('signing the digest gives a transaction from which viem recovers the right sender', async () => {
   const accessList = [{ address: carol, storageKeys: [`0x${'11'.repeat(32)}`] }] as const;
   const transactions: readonly TransactionSerializable[] = [
     payment,
@@ -101,7 +101,7 @@ const call = (functionName: 'transfer' | 'approve' | 'transferFrom', args: reado
   encodeFunctionData({ abi: erc20Abi, functionName, args } as Parameters<typeof encodeFunctionData>[0]);
 const token = { ...payment, to: USDC, value: 0n, gas: 65_000n } as const;
 
-test('calls of listed tokens are read in the units of the list', async () => {
+test('decodes calls of listed tokens with the symbol and decimals from the catalog', async () => {
   const transfer = await read({ ...token, data: call('transfer', [bob, 250_000_500_000n]) });
   assert.deepEqual(describe(transfer, 100).slice(0, 6), [
     `a payment of 250000.5 USDC to ${bob} on Ethereum`,
@@ -137,12 +137,12 @@ test('calls of listed tokens are read in the units of the list', async () => {
   });
 });
 
-test('coins that are sent to the contract of a token are said to be', async () => {
+test('points out that native coin is sent to a token contract', async () => {
   const reading = await read({ ...payment, to: USDC });
   assert.match(reading.summary, /^a payment of 1.5 ETH to 0xA0b8\w+, the contract of USDC on/);
 });
 
-test('what a contract does with a call that is not listed cannot be read', async () => {
+test('rejects calls that are unlisted or malformed, or that would lose funds', async () => {
   const transfer = call('transfer', [bob, 1n]);
   const cases: readonly (readonly [transaction: TransactionSerializable, why: RegExp])[] = [
     [{ ...token, value: 1n, data: transfer }, /call of USDC attaches 0\.000000000000000001 ETH/],
@@ -153,7 +153,7 @@ test('what a contract does with a call that is not listed cannot be read', async
     [{ ...token, data: '0xa9059cbb' }, /ends before/],
     [{ ...token, data: transfer.slice(0, -2) as Hex }, /ends before/],
     [{ ...token, data: `0x39509351${transfer.slice(10)}` }, /function 0x39509351 of USDC .* is not listed/],
-    // A bit before the address, which some contracts overlook.
+    // A non-zero bit in the padding before the address, which some contracts ignore.
     [{ ...token, data: `${transfer.slice(0, 10)}8${transfer.slice(11)}` as Hex }, /does not fit its type/],
     [{ ...token, data: call('transfer', [USDC, 1n]) }, /its own contract/],
     [{ ...payment, to: null }, /creates a contract without code/],
@@ -161,7 +161,7 @@ test('what a contract does with a call that is not listed cannot be read', async
   for (const [transaction, why] of cases) await refused('ethereum', encoded(transaction), context, why);
 });
 
-test('only the one encoding of an unsigned transaction for one chain is read', async () => {
+test('accepts only a canonically encoded, unsigned transaction with a chain id', async () => {
   const message = encoded(payment);
   const hex = toHex(message);
   const signature = { r: `0x${'11'.repeat(32)}`, s: `0x${'22'.repeat(32)}`, v: 28n, yParity: 1 } as const;
@@ -179,9 +179,9 @@ test('only the one encoding of an unsigned transaction for one chain is read', a
       serializeTransaction({ ...payment, type: 'eip7702', authorizationList: [authorization] }),
       /authorization 1 of the transaction has no valid signature/,
     ],
-    // The delegation of an account to a contract (EIP-7702), which is signed apart from any transaction.
+    // An EIP-7702 authorization, which is signed separately and is not a transaction.
     [concatHex(['0x05', toRlp(['0x01', bob, '0x'])]), /not an Ethereum transaction/],
-    // The nonce 3 as 0x8103 and as 0x820003; a chain id of 2^64.
+    // The nonce 3 in the non-canonical encodings 0x8103 and 0x820003, and then a chain id of 2^64.
     [`0x${hex.replace('02f00103', '02f1018103')}`, /not an Ethereum transaction/],
     [`0x${hex.replace('02f00103', '02f201820003')}`, /not an Ethereum transaction/],
     [toRlp(['0x', '0x01', '0x5208', bob, '0x', '0x', '0x010000000000000000', '0x', '0x']), /no chain id/],
@@ -205,7 +205,7 @@ test('amounts of any size are exact', async () => {
   );
 });
 
-test('chains have the names and coins by which others know them', () => {
+test('the built-in chains agree with viem on their coins, and on which are test networks', () => {
   const known = Object.values(chains).filter(({ id }) => coinOf(id) !== undefined);
   assert.ok(known.length >= 10);
   for (const { id, nativeCurrency, testnet, name } of known) {
@@ -215,7 +215,7 @@ test('chains have the names and coins by which others know them', () => {
   }
 });
 
-test('a list of tokens names each one once', () => {
+test('rejects a token list with duplicate or invalid entries', () => {
   const usdc = { chain: 1, address: USDC, symbol: 'USDC', decimals: 6 };
   const accepts = (...list: readonly unknown[]) => tokenList.safeParse(list).success;
   assert.ok(accepts(usdc, { ...usdc, chain: 10 }, { ...usdc, address: bob, symbol: 'USDC.e' }));

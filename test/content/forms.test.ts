@@ -1,4 +1,4 @@
-/** Messages as tools write them give their plain bytes, or an error that names the cause. */
+/** Tests that a message in an input format is converted to its raw bytes, or is rejected with the cause. */
 import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
 import { test } from 'node:test';
@@ -30,7 +30,7 @@ const token = signingInput({ sub: 'ann' });
 const typed = `${JSON.stringify(TYPED_DATA, null, 2)}\n`;
 const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
 
-/** Asserts that each text gives `plain`, however it is wrapped and saved. */
+/** Asserts that each text is converted to `plain`, in every line wrapping and file encoding. */
 function assertTaken(kind: KindName, plain: Uint8Array, texts: readonly string[]): void {
   assert.equal(plainMessage(kind, plain), plain);
   for (const text of texts.flatMap((each) => (each.includes('\n') ? [each] : [each, wrapped(each, 30)])))
@@ -38,7 +38,9 @@ function assertTaken(kind: KindName, plain: Uint8Array, texts: readonly string[]
       assert.equal(toHex(plainMessage(kind, saved)), toHex(plain), `${how}: ${text}`);
 }
 
-/** Asserts that `message`, given by a user as one of `kind`, is refused for that cause. */
+/**
+ * Asserts that `message`, submitted as the message type `kind`, is rejected with an error that matches `why`.
+ */
 function assertRefused(kind: KindName, message: string | Uint8Array, why: RegExp): Promise<void> {
   const key = keyOn(kind === 'ssh' || kind === 'jwt' ? 'P-256' : 'secp256k1');
   return refused(
@@ -49,17 +51,17 @@ function assertRefused(kind: KindName, message: string | Uint8Array, why: RegExp
   );
 }
 
-test('an Ethereum transaction is taken in hex', () => {
+test('accepts an Ethereum transaction in hex', () => {
   const long = { type: 2, data: `0x${'ab'.repeat(300)}` };
   for (const plain of [{ type: 0 }, { type: 1 }, { type: 2 }, long].map(unsigned))
     assertTaken('ethereum', plain, inHex(plain));
 });
 
-test('a PSBT is taken in base64 and hex', () => {
+test('accepts a PSBT in base64 and hex', () => {
   assertTaken('bitcoin', psbt, [base64(psbt), base64(psbt).replace(/=+$/, ''), ...inHex(psbt)]);
 });
 
-test('typed data is taken in every encoding, and stays as it is where a reader takes it', () => {
+test('accepts typed data in every text encoding, and leaves it unchanged if it is already plain UTF-8', () => {
   for (const [how, saved] of encodedForms(typed))
     assert.equal(
       toHex(plainMessage('ethereum-typed-data', saved)),
@@ -68,11 +70,11 @@ test('typed data is taken in every encoding, and stays as it is where a reader t
     );
 });
 
-test('a token is taken with line ends, and with the point before its signature', () => {
+test('accepts a JWT with line breaks, and with a final dot', () => {
   assertTaken('jwt', utf8(token), [token, `${token}.`]);
 });
 
-test('certificates and requests are taken in hex, base64 and PEM', { skip }, () => {
+test('accepts certificates and CSRs in hex, base64 and PEM', { skip }, () => {
   for (const [kind, args] of [
     ['certificate', ['-x509']],
     ['certificate-request', []],
@@ -85,14 +87,14 @@ test('certificates and requests are taken in hex, base64 and PEM', { skip }, () 
   }
 });
 
-test('a digest is taken in hex, and any 32 bytes are the digest itself', () => {
+test('accepts a digest in hex, and treats any 32 bytes as the digest itself', () => {
   const digest = Buffer.alloc(32, 0xab);
   assertTaken('digest', digest, inHex(digest));
   for (const kept of ['a'.repeat(32), 'a'.repeat(43), 'a'.repeat(62)].map(utf8))
     assert.equal(plainMessage('digest', kept), kept);
 });
 
-test('kinds whose bytes are the message are never converted', () => {
+test('never converts the input of message types that have no input formats', () => {
   const exact = Object.entries(KINDS).flatMap(([name, { forms }]) => (forms ? [] : [name as KindName]));
   assert.deepEqual(exact, ['bytes', 'text', 'ssh', 'ethereum-message', 'bitcoin-message']);
   const texts = ['0x1234', base64(toBeSigned('git', 'sha256', Buffer.alloc(32))), typed];
@@ -100,7 +102,7 @@ test('kinds whose bytes are the message are never converted', () => {
     for (const [, saved] of texts.flatMap(savedForms)) assert.equal(plainMessage(kind, saved), saved);
 });
 
-test('a message of another kind is refused with the kind that it looks like', async () => {
+test('the error for a message of the wrong type names the type that it looks like', async () => {
   const cases: readonly (readonly [given: KindName, message: string | Uint8Array, is: KindName])[] = [
     ['ethereum', base64(psbt), 'bitcoin'],
     ['ethereum', `\ufeff${typed}`, 'ethereum-typed-data'],
@@ -114,7 +116,7 @@ test('a message of another kind is refused with the kind that it looks like', as
     await assertRefused(given, message, new RegExp(`looks like one of type ${is}$`));
 });
 
-test('a signed or damaged message is refused with the cause', async () => {
+test('the error for a signed or damaged message names the cause', async () => {
   const hex = `0x${toHex(transaction)}`;
   for (const type of [0, 2])
     await assertRefused(
@@ -133,7 +135,7 @@ test('a signed or damaged message is refused with the cause', async () => {
   await assertRefused('ethereum-message', Buffer.from('hello', 'utf16le'), /UTF-16/);
 });
 
-test('a whole certificate or request is refused as signed', { skip }, async () => {
+test('rejects a complete certificate or CSR because it is already signed', { skip }, async () => {
   const request = opensslDraft(privateKey);
   await assertRefused(
     'certificate',

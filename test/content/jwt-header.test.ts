@@ -1,4 +1,4 @@
-/** The headers that issuers of tokens use, judged by what jose makes of them. */
+/** Tests the JWT headers that real issuers use, with jose as the reference. */
 import assert from 'node:assert/strict';
 import { createHash, createPublicKey, generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { test } from 'node:test';
@@ -18,7 +18,10 @@ const { d = '', ...jwk } = privateKey.export({ format: 'jwk' });
 const context = { key: keyOn('P-256', bytesToBigint(Buffer.from(d, 'base64url'))) };
 const read = (header: object) => readContent('jwt', signingInput(header), context);
 
-/** The DER of a certificate for `key`. The reader checks no signature of it. */
+/**
+ * Returns the DER of a certificate for the public key `spki`. Its signature is a dummy, because the decoder
+ * does not verify it.
+ */
 function certificateFor(spki: Uint8Array): Buffer {
   const tbsCertificate = AsnConvert.parse(OTHERS['a certificate']!.message, x509.TBSCertificate);
   tbsCertificate.subjectPublicKeyInfo = AsnConvert.parse(spki, x509.SubjectPublicKeyInfo);
@@ -36,7 +39,7 @@ const der = certificateFor(spkiOf(publicKey));
 const [own, other] = [der, certificateFor(spkiOf(pair().publicKey))].map((each) => each.toString('base64'));
 const thumbprint = (hash: string): string => createHash(hash).update(der).digest('base64url');
 
-test('the headers of real issuers are shown, and are not grave', async () => {
+test('shows the headers of real issuers, without a risk flag', async () => {
   const headers: readonly Record<string, string>[] = [
     { typ: 'at+jwt', kid: 'k1' },
     { typ: 'secevent+jwt', cty: 'json' },
@@ -53,20 +56,20 @@ test('the headers of real issuers are shown, and are not grave', async () => {
   }
 });
 
-test('a request of ACME may have an empty payload, and no other token', async () => {
+test('only an ACME request may have an empty payload', async () => {
   const message = plainMessage('jwt', signingInput({ nonce: '1', url: 'https://ca.example/order/1' }, ''));
   assert.match((await readContent('jwt', message, context)).summary, /to "https:\/\/ca.example\/order\/1"/);
   await refused('jwt', signingInput({}, ''), context, /not valid JSON/);
 });
 
-test('a header that says where to fetch a key, or makes a request of ACME, is grave', async () => {
+test('a header with a key URL or an ACME URL has a risk flag', async () => {
   for (const name of ['jku', 'x5u', 'url']) {
     const { grave, fields } = await read({ [name]: 'https://keys.example' });
     assert.deepEqual([grave, fields.at(-1)?.value], [['key-headers'], 'https://keys.example']);
   }
 });
 
-test('a proof of DPoP has the key that signs', async () => {
+test('accepts a DPoP proof whose jwk header is the signing key', async () => {
   const proof = await new SignJWT({ htm: 'GET' })
     .setProtectedHeader({ alg: 'ES256', typ: 'dpop+jwt', jwk })
     .sign(privateKey);
@@ -89,7 +92,7 @@ test('the certificates of x5c are shown', async () => {
   ]);
 });
 
-test('a header with another key, or one that changes how claims are read, is refused', async () => {
+test('rejects a header with another key, or with a field that changes the meaning of the claims', async () => {
   const cases: readonly (readonly [object, RegExp])[] = [
     [{ jwk: pair().publicKey.export({ format: 'jwk' }) }, /not the key that signs/],
     [{ jwk: { ...jwk, y: jwk.x } }, /not the key that signs/],
@@ -111,7 +114,7 @@ test('a header with another key, or one that changes how claims are read, is ref
   for (const [header, why] of cases) await refused('jwt', signingInput(header), context, why);
 });
 
-test('the kid of a key is its thumbprint, and the key can stand in a header', async () => {
+test('the kid of an exported JWK is its thumbprint, and the JWK is accepted in a header', async () => {
   const ours = jwkOf('P-256', spkiOf(publicKey).subarray(-65));
   assert.ok(createPublicKey({ key: { ...ours }, format: 'jwk' }).equals(publicKey));
   assert.equal(ours.kid, await calculateJwkThumbprint(jwk));

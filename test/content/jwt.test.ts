@@ -12,7 +12,7 @@ const part = (json: unknown): string =>
 const token = (claims: unknown, header: unknown = { alg: 'ES256' }): Uint8Array =>
   utf8(`${part(header)}.${part(claims)}`);
 
-test('a DPoP proof names its request, and hides no other claim behind it', async () => {
+test('the summary of a DPoP proof names its request, and still shows any other claims', async () => {
   const summaryOf = async (more: object, typ = 'dpop+jwt') => {
     const claims = { htm: 'POST', htu: 'https://a.example/token', iat: 1, ...more };
     return (await readContent('jwt', token(claims, { alg: 'ES256', typ }), context)).summary;
@@ -23,7 +23,7 @@ test('a DPoP proof names its request, and hides no other claim behind it', async
   assert.doesNotMatch(await summaryOf({}, 'JWT'), /DPoP/);
 });
 
-test('the example of RFC 7515, appendix A.3', async () => {
+test('decodes the example from RFC 7515, appendix A.3', async () => {
   const input =
     'eyJhbGciOiJFUzI1NiJ9.eyJpc3MiOiJqb2UiLA0KICJleHAiOjEzMDA4MTkzODAsDQogImh0dHA6Ly9leGFtcGxlLmNvbS9pc19yb290Ijp0cnVlfQ';
   const signature = 'DtEhU3ljbEg8L38VWAfUAqOyKAM6-Xx-F4GawxaepmXFCgfTjDxw5djxLa8ISlSApmWQxfKTUJqPP3-Kg6NU1Q';
@@ -42,7 +42,7 @@ test('the example of RFC 7515, appendix A.3', async () => {
   ]);
 });
 
-test('a signature on the digest makes a token that jose accepts', async () => {
+test('signing the digest gives a JWT that jose accepts', async () => {
   const { privateKey, publicKey } = await generateKeyPair('ES256', { extractable: true });
   const claims = { role: 'admin', level: 3, groups: ['a', 'b'] };
   const signed = await new SignJWT(claims)
@@ -76,17 +76,17 @@ test('a signature on the digest makes a token that jose accepts', async () => {
   assert.equal(shown.get('header kid'), 'k1');
 });
 
-test('a token that never expires says so', async () => {
+test('the summary points out a JWT that never expires', async () => {
   const reading = await readContent('jwt', token({ sub: 'ann' }), context);
   assert.match(reading.summary, /valid for ever$/);
   assert.deepEqual(reading.facts.expires, undefined);
 });
 
-test('a token that receivers could read in two ways is refused', async () => {
+test('rejects a JWT that verifiers could interpret in two ways', async () => {
   const cases: readonly (readonly [claims: unknown, why: RegExp])[] = [
     ['{"sub":"ann","sub":"root"}', /"sub" twice/],
     ['{"sub":"ann","\\u0073ub":"root"}', /"sub" twice/],
-    // Go takes the last of these, whatever the case, and ſ for s.
+    // Go's parser uses the last of these members, because it ignores case and treats ſ as s.
     ['{"sub":"ann","SUB":"root"}', /twice, or once more in another case/],
     ['{"sub":"ann","\u017fub":"root"}', /twice, or once more in another case/],
     ['{"sub":"ann","x":{"role":"a","role":"b"}}', /"role" twice/],
@@ -113,7 +113,7 @@ test('a token that receivers could read in two ways is refused', async () => {
   for (const [claims, why] of cases) await refused('jwt', token(claims), context, why);
 });
 
-test('a header says how the token is signed and by which key, and nothing that receivers act on', async () => {
+test('rejects a header with the wrong algorithm, or with a field that changes how verifiers process the JWT', async () => {
   const cases: readonly (readonly [header: unknown, why: RegExp])[] = [
     [{ alg: 'none' }, /does not have "alg": "ES256"/],
     [{ alg: 'ES256K' }, /does not have "alg": "ES256"/],
@@ -127,7 +127,7 @@ test('a header says how the token is signed and by which key, and nothing that r
   await readContent('jwt', token({ sub: 'ann' }, { alg: 'ES256K' }), { key: keyOn('secp256k1') });
 });
 
-test('a token has one encoding', async () => {
+test('accepts only the canonical encoding of a JWT', async () => {
   const [header = '', claims = ''] = Buffer.from(token({ sub: 'anna' }))
     .toString()
     .split('.');
@@ -136,7 +136,7 @@ test('a token has one encoding', async () => {
     `${header}.${claims}=`,
     `${header}. ${claims}`,
     `${header}.${claims}\n`,
-    // The last character has two bits that mean nothing.
+    // The last character has two unused bits, and here one of them is set.
     `${header}.${claims.slice(0, -1)}${String.fromCharCode(claims.charCodeAt(claims.length - 1) + 1)}`,
   ];
   for (const text of cases) await refused('jwt', utf8(text), context, /not base64url/);
@@ -151,7 +151,7 @@ test('a token has one encoding', async () => {
     await refused('jwt', utf8(text), context, /not an unsigned JWT/);
 });
 
-test('a text that any receiver could take for a token is refused, also where the reader of tokens refuses it', async () => {
+test('rejects a text that a verifier could mistake for a JWT, even if it is not a valid one', async () => {
   const [header = '', claims = ''] = Buffer.from(token('{"sub":"ann","sub":"root"}')).toString().split('.');
   const cases: readonly string[] = [
     `${header}.${claims}`,
@@ -167,7 +167,7 @@ test('a text that any receiver could take for a token is refused, also where the
     await readContent('text', utf8(text), context);
 });
 
-test('a time may have a fraction, and counts as the longer validity', async () => {
+test('rounds a fractional time in the direction that gives the longer validity', async () => {
   for (const [time, more] of Object.entries({
     '1790000000.25': 1,
     '1790000000.0': 0,
@@ -188,7 +188,7 @@ test('a time may have a fraction, and counts as the longer validity', async () =
   }
 });
 
-test('a key on Ed25519 signs a token that is as long as a hash', async () => {
+test('an Ed25519 key signs a JWT even if it is as long as a hash', async () => {
   const [sub, edwards] = ['a'.repeat(22), { key: keyOn('Ed25519') }];
   const message = token({ sub }, { alg: 'EdDSA' });
   assert.deepEqual([message.length, (await readContent('jwt', message, edwards)).facts.subject], [64, sub]);

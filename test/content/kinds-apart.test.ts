@@ -1,4 +1,5 @@
-// No message is read as two kinds that share a key, and no lax verifier takes it for the other one. docs/reference/message-types.md has the table.
+// Tests that no message is valid as two message types that can share a key, even for a lenient verifier.
+// docs/reference/message-types.md has the table of the differences between the types.
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -37,7 +38,10 @@ import { strings } from '../support/programs/ssh.js';
 const ALL = Object.keys(KINDS) as KindName[];
 const latin1 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('latin1');
 
-/** The tags of the first members of a SEQUENCE, in hex. As in BER, a length may be padded or open, and bytes may follow. */
+/**
+ * Returns the tags of the first members of a SEQUENCE, in hex. It is as lenient as BER: lengths may be padded
+ * or indefinite, and bytes may follow the SEQUENCE.
+ */
 function tagsOf(bytes: Uint8Array): string {
   const head = (at: number): readonly [start: number, length: number] => {
     const first = bytes[at + 1] ?? 0;
@@ -53,7 +57,7 @@ function tagsOf(bytes: Uint8Array): string {
   return tags.join(' ');
 }
 
-/** What follows a string of SSH. */
+/** Returns the bytes that follow the SSH string at the start of `bytes`. */
 function afterString(bytes: Uint8Array | undefined): Uint8Array | undefined {
   if (bytes === undefined || bytes.length < 4) return undefined;
   const end = 4 + Buffer.from(bytes).readUInt32BE();
@@ -70,19 +74,27 @@ const hasTags =
   (hashed) =>
     pattern.test(tagsOf(hashed));
 
-/** Node.js skips what is no base64, as many receivers do. */
+/**
+ * Whether the bytes could pass as a JWT. Node.js skips characters that are not base64, as many verifiers do.
+ */
 const isToken: Mark = (hashed) => {
   const [header = '', claims] = latin1(hashed).split('.');
   return claims !== undefined && /^\s*\{\s*(".*"\s*:|\}\s*$)/s.test(latin1(Buffer.from(header, 'base64')));
 };
 
-/** A header with a signer that can pay, and all the accounts that it counts. */
+/**
+ * Whether the bytes have a Solana header with a signer that can pay the fee, and are long enough for all its
+ * accounts.
+ */
 const isOfSolana: Mark = (hashed) => {
   const [signers = 0, readOnly = 0, , accounts = 0] = hashed.subarray(hashed[0] === 0x80 ? 1 : 0);
   return readOnly < signers && signers <= Math.min(accounts, 12) && hashed.length > 32 * accounts + 36;
 };
 
-/** The least by which a lax verifier knows each kind in the bytes that are hashed. `null`: they can be anything. */
+/**
+ * The mark of each message type: the weakest test by which a lenient verifier would recognise the hashed
+ * bytes as that type. `null` means that the bytes can be anything.
+ */
 const MARKS: Readonly<Record<KindName, Mark | null>> = {
   bytes: null,
   text: (hashed) => hashed.every((byte) => byte >= 0x20 || byte === 9 || byte === 10) && !isToken(hashed),
@@ -117,7 +129,10 @@ function canShare(one: KindName, other: KindName): boolean {
   });
 }
 
-/** The kinds that hash as `kind` does. They count even where one key cannot have both: it may have one after the other. */
+/**
+ * Returns the other message types with the same hash function as `kind`. This includes types that cannot
+ * share a key, because a key may be given one type and later the other.
+ */
 const rivalsOf = (kind: KindName): KindName[] =>
   ALL.filter((other) => other !== kind && KINDS[other].hash === KINDS[kind].hash && MARKS[other] !== null);
 
@@ -134,7 +149,10 @@ const read = (kind: KindName, message: Uint8Array): Promise<Reading | undefined>
 
 const sha256 = (bytes: Uint8Array): Uint8Array => createHash('sha256').update(bytes).digest();
 
-/** An attestation is a text, too. So no key signs both kinds. */
+/**
+ * An attestation is also a valid text. This overlap is exempt from the checks, because no key may sign both
+ * types.
+ */
 const isTextOfAttestation = (kind: KindName, hashed: Uint8Array): boolean =>
   kind === 'text' && MARKS.dsse!(hashed);
 
@@ -147,7 +165,10 @@ function assertMarked(kind: KindName, hashed: Uint8Array): void {
 
 const OF_SHA256 = ALL.filter((kind) => KINDS[kind].hash === 'SHA-256' && MARKS[kind] !== null);
 
-/** The kinds with SHA-256 whose readers accept `message`: at most one, whose mark it has. */
+/**
+ * Returns the SHA-256 message types whose decoders accept `message`. Asserts that the message has only the
+ * mark of the accepting type, so there is at most one.
+ */
 async function readersOf(message: Uint8Array): Promise<KindName[]> {
   const readers: KindName[] = [];
   for (const kind of OF_SHA256) {
@@ -160,7 +181,10 @@ async function readersOf(message: Uint8Array): Promise<KindName[]> {
   return readers;
 }
 
-/** Version 0.2.1, which has judged the corpus, knows no key that could sign this message. */
+/**
+ * A Solana sample. The corpus has none, because it was checked with version 0.2.1, which cannot sign Solana
+ * messages.
+ */
 const OF_SOLANA = solanaTransfer(keyFor('solana').publicKey([])!);
 
 const samplesOf = (kind: KindName): Uint8Array[] =>
@@ -168,7 +192,7 @@ const samplesOf = (kind: KindName): Uint8Array[] =>
     each.kind === kind ? [each.message] : [],
   );
 
-test('the table in docs/reference/message-types.md has a row for every kind, with its hash', () => {
+test('the table in docs/reference/message-types.md has a row for every message type, with its hash', () => {
   const page = readFileSync(join(REPOSITORY, 'docs/reference/message-types.md'), 'utf8');
   const section = /^## Which types can share a key$.*/ms.exec(page)![0];
   const rows = Array.from(section.matchAll(/^\| ([^|]+) \| `([a-z-]+)` \| (.+) \|$/gm), (row) => [
@@ -179,7 +203,7 @@ test('the table in docs/reference/message-types.md has a row for every kind, wit
   assert.deepEqual(rows.sort(), ALL.map((kind) => [kind, KINDS[kind].hash, MARKS[kind] === null]).sort());
 });
 
-test('a kind without a mark shares no key with a kind that it can hold, nor does dsse with text', () => {
+test('a type that allows any bytes cannot share a key with a type that it could imitate, nor dsse with text', () => {
   for (const kind of ALL) {
     const { hash, anything }: Kind = KINDS[kind];
     assert.equal(anything === true, MARKS[kind] === null, kind);
@@ -192,14 +216,14 @@ test('a kind without a mark shares no key with a kind that it can hold, nor does
   checkKinds(['certificate', 'certificate-request', 'crl', 'ocsp'], 'P-256');
 });
 
-test('with SHA-256, a message of each kind has one reader and one mark', async () => {
+test('a sample of each SHA-256 type is accepted by one decoder only, and has one mark only', async () => {
   for (const kind of OF_SHA256) {
     const readers = await Promise.all(samplesOf(kind).map(readersOf));
     assert.deepEqual(new Set(readers.flat()), new Set([kind]));
   }
 });
 
-test('so has what is spoiled, or put together of two kinds', async () => {
+test('corrupted and spliced messages are also accepted as at most one SHA-256 type', async () => {
   const honest = fc.oneof(...OF_SHA256.map((kind) => fc.constantFrom(...samplesOf(kind))));
   const spliced = fc
     .tuple(honest, honest, fc.nat(60), fc.nat(60))
@@ -216,10 +240,10 @@ test('so has what is spoiled, or put together of two kinds', async () => {
 
 const [certificate = NOTHING] = samplesOf('certificate');
 const [, ...withoutVersion] = sequenceOf(certificate)!.map(({ whole }) => whole);
-/** It begins as a list of version 2 does: the integer 1, an algorithm, a name. */
+/** A version 1 certificate that begins like a version 2 CRL: with the integer 1, an algorithm and a name. */
 const FIRST_VERSION = sequence(integer('01'), ...withoutVersion.slice(1, 6));
 
-test('a message that is made to pass for another kind does not', async () => {
+test('a message that is crafted to imitate another type is not accepted as that type', async () => {
   const token = latin1(samplesOf('jwt')[0]!);
   const [login = NOTHING] = samplesOf('ssh').filter((each) => each[0] === 0);
   for (const message of [
@@ -232,12 +256,12 @@ test('a message that is made to pass for another kind does not', async () => {
     assert.deepEqual(await readersOf(message), [], latin1(message));
   assert.deepEqual(await readersOf(FIRST_VERSION), ['certificate']);
   assert.deepEqual(await readersOf(ocspOf({ version: element(0xa0, integer('00')) })), ['ocsp']);
-  // The id of a session can be the first string of an SSH certificate.
+  // A login whose session id is the first string of an SSH certificate.
   const named = Buffer.concat([strings('ssh-ed25519-cert-v01@openssh.com'), afterString(login)!]);
   assert.ok(!(await readersOf(named)).includes('ssh-certificate'));
 });
 
-test('OpenSSL takes each kind in DER for that kind alone', { skip: lacks('openssl') }, () => {
+test('OpenSSL accepts each DER message type only as that type', { skip: lacks('openssl') }, () => {
   const signed = (content: Uint8Array) => sequence(content, ECDSA, hex('03020000'));
   const basic = (content: Uint8Array) =>
     sequence(identifier('1.3.6.1.5.5.7.48.1.1'), octets(signed(content)));
@@ -268,7 +292,7 @@ test('OpenSSL takes each kind in DER for that kind alone', { skip: lacks('openss
   );
 });
 
-test('with the other hashes, what a message of each kind hashes has one mark', async () => {
+test('for the other hash functions, the hashed bytes of each message type have one mark only', async () => {
   const text = utf8('\n');
   const types = {
     EIP712Domain: [{ name: 'name', type: 'string' }],
@@ -277,7 +301,7 @@ test('with the other hashes, what a message of each kind hashes has one mark', a
   const [domain, message] = [{ name: 'Notes' }, { text: 'hello' }];
   const typed = [hashDomain({ domain, types }), hashStruct({ data: message, primaryType: 'Note', types })];
   const itself = (kind: KindName) => samplesOf(kind).map((each) => [each, each] as const);
-  /** Messages, each with the bytes that are hashed. The next test has `bitcoin`. */
+  /** Sample messages, each with the bytes that are hashed for it. The next test covers `bitcoin`. */
   const hashed: Partial<Record<KindName, readonly (readonly [Uint8Array, Uint8Array])[]>> = {
     ethereum: itself('ethereum'),
     'ethereum-authorization': itself('ethereum-authorization'),
@@ -304,7 +328,7 @@ test('with the other hashes, what a message of each kind hashes has one mark', a
   }
 });
 
-test('no message for Bitcoin ends as a payment does, and none with SHA-256 is its first hash', async () => {
+test("a Bitcoin message cannot end like a transaction, and no SHA-256 message can be a transaction's inner hash", async () => {
   assert.equal(await read('bitcoin-message', utf8('pay\t\0\0\0')), undefined);
   for (const kind of ALL.filter((each) => KINDS[each].hash === 'SHA-256'))
     await assert.rejects(readContent(kind, utf8('x'.repeat(32)), { key: keyFor('bitcoin') }), {

@@ -1,4 +1,5 @@
-// The kinds `crl` and `ocsp`: what approvers read, what is refused, and what OpenSSL makes of the signed forms.
+// Tests the message types `crl` and `ocsp`: what approvers see, what is rejected, and whether OpenSSL accepts
+// the signed forms.
 import assert from 'node:assert/strict';
 import { createHash, createPrivateKey, sign } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -48,7 +49,7 @@ const WEEK = ', until 2026-03-09 09:00:00 UTC (7 days)';
 const OTHERS = '; all other certificates are good';
 const DAY = ', until 2026-03-03 09:00:00 UTC (1 day)';
 
-test('a list shows which serial numbers are revoked, when and why, the latest first', async () => {
+test('a CRL shows the revoked serial numbers with time and reason, the latest first', async () => {
   const since = extension('2.5.29.24', time('20260101000000Z'));
   const message = crlOf({
     entries: [entry('1001', [], utcTime('991231235959Z')), entry('00ff', [because(1), since])],
@@ -77,9 +78,9 @@ test('a list shows which serial numbers are revoked, when and why, the latest fi
   assert.deepEqual([reading.grave, toHex(reading.digests[0]!.digest)], [[], hash]);
 });
 
-test('the summary of a list tells first what leaves a certificate good', async () => {
+test('the summary of a CRL starts with the entries that leave a certificate valid', async () => {
   assert.equal((await crl()).summary, `a CRL that revokes nothing${WEEK}; all certificates are good`);
-  // Go has written an empty sequence where others write none.
+  // Go has been known to write an empty sequence of entries, where other tools omit the sequence.
   assert.deepEqual((await crl({ after: sequence() })).facts.statuses, ['good']);
   const endless = await crl({ version: NOTHING, until: NOTHING, entries: [entry('01')] });
   assert.equal(endless.summary, `a CRL with no next update that revokes 01${OTHERS}`);
@@ -102,14 +103,14 @@ test('the summary of a list tells first what leaves a certificate good', async (
   assert.deepEqual(delta.facts.statuses, ['good', 'revoked', 'removeFromCRL']);
 });
 
-test('every list but a delta says good', async () => {
+test('every CRL without a critical delta indicator has the status good', async () => {
   const statuses = async (isCritical: boolean) =>
     (await crl({ entries: [entry('01')], extensions: [extension('2.5.29.27', integer('05'), isCritical)] }))
       .facts.statuses;
   assert.deepEqual([await statuses(true), await statuses(false)], [['revoked'], ['good', 'revoked']]);
 });
 
-test('the summary of a list says what a verifier concludes', async () => {
+test('the summary of a CRL describes what a verifier would conclude', async () => {
   const by = (name: string) => [extension('2.5.29.29', sequence(element(0xa4, nameOf(name))), true)];
   const unknown = [extension('1.2.3.4', hex('00'), true)];
   const cases: readonly (readonly [Parameters<typeof crlOf>[0], RegExp])[] = [
@@ -137,7 +138,7 @@ test('the summary of a list says what a verifier concludes', async () => {
   for (const [parts, summary] of cases) assert.match((await crl(parts)).summary, summary);
 });
 
-test('the extensions of AD CS are read', async () => {
+test('decodes the CRL extensions of AD CS', async () => {
   const place = 'ldap:///CN=Example CA,CN=CDP?certificateRevocationList';
   const places = sequence(sequence(element(0xa0, element(0xa0, element(0x86, Buffer.from(place))))));
   const reading = await crl({
@@ -153,7 +154,7 @@ test('the extensions of AD CS are read', async () => {
   assert.deepEqual(reading.grave, []);
 });
 
-test('the issuer of an entry holds for the entries after it', async () => {
+test('the issuer named in a CRL entry also applies to the following entries', async () => {
   const by = extension('2.5.29.29', sequence(element(0xa4, nameOf('Other CA'))), true);
   assertHas(
     await crl({ entries: [entry('01'), entry('02', [by]), entry('83')] }),
@@ -164,7 +165,7 @@ test('the issuer of an entry holds for the entries after it', async () => {
   );
 });
 
-test('an unknown extension is shown in hex and is grave, wherever it stands', async () => {
+test('shows an unknown extension in hex and sets a risk flag, wherever the extension appears', async () => {
   const extensions = [extension('1.2.3.4', hex('c0ffee'), true)];
   for (const reading of [
     await crl({ extensions }),
@@ -180,7 +181,7 @@ test('an unknown extension is shown in hex and is grave, wherever it stands', as
   assert.deepEqual((await crl({ extensions: [because(1)] })).grave, ['other-extensions']);
 });
 
-test('a list that programs would read differently is refused', async () => {
+test('rejects a CRL that verifiers could interpret differently', async () => {
   const cases: readonly (readonly [Parameters<typeof crlOf>[0], RegExp])[] = [
     [{ version: integer('00') }, /a version other than/],
     [{ version: integer('02') }, /a version other than/],
@@ -205,7 +206,7 @@ test('a list that programs would read differently is refused', async () => {
   await refused('crl', Buffer.concat([crlOf(), hex('00')]), context, /not encoded in DER/);
 });
 
-test('an answer shows each serial number with its status and its time', async () => {
+test('an OCSP response shows each serial number with its status and its validity period', async () => {
   const cutoff = extension('1.3.6.1.5.5.7.48.1.6', time('20190302090000.250Z'));
   const reading = await ocsp({
     answers: [
@@ -249,7 +250,7 @@ test('an answer shows each serial number with its status and its time', async ()
   assert.deepEqual(reading.grave, []);
 });
 
-test('an answer does not pass for a revocation if it leaves the certificate good', async () => {
+test('an OCSP response is not shown as a revocation if it leaves the certificate valid', async () => {
   const later = await ocsp({ answers: [single({ status: revoked(1, '20300101000000Z') })] });
   assert.equal(later.summary, `an OCSP answer that calls 1001 revoked only in the future${DAY}`);
   assert.deepEqual(later.facts.statuses, ['good', 'revoked']);
@@ -263,7 +264,7 @@ test('an answer does not pass for a revocation if it leaves the certificate good
   assert.deepEqual(endless.facts, { statuses: ['good'] });
 });
 
-test('an answer that programs would read differently is refused', async () => {
+test('rejects an OCSP response that verifiers could interpret differently', async () => {
   const of = (parts: Parameters<typeof single>[0]) => ({ answers: [single(parts)] });
   const cases: readonly (readonly [Parameters<typeof ocspOf>[0], RegExp])[] = [
     [{ version: element(0xa0, integer('02')) }, /a version other than/],
@@ -280,7 +281,7 @@ test('an answer that programs would read differently is refused', async () => {
   for (const [parts, why] of cases) await refused('ocsp', ocspOf(parts), context, why);
 });
 
-test('both are taken in hex, base64 and PEM, however the file was saved', () => {
+test('accepts CRLs and OCSP responses in hex, base64 and PEM, in any file encoding', () => {
   for (const [kind, message] of [
     ['crl', crlOf()],
     ['crl', crlOf({ version: NOTHING })],
@@ -291,7 +292,7 @@ test('both are taken in hex, base64 and PEM, however the file was saved', () => 
         assert.equal(toHex(plainMessage(kind, saved)), toHex(message), how);
 });
 
-test('a message of another kind is named', async () => {
+test('the error for a CRL or OCSP response submitted as another type names the right type', async () => {
   await refused('certificate', crlOf(), context, /looks like one of type crl$/);
   await refused('crl', ocspOf(), context, /looks like one of type ocsp$/);
 });
@@ -303,7 +304,10 @@ group('with OpenSSL', { skip: lacks('openssl') }, () => {
   before(() => opensslAuthority(folder));
   after(remove);
 
-  /** Extracts the content of `draft` as its refusal says, reads it, and writes the signed form into `signed`. */
+  /**
+   * Extracts the content of `draft` with the command from the error hint, decodes and signs it, and writes
+   * the signed form to the file `signed`.
+   */
   async function signAnew(kind: 'crl' | 'ocsp', draft: string): Promise<Reading> {
     const key = createPrivateKey(file('ca.key'));
     const secret = bytesToBigint(Buffer.from(key.export({ format: 'jwk' }).d!, 'base64url'));
@@ -324,7 +328,7 @@ group('with OpenSSL', { skip: lacks('openssl') }, () => {
     return reading;
   }
 
-  test('a list is read, and its signed form revokes', async () => {
+  test('decodes a CRL, and OpenSSL rejects the revoked certificate once the CRL is signed', async () => {
     openssl('ca -config ca.cnf -gencrl -out draft.pem');
     const reading = await signAnew('crl', 'draft.pem');
     assert.match(reading.summary, /^a CRL that revokes 1002, until .* \(7 days\); /);
@@ -335,7 +339,7 @@ group('with OpenSSL', { skip: lacks('openssl') }, () => {
     assert.throws(() => verify('1002.pem'), { stdout: /certificate revoked/ });
   });
 
-  test('a list with an issuing distribution point says for what it speaks', async () => {
+  test('shows the scope of a CRL with an issuing distribution point', async () => {
     openssl('ca -config ca.cnf -gencrl -crlexts scoped -out draft.pem');
     assert.match(
       lines(await signAnew('crl', 'draft.pem')).join('\n'),
@@ -343,7 +347,7 @@ group('with OpenSSL', { skip: lacks('openssl') }, () => {
     );
   });
 
-  test('answers by name and by key are read, and their signed forms verify', async () => {
+  test('decodes OCSP responses with a responder id by name or by key, and their signed forms verify', async () => {
     const asked = '-issuer ca.pem -cert 1002.pem -cert 1001.pem -serial 0x77';
     for (const [hash, more, responder] of [
       ['-sha1', '-ndays 2', /^responder CN: Issuing$/m],

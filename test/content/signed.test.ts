@@ -1,4 +1,7 @@
-/** Other programs accept the finished things. The keys are whole here; test/cli/content.test.ts has shared ones. */
+/**
+ * Tests that other implementations accept the signed forms. These tests sign with ordinary private keys.
+ * test/cli/content.test.ts covers threshold keys.
+ */
 import assert from 'node:assert/strict';
 import { createHash, createPrivateKey, createPublicKey, X509Certificate } from 'node:crypto';
 import { test } from 'node:test';
@@ -32,7 +35,10 @@ const privateKey = createPrivateKey(
   Buffer.from(privateKeyPem(curveByName('P-256'), Secret.own(secretAt([]).slice())).bytes),
 );
 
-/** Reads, signs and finishes `messages`. Nonces follow RFC 6979, as those of the libraries do. */
+/**
+ * Decodes and signs `messages`, and returns their signed forms. Nonces follow RFC 6979, as in the reference
+ * libraries, so the results can be compared.
+ */
 async function finished(kind: KindName, curve: CurveName, ...messages: Uint8Array[]): Promise<string[]> {
   const ecdsa = curve === 'P-256' ? p256 : secp256k1;
   const key = { curve, publicKey: (path: readonly number[]) => ecdsa.getPublicKey(secretAt(path)) };
@@ -47,7 +53,7 @@ async function finished(kind: KindName, curve: CurveName, ...messages: Uint8Arra
   return await finisherOf(kind, messages)(signatures, key.publicKey([]));
 }
 
-test('Ethereum transactions, messages and typed data are those of ethers', async () => {
+test('signed Ethereum transactions, messages and typed data equal those of ethers', async () => {
   const payments = [0, 1, 2].flatMap((type) =>
     [1, 137, 2 ** 40].map((chainId, nonce) => ({
       type,
@@ -75,10 +81,10 @@ const derived = (path: string) => ({ pubkey: master.derive(path).publicKey!, pat
 const isValid = (pubkey: Uint8Array, digest: Uint8Array, signature: Uint8Array): boolean =>
   secp256k1.verify(signature, digest, pubkey, { prehash: false });
 
-test('PSBTs get a signature for each input, keep all else, and can be finalised', async () => {
+test('a signed PSBT has one signature for each input, keeps all other fields, and can be finalised', async () => {
   const own = { pubkey: master.publicKey! };
   const first = psbtSpending([own, derived('m/0/5'), { ...derived('m/0/6'), isWrapped: true }]);
-  // A key that does not sign stands first.
+  // The input lists an unrelated key first.
   const foreign = { ...derived('m/9'), masterFingerprint: new Uint8Array(4) };
   first.updateInput(0, { bip32Derivation: [foreign], sighashType: 1 });
   first.updateOutput(0, { bip32Derivation: [foreign] });
@@ -94,12 +100,12 @@ test('PSBTs get a signature for each input, keep all else, and can be finalised'
       delete input.redeemScript;
     }
     assert.equal(psbt.toBase64(), drafts[index]!.toBase64());
-    // No entry stands twice after a second signing.
+    // Signing a second time must not duplicate any entry.
     assert.deepEqual(await finished('bitcoin', 'secp256k1', Buffer.from(text, 'base64')), [text]);
   }
 });
 
-test('a PSBT of version 2 takes no more inputs or outputs once it is signed', async () => {
+test('signing a version 2 PSBT clears the flags that allow more inputs or outputs', async () => {
   const draft = Draft.fromPSBT(psbtSpending([derived('m/0/5')]).toBuffer());
   const flags = (value: string) => `010601${value}`;
   const plain = toHex(draft.toPSBT(2)).replace(new RegExp(flags('0.')), '');
@@ -111,12 +117,12 @@ test('a PSBT of version 2 takes no more inputs or outputs once it is signed', as
   assert.equal(transaction.id, draft.id);
 });
 
-test('jose accepts the token', async () => {
+test('jose accepts a signed JWT', async () => {
   const [token] = await finished('jwt', 'P-256', utf8(signingInput({ sub: 'ann' })));
   assert.deepEqual((await jwtVerify(token!, createPublicKey(privateKey))).payload, { sub: 'ann' });
 });
 
-test('OpenSSL accepts certificate and request', { skip: lacks('openssl') }, async () => {
+test('OpenSSL accepts a signed certificate and a signed CSR', { skip: lacks('openssl') }, async () => {
   const [pem] = await finished('certificate', 'P-256', opensslDraft(privateKey, '-x509').content);
   assert.ok(new X509Certificate(pem!).verify(createPublicKey(privateKey)));
   const said = runWith({ pem: pem! }, ['openssl', 'verify', '-check_ss_sig', '-CAfile', 'pem', 'pem']);

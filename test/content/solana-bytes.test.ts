@@ -1,4 +1,5 @@
-// A Solana transfer, written byte by byte. solana.test.ts has the other cases, for which it installs Solana's libraries.
+// Tests a Solana transfer that is built byte by byte. The other cases are in solana.test.ts, which needs
+// Solana's libraries to be installed.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { base58 } from '@scure/base';
@@ -30,7 +31,7 @@ test('a transfer shows its amount and its recipient', async () => {
   assert.ok(summary.includes(base58.encode(PAYEE)), summary);
 });
 
-test('a transfer is refused if it is cut short, has a byte too many, or is for another key', async () => {
+test('rejects a transfer that is truncated, has a trailing byte, or is for another key', async () => {
   for (let length = 1; length < TRANSFER.length; length += 1)
     await refused('solana', TRANSFER.subarray(0, length), context, /./);
   await refused('solana', Uint8Array.of(...TRANSFER, 0), context, /./);

@@ -1,4 +1,5 @@
-// Messages that Solana's own libraries build: what the reader says of them, what it refuses, and what rules make of that.
+// Tests messages built by Solana's own libraries: how they are decoded, which are rejected, and how rules
+// evaluate them.
 
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
@@ -73,7 +74,7 @@ async function judged(rules: readonly object[], instructions: Instruction[], mor
 const allows = async (...given: Parameters<typeof judged>) =>
   (await judged(...given)).decision === 'approved';
 
-/** The instruction with another account at one place. */
+/** Returns the instruction with the account at index `at` replaced by `address`. */
 const withAccount = (instruction: Instruction, at: number, address: string): Instruction => ({
   ...instruction,
   keys: instruction.keys.with(at, {
@@ -84,7 +85,7 @@ const withAccount = (instruction: Instruction, at: number, address: string): Ins
   }),
 });
 
-test('a transfer of SOL is read in both versions, and in every form', async () => {
+test('decodes a SOL transfer in both message versions and in every input format', async () => {
   for (const isLegacy of [true, false]) {
     const bytes = message([sol(PAYEE, 1_500_000_000)], { isLegacy });
     const { facts, digests, summary, grave } = await readContent('solana', bytes, context);
@@ -106,7 +107,7 @@ test('a transfer of SOL is read in both versions, and in every form', async () =
   }
 });
 
-test('an approver sees all of a payment', async () => {
+test('shows approvers every part of a payment', async () => {
   const reading = await read(
     advance(),
     limit(50_000),
@@ -139,7 +140,7 @@ test('an approver sees all of a payment', async () => {
   assert.deepEqual([drawn('to'), drawn('memo')], [['address', 'text'], ['text']]);
 });
 
-test('the owner of a token account is derived, or the transfer is refused', async () => {
+test('derives the owner of a token account, and rejects the transfer if the owner is unknown', async () => {
   for (let seed = 0; seed < 24; seed += 1)
     assert.equal(associatedAccount(addressAt(seed), MINT), accountOf(addressAt(seed)).toBase58());
   assert.deepEqual((await read(usdc(PAYEE, 1))).facts, { ...FACTS, asset: 'USDC', amount: '0.000001' });
@@ -153,7 +154,7 @@ test('the owner of a token account is derived, or the transfer is refused', asyn
   await refuses(/owner is not known/, usdc(STRANGER, 1), withAccount(create(STRANGER), 2, PAYEE));
 });
 
-test('the fee has signatures, priority and rent, as far as the key pays them', async () => {
+test('the fee includes the signature fees, priority fee and rent that the key pays', async () => {
   const feeOf = async (...instructions: Instruction[]) => (await read(...instructions)).facts.fee;
   assert.equal(await feeOf(price(1_000_000), sol(PAYEE, 1)), '0.000208');
   assert.equal(await feeOf(limit(4_000_000), price(1_000_000)), '0.001405');
@@ -168,7 +169,7 @@ test('the fee has signatures, priority and rent, as far as the key pays them', a
   );
 });
 
-test('the summary names the largest recipient of each asset, also when it is cut', async () => {
+test('the summary names the largest recipient of each asset, even when it is truncated', async () => {
   const large = [sol(STRANGER, 450e9), sol(PAYEE, 500e9), sol(STRANGER, 450e9), usdc(PAYEE, 1)];
   assert.equal(
     (await read(...large)).summary,
@@ -181,7 +182,7 @@ test('the summary names the largest recipient of each asset, also when it is cut
   );
 });
 
-test('the summary warns of recipients that are no wallets, and a list vouches only for a vault', async () => {
+test('warns of recipients that are not wallets, and listing an address removes the warning only for a vault', async () => {
   const [ofOwn, ofPayee, vault] = [OWN, PAYEE, STRANGER].map((owner) => accountOf(owner).toBase58());
   const lost = [
     MINT,
@@ -200,7 +201,7 @@ test('the summary warns of recipients that are no wallets, and a list vouches on
       }
 });
 
-test('a rule for durable payments allows their cancellation, and nothing beside it', async () => {
+test('a rule for durable-nonce payments also allows cancelling them, but nothing else', async () => {
   const rule = { chain: 'solana', asset: 'USDC', to: '@payees', allow: ['durable-nonces'], fee: '0.005' };
   assert.ok(await allows([rule], [advance(), memo('cancelled')]));
   for (const more of [sol(PAYEE, 1), sol(STRANGER, 0), create(STRANGER), price(1e9)])
@@ -210,8 +211,8 @@ test('a rule for durable payments allows their cancellation, and nothing beside 
     assert.ok(!(await allows([{ ...rule, ...other }], [advance()])));
 });
 
-test('the summary begins with a fee that is out of proportion', async () => {
-  // With a million units, the price is the priority fee in lamports.
+test('the summary begins with a warning if the fee is out of proportion', async () => {
+  // With a limit of one million compute units, the price equals the priority fee in lamports.
   const summaryOf = async (fee: number, payment: Instruction) =>
     (await read(limit(1_000_000), price(fee - 5000), payment)).summary;
   assert.match(
@@ -227,7 +228,7 @@ test('the summary begins with a fee that is out of proportion', async () => {
     assert.match(await summaryOf(fee, payment), /^a payment/);
 });
 
-test('instructions that are not known, or not as usual, are refused', async () => {
+test('rejects unknown instructions, and known ones with unusual accounts or data', async () => {
   const own = keyOf(OWN);
   const transfer = sol(PAYEE, 1);
   const reference = { pubkey: keyOf(STRANGER), isSigner: false, isWritable: false };
@@ -261,7 +262,7 @@ test('instructions that are not known, or not as usual, are refused', async () =
   await refuses(/form of a Bitcoin address/, sol(`BCRT1${'Q'.repeat(39)}`, 1));
 });
 
-test('a message that is malformed, or not for the key, is refused', async () => {
+test('rejects a message that is malformed, or that the key is not a signer of', async () => {
   const bytes = message([sol(PAYEE, 1)], { isLegacy: true });
   const changed = (at: number, count: number, ...others: number[]) =>
     Uint8Array.from([...bytes].toSpliced(at, count, ...others));
@@ -287,7 +288,7 @@ test('a message that is malformed, or not for the key, is refused', async () => 
   assert.throws(() => checkKinds(['solana'], 'secp256k1'), /cannot sign solana/);
 });
 
-test('rules count all transfers, and each asset by itself', async () => {
+test('rules add up all transfers of an asset, and evaluate each asset separately', async () => {
   const two = [sol(PAYEE, 600_000_000), sol(PAYEE, 600_000_000)];
   assert.ok(await allows([{ ...SOL, to: '@payees', amount: '1.2' }], two));
   assert.ok(!(await allows([{ ...SOL, amount: '1.1' }], two)));
@@ -309,7 +310,7 @@ test('rules count all transfers, and each asset by itself', async () => {
   }
 });
 
-test('a rule for another chain allows nothing, whatever its asset is called', async () => {
+test('a rule for another chain allows nothing on Solana, even if its asset has the same symbol', async () => {
   const wrapped = { chain: 1, address: `0x${'11'.repeat(20)}`, symbol: 'SOL', decimals: 9 };
   const more = { tokens: [wrapped, { ...USDC, symbol: 'BTC' }] };
   const rules = [{ chain: 1, asset: 'SOL' }, { chain: 1 }, { asset: 'BTC' }];
@@ -320,7 +321,7 @@ test('a rule for another chain allows nothing, whatever its asset is called', as
   assert.throws(() => policyWith([{}], { tokens: [{ ...USDC, symbol: 'sol' }] }), /name one thing twice/);
 });
 
-test('files may spell tokens and rules in several ways', async () => {
+test('the approval policy accepts several notations for Solana tokens and rules', async () => {
   const { chain, address, ...named } = USDC;
   for (const token of [{ mint: address }, { address }, { chain: 'Solana', mint: address }])
     for (const rule of [{}, { chain }, { kind: 'solana' }])
@@ -352,7 +353,7 @@ test('files may spell tokens and rules in several ways', async () => {
   assert.match(JSON.stringify(addToken(context.text, { ...USDC, address: NONCE, symbol: 'EURC' })), /EURC/);
 });
 
-test('addresses keep their case, and are none of Bitcoin', async () => {
+test('addresses are case-sensitive, and are not mistaken for Bitcoin addresses', async () => {
   const twin = OWN.replace(/[a-hj-km-np-z](?=[^a-z]*$)/, (letter) => letter.toUpperCase());
   assert.notEqual(twin, OWN);
   for (const to of ['@own', OWN]) {

@@ -1,4 +1,4 @@
-/** `ssh-certificate`, against what ssh-keygen writes and reads. */
+/** Tests the message type `ssh-certificate` against ssh-keygen. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
@@ -42,7 +42,7 @@ const read = (changes?: Parts) => readContent(KIND, content(changes), context);
 const fingerprint = (blob: Uint8Array): string =>
   `SHA256:${createHash('sha256').update(blob).digest('base64').slice(0, 43)}`;
 
-test('the approver reads all of a certificate', async () => {
+test('shows approvers every field of a certificate', async () => {
   const reading = await read({
     serial: uint64(2n ** 64n - 1n),
     principals: principals('deploy', '\u0430nn'),
@@ -78,7 +78,7 @@ test('the approver reads all of a certificate', async () => {
   });
 });
 
-test('a summary tells what is dangerous', async () => {
+test('the summary points out the lifetime, root, host patterns and weak keys', async () => {
   const rsa = (e: number, bytes: number): Parts => ({
     algorithm: string('ssh-rsa-cert-v01@openssh.com'),
     key: strings(Buffer.of(e), Buffer.alloc(bytes, 0x7f)),
@@ -109,7 +109,7 @@ test('a summary tells what is dangerous', async () => {
   );
 });
 
-test('what servers could read otherwise, or what has no bounds, is refused', async () => {
+test('rejects a certificate that is malformed, ambiguous or too broad', async () => {
   const many = (count: number): string[] => Array.from({ length: count }, (_, at) => `a${at}`);
   const rsa = string('ssh-rsa-cert-v01@openssh.com');
   const cases: readonly (readonly [Parts, RegExp])[] = [
@@ -146,16 +146,16 @@ test('what servers could read otherwise, or what has no bounds, is refused', asy
   assert.throws(() => checkKinds([KIND], 'secp256k1'), /cannot sign ssh-certificate/);
 });
 
-test('no message is both a login and a certificate', async () => {
+test('no message is valid both as a login and as a certificate', async () => {
   await refused('ssh', content(), context, /looks like one of type ssh-certificate/);
-  // The session of this login is the first field of a certificate.
+  // The session id of this login equals the first field of a certificate.
   const login = loginContent(authority, undefined, { session: string('ssh-ed25519-cert-v01@openssh.com') });
   await readContent('ssh', login, context);
   await refused(KIND, login, context, /is not an SSH certificate/);
   assert.throws(() => checkKinds([KIND, 'bytes'], 'P-256'), /in disguise/);
 });
 
-test('the content may be saved in hex or base64, and a whole certificate is known as such', async () => {
+test('accepts the content in hex or base64, and rejects a certificate that is already signed', async () => {
   for (const form of ['hex', 'base64'] as const)
     assert.deepEqual(
       Buffer.from(plainMessage(KIND, utf8(`\ufeff${content().toString(form)}\r\n`))),
@@ -165,7 +165,7 @@ test('the content may be saved in hex or base64, and a whole certificate is know
   await refused(KIND, plainMessage(KIND, utf8(line)), context, /signed already/);
 });
 
-test('certificates of ssh-keygen are read for every type of key, and it accepts the signed form', {
+test("decodes ssh-keygen's certificates for every key type, and ssh-keygen accepts the signed form", {
   skip: lacks('ssh-keygen'),
 }, async () => {
   const made = ['ed25519 256', 'rsa 2048', 'ecdsa 256', 'ecdsa 384', 'ecdsa 521'].map((each) => {

@@ -1,4 +1,4 @@
-/** Logins with certificates of users and servers, and logins that name no server. */
+/** Tests logins with user certificates or host certificates, and logins that do not name a server. */
 import assert from 'node:assert/strict';
 import { createHash, generateKeyPairSync, sign } from 'node:crypto';
 import { test } from 'node:test';
@@ -31,7 +31,7 @@ function issued(changes: Parts, signer: Pick<typeof authority, 'sign'> = authori
   return Buffer.concat([content, string(signer.sign(content))]);
 }
 
-test('a login that names no server is grave, and has no host', async () => {
+test('a login that names no server has a risk flag, and no decoded field host', async () => {
   const { summary, facts, grave } = await readContent('ssh', loginContent(blob, undefined), context);
   assert.equal(summary, 'a login as "deploy" on ANY server: the login names none');
   assert.deepEqual([facts, grave], [{ user: 'deploy' }, ['unbound-logins']]);
@@ -41,7 +41,7 @@ test('a login that names no server is grave, and has no host', async () => {
 const claimed = (signature: Uint8Array, login = loginContent(blob, undefined)): Buffer =>
   strings('session-bind@openssh.com', server.blob, signature, login);
 
-test('a claimed server is verified and shown, and the login stays grave', async () => {
+test('verifies and shows a claimed server, and keeps the risk flag', async () => {
   const reading = await readContent('ssh', claimed(server.sign(SESSION)), context);
   assert.deepEqual(describe(reading, 100), [
     'a login as "deploy" that names no server, claimed to be on build.example',
@@ -62,7 +62,7 @@ test('a claimed server is verified and shown, and the login stays grave', async 
     await refused('ssh', claimed(server.sign(SESSION), inner), context, /neither a login/);
 });
 
-test('a session that begins like a token by chance is signed, and a token as the session is not', async () => {
+test('accepts a session id that begins like a JWT by chance, but rejects one that is a JWT', async () => {
   for (const start of ['eyI', 'e30', 'IHsi']) {
     const session = string(Buffer.alloc(32, 9).fill(start, 0, start.length).fill('QUJD', 20));
     await readContent('ssh', loginContent(blob, server.blob, { session }), context);
@@ -75,7 +75,7 @@ test('a session that begins like a token by chance is signed, and a token as the
   }
 });
 
-test('a login may be with a certificate of the key, and of no other key', async () => {
+test('accepts a login with a certificate for the signing key, but not for another key', async () => {
   const algorithm = string('ecdsa-sha2-nistp256-cert-v01@openssh.com');
   const own = { algorithm, key: strings('nistp256', point) };
   const login = (certificate: Uint8Array) => loginContent(certificate, server.blob, { algorithm });
@@ -92,7 +92,7 @@ test('a login may be with a certificate of the key, and of no other key', async 
     await refused('ssh', login(certificate), context, /no issued certificate of a user/);
 });
 
-test('a server with a certificate is named by its key, or by a known authority', async () => {
+test('names a server with a certificate by its known host key, or by the principals that a known CA has signed', async () => {
   const web = { ...FOR_HOST, key: string(server.point), principals: principals('web', 'web.example.com') };
   const hostOf = async (certificate: Uint8Array, ...lines: readonly string[]) => {
     const hosts = parseKnownHosts(lines.join('\n'));

@@ -1,4 +1,7 @@
-/** Logins built as RFC 4252 and OpenSSH describe them, and signatures that ssh-keygen and git make and verify. */
+/**
+ * Tests logins that are built according to RFC 4252 and OpenSSH, and SSH signatures as ssh-keygen and git
+ * create and verify them.
+ */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { createECDH, createHash } from 'node:crypto';
@@ -36,7 +39,7 @@ const login = (changes?: Parts): Uint8Array => loginContent(blob, host, changes)
 
 const fingerprint = `SHA256:${createHash('sha256').update(host).digest('base64').slice(0, 43)}`;
 
-test('a login tells user and server', async () => {
+test('a login shows its user and its server', async () => {
   const unknown = await readContent('ssh', login(), context);
   assert.equal(unknown.summary, `a login as "deploy" on an unknown server, ${fingerprint}`);
   assert.deepEqual(unknown.facts, { user: 'deploy', host: fingerprint });
@@ -53,7 +56,7 @@ test('a login tells user and server', async () => {
   assert.deepEqual(known.facts, { user: 'deploy', host: 'build.example', servers });
 });
 
-test('only logins with this key are read', async () => {
+test('accepts only well-formed logins with the signing key', async () => {
   const neither = /neither a login nor/;
   const cases: readonly (readonly [message: Uint8Array, why: RegExp])[] = [
     [login({ method: string('publickey') }), neither],
@@ -68,7 +71,7 @@ test('only logins with this key are read', async () => {
     [login({ session: string('') }), neither],
     [login({ end: Buffer.of(0) }), neither],
     [login().subarray(0, -1), neither],
-    // What the key of a host signs, and a certificate for a user.
+    // The data that a host key signs in a key exchange, and the start of a user certificate.
     [createHash('sha256').update('exchange').digest(), neither],
     [Buffer.concat([string('ecdsa-sha2-nistp256-cert-v01@openssh.com'), string(Buffer.alloc(32))]), neither],
     [new Uint8Array(), neither],
@@ -80,7 +83,7 @@ test('only logins with this key are read', async () => {
   await refused('ssh', login(), { key: keyOn('secp256k1') }, /no key on secp256k1 signs ssh/);
 });
 
-test('an SSH signature tells its namespace, and that its content is not known', async () => {
+test('an SSH signature shows its namespace, and that its content is unknown', async () => {
   const hash = createHash('sha512').update('x').digest();
   const reading = await readContent('ssh', toBeSigned('git', 'sha512', hash), context);
   assert.equal(reading.summary, 'an SSH signature for "git" on a hash');
@@ -110,7 +113,7 @@ test('ssh-keygen accepts a signature on the digest', { skip: lacks('ssh-keygen')
   assert.match(output.toString(), /Good "file" signature for ann/);
 });
 
-test('what ssh-keygen signs is what the digest covers', { skip: lacks('ssh-keygen') }, async () => {
+test('computes the same digest that ssh-keygen signs', { skip: lacks('ssh-keygen') }, async () => {
   run('ssh-keygen', '-q', '-t', 'ecdsa', '-b', '256', '-N', '', '-f', 'key');
   writeFileSync(join(folder, 'commit'), 'tree 1\n');
   run('ssh-keygen', '-Y', 'sign', '-q', '-f', 'key', '-n', 'git', 'commit');
@@ -135,7 +138,7 @@ test('what ssh-keygen signs is what the digest covers', { skip: lacks('ssh-keyge
   assert.ok(p256.verify(compact, digests[0]!.digest, key.subarray(-65), { prehash: false, lowS: false }));
 });
 
-test('a key on Ed25519 signs a file by sha256, although that message is as long as a hash', async () => {
+test("an Ed25519 key signs a file's sha256 signature request, even though that message is as long as a hash", async () => {
   const [message, edwards] = [toBeSigned('file', 'sha256', Buffer.alloc(32, 1)), { key: keyOn('Ed25519') }];
   assert.deepEqual(
     [message.length, (await readContent('ssh', message, edwards)).facts.namespace],
