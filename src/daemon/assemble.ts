@@ -1,5 +1,6 @@
 /**
- * Puts a daemon together. Network, disk, time and chance are given to it, so the simulation runs the same daemon as `serve`.
+ * Builds a daemon from its parts. The network, the disk, the clock and the source of randomness are passed
+ * in, so that the simulation runs the same daemon as `serve`.
  */
 
 import { type ClusterConfig, partiesOf } from '../config/cluster.js';
@@ -29,11 +30,11 @@ import { StoredPartials } from './requests/stored-partials.js';
 import { decidedRequests } from './statements/requests.js';
 import { Statements } from './statements/statements.js';
 
-/** The links of a party to its peers, and its sessions with them. */
+/** A party's connections to its peers, and the protocol sessions that run over them. */
 export interface Peers
   extends Pick<DaemonContext, 'cluster' | 'compute' | 'isUp' | 'fingerprintOf' | 'identity' | 'during'>,
     Pick<Distances, 'roundTripTo'> {
-  /** Sends a control message at once. */
+  /** Sends a control message immediately, without waiting for a disk sync. */
   readonly send: (to: PartyName, subject: Subject, body: Uint8Array) => Promise<void>;
 }
 
@@ -44,17 +45,17 @@ export interface DaemonParts
   readonly peers: Peers;
   readonly folder: StateFolder;
   readonly audit: DaemonContext['audit'] & Pick<AuditLog, 'isVoid'>;
-  /** Writes to `audit`, and syncs `journal`. */
+  /** Writes records to `audit`, and syncs both `audit` and `journal` to disk. */
   readonly recorder: Recorder;
-  /** The place where requests wait for people. */
+  /** The requests that wait for a manual decision. */
   readonly waiting: ManualApprovals;
-  /** Makes the function that decides on the requests of peers. Called once, before the daemon runs. */
+  /** Creates the function that decides on requests from peers. Called once, before the daemon runs. */
   readonly approval: (policyApprovals: PolicyApprovals) => Approval;
-  /** The time-out of one operation. */
+  /** The time limit for one operation. */
   readonly operationMillis: number;
-  /** Called before each record. */
+  /** Called before each audit record is written. */
   readonly recording?: ((event: AuditEvent) => void) | undefined;
-  /** Called after each record. */
+  /** Called after each audit record is written. */
   readonly recorded?: (() => void) | undefined;
   /** Called with the duration of each operation. */
   readonly took?: ConstructorParameters<typeof RunningOperations>[1];
@@ -66,12 +67,16 @@ export interface Assembled {
   readonly context: DaemonContext & { settings: DaemonContext['settings']; backups: Backups };
 }
 
-/** Throws `CONFIG` or `FILE` when a file of the approvals in the state folder cannot be used. */
+/**
+ * Creates a daemon and its context. Throws `CONFIG` or `FILE` if one of the approval files in the state
+ * folder cannot be used.
+ */
 export function assemble(parts: DaemonParts): Assembled {
   const { self, store, settings, peers, audit, recorder, signal, clock, random } = parts;
   let assembled: Assembled | undefined;
   store.clock = clock;
-  // The output of a daemon is a log, too: it has notes only where the audit log has them.
+  // The daemon's output is also a log. It therefore includes a requester's note only if the settings let the
+  // audit log record notes.
   const emit: DaemonContext['emit'] = (event) =>
     parts.emit(
       event.event === 'request' && event.note !== undefined && !assembled?.context.settings.audit?.facts
@@ -88,7 +93,8 @@ export function assemble(parts: DaemonParts): Assembled {
     parts.recorded?.();
   };
   const sync = (): void => recorder.sync();
-  // A stored sharing or request can name a party that has left the cluster file, and the transport has no link to it.
+  // A stored sharing or request can name a party that has been removed from the cluster file. The transport
+  // has no connection to such a party, and must not be asked about it.
   const isListed = (party: PartyName): boolean => partiesOf(peers.cluster).includes(party);
   const log = { audit, record, sync, emit };
   const policyApprovals = new PolicyApprovals(
@@ -143,7 +149,8 @@ export function assemble(parts: DaemonParts): Assembled {
     synced,
     post(to, subject, body) {
       const encoded = encodeControl(subject, body);
-      // All records are on the disk before a message leaves. A failed message is reported as the loss of its receiver.
+      // Sync all records to disk before the message is sent. The exception is `disk`, which reports that
+      // syncs hang. A failed send is ignored here, because the transport reports the peer as lost.
       void (subject === 'disk' ? Promise.resolve() : recorder.synced())
         .then(() => peers.send(to, subject, encoded))
         .catch(() => {});
@@ -171,13 +178,17 @@ export function assemble(parts: DaemonParts): Assembled {
   return assembled;
 }
 
-/** The records that end the requests which this party's last daemon has left open. Lasting requests stay open. */
+/**
+ * Returns the audit records that end the requests which were still open when this party's previous daemon
+ * exited. Durable requests get no such record, because they continue after the restart.
+ */
 export const cutOff = (self: PartyName, unfinished: ReadonlyMap<string, UnfinishedRequest>): AuditEvent[] =>
   [...unfinished].flatMap(([id, { hasBegun, isCommitted, lasts, request }]): AuditEvent[] => {
     if (lasts) return [];
     const others = hasBegun ? (request.receivers ?? []).filter((name) => name !== self) : [];
     const reason = 'the daemon ended before the request was done';
-    // A peer's request must stay open to another attempt, which can complete it.
+    // Only this party's own request ends with an unknown outcome here. That state is final, and a peer must
+    // remain able to send its request again and complete it in another attempt.
     if (isCommitted && !hasBegun && request.from === self)
       return [{ event: 'undecided', id, reason: `${reason}; the operation may still take effect` }];
     return others.length === 0

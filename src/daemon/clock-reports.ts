@@ -1,4 +1,7 @@
-/** Exchanges the time of the system clock with peers, for {@link SteadyClock}, and warns when the clocks differ. */
+/**
+ * Exchanges system clock times with peers, passes them to {@link SteadyClock}, and warns when the clocks
+ * differ.
+ */
 import { partiesOf } from '../config/cluster.js';
 import type { PartyName } from '../core/errors.js';
 import { timeField } from '../core/time-fields.js';
@@ -7,13 +10,19 @@ import type { DaemonContext } from './context.js';
 import type { ControlBody } from './control-messages.js';
 import { AGREEMENT_MILLIS, SteadyClock } from './steady-clock.js';
 
-/** Clocks drift, and a report may have been delayed. */
+/**
+ * How often the time is sent. It is repeated because clocks drift, and because an earlier report may have
+ * been delayed.
+ */
 const REPORT_MILLIS = 60_000;
 
 export class ClockReports {
   readonly #context: DaemonContext;
   readonly #logger: TransportLogger;
-  /** A daemon with another kind of clock trusts it. */
+  /**
+   * Undefined if the daemon's clock is not a {@link SteadyClock}. Such a daemon trusts its clock, and sends
+   * no reports.
+   */
   readonly #clock: SteadyClock | undefined;
   readonly #warnedOf = new Set<PartyName>();
   #steppedAt: number | undefined;
@@ -27,7 +36,10 @@ export class ClockReports {
     this.#reportedAt = context.clock.millis();
   }
 
-  /** Reports the time after a step of the system clock, and once a minute. */
+  /**
+   * Sends this party's time to all connected peers if the system clock has jumped, or if the last report is a
+   * minute old.
+   */
   check(): void {
     const { self, clock, isUp } = this.#context;
     const steppedAt = this.#clock?.system().steppedAt;
@@ -61,7 +73,10 @@ export class ClockReports {
     this.#clock?.forget(peer);
   }
 
-  /** How many seconds the clock of `peer` is ahead, unless the two clocks agree. */
+  /**
+   * Returns how many seconds the clock of `peer` is ahead (negative if it is behind), or undefined if the two
+   * clocks agree.
+   */
   differenceTo(peer: PartyName): number | undefined {
     const lead = this.#clock?.leadOf(peer) ?? 0;
     return Math.abs(lead) > AGREEMENT_MILLIS ? Math.round(lead / 1000) : undefined;

@@ -1,4 +1,7 @@
-/** What a daemon consists of. Each of its classes is given the part of it that it uses. */
+/**
+ * The components and services that the classes of a daemon share. Each class is given the subset that it
+ * uses.
+ */
 
 import type { z } from 'zod';
 import type { ClusterConfig } from '../config/cluster.js';
@@ -35,25 +38,36 @@ export interface DaemonContext extends Recording {
       Pick<Settings, 'keepMessagesMillis' | 'refreshEveryMillis' | 'audit' | 'approval' | 'approveAlso'>
     >;
   readonly store: Keystore;
-  /** A change is durable when `synced` resolves, and reaches the disk no later than any record that is made after it. */
+  /**
+   * The journal. A change is on disk when `synced` resolves, and it never reaches the disk later than an
+   * audit record that was written after it.
+   */
   readonly journal: Pick<Journal, 'table'>;
   readonly keys: KeyRing;
   readonly locks: KeyLocks;
-  /** This party's partial signatures of lasting requests. */
+  /** This party's stored partial signatures for durable requests. */
   readonly partials: StoredPartials;
   readonly pool: PresignaturePool;
   readonly disks: DiskWatch;
   readonly pipelineDepth: PipelineDepth;
   readonly running: RunningOperations;
   readonly compute: Compute;
-  /** Whether the link to `peer` is up. */
+  /** Whether `peer` is connected. */
   readonly isUp: (peer: PartyName) => boolean;
-  /** SHA-256 of the certificate of a party: this one's, or what a peer has shown on its present connection. */
+  /**
+   * Returns the SHA-256 hash of a party's certificate. For a peer, this is the certificate that it presented
+   * on its current connection.
+   */
   readonly fingerprintOf: (party: PartyName) => string | undefined;
   readonly identity: PartyIdentity;
-  /** Sends a control message. If its receiver is lost, that is reported as a loss of the peer. */
+  /**
+   * Sends a control message. A failure to send is not thrown: the daemon is notified that the peer is lost.
+   */
   readonly post: <S extends Subject>(to: PartyName, subject: S, body: ControlBody<S>) => void;
-  /** Runs sessions for a key of this kind, until the time-out of an operation or `signal`. */
+  /**
+   * Runs the protocol sessions of one operation for this type of key. They are aborted when the operation
+   * times out or `signal` is aborted.
+   */
   readonly during: <T>(
     kind: KeyKind,
     signal: AbortSignal,
@@ -64,15 +78,18 @@ export interface DaemonContext extends Recording {
   readonly earlierRejections: EarlierRejections;
   readonly policyApprovals: PolicyApprovals;
   readonly statements: Statements;
-  /** What the daemon tells its own user. */
+  /** Reports an event to the daemon's operator. */
   readonly emit: EventSink;
-  /** Aborted when the daemon ends and nothing may go on. */
+  /** Aborted when the daemon exits and all work must stop. */
   readonly signal: AbortSignal;
   readonly clock: Clock;
   readonly random: Random;
 }
 
-/** What endpoints get: nothing that leads to a key share, a pairwise setup, a presignature or a key of the state folder. */
+/**
+ * The subset of the context that endpoints receive. It gives no access to a key share, a pairwise setup, a
+ * presignature or an encryption key of the state folder.
+ */
 export interface PublicContext
   extends Pick<
       DaemonContext,

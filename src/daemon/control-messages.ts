@@ -1,6 +1,7 @@
 /**
- * What daemons tell each other outside of sessions (docs/security/protocol.md §12). Control messages agree on who wants something
- * and when it begins. What is done is agreed on once more, and checked, by the sessions of the operation.
+ * The control messages that daemons exchange outside of protocol sessions (docs/security/protocol.md §12).
+ * They only coordinate which party requests an operation and when the operation begins. The sessions of the
+ * operation do not rely on them: there the parties agree again on what is done, and check it.
  */
 
 import { z } from 'zod';
@@ -30,108 +31,141 @@ import { BusyError } from './requests/key-lock.js';
 import { END_STATES } from './requests/states.js';
 import { STATEMENT_SCHEMAS } from './statements/statement.js';
 
-/** Longest request: a message of 1 MiB, which every approver gets, and the names of all parties. */
+/**
+ * The maximum size of an encoded request. It allows for a message of 1 MiB, which every approver receives in
+ * full, and for the names of all parties.
+ */
 export const MAX_REQUEST_BYTES = 1024 * 1024 + 8 * 1024;
 const MAX_CONTROL_BYTES = MAX_REQUEST_BYTES + 1024;
 
 /**
- * What a party may have open at another: requests, and bytes of them. Its daemon keeps further requests until the other
- * party has `ended` earlier ones.
+ * The maximum number and total size of the requests that one party may have open at another. The initiator
+ * holds back further requests until the other party has reported, with `ended`, that earlier ones are over.
  */
 export const MAX_OPEN = 24_000;
 export const MAX_OPEN_BYTES = 16 * 1024 * 1024;
 
-/** Some open requests: how many they are, and their bytes. */
+/** The number and total size of a set of open requests. */
 export interface Load {
   count: number;
   bytes: number;
 }
 
-/** Whether a request of so many bytes may be open beside others. */
+/**
+ * Whether another request of `bytes` bytes fits within the limits, given the requests that are already
+ * `open`.
+ */
 export const hasRoom = (open: Load, bytes: number): boolean =>
   open.count < MAX_OPEN && open.bytes + bytes <= MAX_OPEN_BYTES;
 
 /**
- * Whether a client that has the requests `own` among those that are `open` may have another one. It gets as much room as stays
- * free: then others find some, however much it asks for.
+ * Whether a client may open another request. `own` are the client's requests, and `open` are all requests,
+ * including the client's. A client may use at most as much capacity as remains free afterwards, so that no
+ * client can exhaust the capacity for the others.
  */
 export const leavesRoom = (own: Load, open: Load, bytes: number): boolean =>
   own.count + 1 < MAX_OPEN - open.count && own.bytes + bytes <= MAX_OPEN_BYTES - open.bytes - bytes;
 
-/** Most requests that one `pending` names. */
+/** The maximum number of request ids in one `pending` message. */
 export const MAX_PENDING = 1_000;
 
-/** Most attempts at one request. */
+/** The maximum number of attempts for one request. */
 export const MAX_ATTEMPTS = 64;
 
 export const MAX_REASON = 300;
 
-/** Longest request for another approval policy: a file of 128 KiB, and the names of all parties. */
+/**
+ * The maximum size of a request to change the approval policy. It allows for a file of 128 KiB and the names
+ * of all parties.
+ */
 const MAX_POLICY_REQUEST_BYTES = 144 * 1024;
 
-/** Most approvals of people for one request: one for each person and console. */
+/** The maximum number of passkey approvals for one request. Each approver can give one at each console. */
 export const MAX_APPROVALS = 64;
 
-/** Most shares that one `backed-up` names. */
+/** The maximum number of shares in one `backed-up` message. */
 export const MAX_BACKED_UP = 1_000;
 
-/** Most keys that one `epochs` names. */
+/** The maximum number of keys in one `epochs` or `attributes` message. */
 export const MAX_EPOCHS = 1_000;
 
-/** Most presignatures that one `discard` names. */
+/** The maximum number of presignatures in one `discard` message. */
 export const MAX_DISCARDED = 1_024;
 
-/** 32 bytes: nobody can find two requests of one id. */
+/** A request id. It is a hash of 32 bytes, so that nobody can find two requests with the same id. */
 const id = bytesField(32);
 const code = z.string().max(40);
 const reason = z.string().max(MAX_REASON);
-/** Each attempt at a request has a higher number than the one before. */
+/** The number of an attempt. Each attempt for a request has a higher number than the previous one. */
 const attempt = z.int().min(1);
-/** Counts the reservations of a request: an answer to an earlier one is no answer to the next. */
+/**
+ * Numbers the key reservations of a request, so that a late answer to one reservation is not mistaken for an
+ * answer to the next.
+ */
 const turn = z.int().min(1);
 
-/** `lasts`: the request outlives the daemons. `toAll`: every holder is asked, since the request waits for people. */
+/**
+ * `lasts` marks a durable request, which survives restarts of the daemons. `toAll` means that the request
+ * goes to every holder, because it waits for approvers.
+ */
 const requestFlags = { lasts: z.boolean().exactOptional(), toAll: z.boolean().exactOptional() };
 
 /** The bodies of all control messages, by subject. */
 export const CONTROL_SCHEMAS = {
-  /** First control message on every new link; again when something in it has changed. */
+  /** Sent on every new connection, and again whenever one of its fields changes. */
   greeting: z.strictObject({
     version: z.string().regex(/^[0-9A-Za-z.+-]{1,40}$/),
-    /** Hash of the approval policy in force. */
+    /** The hash of the sender's current approval policy. */
     policy: bytesField(32).nullable(),
     /** Origin of the sender's console. */
     console: z.string().max(300).nullable(),
   }),
-  /** Asks the receiver to take part, or proposes another quorum to it. */
+  /**
+   * Asks the receiver to take part in a request, or proposes another quorum for a request that it already
+   * has.
+   */
   request: z.strictObject({ content: requestSchema, ...requestFlags }),
-  /** The sender's request has become a lasting one. */
+  /** The sender's request has become durable. */
   lasting: z.strictObject({ id }),
-  /** Whether the sender takes part in a request of the receiver. */
+  /** Says whether the sender approves a request of the receiver. */
   answer: z.strictObject({
     id,
     approved: z.boolean(),
     reason,
-    /** The only quorum that the approval is for. */
+    /** If present, the approval is valid only for this quorum. */
     quorum: partiesField.exactOptional(),
     /** Why the sender does not approve. */
     refusal: refusalSchema.exactOptional(),
   }),
-  /** The receiver's request waits for approvers at the sender. An earlier `answer` no longer holds. */
+  /** The receiver's request is waiting for approvers at the sender. This cancels any earlier `answer`. */
   waits: z.strictObject({ id }),
-  /** Some parties have approved the sender's request, and these still need approvals. Every console asks for them. */
+  /**
+   * Some parties have approved the sender's request, but the parties in `by` still need approvals. Every
+   * console then asks its approvers for them.
+   */
   'approvals-wanted': z.strictObject({ id, by: anyPartiesField }),
-  /** The receiver's request has ended at the sender for ever. */
+  /**
+   * The receiver's request has reached a final state at the sender, which will never take part in it again.
+   */
   withdrawn: z.strictObject({ id, end: z.enum(FINAL_ENDS), reason }),
-  /** The sender has resumed its lasting request. Has the request ended at the receiver? */
+  /**
+   * The sender has resumed its durable request after a restart, and asks whether the request has already
+   * ended at the receiver.
+   */
   recall: z.strictObject({ id }),
-  /** The sender has answered `recall`: with `withdrawn` before this message, if the request has ended there. */
+  /**
+   * Completes the answer to `recall`. If the request has ended at the sender, a `withdrawn` message precedes
+   * this one.
+   */
   recalled: z.strictObject({ id }),
-  /** These lasting requests of the receiver are open at the sender. */
+  /** Lists the receiver's durable requests that are still open at the sender. */
   pending: z.strictObject({ ids: z.array(id).max(MAX_PENDING) }),
-  /** The change of the approval policy that follows the one in the receiver's greeting, with what proves it. */
+  /**
+   * A policy change that the receiver has missed, with its proof. It is the successor of the approval policy
+   * that the receiver's greeting named.
+   */
   'policy-change': z.strictObject({
-    /** The party that has asked for the change. */
+    /** The party that requested the change. */
     from: z.string().refine(isPartyName, 'is not the name of a party'),
     /** The encoded content of the request. */
     request: z.custom<Uint8Array>(
@@ -139,60 +173,96 @@ export const CONTROL_SCHEMAS = {
       'is not a request',
     ),
     approvals: z.array(receivedApprovalSchema).max(MAX_APPROVALS),
-    /** Empty for a change that version 0.2 or 0.3 has made. */
+    /** Empty if the change was made by version 0.2 or 0.3. */
     gateRecords: gateRecordsSchema,
-    /** When the approvals were counted, for rules with hours. Default: when the request was made. */
+    /**
+     * The time at which the approvals were counted, which matters for rules that apply only at certain hours.
+     * Defaults to the time at which the request was created.
+     */
     at: timeField.exactOptional(),
   }),
-  /** The sender has no change that follows this policy, which the receiver's greeting has named. */
+  /** The sender knows no successor of the approval policy `after`, which the receiver's greeting named. */
   'no-policy-change': z.strictObject({ after: bytesField(32) }),
-  /** A first approval policy, which the receiver's operator may adopt. `null` takes the offer back. */
+  /** Offers a first approval policy, which the receiver's operator may adopt. `null` withdraws the offer. */
   'policy-offer': z.strictObject({
     text: z
       .string()
       .max(128 * 1024)
       .nullable(),
   }),
-  /** A person has used a new passkey at the sender's console; `invited`: by an invitation that still stands. */
+  /**
+   * An approver has used a new passkey at the sender's console. `invited` is true if the approver used an
+   * invitation that is still valid.
+   */
   enrolment: firstUse.extend({ proof: receivedApprovalSchema, invited: z.boolean().optional() }),
   /**
-   * All have approved these requests, which one session can serve: begin this attempt at each now, alone on their key
-   * (`exclusive`) or side by side with others.
+   * Starts an attempt for requests that all parties have approved and that can run in one session. If
+   * `exclusive` is true, no other operation may use the key at the same time.
    */
   begin: z.strictObject({
     requests: z.array(z.strictObject({ id, attempt })).min(1).max(MAX_ITEMS),
-    /** The parties of this attempt. Default: those of the receiver's proposal. */
+    /** The parties of this attempt. Defaults to the parties that were proposed to the receiver. */
     parties: partiesField.exactOptional(),
     exclusive: z.boolean(),
     presignatures: z.array(bytesField(32)).max(MAX_ITEMS),
-    /** The session finishes an earlier attempt at one request, with the partial signatures that all signers have stored in it. */
+    /**
+     * Set if the session finishes an earlier attempt for a single request, using the partial signatures that
+     * all signers stored during that attempt.
+     */
     again: z.literal(true).exactOptional(),
-    /** The message comes with its request. The receiver decides first, and takes part only if it approves at once. */
+    /**
+     * Set if this message is sent together with the request, before any approval. The receiver decides first,
+     * and takes part only if it approves immediately.
+     */
     early: z.literal(true).exactOptional(),
   }),
-  /** The sender has given its one partial signature for this lasting request, in the attempt with this first presignature. It can send it again. */
+  /**
+   * The sender has released its only partial signature for this durable request, and can send it again.
+   * `presignature` identifies the attempt by its first presignature.
+   */
   given: z.strictObject({ id, presignature: bytesField(32) }),
-  /** The sender could not begin, or not finish, an attempt, or calls off an early one; of several requests, the first is named. */
+  /**
+   * The sender could not begin or finish an attempt, or it cancels an attempt that it began with `early`. If
+   * the attempt covers several requests, `id` names the first.
+   */
   failed: z.strictObject({ id, attempt: z.int().min(0), code, reason }),
-  /** Start nothing new on the key of this request, and report when your own operations on it are over. Or go on. */
+  /**
+   * With `on`, asks the receiver to reserve the key of this request: it must start no new operation on the
+   * key, and report when its own operations on the key have finished. Without `on`, ends the reservation.
+   */
   reserve: z.strictObject({ id, turn, on: z.boolean() }),
   /**
-   * The sender's operations on the key are over. Or the key is reserved for another request (`busy`), or this request is not
-   * approved here (`unknown`).
+   * The answer to `reserve`:
+   *
+   * - `reserved`: the sender's own operations on the key have finished.
+   * - `busy`: the key is reserved for another request.
+   * - `unknown`: the sender has not approved this request.
    */
   reserved: z.strictObject({ id, turn, answer: z.enum(['reserved', 'busy', 'unknown']) }),
   /** The sender's request has ended. `parties` are those of the last proposal or attempt, if the sender still knows them. */
   end: z.strictObject({ id, state: z.enum(END_STATES), code, reason, parties: partiesField.exactOptional() }),
-  /** The request is over at the sender, too, and takes no room there any more. */
+  /**
+   * The answer to `end`: the request has also ended at the sender, and does not count towards the receiver's
+   * quota any more.
+   */
   ended: z.strictObject({ id }),
-  /** The sender has a verified backup of each of these shares of its own. `anew`: what it told before does not count. */
+  /**
+   * The sender has a verified backup of each listed share. If `anew` is true, the receiver must discard the
+   * sender's earlier reports.
+   */
   'backed-up': z.strictObject({
     anew: z.boolean(),
-    /** Whether the sender backs up new shares: it has no recovery key, it does, or its folder cannot be used. */
+    /**
+     * Whether the sender backs up new shares: `none` if it has no recovery key, `ready` if it does back them
+     * up, and `failing` if its backup folder cannot be used.
+     */
     folder: z.enum(['none', 'ready', 'failing']),
     shares: z.array(z.strictObject({ key: keyIdField, shid: bytesField(32) })).max(MAX_BACKED_UP),
   }),
-  /** The lowest and the highest epoch of the sender's shares of each key; `null`: it has none. An answer is not answered. */
+  /**
+   * The lowest and the highest epoch of the sender's shares of each key. `held` is null if the sender has no
+   * share. The receiver does not reply if `isAnswer` is true.
+   */
   epochs: z.strictObject({
     isAnswer: z.boolean(),
     keys: z
@@ -200,42 +270,63 @@ export const CONTROL_SCHEMAS = {
         z.strictObject({
           key: keyIdField,
           held: z.strictObject({ oldest: epochField, newest: epochField }).nullable(),
-          /** For a receiver that has no share, and so no name. */
+          /** The key's name, for a receiver that has no share and therefore does not know the name. */
           name: keyNameField.exactOptional(),
         }),
       )
       .max(MAX_EPOCHS),
   }),
-  /** The hash and the number of the sender's attributes of each key. An answer is not answered. */
+  /**
+   * The hash and the version number of the sender's attributes of each key. The receiver does not reply if
+   * `isAnswer` is true.
+   */
   attributes: z.strictObject({
     isAnswer: z.boolean(),
     keys: z
       .array(z.strictObject({ key: keyIdField, hash: bytesField(32), number: termsSchema.shape.number }))
       .max(MAX_EPOCHS),
   }),
-  /** The sender asks who can prove that a sharing of this key has been confirmed, of the epoch `above` or a higher one. */
+  /**
+   * Asks for proof that a sharing of this key has been confirmed. The sharing must have the epoch `above` or
+   * a higher one.
+   */
   unconfirmed: z.strictObject({ key: keyIdField, above: epochField }),
-  /** The confirmation of a sharing: all of its parties have stored their shares. Its name on the wire is `certificate`. */
+  /**
+   * The confirmation of a sharing, which proves that all of its parties have stored their shares. On the
+   * wire, a confirmation is called `certificate`.
+   */
   certificate: z.strictObject({ sharing: recordField, certificate: confirmationSchema }),
-  /** The days of a deleted key ended `at` this time, milliseconds since 1970, by the sender's clock. Does the receiver agree? */
+  /**
+   * By the sender's clock, the waiting period of a deleted key ended at the time `at` (milliseconds since
+   * 1970). The sender asks whether the receiver agrees.
+   */
   deletion: z.strictObject({ id, key: keyIdField, at: timeField }),
   /** The time of the sender's system clock. */
   time: z.strictObject({ time: timeField, wantsAnswer: z.boolean() }),
-  /** The sender agrees. Or it is too `early` by its own clock or terms, or its terms say that the key is `kept`. */
+  /**
+   * The answer to `deletion`:
+   *
+   * - `agreed`: the waiting period is also over at the sender.
+   * - `early`: it is not over yet, according to the sender's clock or key attributes.
+   * - `kept`: the sender's key attributes do not mark the key as deleted.
+   */
   'deletion-answer': z.strictObject({ id, key: keyIdField, answer: z.enum(['agreed', 'early', 'kept']) }),
   ...STATEMENT_SCHEMAS,
   ...RECOVERY_SCHEMAS,
   ...SURVEY_SCHEMAS,
   /** The sender's disk hangs, or works again. */
   disk: z.strictObject({ stalled: z.boolean() }),
-  /** Make presignatures now, for the sender to use. */
+  /** Asks the receiver to help create presignatures now. Only the sender will use them. */
   presign: z.strictObject({
     id,
     key: keyIdField,
     quorum: partiesField,
     count: z.int().min(1).max(MAX_PRESIGNATURES),
   }),
-  /** The sender has destroyed these presignatures of its own: its pool has shrunk. */
+  /**
+   * The sender has destroyed these presignatures because its pool has shrunk. The receiver can wipe its parts
+   * of them.
+   */
   discard: z.strictObject({ presignatures: z.array(bytesField(32)).max(MAX_DISCARDED) }),
 } as const;
 
@@ -245,14 +336,17 @@ export type ControlMessage = {
   [S in Subject]: { readonly subject: S; readonly body: ControlBody<S> };
 }[Subject];
 
-/** The body of `request` for one operation. The union of all is slow to encode, because some have codecs. */
+/**
+ * Returns the schema of a `request` body for one operation. Encoding with the union of all operations would
+ * be slow, because some of their schemas have codecs.
+ */
 const requestBody = memoized((content: z.ZodType) => z.strictObject({ content, ...requestFlags }));
 const signBody = z.strictObject({ content: sign.request, ...requestFlags });
 
 export function encodeControl<S extends Subject>(subject: S, body: ControlBody<S>): Uint8Array {
   const message = { subject, body } as ControlMessage;
   switch (message.subject) {
-    // Every request has these messages.
+    // Every request causes these four messages, so they use the faster encoder.
     case 'answer':
     case 'begin':
     case 'end':
@@ -269,7 +363,10 @@ export function encodeControl<S extends Subject>(subject: S, body: ControlBody<S
   }
 }
 
-/** The control message in `bytes`. Throws {@link UndecodableError}. */
+/**
+ * Decodes a control message. Throws {@link UndecodableError} if the subject is unknown or the body is
+ * invalid.
+ */
 export function decodeControl(subject: string, bytes: Uint8Array): ControlMessage {
   if (!Object.hasOwn(CONTROL_SCHEMAS, subject))
     throw new UndecodableError('a control message of an unknown subject');
@@ -282,13 +379,13 @@ export const encodeRequest = (content: Request): Uint8Array =>
     ? encodePlain(sign.request, content)
     : encodeAs(operationOf(content.operation).request, content);
 
-/** What a peer is told of a failure here. */
+/** Converts a local error into the code and reason that are sent to a peer. */
 export function failureToTell(cause: unknown): Pick<ControlBody<'failed'>, 'code' | 'reason'> {
   const error = asMpcError(cause);
   return { code: error instanceof BusyError ? 'BUSY' : error.code, reason: toldOf(error, MAX_REASON) };
 }
 
-/** The failure that `peer` has told. */
+/** Converts a failure that `peer` has reported into a local error. */
 export function failureAt(
   peer: PartyName,
   { code, reason }: Pick<ControlBody<'failed'>, 'code' | 'reason'>,

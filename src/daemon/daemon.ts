@@ -1,6 +1,17 @@
 /**
- * A party that stays up. It receives control messages of the other daemons and requests of its own users, and sees to
- * it that each request ends, here and in the audit log.
+ * The core of a long-running party. It handles the control messages of other daemons and the requests of its
+ * own users, and makes sure that each request reaches a final state, both in memory and in the audit log.
+ *
+ * This folder contains the daemon without its endpoints. Read this file first, and then:
+ *
+ * - `assemble.ts` builds a daemon from its parts, which `context.ts` lists. `host.ts` connects it to a real
+ *   network and disk.
+ * - `control-messages.ts` defines the messages between daemons.
+ * - `recorder.ts` writes the audit log and the journal in a safe order.
+ * - `steady-clock.ts`, `clock-reports.ts`, `disk-watch.ts` and `renewal.ts` watch the clock, the disk and the
+ *   TLS certificate.
+ * - The subfolders handle requests, approvals, signed statements, keys, batch operations, presignatures and
+ *   the history.
  */
 
 import { partiesOf } from '../config/cluster.js';
@@ -44,7 +55,10 @@ export interface DaemonOptions {
   readonly console?: ExchangeOptions['console'];
   readonly logger: TransportLogger;
   readonly reachFolder?: KeeperOptions['reach'];
-  /** Told of an error that ends the daemon: what cannot be recorded must not be done. */
+  /**
+   * Called with an error that must shut the daemon down, for example because an action cannot be recorded and
+   * therefore must not be performed.
+   */
   readonly fatal: (error: MpcError) => void;
 }
 
@@ -117,7 +131,7 @@ export class Daemon implements Disposable {
     this.#refiller = new PoolRefiller(context, { unfilled, failed, isBusy: () => initiator.isBusy });
   }
 
-  /** Reads a request of this party's user: see {@link Initiator.read}. */
+  /** Validates and decodes a request from a user of this party. See {@link Initiator.read}. */
   async read(content: Request): Promise<ValidRequest> {
     try {
       const request = await this.initiator.read(content);
@@ -131,7 +145,7 @@ export class Daemon implements Disposable {
     }
   }
 
-  /** Asks the participants: see {@link Initiator.open}. */
+  /** Records the request and asks the participants for approval. See {@link Initiator.open}. */
   open(request: ValidRequest, caller: Caller): OwnRequest {
     const ends: Caller['ends'] = (end) => {
       this.lasting.ended(request, end);
@@ -139,7 +153,8 @@ export class Daemon implements Disposable {
     };
     this.reviews.opened();
     try {
-      // An object that begins with a spread gets a hidden class of its own, which each waiting request would keep.
+      // `Object.assign` saves memory here. In V8, an object literal that begins with a spread gets its own
+      // hidden class, and each waiting request would keep one alive.
       return this.initiator.open(request, Object.assign({}, caller, { ends }));
     } catch (error) {
       this.#ended(request.content, false);
@@ -147,7 +162,7 @@ export class Daemon implements Disposable {
     }
   }
 
-  /** Carries out the request that {@link open} has made: see {@link Initiator.run}. */
+  /** Executes a request that {@link open} has returned. See {@link Initiator.run}. */
   async run(own: OwnRequest): Promise<Outcome> {
     try {
       return await this.initiator.run(own);
@@ -156,16 +171,22 @@ export class Daemon implements Disposable {
     }
   }
 
-  /** {@link read}, {@link open} and {@link run} in one call, for a request that is made already. */
+  /**
+   * Calls {@link read}, {@link open} and {@link run} in turn, for a request whose content is already
+   * complete.
+   */
   async ask(content: Request, caller: Caller): Promise<Outcome> {
     return await this.run(this.open(await this.read(content), caller));
   }
 
-  /** Another sharing of the key may be in force, it may have other terms or freezes, or there may be another backup of it. */
+  /**
+   * Notifies all components that a key has changed. Its current sharing, its attributes, its freezes or its
+   * backups may be different.
+   */
   keyChanged(keyId: Uint8Array): void {
     const { pool, store, statements } = this.#options.context;
     pool.keyChanged(keyId, store.key(keyId));
-    // A failure is reported when the module is used.
+    // A failure to load a module is ignored here. It is reported when the module is first used.
     preloadFor(store.list([keyId])).catch(() => {});
     this.coverage.changed(keyId);
     this.backups.changed(keyId);
@@ -178,7 +199,7 @@ export class Daemon implements Disposable {
     this.reviews.keyChanged(toHex(keyId));
   }
 
-  /** The disk of `party`, which may be this one, hangs or works again. */
+  /** Called when the disk of `party` starts to hang or works again. `party` may be this party. */
   diskChanged(party: PartyName, stalled: boolean): void {
     const { self, cluster, post } = this.#options.context;
     if (stalled)
@@ -187,19 +208,23 @@ export class Daemon implements Disposable {
     else for (const peer of partiesOf(cluster)) if (peer !== self) post(peer, 'disk', { stalled });
   }
 
-  /** Call it often: the system does not announce a step of its clock. */
+  /**
+   * Checks whether the system clock has jumped. Call this frequently, because the operating system does not
+   * announce a jump.
+   */
   checkClock(): void {
     this.clocks.check();
     this.#options.context.policyApprovals.followClock();
     unlessFileFails(() => this.recovery.followClock());
   }
 
-  /** The link to `peer` is up. */
+  /** Called when a connection to `peer` has been established. */
   linkUp(peer: PartyName): void {
     const { self, disks, post } = this.#options.context;
     if (disks.isStalled(self)) post(peer, 'disk', { stalled: true });
     this.clocks.report(peer);
-    // Before the greeting, which may lead to the removal of an approver who has frozen a key before.
+    // Send the statements before the greeting. The greeting may lead to a policy change that removes an
+    // approver, and the peer must first learn of any freeze by that approver.
     this.#options.context.statements.linkUp(peer);
     this.exchange.linkUp(peer);
     this.recovery.linkUp(peer);
@@ -214,7 +239,10 @@ export class Daemon implements Disposable {
     this.#refiller.look();
   }
 
-  /** `peer` has restarted or is gone, and has forgotten everything. */
+  /**
+   * Called when `peer` has restarted or has been unreachable for too long. The peer has lost everything that
+   * it held in memory.
+   */
   lost(peer: PartyName, error: MpcError): void {
     this.#guard(() => {
       this.#options.context.disks.told(peer, false);
@@ -230,8 +258,8 @@ export class Daemon implements Disposable {
   }
 
   /**
-   * Handles a control message of a peer. One that cannot be decoded is dropped: only its sender waits for it. Resolves when
-   * nothing holds the message any more.
+   * Handles a control message from a peer. A message that cannot be decoded is dropped, which harms only its
+   * sender. Resolves when the message has been processed and is not held in memory any more.
    */
   async receive(from: PartyName, subject: string, bytes: Uint8Array): Promise<void> {
     let message: ControlMessage;
@@ -245,7 +273,10 @@ export class Daemon implements Disposable {
     await this.#guard(() => this.#handle(from, message.subject, message.body));
   }
 
-  /** Accepts no more requests, and ends those that have not begun. */
+  /**
+   * Stops accepting requests, and ends those that are not running yet. Durable requests stay stored for the
+   * next start.
+   */
   stop(): void {
     const reason = new MpcError('INTERRUPTED', `the daemon of ${this.#options.context.self} is stopping`, {
       hint: 'ask again when the daemon has been started',
@@ -277,13 +308,14 @@ export class Daemon implements Disposable {
   }
 
   #ended(content: Request, isDone: boolean): void {
-    // A request may have failed because a peer has got a confirmation that this party lacks.
+    // Ask the peers for any confirmation of a sharing that this party lacks. A missing confirmation may be
+    // the reason why the request failed.
     const { exclusive, facts } = operationOf(content.operation);
     if (exclusive || !isDone) this.confirmations.ended(facts(content).key);
     this.#refiller.look();
   }
 
-  /** A subject without a handler does not compile. */
+  /** The handler for each control message. The type makes a missing handler a compile error. */
   readonly #handlers: {
     readonly [S in Subject]: (from: PartyName, body: ControlBody<S>) => void | Promise<void>;
   } = {
@@ -317,7 +349,8 @@ export class Daemon implements Disposable {
     'terms-held': (from, body) => this.recovery.told(from, body),
     remembered: (from, body) => this.recovery.remembered(from, body),
     begin: async (from, body) => {
-      // This party may be just about to finish its parts of the presignatures that the message names.
+      // This party may still be computing its parts of the presignatures that the message names, so wait for
+      // them.
       if (!this.#options.context.pool.holds(from, body.presignatures))
         await this.#refiller.made(from, body.presignatures);
       await this.#takePart(from, body);
@@ -356,14 +389,16 @@ export class Daemon implements Disposable {
     const id = toHex(begin.requests[0]!.id);
     const open = begin.exclusive ? this.participant.find(id) : undefined;
     await this.participant.begin(from, begin);
-    // Its initiator may have cut off this party alone, and need not ever end the request.
+    // Ask the peers for a missing confirmation now. The initiator may have dropped only this party from the
+    // session, and may never send `end`.
     if (open?.isApproved) this.confirmations.ended(open.request.facts.key);
     this.#refiller.look();
   }
 
   /**
-   * What `from` asked for has failed here. `from` is told little, so this party's user is told if somebody cheated, who may be
-   * `from`, and if this machine is at fault.
+   * Handles the failure of an operation that `from` requested. `from` receives few details. So this party
+   * logs a warning for its own operator if a party has cheated (possibly `from` itself), or if the cause lies
+   * on this machine.
    */
   #reportFailure(from: PartyName, error: MpcError): void {
     this.#endIfModuleFailed(error);
@@ -371,7 +406,11 @@ export class Daemon implements Disposable {
     if (what !== undefined) this.#options.logger.warn({ peer: from, reason: withHint(error) }, what);
   }
 
-  /** A new key may need decoders that were not loaded at the start. Node.js never retries a failed import, so only a restart brings the decoder back. */
+  /**
+   * Shuts the daemon down if the error comes from a failed import. A new key may need message decoders that
+   * were not loaded at startup. Node.js never retries a failed import, so only a restart makes such a decoder
+   * available.
+   */
   #endIfModuleFailed({ code, message, cause }: MpcError): void {
     if (code === 'BUG' && (isTransient(cause) || /MODULE_NOT_FOUND$/.test(Object(cause).code)))
       this.#options.fatal(
@@ -381,7 +420,10 @@ export class Daemon implements Disposable {
       );
   }
 
-  /** Runs what a peer has set off. An error that it throws is this party's own. */
+  /**
+   * Runs work that a peer has triggered. Handlers do not throw because of a peer's behaviour, so an error
+   * means a local problem, and shuts the daemon down.
+   */
   async #guard(act: () => void | Promise<void>): Promise<void> {
     try {
       await act();
@@ -394,7 +436,7 @@ export class Daemon implements Disposable {
 const CHEATED = "a party cheated during a peer's request";
 const FAILED_HERE = "this machine failed during a peer's request";
 
-/** What this party's user is told of the failures of requests of peers. */
+/** The warning that is logged when a peer's request fails, by error code. Other failures cause no warning. */
 const FAILURES: Readonly<Partial<Record<ErrorCode, string>>> = {
   PROTOCOL: CHEATED,
   EQUIVOCATION: CHEATED,

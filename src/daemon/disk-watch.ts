@@ -1,13 +1,17 @@
 /**
- * Notices when this party's disk hangs, and knows the peers whose disks do. Such a party keeps its connections but answers nothing,
- * because every message waits for a sync. Only the message `disk` does not wait.
+ * Detects when this party's disk hangs, and tracks the peers that report a hanging disk. Such a party keeps
+ * its connections but answers nothing, because every message waits for a disk sync. Only the message `disk`,
+ * which reports the problem, is sent without waiting.
  */
 import type { Clock } from '../core/clock.js';
 import type { PartyName } from '../core/errors.js';
 
-/** A disk is stalled when a sync takes longer. */
+/** A disk counts as stalled when a sync takes longer than this. */
 export const STALL_MILLIS = 20_000;
-/** A peer's recovery counts after this time, which limits the work that a flapping peer causes. */
+/**
+ * How long a peer still counts as stalled after it reports that its disk works again. The delay limits the
+ * work that a flapping peer causes.
+ */
 export const RECOVERY_MILLIS = 5_000;
 
 export class DiskWatch {
@@ -26,10 +30,11 @@ export class DiskWatch {
     return this.#stalled.has(party);
   }
 
-  /** Watches a sync of this party until the result is disposed. */
+  /** Starts to time a sync of this party's disk. Dispose the result when the sync has finished. */
   watch(): Disposable {
     let isOverdue = false;
-    // With one timer, a process that was suspended would blame its disk.
+    // Use two timers in sequence. A single timer would fire as soon as a suspended process resumes, and the
+    // disk would wrongly be reported as stalled.
     let timer = this.clock.after(STALL_MILLIS / 2, () => {
       timer = this.clock.after(STALL_MILLIS / 2, () => {
         isOverdue = true;
@@ -45,7 +50,7 @@ export class DiskWatch {
     };
   }
 
-  /** Takes the state of a peer's disk. */
+  /** Handles a peer's report on the state of its disk. */
   told(peer: PartyName, isStalled: boolean): void {
     this.#recovering.get(peer)?.[Symbol.dispose]();
     if (isStalled) this.#set(peer, true);

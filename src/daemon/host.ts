@@ -1,4 +1,7 @@
-/** A daemon on a real machine: with TLS links, an audit log on the disk, and settings that can be read again. */
+/**
+ * Runs a daemon on a real machine, with TLS connections, an audit log on disk, and settings that can be
+ * reloaded.
+ */
 
 import { setImmediate } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
@@ -31,7 +34,7 @@ import { Backups } from './keys/backups.js';
 import { Recorder } from './recorder.js';
 import { Renewal } from './renewal.js';
 
-/** How often the daemon looks for a step of the system clock. */
+/** How often the daemon checks whether the system clock has jumped. */
 const CLOCK_MILLIS = 500;
 
 export interface HostOptions
@@ -45,7 +48,7 @@ export interface HostOptions
   readonly audit: AuditLog;
   readonly journal: Journal;
   readonly party: Party;
-  /** Aborted when nothing may go on. The daemon aborts it when a record cannot be written. */
+  /** Aborted when all work must stop. The daemon itself aborts it if a record cannot be written. */
   readonly end: AbortController;
   /** Called when the party has begun to use a new certificate. */
   readonly renewed: () => void;
@@ -54,7 +57,7 @@ export interface HostOptions
 export class Host implements Disposable {
   readonly daemon: Daemon;
   readonly context: Assembled['context'];
-  /** The requests that wait for people. */
+  /** The requests that wait for a manual decision. */
   readonly waiting: ManualApprovals;
   readonly renewal: Renewal;
   readonly history: HistoryWriter;
@@ -96,7 +99,8 @@ export class Host implements Disposable {
       },
       emit: (event) => {
         options.emit(event);
-        // After a set-up, the party looks for the safe primes of the next one.
+        // An operation that creates shares also creates a pairwise setup. Start the search for the safe
+        // primes of the next setup now.
         if (tellsOfShares(event)) party.prepareSetups(1);
       },
       console: (policy) => reportedOrigin(settings, options.self, policy),
@@ -113,7 +117,10 @@ export class Host implements Disposable {
     void this.#probeDisk().catch(() => {});
   }
 
-  /** An idle daemon syncs nothing, and must notice a hanging disk, too. Rejects when the daemon ends. */
+  /**
+   * Probes the disk periodically, because an idle daemon syncs nothing and would otherwise not notice that
+   * its disk hangs. Rejects when the daemon exits.
+   */
   async #probeDisk(): Promise<void> {
     const { clock, signal, disks, store } = this.context;
     for (;;) {
@@ -123,12 +130,15 @@ export class Host implements Disposable {
     }
   }
 
-  /** The settings in force. */
+  /** The current settings. */
   get settings(): Settings {
     return this.#settings;
   }
 
-  /** Uses the new files. Throws `CONFIG` or `FILE` for unfit ones, and then keeps the present settings. */
+  /**
+   * Applies a new cluster file and new settings. Throws `CONFIG` or `FILE` if they cannot be used, and keeps
+   * the current settings in that case.
+   */
   async reload(cluster: ClusterConfig, settings: Settings): Promise<void> {
     const { self, party } = this.#options;
     checkChange(party.cluster, cluster, self);
@@ -143,7 +153,8 @@ export class Host implements Disposable {
     this.context.settings = settings;
     this.context.backups = backups;
     this.daemon.backups.start();
-    // The new settings may allow what the old ones have refused, also to the clients of peers.
+    // Announce the change, because the new settings may allow requests that the old ones refused, including
+    // requests from the clients of peers.
     this.context.policyApprovals.changed();
     this.daemon.reviews.reviewAll();
     this.context.kept.sweep();
@@ -192,7 +203,7 @@ export function nameOfKey(store: Pick<Keystore, 'list'>, key: string): string | 
   try {
     return store.list([fromHex(key)!])[0]?.terms.name ?? undefined;
   } catch {
-    // The history goes on without the name of a damaged key.
+    // If the key is damaged, write the history without its name.
     return undefined;
   }
 }
@@ -219,7 +230,7 @@ const peersOf = (party: Party): Peers => ({
 export const needsRestart = (what: string): MpcError =>
   new MpcError('CONFIG', what, { hint: 'restart the daemon to use the new files' });
 
-/** Throws `CONFIG` if the cluster file `next` needs a restart of a daemon that runs with `present`. */
+/** Throws `CONFIG` if changing the cluster file from `present` to `next` requires a restart of the daemon. */
 function checkChange(present: ClusterConfig, next: ClusterConfig, self: PartyName): void {
   const file = displayPath(next.path);
   const removed = partiesOf(present).filter((name) => !partiesOf(next).includes(name));
@@ -231,7 +242,7 @@ function checkChange(present: ClusterConfig, next: ClusterConfig, self: PartyNam
 }
 
 const isDaemon = (self: PartyName): MpcError =>
-  // Peers are told the message, and no hint.
+  // The advice is part of the message, because peers receive only the message of an error and not its hint.
   new MpcError(
     'DISAGREEMENT',
     `${self} runs as a daemon, which takes part in requests of other daemons only: run serve here, too, or end that daemon`,

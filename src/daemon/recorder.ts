@@ -1,48 +1,60 @@
 /**
- * Writes the audit log and the journal of a daemon. One sync puts all records and changes that wait on the disk, while the
- * daemon goes on. Until then nothing leaves this party that could tell of them. The journal is always written first, so that no
- * record is on the disk without the changes that were made before it.
+ * Writes the audit log and the journal of a daemon. Syncs run in the background, and each one covers all
+ * pending audit records and journal changes. Until the sync has finished, this party sends nothing that
+ * depends on them. The journal is always written first, so that an audit record is never on disk without the
+ * journal changes that preceded it.
  */
 import { asMpcError, type MpcError } from '../core/errors.js';
 import type { AuditLog } from '../storage/audit/log.js';
 import type { AuditEvent } from '../storage/audit/record.js';
 import type { Journal } from '../storage/journal/journal.js';
 
-/** The audit log, as the parts of a daemon use it. */
+/** The interface through which the components of a daemon use the audit log. */
 export interface Recording {
-  /** The log, to read. */
+  /** Read-only access to the audit log. */
   readonly audit: Pick<
     AuditLog,
     'head' | 'newest' | 'begun' | 'unfinished' | 'approvalPolicy' | 'policyRequest'
   >;
   /**
-   * Writes to the log. The record is on the disk before a control message leaves. If the record cannot be written, this throws
-   * and ends the daemon: what is not recorded must not be done.
+   * Appends a record to the audit log. The record reaches the disk before the next control message is sent.
+   * If the record cannot be written, this throws and shuts the daemon down, because an action that cannot be
+   * recorded must not be performed.
    */
   readonly record: Recorder['record'];
-  /** As {@link Recorder.synced}: before a partial signature or an answer to a user leaves. */
+  /** See {@link Recorder.synced}. Await it before sending a partial signature or an answer to a user. */
   readonly synced: Recorder['synced'];
-  /** As {@link Recorder.sync}: for rare records, before a file is written or erased. */
+  /**
+   * See {@link Recorder.sync}. It blocks, so use it only for rare records that must be on disk before a file
+   * is written or erased.
+   */
   readonly sync: Recorder['sync'];
 }
 
 export interface RecorderOptions {
   readonly log: Pick<AuditLog, 'append' | 'sync' | 'syncInBackground'>;
   readonly journal: Pick<Journal, 'onChange' | 'sync' | 'syncInBackground'>;
-  /** Told of an error that ends the daemon: what is not recorded must not be done. */
+  /**
+   * Called with a write error. It must shut the daemon down, because an action that cannot be recorded must
+   * not be performed.
+   */
   readonly fatal: (error: MpcError) => void;
-  /** Resolves when what is being done now is over: it may have more to record. */
+  /**
+   * Awaited before each sync. It resolves when the work in progress has finished, so that the same sync
+   * covers any further records of that work.
+   */
   readonly pause: () => Promise<void>;
 }
 
 export class Recorder {
-  /** Called when a background sync begins. The result is disposed at its end. */
+  /** Called when a background sync begins. The result is disposed when the sync ends. */
   watch: (() => Disposable) | undefined;
   readonly #options: RecorderOptions;
-  /** The sync that runs, and the one after it, which is for records that came since. */
+  /** The sync that is running. */
   #running: Promise<void> | undefined;
+  /** The next sync, which covers the records that were added after the running one began. */
   #next: Promise<void> | undefined;
-  /** Why nothing more can be recorded. */
+  /** The first write error. Once it is set, nothing more can be recorded. */
   #failure: MpcError | undefined;
 
   constructor(options: RecorderOptions) {
@@ -50,21 +62,27 @@ export class Recorder {
     options.journal.onChange = () => this.#planSync();
   }
 
-  /** Records `event`, which the next sync puts on the disk. Throws and ends the daemon if nothing can be recorded. */
+  /**
+   * Appends `event` to the audit log, and schedules a sync. Throws and shuts the daemon down if the record
+   * cannot be written.
+   */
   record(event: AuditEvent): void {
     this.#orFatal(() => this.#options.log.append(event, this.#syncJournal));
     this.#planSync();
   }
 
   /**
-   * Resolves when all records and changes so far are on the disk. What waits for it goes on in the order in which it was called. Rejects
-   * when they cannot be written, which ends the daemon.
+   * Resolves when all audit records and journal changes so far are on disk. Callers resume in the order of
+   * their calls. Rejects if the write fails, which also shuts the daemon down.
    */
   synced(): Promise<void> {
     return this.#next ?? this.#running ?? Promise.resolve();
   }
 
-  /** Puts all records and changes on the disk before it returns. If it cannot, it throws and ends the daemon. */
+  /**
+   * Writes all audit records and journal changes to disk before it returns. Throws and shuts the daemon down
+   * if that fails.
+   */
   sync(): void {
     this.#orFatal(() => {
       this.#syncJournal();
@@ -77,7 +95,7 @@ export class Recorder {
   #planSync(): void {
     if (this.#next !== undefined) return;
     this.#next = this.#syncAfter(this.#running);
-    // It has ended the daemon.
+    // A rejection needs no handling here, because a failed sync has already shut the daemon down.
     this.#next.catch(() => {});
   }
 

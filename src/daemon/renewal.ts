@@ -6,9 +6,12 @@ const LOOK_EVERY_MILLIS = 60_000;
 
 export interface RenewalOptions {
   readonly party: Pick<Party, 'certificateExpires' | 'renew'>;
-  /** Told of a certificate that is used from now on. */
+  /** Called when the party has started to use a new certificate. */
   readonly renewed: (expires: Date) => void;
-  /** Told why the certificate on disk cannot be used, once for each reason. The one in use stays. */
+  /**
+   * Called with the reason why the certificate on disk cannot be used. The same reason is not reported twice
+   * in a row. The party keeps its current certificate.
+   */
   readonly unfit: (error: MpcError) => void;
 }
 
@@ -23,7 +26,7 @@ export class Renewal implements Disposable {
     this.#timer = setInterval(() => void this.look(), LOOK_EVERY_MILLIS).unref();
   }
 
-  /** Looks now, unless it is looking already. */
+  /** Checks the files on disk now, unless a check is already running. */
   look(): Promise<void> {
     this.#looking ??= this.#look().finally(() => {
       this.#looking = undefined;
@@ -34,7 +37,8 @@ export class Renewal implements Disposable {
   async #look(): Promise<void> {
     const { party, renewed, unfit } = this.#options;
     try {
-      // Certificate and key are replaced one after the other: if they do not fit together now, they may the next time.
+      // The certificate and its key are replaced one after the other. If they do not match now, they may
+      // match at the next check.
       if (await party.renew()) renewed(party.certificateExpires);
       this.#complaint = '';
     } catch (cause) {

@@ -1,35 +1,43 @@
 /**
- * The daemon's time of day. It follows the system clock, except for a step: that is ignored until the peers' clocks confirm it, or
- * until it has lasted an hour and is not outvoted. So one wrong clock expires nothing, and a peer can delay a correction, but never
- * move this clock.
+ * The daemon's wall clock. It follows the system clock, but ignores a jump (a *step*) until the clocks of the
+ * peers confirm it, or until an hour has passed and most parties do not contradict it. A single wrong clock
+ * therefore expires nothing. A peer can delay a correction, but can never move this clock.
  *
- * Each clock is held as its offset from the monotonic clock.
+ * Each clock is stored as its offset from the monotonic clock.
  */
 import type { Clock, TimeBounds } from '../core/clock.js';
 import type { PartyName } from '../core/errors.js';
 
-/** A smaller change between two readings is followed at once. */
+/** A change of the system clock up to this size does not count as a step, and is followed immediately. */
 const STEP_MILLIS = 5_000;
 /** Two parties' clocks agree if they differ by no more than this. */
 export const AGREEMENT_MILLIS = 5 * 60_000;
-/** A system clock that has run so long without a step needs no confirmation. */
+/** A system clock that has run for this long without a step needs no confirmation from peers. */
 const UNCONFIRMED_MILLIS = 60 * 60_000;
-/** All clocks may be wrong together. So no result expires and nothing is deleted by a new time until that has lasted so long. */
+/**
+ * All clocks may be wrong together. A new time therefore expires no result and deletes nothing until it has
+ * been in effect for this long.
+ */
 const SETTLING_MILLIS = 10 * 60_000;
-/** A peer cannot make this party keep anything longer than this. */
+/** The limit on how far a peer's clock can extend the lifetime of anything that this party stores. */
 const MAX_LEAD_MILLIS = 31 * 24 * 60 * 60_000;
 
 export class SteadyClock implements Clock {
   readonly #system: Clock;
   readonly #peers = new Map<PartyName, number>();
   #systemOffset: number;
-  /** The monotonic time of the system clock's last step, or of the start. */
+  /**
+   * The monotonic time of the system clock's last step, or of the daemon's start if there has been no step.
+   */
   #steppedAt: number;
-  /** The offset in use. Unknown until the time of the start is confirmed. */
+  /** The offset in use. Undefined after startup, until the time of the system clock has been accepted. */
   #offset: number | undefined;
-  /** The lowest and highest offset that were in use lately, and until when they count. */
+  /**
+   * The lowest and the highest offset that were in use before recent steps. {@link bounds} takes them into
+   * account until the monotonic time `until`.
+   */
   #recent = { lowest: Infinity, highest: -Infinity, until: 0 };
-  /** The monotonic time at which the time of the start is settled. */
+  /** The monotonic time from which the first accepted time is trusted enough to delete data. */
   #startSettlesAt = Infinity;
 
   constructor(system: Clock) {
@@ -78,13 +86,13 @@ export class SteadyClock implements Clock {
     return { agreed, earliest, latest, settled: millis < this.#startSettlesAt ? 0 : earliest };
   }
 
-  /** What the system clock says, and the monotonic time of its last step. */
+  /** Returns the time of the system clock, and the monotonic time of its last step. */
   system(): { readonly time: number; readonly steppedAt: number } {
     this.now();
     return { time: this.#system.now().getTime(), steppedAt: this.#steppedAt };
   }
 
-  /** Takes the time of a peer's system clock. */
+  /** Records the time that a peer has reported for its system clock. */
   heard(peer: PartyName, time: number): void {
     this.#peers.set(peer, time - this.millis());
     this.now();
@@ -100,7 +108,11 @@ export class SteadyClock implements Clock {
     return offset === undefined ? undefined : offset - this.#systemOffset;
   }
 
-  /** One peer agrees with the new time and none is closer to the old one; or it has lasted, and no majority contradicts it. */
+  /**
+   * Whether to accept a new offset of the system clock. It is never accepted if most parties disagree with
+   * it. Otherwise it is accepted after {@link UNCONFIRMED_MILLIS}, or as soon as one peer agrees with it and
+   * every peer is closer to the new time than to the old one.
+   */
   #isAccepted(offset: number, before: number, millis: number): boolean {
     const peers = [...this.#peers.values()];
     const agreeing = peers.filter((peer) => Math.abs(peer - offset) <= AGREEMENT_MILLIS).length;

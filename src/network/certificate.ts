@@ -1,29 +1,40 @@
 /**
- * Which party a TLS certificate belongs to. The cluster's CA itself must have issued it, it must be in force and serve
- * both TLS roles, and exactly one of the cluster's names must be among its DNS names. The common name (CN) is ignored.
+ * Determines which party a TLS certificate belongs to. The certificate must be issued directly by the
+ * cluster's CA, be currently valid, and allow both TLS roles. Exactly one party name of the cluster must be
+ * among its DNS names. The common name (CN) is ignored.
  *
- * Both sides of a connection judge here after the handshake. Node's `rejectUnauthorized` would close the connection
- * without a reason, and the other user would never learn what is wrong. Nothing that a peer sends is read before.
+ * Both sides of a connection run these checks after the TLS handshake, and before they read anything from the
+ * peer. Node's `rejectUnauthorized` is not used, because it would close the connection without a reason, and
+ * the operator at the other side would never learn what is wrong.
  */
 import type { KeyObject, X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
 import type { PartyName } from '../core/errors.js';
 import type { Refusal } from './refusal.js';
 
-/** Spoken on every connection (RFC 7301), so that no other kind of server is mistaken for a party. */
+/**
+ * The ALPN protocol name (RFC 7301). Every connection must use it, so that no other type of server is
+ * mistaken for a party.
+ */
 export const APPLICATION_PROTOCOL = 'ecdsa-mpc';
 
-/** What the cluster file says of a party's certificate. */
+/** A party's entry in the cluster file, as far as it concerns the party's certificate. */
 export interface KnownParty {
   readonly name: PartyName;
-  /** SHA-256 of its certificate in hex, colons and case ignored. Pins the certificate. */
+  /**
+   * The SHA-256 hash of the party's certificate in hex, with colons and case ignored. If set, only that
+   * certificate is accepted.
+   */
   readonly fingerprint?: string | undefined;
 }
 
 export interface CertificateVerdict {
-  /** The cluster's names among the DNS names. Anybody can make a certificate with any names. */
+  /**
+   * The party names that appear among the certificate's DNS names. They prove nothing by themselves, because
+   * anybody can create a certificate with any names.
+   */
   readonly names: readonly PartyName[];
-  /** Why it is not the certificate of one party. */
+  /** The reason why the certificate does not identify a party. Undefined if it is valid. */
   readonly fault?: Refusal | undefined;
 }
 
@@ -32,8 +43,8 @@ const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2';
 const MIN_RSA_BITS = 2048;
 
 /**
- * Judges a certificate at `now`. The same for this party's own and for those of its peers. There is one authority, or two
- * while the cluster changes from one to the next.
+ * Checks a certificate at the time `now`. The same checks apply to this party's own certificate and to those
+ * of its peers. `authorities` has one CA, or two while the cluster moves to a new CA.
  */
 export function judgeCertificate(
   certificate: X509Certificate,
@@ -52,13 +63,15 @@ function faultOfIssue(
   authorities: readonly X509Certificate[],
   now: Date,
 ): Refusal | undefined {
-  // OpenSSL also accepts certificates of a sub-authority, if the peer shows the whole chain. Anybody who can get one from
-  // a company's CA could then be any party.
+  // Require the CA itself as the issuer. OpenSSL also accepts a certificate from an intermediate CA if the
+  // peer sends the whole chain. Anybody who can obtain an intermediate from a company's CA could then
+  // impersonate any party.
   if (!authorities.some((each) => certificate.checkIssued(each) && certificate.verify(each.publicKey)))
     return 'other-authority';
   if (now.getTime() > Date.parse(certificate.validTo)) return 'expired';
   if (now.getTime() < Date.parse(certificate.validFrom)) return 'not-yet-valid';
-  // Node.js calls the *extended* key usages keyUsage. A certificate without any may serve every purpose.
+  // Node.js calls the *extended* key usages `keyUsage`. A certificate that has none is valid for every
+  // purpose.
   const roles: readonly string[] | undefined = certificate.keyUsage;
   if (roles !== undefined && !(roles.includes(SERVER_AUTH) && roles.includes(CLIENT_AUTH))) return 'purpose';
   return isWeak(certificate.publicKey) ? 'weak-key' : undefined;
@@ -74,23 +87,27 @@ function faultOfNames(certificate: X509Certificate, named: readonly KnownParty[]
     : 'fingerprint';
 }
 
-/** Whether `name` is one of the DNS names, exactly. OpenSSL compares, so this program parses no names. */
+/**
+ * Whether `name` is exactly one of the certificate's DNS names. OpenSSL does the comparison, so that
+ * ecdsa-mpc need not parse names itself.
+ */
 const isNamed = (certificate: X509Certificate, name: string): boolean =>
   certificate.checkHost(name, { subject: 'never', wildcards: false }) !== undefined;
 
 /** Whether `key` is an RSA key that is too short. TLS 1.3 has no other weak keys. */
 export const isWeak = (key: KeyObject): boolean =>
-  // To ask for the details of the point at infinity would end the process.
+  // Do not read the details of an EC key. If the key is the point at infinity, reading them crashes the
+  // process.
   key.asymmetricKeyType !== 'ec' && (key.asymmetricKeyDetails?.modulusLength ?? MIN_RSA_BITS) < MIN_RSA_BITS;
 
-/** A fingerprint without the colons and capitals of OpenSSL. */
+/** Converts a fingerprint from OpenSSL's format to lower-case hex without colons. */
 export const plainFingerprint = (text: string): string => text.replaceAll(':', '').toLowerCase();
 
 /** SHA-256 of a certificate (DER), 64 lower-case hex digits. */
 export const fingerprintOf = (certificate: X509Certificate): string =>
   plainFingerprint(certificate.fingerprint256);
 
-/** What is remembered of the certificate that a peer has shown. */
+/** The details that are kept of the certificate which a peer has presented. */
 export interface ShownCertificate {
   readonly expires: Date;
   /** SHA-256 of the certificate (DER), 64 lower-case hex digits. */
@@ -99,10 +116,16 @@ export interface ShownCertificate {
 
 export type Verdict =
   | { readonly party: PartyName; readonly certificate: ShownCertificate; readonly refusal?: undefined }
-  /** `claimed`: the name in a refused certificate. Anybody can make such a certificate. */
+  /**
+   * `claimed` is the party name in a refused certificate. It is not authenticated, because anybody can create
+   * such a certificate.
+   */
   | { readonly refusal: Refusal; readonly claimed?: PartyName | undefined };
 
-/** The party at the other end of `socket`, whose handshake is done, or why it is none. */
+/**
+ * Identifies the party at the other end of `socket`, or returns the reason for refusing the connection. The
+ * TLS handshake must be complete.
+ */
 export function judgePeer(
   socket: TLSSocket,
   authorities: readonly X509Certificate[],
@@ -127,7 +150,8 @@ export function judgePeer(
 }
 
 function faultOfConnection(socket: TLSSocket): Refusal | undefined {
-  // A resumed TLS session skips the certificate checks. None is ever offered, and none is accepted.
+  // A resumed TLS session would skip the certificate checks. This side never offers resumption, and refuses a
+  // session that was resumed anyway.
   return socket.getProtocol() !== 'TLSv1.3' ||
     socket.isSessionReused() ||
     socket.alpnProtocol !== APPLICATION_PROTOCOL

@@ -1,15 +1,15 @@
-/** Sends and receives frames over one connected socket. Does not know who is at the other end. */
+/** Sends and receives frames over one connected socket. It is independent of who is at the other end. */
 import type { Duplex } from 'node:stream';
 import { encodeFrame, type Frame, FrameDecoder, FrameError } from './frame.js';
 
-/** How long a connection that was ended in good order waits for the other side to close it. */
+/** How long a gracefully ended connection waits for the other side to close it. */
 const LINGER_MILLIS = 300;
 
 export interface ConnectionUser {
   frame(frame: Frame): void;
-  /** Bytes have arrived, whatever they are. */
+  /** Called whenever bytes arrive, even if they do not complete a frame. */
   heard(): void;
-  /** The socket was full and can be written again. */
+  /** Called when the socket's buffer was full and can be written to again. */
   drained(): void;
 }
 
@@ -45,7 +45,10 @@ export class Connection {
     socket.pause();
   }
 
-  /** The next frame. Then reading pauses until the next call. Rejects when the connection ends before. */
+  /**
+   * Resolves with the next frame, and then pauses reading until the next call. Rejects if the connection ends
+   * first.
+   */
   async next(): Promise<Frame> {
     const frame = new Promise<Frame>((resolve) => {
       this.use({
@@ -64,7 +67,7 @@ export class Connection {
     return await Promise.race([frame, ended]);
   }
 
-  /** From now on passes all frames to `user`. */
+  /** Passes all frames to `user` from now on. */
   use(user: ConnectionUser): void {
     this.#user = user;
     if (this.#ended) return;
@@ -72,12 +75,12 @@ export class Connection {
     this.#decode();
   }
 
-  /** Whether more can be written without filling memory. */
+  /** Whether more data can be written without overfilling the socket's buffer. */
   get writable(): boolean {
     return !this.#ended && this.#socket.writable && !this.#socket.writableNeedDrain;
   }
 
-  /** Sends all that `body` writes in one piece. */
+  /** Sends everything that `body` writes in a single write to the socket. */
   together(body: () => void): void {
     this.#socket.cork();
     body();
@@ -90,8 +93,9 @@ export class Connection {
   }
 
   /**
-   * Ends the connection in good order, after a `last` frame. Frames of the peer are ignored, but its bytes are still read:
-   * closing a socket with unread data resets it, and the last frame would be lost.
+   * Ends the connection gracefully, after sending the `last` frame if one is given. Further frames from the
+   * peer are ignored, but its bytes are still read. Closing a socket with unread data would reset it, and the
+   * last frame would be lost.
    */
   end(reason: string, last?: Frame): void {
     if (this.#ended) return;
@@ -100,11 +104,12 @@ export class Connection {
     this.#ended = true;
     this.#socket.end();
     this.#socket.resume();
-    // This timer keeps the process alive: a broken socket may not, and a command would exit before it prints its result.
+    // This timer deliberately keeps the process alive. A broken socket may not do so, and a command would
+    // then exit before it prints its result.
     this.#linger = setTimeout(() => this.#socket.destroy(), LINGER_MILLIS);
   }
 
-  /** Closes at once. No further frame is passed on. */
+  /** Closes the connection immediately. No further frame is delivered. */
   destroy(reason: string): void {
     this.#reason ??= reason;
     this.#ended = true;

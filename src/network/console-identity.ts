@@ -1,4 +1,4 @@
-/** Reads the certificate with which the console serves browsers. */
+/** Reads the TLS certificate that the console presents to browsers. */
 import { createSecureContext } from 'node:tls';
 import { MpcError } from '../core/errors.js';
 import { displayPath, readPem } from '../storage/files/files.js';
@@ -6,7 +6,10 @@ import { checkPrivateFile } from '../storage/files/private.js';
 
 type Pair = Readonly<Record<'cert' | 'key', string>>;
 
-/** Certificate and key of the console, if it has some. Throws `FILE` when TLS cannot use them, or others can read the key. */
+/**
+ * Returns the console's certificate and key, or undefined if none are configured. Throws `FILE` if TLS cannot
+ * use them, or if other users can read the key.
+ */
 export function consoleIdentity({ tls }: { readonly tls?: Pair | undefined }): Pair | undefined {
   if (tls === undefined) return undefined;
   checkPrivateFile(tls.key, 'name another key as `console.key`');

@@ -10,7 +10,7 @@ import type { TransportLimits } from './limits.js';
 import type { Link } from './link.js';
 import { formatAddress, type ListenAddress } from './listener.js';
 
-/** Where to dial a peer, and how. */
+/** The address of a peer, and the TLS options for dialling it. */
 export interface Route extends ListenAddress {
   readonly tls: ConnectionOptions;
 }
@@ -21,10 +21,16 @@ export class Dialler {
   readonly #limits: TransportLimits;
   readonly #greet: (socket: TLSSocket) => Promise<Connection>;
   readonly #stopped = new AbortController();
-  /** Sockets that do not belong to the link: they are in their handshake, or are being closed after a refusal. */
+  /**
+   * The sockets that are not attached to the link, because they are still in their handshake or are being
+   * closed after a refusal.
+   */
   readonly #sockets = new Set<TLSSocket>();
 
-  /** `route` is asked before each dialling. `greet` attaches a connected socket to `link`. */
+  /**
+   * `route` is called before each connection attempt. `greet` runs the handshake on a connected socket, and
+   * attaches it to `link`.
+   */
   constructor(
     link: Link,
     route: () => Route,
@@ -37,12 +43,12 @@ export class Dialler {
     this.#greet = greet;
   }
 
-  /** Dials until {@link stop}. */
+  /** Keeps dialling until {@link stop} is called. */
   async run(): Promise<void> {
     const { redialMillis, redialMaxMillis } = this.#limits;
     const { signal } = this.#stopped;
     for (let failures = 0; !signal.aborted; failures += 1) {
-      // After a connection that worked, dial again soon: perhaps only the connection was cut.
+      // Reset the backoff after a connection that worked, because the peer is probably still running.
       if (await this.#dial()) failures = 0;
       // Half of the pause is random, so that parties that were cut off together do not all dial at the same time.
       const longest = Math.min(redialMaxMillis, redialMillis * 2 ** Math.min(failures, 20));
@@ -50,18 +56,18 @@ export class Dialler {
     }
   }
 
-  /** Dials again if a handshake is under way. */
+  /** Aborts any handshake in progress, so that the peer is dialled again. */
   restart(reason: string): void {
     for (const socket of this.#sockets) socket.destroy(new Error(reason));
   }
 
-  /** Ends the dialling. The connection of the link stays. */
+  /** Stops dialling. An established connection stays open. */
   stop(): void {
     this.#stopped.abort();
     for (const socket of this.#sockets) socket.destroy(new Error('stopped'));
   }
 
-  /** Dials once, and waits for the end of the connection. Returns whether the link could use it. */
+  /** Dials once, and waits until the connection has ended. Returns whether the handshake succeeded. */
   async #dial(): Promise<boolean> {
     const { host, port, tls } = this.#route();
     const socket = connect({ ...tls, host, port });
@@ -69,7 +75,7 @@ export class Dialler {
     const timer = setTimeout(late, this.#limits.handshakeMillis).unref();
     this.#sockets.add(socket);
     socket.once('close', () => this.#sockets.delete(socket));
-    socket.on('error', () => {}); // `once` below reports it, and later the connection.
+    socket.on('error', () => {}); // Errors are reported by `once` below, and later by the connection.
     socket.setNoDelay(true);
     try {
       await once(socket, 'secureConnect');
@@ -80,7 +86,7 @@ export class Dialler {
       return true;
     } catch (error) {
       const level = error instanceof HandshakeError ? 'warn' : 'info';
-      // The link knows of a disagreement.
+      // An `MpcError` is a version mismatch, which the handshake has already reported to the link.
       if (!this.#stopped.signal.aborted && !(error instanceof MpcError))
         this.#link.note(dialProblem(error, formatAddress({ host, port })), level);
       return false;
@@ -97,7 +103,7 @@ const DIAL_PROBLEMS: Readonly<Record<string, string>> = {
   ECONNRESET: 'the connection was closed during the handshake',
 };
 
-/** Tells the user why dialling `address` failed. */
+/** Returns a message for the user that explains why dialling `address` failed. */
 function dialProblem(error: unknown, address: string): string {
   if (error instanceof HandshakeError) return error.message;
   const { code, message } = error as NodeJS.ErrnoException;

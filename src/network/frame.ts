@@ -3,8 +3,9 @@
  *
  *     length (4 bytes, of what follows) ‖ kind (1 byte) ‖ body
  *
- * Numbers have 6 bytes. All integers are big-endian. The decoder checks kind and length together before it waits for the
- * body. So a peer cannot make it hold more than that kind of frame may have.
+ * Sequence numbers have 6 bytes. All integers are big-endian. The decoder checks the kind and the length
+ * together before it waits for the body. A peer therefore cannot make it buffer more than the maximum size
+ * for that kind of frame.
  */
 import { invariant } from '../core/errors.js';
 import { MAX_FRAME_BYTES, MAX_HELLO_BYTES, MAX_MESSAGE_BYTES } from './limits.js';
@@ -13,12 +14,14 @@ const HEADER_BYTES = 5;
 const NUMBER_BYTES = 6;
 
 /**
- * - `hello`: who sends, and where to resume (hello.ts). Always the first frame, and only the first.
- * - `refusal`: why the connection cannot be used (refusal.ts). The last frame of its sender.
- * - `message`: one message of a caller, numbered from 1 in each direction.
- * - `ack`: all messages up to this number were delivered.
+ * The types of frames:
+ *
+ * - `hello`: names the sender, and says where to resume (hello.ts). It is sent only as the first frame.
+ * - `refusal`: says why the connection cannot be used (refusal.ts). It is the sender's last frame.
+ * - `message`: carries one application message. Messages are numbered from 1 in each direction.
+ * - `ack`: confirms that all messages up to this number were delivered.
  * - `ping`, `pong`: the peer answers each ping with a pong of the same number.
- * - `bye`: the sender leaves on purpose. Its last frame.
+ * - `bye`: says that the sender is shutting down on purpose. It is the sender's last frame.
  */
 export type Frame =
   | { readonly kind: 'hello'; readonly body: Uint8Array }
@@ -34,11 +37,14 @@ type Kind = Frame['kind'];
 interface Layout {
   readonly code: number;
   readonly numbered: boolean;
-  /** The least and the most bytes after the number. */
+  /** The minimum and maximum size of the body, not counting the sequence number. */
   readonly body: readonly [least: number, most: number];
 }
 
-/** `hello` and `refusal` keep their codes for ever, so that different versions can still refuse each other. */
+/**
+ * The layout of each type of frame. The codes of `hello` and `refusal` must never change, so that different
+ * versions can still refuse each other.
+ */
 const LAYOUTS: Readonly<Record<Kind, Layout>> = {
   hello: { code: 1, numbered: false, body: [1, MAX_HELLO_BYTES] },
   refusal: { code: 2, numbered: false, body: [1, 64] },
@@ -53,7 +59,7 @@ const KIND_BY_CODE: ReadonlyMap<number, Kind> = new Map(
   (Object.keys(LAYOUTS) as Kind[]).map((kind) => [LAYOUTS[kind].code, kind]),
 );
 
-/** Bytes that are no frame. Their sender is faulty, or no party. */
+/** Thrown for bytes that are not a valid frame. Their sender has a bug, or is not a party. */
 export class FrameError extends Error {
   constructor(reason: string) {
     super(reason);
@@ -61,7 +67,7 @@ export class FrameError extends Error {
   }
 }
 
-/** The bytes of `frame`, in parts to write one after the other. The body of a message is not copied. */
+/** Encodes `frame` as parts that must be written in order. The body of a message is not copied. */
 export function encodeFrame(frame: Frame): Uint8Array[] {
   const { code, numbered, body } = LAYOUTS[frame.kind];
   const rest = 'body' in frame ? frame.body : new Uint8Array(0);
@@ -74,12 +80,13 @@ export function encodeFrame(frame: Frame): Uint8Array[] {
 }
 
 /**
- * Cuts a byte stream into frames. It holds at most one unfinished frame and the last chunk, in one buffer of at most twice
- * the size that they ever had. A peer that sends tiny pieces does not cost more.
+ * Splits a byte stream into frames. It holds at most one incomplete frame and the latest chunk. They are kept
+ * in one buffer, which is at most twice as large as they have ever been together. A peer therefore cannot
+ * cause extra cost by sending tiny chunks.
  */
 export class FrameDecoder {
   #buffer = Buffer.alloc(0);
-  /** Where the held bytes begin and end in the buffer. */
+  /** The unread bytes are those from `#start` up to `#end` in the buffer. */
   #start = 0;
   #end = 0;
   #first = true;
@@ -90,7 +97,10 @@ export class FrameDecoder {
     this.#end += chunk.length;
   }
 
-  /** The next whole frame, or `undefined` until more is pushed. Throws {@link FrameError}, and then always. */
+  /**
+   * Returns the next complete frame, or undefined if more bytes are needed. Throws {@link FrameError} for an
+   * invalid frame, and again on every later call.
+   */
   next(): Frame | undefined {
     if (this.#end - this.#start < HEADER_BYTES) return undefined;
     const length = this.#buffer.readUInt32BE(this.#start);
@@ -112,7 +122,10 @@ export class FrameDecoder {
     this.#end = held.length;
   }
 
-  /** The kind in a header. Throws when its length or its place in the stream does not fit. */
+  /**
+   * Returns the frame type for the code in a header. Throws if the type is unknown, or if the length or the
+   * position in the stream is not allowed for that type.
+   */
   #checkHeader(code: number, length: number): Kind {
     if (length > MAX_FRAME_BYTES) throw new FrameError(`a frame of ${length} bytes announced`);
     const kind = KIND_BY_CODE.get(code);
@@ -127,7 +140,7 @@ export class FrameDecoder {
   }
 }
 
-/** The frame in the bytes after a checked header. Its body is a copy. */
+/** Parses the bytes that follow a checked header. The body of the returned frame is a copy. */
 function parse(kind: Kind, bytes: Buffer): Frame {
   switch (kind) {
     case 'hello':

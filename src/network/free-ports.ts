@@ -1,9 +1,12 @@
-/** Ports that the system picks, for parties that run on one machine. */
+/** Lets the operating system pick free ports, for parties that run on one machine. */
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { MpcError } from '../core/errors.js';
 
-/** `count` ports of `host`. All are held at once, so that they differ. Throws `USAGE` if nothing can listen there. */
+/**
+ * Returns `count` free ports of `host`. They are all bound at the same time, so that they differ. Throws
+ * `USAGE` if it is not possible to listen on `host`.
+ */
 export async function freePorts(host: string, count: number): Promise<number[]> {
   const servers = Array.from({ length: count }, () => createServer().listen(0, host));
   try {

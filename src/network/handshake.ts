@@ -1,7 +1,8 @@
 /**
- * Turns a new TLS connection into the connection of a link. The dialling side judges the certificate and sends its hello.
- * The listening side judges the certificate and that hello before it sends its own. So when the link is up at the dialling
- * side, both sides have accepted it. A side that refuses tells the other why.
+ * Authenticates a new TLS connection, and attaches it to the {@link Link} of a peer. The dialling side checks
+ * the certificate and sends its hello. The listening side checks the certificate and that hello before it
+ * sends its own. So when the dialling side sees the connection as up, both sides have accepted it. A side
+ * that refuses the connection sends the reason to the other.
  */
 import type { X509Certificate } from 'node:crypto';
 import type { TLSSocket } from 'node:tls';
@@ -23,7 +24,7 @@ import {
   refusalOfPeer,
 } from './refusal.js';
 
-/** What a handshake needs to know of the cluster. */
+/** The information about the cluster that a handshake needs. */
 export interface Cluster {
   readonly self: PartyName;
   readonly parties: readonly KnownParty[];
@@ -31,7 +32,7 @@ export interface Cluster {
   link(peer: PartyName): Link;
 }
 
-/** Why a connection cannot be used. The peer is told `refusal`, if given. */
+/** The reason why a connection cannot be used. If `refusal` is set, it is sent to the peer. */
 export class HandshakeError extends Error {
   readonly refusal: Refusal | undefined;
 
@@ -45,8 +46,8 @@ export class HandshakeError extends Error {
 const refused = (refusal: Refusal): HandshakeError => new HandshakeError(refusalOfPeer(refusal), refusal);
 
 /**
- * The dialling side: attaches the connection over `socket` to `link` and returns it. Throws {@link HandshakeError},
- * `DISAGREEMENT`, or the error that ended the socket.
+ * Runs the handshake at the dialling side. Attaches the connection over `socket` to `link`, and returns it.
+ * Throws {@link HandshakeError}, `DISAGREEMENT`, or the error that closed the socket.
  */
 export async function greet(cluster: Cluster, link: Link, socket: TLSSocket): Promise<Connection> {
   const connection = new Connection(socket);
@@ -57,7 +58,8 @@ export async function greet(cluster: Cluster, link: Link, socket: TLSSocket): Pr
     const introduction = link.introduction();
     sayHello(cluster, connection, introduction);
     const hello = readHello(link, await connection.next());
-    // The link may have given the peer up meanwhile. Then the incarnation in this side's hello is out of date.
+    // This side may have declared the peer lost in the meantime. The incarnation in the hello that it has
+    // sent is then out of date.
     if (!equalBytes(introduction.incarnation, link.introduction().incarnation)) {
       throw new HandshakeError('given up during the handshake');
     }
@@ -72,7 +74,10 @@ export async function greet(cluster: Cluster, link: Link, socket: TLSSocket): Pr
   }
 }
 
-/** The listening side: attaches the connection to the link of the party that has dialled. Throws like {@link greet}. */
+/**
+ * Runs the handshake at the listening side. Attaches the connection to the link of the party that has
+ * dialled. Throws like {@link greet}.
+ */
 export async function welcome(cluster: Cluster, socket: TLSSocket): Promise<void> {
   const connection = new Connection(socket);
   try {
@@ -90,7 +95,9 @@ export async function welcome(cluster: Cluster, socket: TLSSocket): Promise<void
   }
 }
 
-/** The link of the party that has dialled, and its certificate. */
+/**
+ * Returns the link and the certificate of the party that has dialled. Throws if its certificate is refused.
+ */
 function callerOf(
   cluster: Cluster,
   socket: TLSSocket,
@@ -108,7 +115,8 @@ function callerOf(
 /** Exchanges hellos with the party that has dialled. */
 async function meetCaller(cluster: Cluster, link: Link, connection: Connection): Promise<void> {
   const hello = await hearHello(cluster, link, connection);
-  // Of each pair the later name dials. In version 0.1.0 it was the later one in cluster.json.
+  // In each pair of parties, the one whose name sorts later must dial. In version 0.1.0 it was the one listed
+  // later in cluster.json.
   if (link.peer < cluster.self) throw refused('malformed');
   const refusal = link.meet(hello);
   if (refusal !== undefined) throw refused(refusal);
@@ -121,9 +129,10 @@ async function hearHello(cluster: Cluster, link: Link, connection: Connection): 
     return readHello(link, frame);
   } catch (error) {
     if (error instanceof MpcError) {
-      // Answer all the same: then the user of the peer sees the disagreement with both versions, too.
+      // Send a hello anyway, so that the peer's operator also sees the mismatch with both version numbers.
       sayHello(cluster, connection, link.introduction());
-      // When this side knows of it, its process may end at once.
+      // Report the mismatch only after the connection has closed. The process may exit as soon as it learns
+      // of the mismatch, and the hello must be sent first.
       void connection.closed.then(() => link.disagree(error));
     }
     throw error;
@@ -138,7 +147,10 @@ function sayHello(
   connection.write({ kind: 'hello', body: encodeHello({ from: self, ...introduction }) });
 }
 
-/** The peer's hello in its first frame. Throws `DISAGREEMENT` when it is of another version. */
+/**
+ * Decodes the peer's first frame as a hello. Throws `DISAGREEMENT` if the peer uses another transport
+ * version.
+ */
 function readHello(link: Link, frame: Frame): Hello {
   if (frame.kind === 'refusal') throw new HandshakeError(refusalByPeer(decodeRefusal(frame.body)));
   if (frame.kind !== 'hello') throw refused('malformed');
@@ -155,7 +167,7 @@ function readHello(link: Link, frame: Frame): Hello {
   }
 }
 
-/** Ends a connection that cannot be used, and tells the peer the reason if there is one for it. */
+/** Ends a connection that cannot be used. If the error carries a refusal, it is sent to the peer. */
 function turnAway(connection: Connection, error: unknown): void {
   const refusal = error instanceof HandshakeError ? error.refusal : undefined;
   if (refusal === undefined) connection.end('the handshake failed');

@@ -1,33 +1,48 @@
 /** The limits of the transport: sizes and times. */
 
-/** Most bytes that the length prefix of a frame may announce. */
+/** The maximum value of a frame's length prefix. */
 export const MAX_FRAME_BYTES = 4 * 1024 * 1024;
 
-/** Most bytes of a caller's message: a frame without its kind (one byte) and its number (six). */
+/**
+ * The maximum size of an application message: a frame without its type (one byte) and its sequence number
+ * (six bytes).
+ */
 export const MAX_MESSAGE_BYTES = MAX_FRAME_BYTES - 7;
 
-/** Most bytes of a hello of any version. Those of version 1 name all parties. */
+/**
+ * The maximum size of a hello of any version. It is this large because a hello of version 1 lists all
+ * parties.
+ */
 export const MAX_HELLO_BYTES = 16 * 1024;
 
 export interface TransportLimits {
-  /** From the TCP connection to the peer's hello. */
+  /** The time limit from the TCP connection until the peer's hello arrives. */
   readonly handshakeMillis: number;
-  /** Between two pings on a link that is up. */
+  /** The interval between pings on an established connection. */
   readonly pingMillis: number;
-  /** After so long without any byte from the peer, a connection is closed and made again. */
+  /** If no byte arrives from the peer for this long, the connection is closed and established again. */
   readonly silentMillis: number;
-  /** After so long without any byte, the peer is lost, and its operations end. Longer than `silentMillis`. */
+  /**
+   * If no byte arrives from the peer for this long, the peer is declared lost, and operations with it end.
+   * Must be longer than `silentMillis`.
+   */
   readonly goneMillis: number;
-  /** The first and the longest pause before dialling again. Each failure doubles it. Half of it is random. */
+  /**
+   * The first pause before dialling again. Each failure doubles the pause, up to `redialMaxMillis`. Half of
+   * each pause is random.
+   */
   readonly redialMillis: number;
   readonly redialMaxMillis: number;
   /** How long `close` waits by default until queued messages are acknowledged. */
   readonly closeMillis: number;
-  /** A peer is given up when more bytes than this wait for it. */
+  /** A peer is declared lost if more bytes than this are queued for it. */
   readonly queuedBytes: number;
-  /** A peer is given up when messages wait for it, and it has acknowledged none for so long. */
+  /** A peer is declared lost if messages are queued for it, and it has acknowledged none for this long. */
   readonly unacknowledgedMillis: number;
-  /** Most incoming connections that are not identified yet. Further ones push out older ones. */
+  /**
+   * The maximum number of incoming connections that are not authenticated yet. A further connection evicts an
+   * older one.
+   */
   readonly strangers: number;
 }
 
@@ -39,9 +54,10 @@ export const DEFAULT_LIMITS: TransportLimits = {
   redialMillis: 100,
   redialMaxMillis: 2_000,
   closeMillis: 500,
-  // Several times what honest parties have under way: at most 16 MiB of requests, and 2 MiB for each running session.
+  // This is several times what honest parties have in flight: at most 16 MiB of requests, and 2 MiB for each
+  // running session.
   queuedBytes: 64 * 1024 * 1024,
-  // The largest message of a protocol gets through in this time at 300 kbit/s.
+  // This is enough to transfer the largest protocol message at 300 kbit/s.
   unacknowledgedMillis: 60_000,
   strangers: 128,
 };

@@ -1,10 +1,13 @@
 /**
- * The link to one peer delivers every message exactly once and in order, however many connections it needs.
+ * A link is the logical connection to one peer. It delivers every message exactly once and in order, even if
+ * the underlying TLS connection has to be replaced.
  *
- * Each side has a random value for each peer, its incarnation. It is new when the process starts, and each time the
- * process gives the peer up. While both sides know each other's incarnation, the numbers of messages continue over all
- * connections, and each hello says what was received. A hello with another incarnation means that the peer has lost its
- * state or has dropped ours. Then all that is unfinished is void, the loss is reported, and numbers start at 1 again.
+ * Each side has a random value for each peer, called its incarnation. It changes when the process starts, and
+ * each time that the process declares the peer lost. As long as both sides know each other's incarnation,
+ * message numbers continue across connections, and each hello says which messages were received. A hello with
+ * a different incarnation means that the peer has lost its state, or has discarded its state about this
+ * party. All unacknowledged messages are then dropped, the loss is reported, and the numbers start at 1
+ * again.
  */
 import { equalBytes, randomBytes, toHex } from '../core/bytes.js';
 import { MpcError, type PartyName } from '../core/errors.js';
@@ -21,17 +24,20 @@ import { decodeRefusal, encodeRefusal, type Refusal, refusalByPeer, refusalOfPee
 /** How many earlier incarnations of the peer are remembered, so that a replaced process cannot come back. */
 const RETIRED = 16;
 
-/** An acknowledgement waits so long for a message that it can leave with. Most messages are answered sooner. */
+/**
+ * How long an acknowledgement is delayed, so that it can be sent together with a message. Most messages are
+ * answered within this time.
+ */
 const ACK_MILLIS = 20;
 
 export interface LinkEvents {
   message(body: Uint8Array): void;
   lost(error: MpcError): void;
-  /** The link went up or down, or a disagreement was found. */
+  /** Called when the link goes up or down, or when a version mismatch is found. */
   changed(): void;
 }
 
-/** The present connection of a link. */
+/** The details of a link's current connection. */
 interface Present {
   readonly since: Date;
   readonly certificate: ShownCertificate;
@@ -44,25 +50,25 @@ export class Link {
   readonly #events: LinkEvents;
   readonly #outbox = new Outbox();
   #incarnation = randomBytes(INCARNATION_BYTES);
-  /** The peer's incarnation, from its first hello until it is lost. */
+  /** The peer's incarnation. Set from the peer's first hello until the peer is lost. */
   #known: Uint8Array | undefined;
   #retired: string[] = [];
   /** Number of the last message received from the known incarnation. */
   #received = 0;
   #connection: Connection | undefined;
   #present: Present | undefined;
-  /** Set from the loss of the peer until its next connection. `send` throws it. */
+  /** Set from the loss of the peer until its next connection. `send` rejects with this error. */
   #lost: MpcError | undefined;
   #problem: string | undefined;
   #disagreement: MpcError | undefined;
   #heardAt = 0;
-  /** When the peer last acknowledged a message, or owed no acknowledgement. */
+  /** The last time at which the peer acknowledged a message, or had none to acknowledge. */
   #acknowledgedAt = 0;
   #goneTimer: NodeJS.Timeout | undefined;
   #ping = { number: 0, sentAt: 0 };
   #roundTripMillis: number | undefined;
   #shortestMillis: number | undefined;
-  /** What the next flush sends besides messages. */
+  /** The frames other than messages that the next flush must send. */
   #due = { ack: false, ping: false, pong: undefined as number | undefined };
   #ackTimer: NodeJS.Timeout | undefined;
   #flushing = false;
@@ -98,24 +104,30 @@ export class Link {
     return this.#present;
   }
 
-  /** Set while no link is possible because the peer runs another version. */
+  /** Set while no connection is possible because the peer runs another version. */
   get disagreement(): MpcError | undefined {
     return this.#disagreement;
   }
 
-  /** Notes why the link is not up. Warns if only a user can change that. */
+  /**
+   * Stores and logs the reason why the link is not up. Use the level `warn` if only an operator can fix the
+   * problem.
+   */
   note(problem: string, level: 'info' | 'warn' = 'info'): void {
     if (this.up || this.#problem === problem) return;
     this.#problem = problem;
     this.#logger[level]({ peer: this.peer, reason: problem }, 'no link');
   }
 
-  /** Notes a problem of a connection that may not be the peer's. Not logged, since anybody can cause it. */
+  /**
+   * Stores a problem with a connection that only claims to come from the peer. It is not logged, because
+   * anybody can cause it.
+   */
   noteHearsay(problem: string): void {
     if (!this.up) this.#problem = problem;
   }
 
-  /** Notes a disagreement that only a user can end. The next good connection clears it. */
+  /** Stores a version mismatch, which only an operator can fix. The next successful connection clears it. */
   disagree(error: MpcError): void {
     if (this.up) return;
     this.note(withHint(error), 'warn');
@@ -129,20 +141,21 @@ export class Link {
     if (this.#outbox.empty) this.#acknowledgedAt = performance.now();
     this.#outbox.add(body);
     this.#flushSoon();
-    // Later, because the loss of a peer must not surprise a caller that is sending.
+    // Drop the peer in a later tick, so that the handlers for a lost peer do not run in the middle of the
+    // caller's send.
     if (this.#isOverfull) process.nextTick(() => this.#isOverfull && this.#giveUpUnresponsive());
     return Promise.resolve();
   }
 
-  /** What this side's hello says of the link. */
+  /** Returns the fields of this side's hello that describe the state of the link. */
   introduction(): Pick<Hello, 'incarnation' | 'resume'> {
     const resume = this.#known && { incarnation: this.#known, received: this.#received };
     return { incarnation: this.#incarnation, resume: resume ?? null };
   }
 
   /**
-   * Handles the peer's hello: continues where both sides stopped, or starts again with a new incarnation. Returns why the
-   * connection cannot be used, if so.
+   * Handles the peer's hello. Resumes where both sides stopped, or starts from the beginning if the peer has
+   * a new incarnation. Returns a refusal if the connection cannot be used.
    */
   meet(hello: Hello): Refusal | undefined {
     if (this.#retired.includes(toHex(hello.incarnation))) return 'superseded';
@@ -160,8 +173,8 @@ export class Link {
   }
 
   /**
-   * Uses `connection` from now on instead of any earlier one, at most until the peer's `certificate` expires. Both hellos
-   * have been exchanged.
+   * Makes `connection` the link's connection, replacing any earlier one. It is used at most until the peer's
+   * `certificate` expires. Call this after both hellos have been exchanged.
    */
   attach(connection: Connection, certificate: ShownCertificate): void {
     const previous = this.#connection;
@@ -182,7 +195,7 @@ export class Link {
       this.#logger.info({ peer: this.peer }, 'link up');
       this.#events.changed();
     }
-    // Last, because frames that have arrived already are handled at once. They may end the link.
+    // Do this last, because frames that have already arrived are handled immediately, and may end the link.
     connection.use({
       frame: (frame) => this.#receive(connection, frame),
       heard: () => {
@@ -194,8 +207,8 @@ export class Link {
   }
 
   /**
-   * Closes the present connection, so that another one is made. That one sends again what was not acknowledged. Resolves
-   * when this one is closed.
+   * Closes the current connection, so that a new one is established. Unacknowledged messages are sent again
+   * on the new connection. Resolves when the old one is closed.
    */
   async remake(reason: string): Promise<void> {
     const connection = this.#connection;
@@ -206,8 +219,9 @@ export class Link {
   }
 
   /**
-   * Called at regular intervals. Pings the peer, or closes the connection when it was silent for too long or the peer's
-   * certificate has expired. If this process was `heldUp`, it could not hear the peer, and the silence counts from now.
+   * Called at regular intervals. Pings the peer, or closes the connection if the peer has been silent for too
+   * long or its certificate has expired. `heldUp` means that this process was suspended or blocked and could
+   * not receive anything. The timeouts then start again from now.
    */
   tick(heldUp: boolean): void {
     if (this.#connection === undefined || this.#present === undefined) return;
@@ -232,13 +246,19 @@ export class Link {
     this.#flush();
   }
 
-  /** Resolves when all messages are acknowledged, or the peer is not known. */
+  /**
+   * Resolves when all messages are acknowledged. Resolves immediately if the peer has never connected or is
+   * lost.
+   */
   settled(): Promise<void> {
     if (this.#outbox.empty || this.#known === undefined) return Promise.resolve();
     return new Promise((resolve) => this.#settling.push(resolve));
   }
 
-  /** Tells the peer that this party leaves, and ends the link. Resolves when its connection is closed. */
+  /**
+   * Notifies the peer that this party is shutting down, and ends the link. Resolves when the connection is
+   * closed.
+   */
   async leave(error: MpcError): Promise<void> {
     clearTimeout(this.#goneTimer);
     const connection = this.#release();
@@ -272,12 +292,15 @@ export class Link {
       case 'bye':
         this.#left(connection);
         break;
-      case 'hello': // The decoder lets none through after the first frame.
+      case 'hello': // This cannot happen, because the decoder accepts a hello only as the first frame.
         break;
     }
   }
 
-  /** The peer has acknowledged `count` more messages, or some that it cannot have received. */
+  /**
+   * Handles an acknowledgement of `count` more messages. `count` is undefined if the peer has acknowledged
+   * messages that it cannot have received.
+   */
   #acknowledged(connection: Connection, count: number | undefined): void {
     if (count === undefined) this.#refuse(connection, 'inconsistent');
     else if (count > 0) this.#acknowledgedAt = performance.now();
@@ -285,7 +308,8 @@ export class Link {
   }
 
   #receiveMessage(connection: Connection, number: number, body: Uint8Array): void {
-    // Only a faulty peer does that: TLS keeps the order, and each connection continues after the last message received.
+    // Only a misbehaving peer skips or repeats a number. TLS preserves the order, and each connection
+    // continues after the last message that was received.
     if (number !== this.#received + 1) {
       this.#refuse(connection, 'inconsistent');
       return;
@@ -312,7 +336,7 @@ export class Link {
     connection.destroy(reason);
   }
 
-  /** The peer has left. Its process cannot come back, but a later one can. */
+  /** Handles the peer's `bye`. The same process may not connect again, but a new process of the peer may. */
   #left(connection: Connection): void {
     if (this.#known !== undefined) this.#retire(this.#known);
     connection.destroy('the peer has left');
@@ -321,7 +345,7 @@ export class Link {
     this.note('the peer has ended');
   }
 
-  /** Forgets the present connection, and returns it. */
+  /** Forgets the current connection, and returns it. */
   #release(): Connection | undefined {
     const connection = this.#connection;
     this.#connection = undefined;
@@ -343,7 +367,10 @@ export class Link {
     this.#events.changed();
   }
 
-  /** Gives up a peer that may still run and come back. So this side changes its incarnation. */
+  /**
+   * Declares the peer lost. The peer may still be running and reconnect, so this side changes its incarnation
+   * to show the peer that the state was dropped.
+   */
   #giveUp(message: string): void {
     this.#incarnation = randomBytes(INCARNATION_BYTES);
     this.#lose(
@@ -352,14 +379,14 @@ export class Link {
     );
   }
 
-  /** More waits for the peer than it may cost this party. */
+  /** Whether the messages that are queued for the peer exceed the memory limit. */
   get #isOverfull(): boolean {
     return this.#outbox.bytes > this.#limits.queuedBytes;
   }
 
   /**
-   * Gives up a peer that does not acknowledge what it is sent. It could otherwise ask for answers until this party has no
-   * memory left, and hold up every operation that waits for it.
+   * Declares a peer lost because it does not acknowledge messages. Such a peer could otherwise request
+   * answers until this party runs out of memory, and block every operation that waits for it.
    */
   #giveUpUnresponsive(): void {
     if (this.#connection !== undefined) this.#refuse(this.#connection, 'unacknowledged');
@@ -370,7 +397,7 @@ export class Link {
     this.#retired = [...this.#retired, toHex(incarnation)].slice(-RETIRED);
   }
 
-  /** Forgets the peer's incarnation and all unfinished messages, and reports the loss. */
+  /** Forgets the peer's incarnation, drops all unacknowledged messages, and reports the loss. */
   #lose(message: string, hint: string): void {
     const error = new MpcError('PEER_LEFT', message, { hint, culprits: [this.peer] });
     const wasUp = this.up;
@@ -393,8 +420,8 @@ export class Link {
   }
 
   /**
-   * Flushes in a microtask, so that messages sent together leave in one write. `process.nextTick` would be too late: the sender
-   * would compute its next round first, while the peer waits.
+   * Flushes in a microtask, so that messages which are sent together go into one write. `process.nextTick`
+   * would be too late: the sender would first compute its next protocol round, while the peer waits.
    */
   #flushSoon(): void {
     if (this.#flushing || this.#connection === undefined) return;
@@ -405,7 +432,7 @@ export class Link {
     });
   }
 
-  /** Writes what is due until the socket is full. The rest stays in the outbox. */
+  /** Writes pending frames until the socket's buffer is full. The remaining messages stay in the outbox. */
   #flush(): void {
     const connection = this.#connection;
     if (connection === undefined || !connection.writable) return;

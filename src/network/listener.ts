@@ -1,8 +1,8 @@
 /**
  * The listening side: accepts TLS connections on this party's port.
  *
- * Until a connection is identified it belongs to a stranger: see strangers.ts. The connection of a party is identified within
- * milliseconds.
+ * Until a connection is authenticated, the limits of {@link Strangers} apply to it. A connection from a party
+ * is authenticated within milliseconds.
  */
 import type { AddressInfo, Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket, type TlsOptions } from 'node:tls';
@@ -16,7 +16,7 @@ export interface ListenAddress {
   readonly port: number;
 }
 
-/** `host:port`, with brackets around an IPv6 host. */
+/** Formats an address as `host:port`, with brackets around an IPv6 host. */
 export const formatAddress = ({ host, port }: ListenAddress): string =>
   host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 
@@ -25,7 +25,10 @@ export class Listener {
   readonly #logger: TransportLogger;
   readonly #strangers: Strangers;
 
-  /** `admit` resolves when a connection is known to be a party's. Otherwise it ends the connection and rejects. */
+  /**
+   * `admit` must resolve once it has authenticated a connection as a party's. Otherwise it must end the
+   * connection and reject.
+   */
   constructor(
     tls: TlsOptions,
     limits: TransportLimits,
@@ -73,12 +76,12 @@ export class Listener {
     });
   }
 
-  /** Uses `tls` from now on. */
+  /** Uses the options `tls` for new connections. */
   renew(tls: TlsOptions): void {
     this.#server.setSecureContext(tls);
   }
 
-  /** Drops the connections that are not identified yet. */
+  /** Drops the connections that are not authenticated yet. */
   dropStrangers(reason: string): void {
     this.#strangers.dropAll(reason);
   }
@@ -87,7 +90,7 @@ export class Listener {
     return (this.#server.address() as AddressInfo).port;
   }
 
-  /** Stops listening, and drops all strangers. Connections of parties stay. */
+  /** Stops listening, and drops all unauthenticated connections. The connections of parties stay open. */
   close(): void {
     this.#server.close();
     this.#strangers.close();

@@ -1,23 +1,26 @@
-/** What is logged, and how much of it. */
+/** The logger interface, and a wrapper that limits how many lines are logged. */
 import type { PartyName } from '../core/errors.js';
 import { Throttle } from './throttle.js';
 
-/** The only fields that are logged. Reasons are texts of this program or error codes, never text from a peer. */
+/**
+ * The only fields that are logged. A reason is an error code or a text of ecdsa-mpc itself, and never text
+ * from a peer.
+ */
 export interface LogFields {
   readonly peer?: PartyName;
-  /** The socket whose programs have caused the line. */
+  /** The endpoint whose clients caused the line. */
   readonly door?: string | undefined;
   readonly address?: string;
   readonly reason?: string;
-  /** How many such lines this one stands for, if more than one. */
+  /** The number of similar lines that this line summarises, if more than one. */
   readonly count?: number;
-  /** Of a request that a client of the daemon made. */
+  /** For a line about a client's API call: the client's name. The next four fields describe the call. */
   readonly client?: string | undefined;
   readonly method?: string;
   readonly path?: string;
   readonly status?: number;
   readonly millis?: number;
-  /** Where an error of this program came from. */
+  /** Further information about an error, such as its stack trace or its hint. */
   readonly detail?: string | undefined;
 }
 
@@ -33,8 +36,10 @@ const LEFT_OUT =
   'further lines are left out for up to five minutes; `ecdsa-mpc history` has every refusal by a rule or an approver';
 
 /**
- * Writes to `logger`, within limits for each level, peer, endpoint and message. Lines of level `debug` are not limited: somebody has
- * asked for them. A endpoint says at once that it has reached its limit, since the users of its programs look here for reasons.
+ * Returns a logger that writes to `logger`, with a rate limit for each combination of level, peer, endpoint
+ * and message. Lines of level `debug` are not limited, because the operator has asked for them. When an
+ * endpoint reaches its limit, that is logged immediately, because the users of its clients look in this log
+ * for the reasons of failures.
  */
 export function limitedLogger(logger: TransportLogger): TransportLogger {
   type Line = readonly [level: 'info' | 'warn' | 'error', fields: LogFields, message: string];

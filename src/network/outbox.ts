@@ -1,11 +1,17 @@
-/** Messages to one peer, numbered from 1 and kept until the peer acknowledges them. Knows no sockets. */
+/**
+ * The queue of messages to one peer. They are numbered from 1, and kept until the peer acknowledges them. The
+ * queue does no I/O.
+ */
 
 export interface NumberedMessage {
   readonly number: number;
   readonly body: Uint8Array;
 }
 
-/** What Node.js needs for a small array besides its bytes. Counted, because a peer can cause very many small messages. */
+/**
+ * The memory that Node.js needs for a small array in addition to its contents. It is counted because a peer
+ * can cause a very large number of small messages.
+ */
 const OVERHEAD_BYTES = 512;
 
 const cost = (body: Uint8Array): number => body.length + OVERHEAD_BYTES;
@@ -15,10 +21,10 @@ export class Outbox {
   #bodies: Uint8Array[] = [];
   #bytes = 0;
   #acknowledged = 0;
-  /** Number of the last message that the present connection has been given. */
+  /** The number of the last message that was handed to the current connection. */
   #taken = 0;
 
-  /** Every message is acknowledged. */
+  /** Whether every message has been acknowledged. */
   get empty(): boolean {
     return this.#bodies.length === 0;
   }
@@ -33,7 +39,7 @@ export class Outbox {
     this.#bytes += cost(body);
   }
 
-  /** The next message for the present connection. Each call returns a later one. */
+  /** Returns the next message to write to the current connection, or undefined if all have been taken. */
   take(): NumberedMessage | undefined {
     const body = this.#bodies[this.#taken - this.#acknowledged];
     if (body === undefined) return undefined;
@@ -42,8 +48,8 @@ export class Outbox {
   }
 
   /**
-   * Removes all messages up to `number`. Returns how many, or `undefined`, and changes nothing, if the peer cannot have
-   * received them.
+   * Removes all messages up to `number`, and returns how many were removed. Returns undefined and changes
+   * nothing if `number` is below an earlier acknowledgement, or names a message that was never sent.
    */
   acknowledge(number: number): number | undefined {
     if (number < this.#acknowledged || number > this.#taken) return undefined;
@@ -53,7 +59,10 @@ export class Outbox {
     return gone.length;
   }
 
-  /** Starts a new connection: all messages after `number` are sent again. Returns false if the peer cannot have received those before. */
+  /**
+   * Prepares for a new connection, on which all messages after `number` are sent again. Returns false if
+   * `number` is not a valid acknowledgement.
+   */
   resume(number: number): boolean {
     if (this.acknowledge(number) === undefined) return false;
     this.#taken = this.#acknowledged;

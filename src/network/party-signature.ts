@@ -1,4 +1,7 @@
-/** Signatures with a party's TLS key, which any peer can relay: docs/security/protocol.md §12. */
+/**
+ * Creates and verifies signatures with a party's TLS key. Any peer can relay such a signature
+ * (docs/security/protocol.md §12).
+ */
 import {
   constants,
   type KeyObject,
@@ -16,21 +19,32 @@ import { fingerprintOf, judgeCertificate, type KnownParty } from './certificate.
 export const partySignatureSchema = partySignature;
 export type PartySignature = z.output<typeof partySignature>;
 
-/** `replaced`: the cluster's CA issued the certificate to that party, but it has expired, or the party now has another. */
+/**
+ * The result of verifying a party signature. `replaced` means that the cluster's CA issued the certificate to
+ * that party, but the certificate has expired or the party uses another one.
+ */
 export type SignatureStatus = 'current' | 'replaced' | 'invalid';
 
 export interface PartyIdentity {
-  /** `digest` is a hash whose label says what is signed. */
+  /** Signs `digest`, which must be a hash with a label that identifies the type of the signed data. */
   readonly sign: (digest: Uint8Array) => PartySignature;
-  /** Checks that `signature.party` has signed. The caller checks that this is the right party. */
+  /**
+   * Checks that `signature.party` has signed `digest`. The caller must check that this is the expected party.
+   */
   readonly verify: (signature: PartySignature, digest: Uint8Array) => SignatureStatus;
 }
 
-/** The key signs nothing else that begins like this: a TLS 1.3 handshake begins with 64 spaces, and a CSR with the byte 0x30. */
+/**
+ * Returns the bytes that are signed. The prefix separates them from everything else that the TLS key signs: a
+ * TLS 1.3 handshake signature begins with 64 spaces, and a CSR with the byte 0x30.
+ */
 const messageOf = (party: PartyName, digest: Uint8Array): Buffer =>
   Buffer.concat([Buffer.from(`ecdsa-mpc party signature 1\0${party}\0`), digest]);
 
-/** RSA uses PSS, as in TLS 1.3. EdDSA has its own hash function. */
+/**
+ * Returns the signing parameters for a key. RSA uses PSS, as in TLS 1.3. EdDSA takes no hash name, because it
+ * has its own hash function.
+ */
 function schemeOf(key: KeyObject): [hash: string | null, key: SignKeyObjectInput] {
   if (!key.asymmetricKeyType?.startsWith('rsa'))
     return [key.asymmetricKeyType === 'ec' ? 'sha256' : null, { key }];
@@ -52,7 +66,10 @@ export function partySigner(
   });
 }
 
-/** The attached certificate, if it names the party and its key has signed `digest`. Its issuer is not checked. */
+/**
+ * Returns the attached certificate if it names the party and its key has signed `digest`, and otherwise
+ * undefined. The issuer is not checked.
+ */
 export function signingCertificate(signed: PartySignature, digest: Uint8Array): X509Certificate | undefined {
   try {
     const certificate = new X509Certificate(Buffer.from(signed.certificate, 'base64url'));
@@ -66,7 +83,7 @@ export function signingCertificate(signed: PartySignature, digest: Uint8Array): 
     );
     return isSigned ? certificate : undefined;
   } catch {
-    // OpenSSL cannot decode the certificate, or its key cannot sign.
+    // OpenSSL cannot decode the certificate, or its key is not a valid signing key.
     return undefined;
   }
 }

@@ -1,6 +1,9 @@
-/** Why a connection is refused. Both sides show the reason to their users. */
+/** The reasons for refusing a connection. Both sides show the reason to their users. */
 
-/** The key travels in a `refusal` frame. `certificate` is what the reader's side calls the certificate that is refused. */
+/**
+ * Returns the text for each refusal. Only the property name is sent in a `refusal` frame. `certificate` is
+ * the phrase that refers to the refused certificate, which depends on the side that shows the text.
+ */
 const textsOf = (certificate: string) =>
   ({
     tls: 'not TLS 1.3 with the ecdsa-mpc protocol',
@@ -30,16 +33,16 @@ export type Refusal = keyof typeof REFUSALS;
 
 export const encodeRefusal = (refusal: Refusal): Uint8Array => new Uint8Array(Buffer.from(refusal, 'latin1'));
 
-/** The refusal in the body of a `refusal` frame, or `undefined` when this version does not know it. */
+/** Decodes the body of a `refusal` frame. Returns undefined if this version does not know the refusal. */
 export function decodeRefusal(body: Uint8Array): Refusal | undefined {
   const text = Buffer.from(body).toString('latin1');
   return Object.hasOwn(REFUSALS, text) ? (text as Refusal) : undefined;
 }
 
-/** What the user of this party reads when it refuses a peer. */
+/** Returns the text that this party shows when it refuses a peer. */
 export const refusalOfPeer = (refusal: Refusal): string => textsOf('its certificate')[refusal];
 
-/** What the user of this party reads when a peer refuses it. */
+/** Returns the text that this party shows when a peer refuses it. */
 export function refusalByPeer(refusal: Refusal | undefined): string {
   const reason =
     refusal === undefined ? 'for an unknown reason' : textsOf("this party's certificate")[refusal];

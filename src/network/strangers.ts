@@ -1,7 +1,8 @@
 /**
- * Incoming connections of which nobody knows yet whose they are. Each has a fixed time, and their number is limited. When
- * there are too many, the oldest one from the most frequent address is dropped. So a flood pushes out itself, and a connection
- * that is identified soon gets through.
+ * Limits incoming connections that are not authenticated yet. Each has a time limit, and their number is
+ * limited. When there are too many, the oldest connection from the address with the most connections is
+ * dropped. A flood therefore evicts its own connections, and a client that authenticates quickly still gets
+ * through.
  */
 import type { Socket } from 'node:net';
 
@@ -14,33 +15,36 @@ interface Stranger {
 }
 
 export interface StrangersOptions {
-  /** How many there may be. */
+  /** The maximum number of unauthenticated connections. */
   readonly most: number;
-  /** How long each may take until it is identified. */
+  /** How long a connection may take to authenticate. */
   readonly millis: number;
-  /** Told of each connection that has ended or was dropped before it was identified. */
+  /** Called for each connection that was closed or dropped before it was authenticated. */
   readonly dropped?: (address: string, reason: string) => void;
 }
 
-/** Names a connection. A TCP socket and the TLS socket over it have the same name. */
+/**
+ * Returns a string that identifies a connection. It is the same for a TCP socket and for the TLS socket on
+ * top of it.
+ */
 export const connectionName = (socket: Socket): string =>
   [socket.localAddress, socket.localPort, socket.remoteAddress, socket.remotePort].join(' ');
 
 export class Strangers {
   readonly #options: StrangersOptions;
-  /** By {@link connectionName}, oldest first. */
+  /** The connections by {@link connectionName}, oldest first. */
   readonly #strangers = new Map<string, Stranger>();
 
   constructor(options: StrangersOptions) {
     this.#options = options;
   }
 
-  /** `millis` is the time of this connection, from now on. */
+  /** Starts to track a new connection, which must authenticate within `millis` milliseconds. */
   add(socket: Socket, millis: number = this.#options.millis): void {
     const name = connectionName(socket);
     const { remoteAddress: address } = socket;
     if (address === undefined || socket.destroyed) {
-      socket.destroy(); // It is closed already.
+      socket.destroy(); // The socket is already closed.
       return;
     }
     this.#forget(name);
@@ -53,12 +57,12 @@ export class Strangers {
     if (this.#strangers.size > this.#options.most) this.#makeRoom();
   }
 
-  /** It is known now whose this connection is. */
+  /** Stops tracking a connection, because it has been authenticated. */
   identified(name: string): void {
     this.#forget(name);
   }
 
-  /** Notes why this connection is going to end. */
+  /** Stores the reason that is reported when this connection closes. */
   blame(name: string, reason: string): void {
     const stranger = this.#strangers.get(name);
     if (stranger !== undefined) stranger.reason = reason;
@@ -68,7 +72,7 @@ export class Strangers {
     for (const name of [...this.#strangers.keys()]) this.#drop(name, reason);
   }
 
-  /** Drops all, and tells nobody. */
+  /** Drops all connections without reporting them. */
   close(): void {
     for (const name of [...this.#strangers.keys()]) this.#forget(name)?.socket.destroy();
   }
@@ -84,7 +88,7 @@ export class Strangers {
     if (most?.[0] !== undefined) this.#drop(most[0], 'pushed out by newer connections');
   }
 
-  /** Drops a connection, for `reason` or the one noted before. */
+  /** Drops a connection, and reports `reason`, or the stored reason if none is given. */
   #drop(name: string, reason?: string): void {
     const stranger = this.#forget(name);
     if (stranger === undefined) return;

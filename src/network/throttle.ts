@@ -1,39 +1,41 @@
 /**
- * Limits the lines that others can cause, so that nobody can fill a disk. Of each kind, some are written at once. Of the
- * others only the latest is, when the time is over, with their number.
+ * Limits the log lines that others can cause, so that nobody can fill the disk. In each time window, the
+ * first few lines of each category are written immediately. The rest are held back. At the end of the window,
+ * only the latest of them is written, together with their count.
  */
 
 export interface ThrottleLimits {
-  /** How many of a kind are written at once within `millis`. */
+  /** How many items of a category are written immediately within a window of `millis` milliseconds. */
   readonly atOnce: number;
   readonly millis: number;
 }
 
-/** Some megabytes a day from a peer that does its worst. */
+/** With these limits, a malicious peer can cause at most a few megabytes of output a day. */
 const DEFAULT_LIMITS: ThrottleLimits = { atOnce: 10, millis: 300_000 };
 
 interface Kind<T> {
   written: number;
-  /** The latest that was held back, and how many were. */
+  /** The latest item that was held back. */
   latest?: T;
+  /** The number of items that were held back. */
   held: number;
 }
 
 export class Throttle<T> {
   readonly #write: (item: T, count: number) => void;
   readonly #limits: ThrottleLimits;
-  /** The kinds of which something was written lately. */
+  /** The categories that have an open time window, by name. */
   readonly #kinds = new Map<string, Kind<T>>();
 
-  /** `write` is given an item and how many it stands for, itself included. */
+  /** `write` is called with an item and the number of items that it represents, including itself. */
   constructor(write: (item: T, count: number) => void, limits = DEFAULT_LIMITS) {
     this.#write = write;
     this.#limits = limits;
   }
 
   /**
-   * Writes `item` now, or holds it back. There must be a limited number of kinds. `full` is called if the item is the first
-   * of its kind and time that is held back.
+   * Writes `item` now, or holds it back. `name` is its category, and the caller must keep the number of
+   * categories bounded. `full` is called for the first item of a category that is held back in a time window.
    */
   push(name: string, item: T, full?: () => void): void {
     const kind = this.#kinds.get(name) ?? this.#begin(name);

@@ -2,8 +2,15 @@
  * The network of a party: one long-lived TLS 1.3 connection to each peer. Implements `Network` of
  * protocol/session/network.ts.
  *
- * In each pair the party with the later name dials, and dials again after a loss. The other one waits. The last party
- * listens as well although nobody dials it, so that a second process of it finds the address in use.
+ * In each pair of parties, the one whose name sorts later dials, and dials again when the connection is lost.
+ * The other one listens. The party whose name sorts last also listens, although nobody dials it, so that a
+ * second process of that party finds the address in use.
+ *
+ * This folder contains the transport between parties. `dialler.ts` and `listener.ts` open connections, and
+ * `handshake.ts` authenticates them with `certificate.ts` and `hello.ts`. `link.ts` and `outbox.ts` deliver
+ * messages reliably across reconnections, on top of `connection.ts` and `frame.ts`. `party-signature.ts`
+ * signs statements with the TLS key. The folder also has helpers for logging and for limiting connections,
+ * which the endpoints use too.
  */
 import { constants, X509Certificate } from 'node:crypto';
 import { EventEmitter, once } from 'node:events';
@@ -28,7 +35,7 @@ import type { TransportLogger } from './log.js';
 
 export interface TransportParty extends KnownParty, ListenAddress {}
 
-/** The certificate of the cluster's CA, and this party's certificate and key. PEM. */
+/** The certificate of the cluster's CA, and this party's certificate and key, all in PEM format. */
 export interface TlsFiles {
   readonly ca: string | Buffer;
   readonly cert: string | Buffer;
@@ -43,16 +50,16 @@ export interface TransportOptions extends TlsFiles {
   readonly limits?: Partial<TransportLimits>;
 }
 
-/** The present state of the link to one peer. */
+/** The current state of the connection to one peer. */
 export interface PeerFacts {
   readonly up: boolean;
-  /** What is known about why the link is not up. */
+  /** The reason why the peer is not connected. Undefined while it is connected. */
   readonly problem: string | undefined;
-  /** Measured on the present connection. */
+  /** The latest round-trip time on the current connection. */
   readonly roundTripMillis: number | undefined;
-  /** When the present connection was made. */
+  /** When the current connection was established. */
   readonly connectedSince: Date | undefined;
-  /** What the peer showed on the present connection. */
+  /** The certificate that the peer presented on the current connection. */
   readonly certificate: ShownCertificate | undefined;
 }
 
@@ -94,8 +101,9 @@ export class TlsTransport implements Network {
   }
 
   /**
-   * Listens on this party's address. Links are made after the first {@link subscribe}, so that no message comes before
-   * there is a handler. Throws `PORT` when the address cannot be listened on, and `CERTIFICATE` when TLS refuses the files.
+   * Starts to listen on this party's address. Connections are established only after the first
+   * {@link subscribe}, so that no message arrives before there is a handler. Throws `PORT` if it is not
+   * possible to listen on the address, and `CERTIFICATE` if TLS refuses the files.
    */
   static async start(options: TransportOptions): Promise<TlsTransport> {
     const transport = new TlsTransport(options);
@@ -107,17 +115,17 @@ export class TlsTransport implements Network {
     return this.#parties.map(({ name }) => name);
   }
 
-  /** The port that is listened on. */
+  /** The port on which this party listens. */
   get port(): number {
     return this.#listener.port;
   }
 
-  /** Peers whose link is not up, in cluster order. */
+  /** The peers that are not connected, in cluster order. */
   get missing(): readonly PartyName[] {
     return this.parties.filter((name) => name !== this.self && !this.#link(name).up);
   }
 
-  /** For each missing peer, what is known of the reason. */
+  /** The reason why each missing peer is not connected, as far as it is known. */
   get problems(): Readonly<Record<PartyName, string>> {
     return Object.fromEntries(this.missing.map((peer) => [peer, this.#link(peer).problem ?? NO_CONNECTION]));
   }
@@ -139,9 +147,10 @@ export class TlsTransport implements Network {
   }
 
   /**
-   * Uses new `files` for all handshakes, and replaces the present connections. No message is lost, and no operation
-   * notices. Resolves when all connections of the earlier files are closed. Throws `CERTIFICATE` and changes nothing when
-   * TLS refuses the files. Throws `INTERRUPTED` once this side closes.
+   * Uses the new `files` for all handshakes, and replaces the current connections. No message is lost, and
+   * running operations are not affected. Resolves when all connections that used the old files are closed.
+   * Throws `CERTIFICATE` and changes nothing if TLS refuses the files. Throws `INTERRUPTED` after
+   * {@link close} has been called.
    */
   async renew(files: TlsFiles): Promise<void> {
     if (this.#closing !== undefined) throw closedError();
@@ -155,9 +164,10 @@ export class TlsTransport implements Network {
   }
 
   /**
-   * Uses `parties` from now on: the present ones, whose addresses and fingerprints may be others, and further ones. Only
-   * connections to peers with another fingerprint are replaced; resolves when the earlier ones are closed. Throws
-   * `INTERRUPTED` once this side closes.
+   * Replaces the list of parties. The new list must contain all current parties, whose addresses and
+   * fingerprints may change, and it may add parties. Only the connections to peers with a changed fingerprint
+   * are replaced. Resolves when these old connections are closed. Throws `INTERRUPTED` after {@link close}
+   * has been called.
    */
   async change(parties: readonly TransportParty[]): Promise<void> {
     if (this.#closing !== undefined) throw closedError();
@@ -171,8 +181,9 @@ export class TlsTransport implements Network {
   }
 
   /**
-   * Queues a message of 1 to {@link MAX_MESSAGE_BYTES} bytes for `to`, and keeps it until the peer has acknowledged it.
-   * Rejects with `PEER_LEFT` while the peer is lost, and with `INTERRUPTED` once this side closes.
+   * Queues a message of 1 to {@link MAX_MESSAGE_BYTES} bytes for `to`, and keeps it until the peer has
+   * acknowledged it. Rejects with `PEER_LEFT` while the peer is lost, and with `INTERRUPTED` after
+   * {@link close} has been called.
    */
   send(to: PartyName, bytes: Uint8Array): Promise<void> {
     invariant(bytes.length >= 1 && bytes.length <= MAX_MESSAGE_BYTES, `a message of ${bytes.length} bytes`);
@@ -186,15 +197,15 @@ export class TlsTransport implements Network {
     return () => this.#handlers.delete(handler);
   }
 
-  /** Calls `listener` each time a link goes up or down, until the returned function is called. */
+  /** Calls `listener` each time a peer connects or disconnects, until the returned function is called. */
   watch(listener: (peer: PartyName, up: boolean) => void): () => void {
     this.#events.on('link', listener);
     return () => this.#events.off('link', listener);
   }
 
   /**
-   * Resolves when the links to all `peers` are up. Rejects with the signal's reason, and with `DISAGREEMENT` when a peer
-   * runs another version.
+   * Resolves when all `peers` are connected. Rejects with the signal's reason, and with `DISAGREEMENT` if a
+   * peer runs another version.
    */
   async ready(signal: AbortSignal, peers = this.parties): Promise<void> {
     invariant(this.#started, 'subscribe before waiting for the peers');
@@ -202,15 +213,16 @@ export class TlsTransport implements Network {
       throwIfAborted(signal);
       if (this.#closing !== undefined) throw closedError();
       for (const { disagreement } of this.#links.values()) if (disagreement !== undefined) throw disagreement;
-      // An abort ends the wait, too. The reason is thrown above.
+      // An abort also ends this wait. Its reason is thrown at the top of the loop.
       await once(this.#events, 'change', { signal }).catch(() => {});
     }
   }
 
   /**
-   * Waits up to `withinMillis` until queued messages are acknowledged, tells the peers that this party leaves, and closes
-   * everything. Nothing keeps the process alive afterwards. A party that has finished can wait for a link that is down; one
-   * that was interrupted cannot.
+   * Waits up to `withinMillis` until queued messages are acknowledged, notifies the peers that this party is
+   * shutting down, and closes everything. Nothing keeps the process alive afterwards. A party that has
+   * finished its work can pass a long time, to wait for a disconnected peer. An interrupted party should pass
+   * a short one.
    */
   close(withinMillis = this.#limits.closeMillis): Promise<void> {
     this.#closing ??= this.#close(withinMillis);
@@ -243,7 +255,7 @@ export class TlsTransport implements Network {
     dialler.run().catch((cause) => this.#logger.error({ reason: String(cause) }, 'dialling ended by a bug'));
   }
 
-  /** Replaces the list of parties, and begins to link with those that are new in it. */
+  /** Replaces the list of parties, and starts to connect to the new ones. */
   #list(parties: readonly TransportParty[]): void {
     const isKept = [...this.#links.keys()].every((peer) => parties.some(({ name }) => name === peer));
     invariant(isKept, 'a party was removed while this one runs');
@@ -265,7 +277,10 @@ export class TlsTransport implements Network {
     return { host, port, tls: this.#tls.dialling };
   }
 
-  /** Has all handshakes under way begin anew: they may have been judged by what was in force before. */
+  /**
+   * Aborts all handshakes in progress, so that they start again. Their certificates may have been checked
+   * against the old files or the old list of parties.
+   */
   #restartHandshakes(reason: string): void {
     this.#listener.dropStrangers(reason);
     for (const dialler of this.#diallers) dialler.restart(reason);
@@ -278,7 +293,7 @@ export class TlsTransport implements Network {
 
   #tick(): void {
     const now = performance.now();
-    // The machine was suspended, or a computation took long.
+    // A tick this late means that the machine was suspended, or that a long computation blocked the process.
     const heldUp = now - this.#tickedAt > 2 * this.#limits.pingMillis;
     this.#tickedAt = now;
     for (const link of this.#links.values()) link.tick(heldUp);
@@ -292,7 +307,10 @@ export class TlsTransport implements Network {
     });
   }
 
-  /** Calls all handlers. The bug of one that throws must not break the links of the others. */
+  /**
+   * Calls all handlers. An exception is only logged, so that a bug in one handler does not break the
+   * connections for the others.
+   */
   #tell(what: (handler: NetworkHandler) => void): void {
     if (this.#closing !== undefined) return;
     for (const handler of [...this.#handlers]) {
@@ -323,7 +341,7 @@ export class TlsTransport implements Network {
     return link;
   }
 
-  /** Takes over an incoming TLS connection if it is a party's, and drops it otherwise. */
+  /** Accepts an incoming TLS connection if it comes from a party, and drops it otherwise. */
   async #admit(socket: TLSSocket): Promise<void> {
     if (!this.#started) {
       socket.destroy();
@@ -333,18 +351,20 @@ export class TlsTransport implements Network {
   }
 }
 
-/** What is kept of the files in use. */
+/** The data that is kept from the current TLS files. */
 interface UsedTls {
   readonly dialling: ConnectionOptions;
   readonly authorities: readonly X509Certificate[];
 }
 
 /**
- * Calls `use` with the options for listening, and with those for dialling and the CA's certificate. In both roles OpenSSL
- * checks the peer's certificate against the cluster's CA alone, and {@link judgePeer} acts on the result.
+ * Calls `use` with the TLS options for listening, and with the options for dialling and the CA certificates.
+ * In both roles, OpenSSL checks the peer's certificate against the cluster's CA only, and {@link judgePeer}
+ * acts on the result.
  *
- * The key must stay nowhere but in OpenSSL's contexts. A server keeps the options that it was given, so it gets a copy of
- * the key, which is wiped once the context is made. Throws `CERTIFICATE` when TLS refuses the files, before it calls `use`.
+ * The private key must not stay in memory outside of OpenSSL's contexts. A server keeps the options that it
+ * was given, so it gets a copy of the key, which is wiped once the context has been created. Throws
+ * `CERTIFICATE`, before calling `use`, if TLS refuses the files.
  */
 function withTls<T>(files: TlsFiles, use: (listening: TlsOptions, tls: UsedTls) => T): T {
   const key = Buffer.from(files.key);
@@ -364,7 +384,7 @@ function withTls<T>(files: TlsFiles, use: (listening: TlsOptions, tls: UsedTls) 
       secureContext: contextOf(listening),
       ALPNProtocols: listening.ALPNProtocols,
       rejectUnauthorized: false,
-      // The names are judged with everything else, in the same way on both sides.
+      // Skip Node's host name check. `judgePeer` checks the names later, in the same way on both sides.
       checkServerIdentity: () => undefined,
     };
     const authorities =

@@ -1,8 +1,8 @@
 import type { Writable } from 'node:stream';
 
 /**
- * Holds back what is written to `stream` until the events that are being handled now are done. Then it leaves in one piece, which
- * wakes its reader once. Ending the stream sends it at once.
+ * Buffers all writes to `stream` until the current turn of the event loop is over. They are then sent in one
+ * piece, so that the reader is woken only once. Ending the stream sends the buffered data immediately.
  */
 export function writeTogether(stream: Writable): void {
   if (stream.writableCorked > 0) return;

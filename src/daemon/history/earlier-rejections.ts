@@ -1,15 +1,18 @@
-/** Remembers the messages that people have rejected, so that an asker cannot try them on other people unnoticed. */
+/**
+ * Remembers the messages that approvers have rejected, so that a requester cannot submit them again to other
+ * approvers unnoticed.
+ */
 import { z } from 'zod';
 import type { Journal, Table } from '../../storage/journal/journal.js';
 
-/** So many messages are remembered: the newest ones. */
+/** The maximum number of rejected messages that are remembered. The oldest are dropped first. */
 export const MAX_REJECTED_MESSAGES = 20_000;
 
-/** A request is shown with at most so many earlier rejections. */
+/** The maximum number of earlier rejections that are shown with a request. */
 const SHOWN = 3;
 
 export const earlierRejectionSchema = z.strictObject({
-  /** The request that was rejected. */
+  /** The id of the request that was rejected. */
   id: z.string(),
   person: z.string(),
   /** When this party learned of the rejection. */
@@ -18,19 +21,25 @@ export const earlierRejectionSchema = z.strictObject({
 });
 export type EarlierRejection = z.output<typeof earlierRejectionSchema>;
 
-/** The key of a request, and its messages as the audit log names them. */
+/**
+ * The key id of a request, and its messages as the audit log lists them: one line each, with the message type
+ * first and the hash second.
+ */
 interface Messages {
   readonly key?: string | undefined;
   readonly items?: readonly string[] | undefined;
 }
 
-/** The same bytes are the same message, also as another kind or for another derived key. */
+/**
+ * Returns one table key for each message, made of the key id and the message hash. The same bytes therefore
+ * match even under another message type or derivation path.
+ */
 const tableKeys = ({ key, items = [] }: Messages): string[] =>
   items.map((item) => `${key} ${item.split(' ')[1]}`);
 
 export class EarlierRejections {
   readonly #table: Table<EarlierRejection>;
-  /** The keys of the table, the oldest first. */
+  /** The keys of the table, oldest first. */
   readonly #keys: Set<string>;
 
   constructor(
@@ -41,10 +50,11 @@ export class EarlierRejections {
     this.#keys = new Set(this.#table.keys());
   }
 
-  /** Takes the place of older rejections of the same messages. */
+  /** Stores a rejection for each of the messages. It replaces any older rejection of the same message. */
   add(rejected: Messages, rejection: EarlierRejection): void {
     for (const key of tableKeys(rejected)) {
-      // A request that two people reject, or that is rejected again after a restart, keeps its first rejection.
+      // If a second approver rejects the same request, or it is rejected again after a restart, keep the
+      // first rejection.
       if (this.#table.get(key)?.id === rejection.id) continue;
       if (this.#keys.delete(key)) this.#table.delete(key);
       this.#table.put(key, rejection);
@@ -57,7 +67,10 @@ export class EarlierRejections {
     }
   }
 
-  /** Rejections of other requests that had a message of the request `id`, the newest first; `undefined` when there is none. */
+  /**
+   * Returns the rejections of other requests that contained one of the messages of request `id`, newest
+   * first. Returns undefined if there are none.
+   */
   of(id: string, messages: Messages): EarlierRejection[] | undefined {
     if (this.#keys.size === 0) return undefined;
     const found = new Map<string, EarlierRejection>();

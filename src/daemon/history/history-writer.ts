@@ -1,6 +1,11 @@
 /**
- * Writes the history of a daemon, a moment after the audit log on the disk has the ends of requests. Nothing waits for the
- * history, and nothing fails because of it: after a fault the writer begins again at the newest line in the files.
+ * Writes the history files. A request is added shortly after the audit record of its final state has reached
+ * the disk. No operation waits for the history or fails because of it. After an error, the writer starts
+ * again from the newest line in the files.
+ *
+ * This folder holds what a daemon remembers about past requests in addition to the audit log: the history
+ * files (here), the messages that approvers decided on (`kept-requests.ts`), and the messages that they
+ * rejected (`earlier-rejections.ts`). `remember.ts` feeds the last two.
  */
 import { setImmediate } from 'node:timers/promises';
 import type { Clock } from '../../core/clock.js';
@@ -12,27 +17,30 @@ import { checkedTextOf } from '../../storage/history/entry.js';
 import { LogFollower, type NewLine } from '../../storage/history/from-logs.js';
 import { historyFolder, monthFile, monthOf, newestLine } from '../../storage/history/months.js';
 
-/** Records of so many milliseconds are read together. */
+/** How long the writer waits after a new audit record, so that it can process several records at once. */
 const GATHER_MILLIS = 100;
 const RETRY_MILLIS = 60_000;
-/** How long a daemon that stops goes on writing. The next start writes the rest. */
+/** How long a stopping daemon continues to write the history. The rest is written after the next start. */
 const CLOSING_MILLIS = 1_000;
 
 export interface HistoryOptions {
   /** The state folder. */
   readonly folder: string;
-  /** Resolves with the number of the last record that is on the disk. */
+  /** Syncs the audit log, and resolves with the number of the last record that is on disk. */
   readonly durable: () => Promise<number>;
   readonly nameOf: KeyNames;
   readonly clock: Clock;
-  /** Told when the history cannot be written, once until it can again. */
+  /**
+   * Called when the history cannot be written. A further write failure is reported only after a write has
+   * succeeded.
+   */
   readonly failed: (error: MpcError) => void;
 }
 
-/** Where the writer stands. */
+/** The writer's position in the audit log and in the history files. */
 interface Place {
   readonly follower: LogFollower;
-  /** The number of the last line. */
+  /** The number of the last history line. */
   n: number;
   /** The file that was written last, and its length. */
   last?: { readonly path: string; readonly size: number };
@@ -44,7 +52,7 @@ export class HistoryWriter {
   #timer: Disposable | undefined;
   #writing = Promise.resolve();
   #hasFailed = false;
-  /** When a closed writer gives up. */
+  /** The time at which the writer stops writing. Infinite until {@link close} is called. */
   #deadline = Number.POSITIVE_INFINITY;
 
   constructor(options: HistoryOptions) {
@@ -52,7 +60,7 @@ export class HistoryWriter {
     this.recorded();
   }
 
-  /** The audit log has a new record. */
+  /** Schedules a write, because the audit log has a new record. */
   recorded(): void {
     if (this.#timer !== undefined || this.#deadline < Number.POSITIVE_INFINITY) return;
     this.#timer = this.#options.clock.after(this.#hasFailed ? RETRY_MILLIS : GATHER_MILLIS, () => {
@@ -75,11 +83,12 @@ export class HistoryWriter {
 
   async #write(): Promise<void> {
     const { durable, clock } = this.#options;
-    // A line for a record that a crash takes back would tell of an end that never was.
+    // Process only records that are on disk. Otherwise a crash could lose a record, and the history would
+    // show a result that the audit log does not have.
     const last = await durable().catch(() => undefined);
     if (last === undefined || clock.millis() > this.#deadline) return;
     const written = this.#place?.last;
-    // Somebody may have removed the file, or saved it anew.
+    // If the size is not as expected, somebody has removed or rewritten the file. Find the position again.
     if (written !== undefined && sizeOf(written.path) !== written.size) this.#place = undefined;
     this.#place ??= this.#begin();
     for (const lines of this.#place.follower.read(last)) {
@@ -110,7 +119,10 @@ export class HistoryWriter {
     }
   }
 
-  /** An invalid line is reported and skipped, so that it does not block the later ones. */
+  /**
+   * Returns the text of a line. An invalid line is reported and skipped, so that it does not block the later
+   * ones.
+   */
   #textOf(line: NewLine, place: Place): string {
     const text = checkedTextOf({ ...line, n: place.n + 1 });
     if (text !== undefined) place.n += 1;

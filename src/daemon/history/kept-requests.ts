@@ -1,4 +1,7 @@
-/** Requests that people have decided on, as they saw them. The journal keeps them sealed for `keepMessages`. */
+/**
+ * Stores the requests that approvers have decided on, exactly as the approvers saw them. They are kept
+ * encrypted in the journal, for the time that the setting `keepMessages` gives.
+ */
 
 import { z } from 'zod';
 import { markSchema } from '../../content/mark-schema.js';
@@ -19,7 +22,8 @@ export const keptSchema = z.strictObject({
       path: z.array(z.number()),
       message: z.instanceof(Uint8Array),
       summary: z.string(),
-      // A later version or another list of tokens might read the message differently.
+      // The decoded form is stored too, because a later version or another token list might decode the
+      // message differently.
       fields: z.array(z.strictObject({ name: z.string(), value: z.string() })),
       marks: z.array(markSchema).optional(),
       title: z.string().optional(),
@@ -34,18 +38,24 @@ export type KeptRequest = z.output<typeof keptSchema>;
 
 const SWEEP_MILLIS = 3_600_000;
 
-/** The time is part of the table's key, so that a change of the setting also holds for what is kept already. */
+/**
+ * The table key contains the time at which the request was stored. Expiry is computed from that time, so a
+ * changed setting also applies to requests that are already stored.
+ */
 const tableKey = (id: string, since: number): string => `${id} ${since}`;
 
 export class KeptRequests implements Disposable {
   readonly #clock: Clock;
   readonly #setting: () => number | undefined;
   readonly #table: Table<KeptRequest>;
-  /** Since when each request is kept, by id. */
+  /** The time at which each request was stored, by request id. */
   readonly #since = new Map<string, number>();
   #timer: Disposable | undefined;
 
-  /** `setting` tells `keepMessages` in milliseconds. Default: for ever. */
+  /**
+   * `setting` returns the current value of `keepMessages` in milliseconds, or undefined to keep requests
+   * forever.
+   */
   constructor(journal: Pick<Journal, 'table'>, clock: Clock, setting: () => number | undefined) {
     this.#clock = clock;
     this.#setting = setting;
@@ -55,7 +65,7 @@ export class KeptRequests implements Disposable {
     this.sweep();
   }
 
-  /** Keeps a request from the first decision of a person on. */
+  /** Stores a request, unless it is already stored. Called whenever an approver decides on it. */
   keep({ id, facts: { summary, note }, messages }: ValidRequest): void {
     const now = this.#clock.now().getTime();
     if (this.#since.has(id) || this.#isOver(now)) return;
@@ -75,13 +85,16 @@ export class KeptRequests implements Disposable {
     this.#planSweep();
   }
 
-  /** Throws `FILE` when the journal is damaged. */
+  /**
+   * Returns a stored request, or undefined if it is unknown or has expired. Throws `FILE` if the journal is
+   * damaged.
+   */
   get(id: string): KeptRequest | undefined {
     const since = this.#since.get(id);
     return since === undefined || this.#isOver(since) ? undefined : this.#table.get(tableKey(id, since));
   }
 
-  /** Deletes the requests whose time is over by the settings in force. */
+  /** Deletes the requests that have expired under the current settings. */
   sweep(): void {
     const { settled } = boundsOf(this.#clock);
     for (const [id, since] of this.#since) {
@@ -111,7 +124,7 @@ export class KeptRequests implements Disposable {
       try {
         this.sweep();
       } catch {
-        // A journal that has failed ends the daemon by itself.
+        // The error needs no handling here, because a journal failure shuts the daemon down anyway.
       }
     });
   }

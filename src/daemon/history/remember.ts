@@ -1,4 +1,7 @@
-/** What a daemon remembers of a person's decision beside its audit record. */
+/**
+ * Stores what a daemon needs to remember about a human decision in addition to its audit record: the messages
+ * of the request, and any rejection.
+ */
 import type { AuditEvent, AuditEventOf } from '../../storage/audit/record.js';
 import type { DaemonContext } from '../context.js';
 import type { Daemon } from '../daemon.js';
@@ -7,7 +10,10 @@ import type { Daemon } from '../daemon.js';
 const isRejection = (event: AuditEventOf<'approval' | 'decided'>): boolean =>
   event.decision === 'rejected' && (event.event === 'approval' || event.by === 'user');
 
-/** Takes a record that the daemon has just made. */
+/**
+ * Called with each audit record that the daemon has just written. Ignores records that are not about a
+ * decision.
+ */
 export function rememberDecision(event: AuditEvent, context: DaemonContext, daemon: Daemon): void {
   if ((event.event === 'approval' || event.event === 'decided') && isRejection(event)) {
     const { content } =
@@ -18,7 +24,8 @@ export function rememberDecision(event: AuditEvent, context: DaemonContext, daem
   const { id, person, decision, reason } = event;
   const read = daemon.initiator.find(id)?.request ?? daemon.participant.find(id)?.valid;
   if (read !== undefined) context.kept.keep(read);
-  // After a restart only the log may have the request.
+  // Take the messages from the record or the audit log, because after a restart the request may not be in
+  // memory.
   const messages = event.event === 'rejection' ? event : context.audit.unfinished().get(id)?.request;
   if (decision === 'rejected' && messages !== undefined)
     context.earlierRejections.add(messages, { id, person, time: context.clock.now().toISOString(), reason });

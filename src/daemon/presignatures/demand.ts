@@ -1,33 +1,42 @@
-/** The size of one pool where the settings name none: the pool grows with the signatures of the last seconds, and shrinks without them. */
+/**
+ * Computes the size of one presignature pool when the settings give no fixed size. The pool grows with the
+ * number of signatures in the last few seconds, and shrinks when demand falls.
+ */
 
 /** The size of a pool that is new or idle. */
 export const LEAST_SIZE = 4;
 
-/** The largest size, by multiplication. A presignature by Paillier is too dear to make many that may never be used. */
+/**
+ * The maximum size of a pool, by multiplication protocol. Paillier presignatures are too expensive to create
+ * many that may never be used.
+ */
 export const MOST_SIZE = { ot: 128, paillier: 16 } as const;
 
-/** All pools together have at most so many presignatures beyond their least sizes. */
+/** The maximum number of presignatures by which all pools together may exceed their minimum sizes. */
 export const MOST_EXTRA = 512;
 
-/** A pool holds as many presignatures as were needed within this time. */
+/** A pool grows to hold as many presignatures as were used within a window of this length. */
 const WINDOW_MILLIS = 10_000;
 
-/** A pool is halved each time that half of it has been enough for so long. */
+/** A pool is halved whenever half of its size has been sufficient for this long. */
 export const SHRINK_MILLIS = 60_000;
 
-/** Times are milliseconds of the clock. */
+/**
+ * The demand on one pool, and the size that follows from it. All times are milliseconds of the monotonic
+ * clock.
+ */
 export class Demand {
   #size = LEAST_SIZE;
   #count = 0;
   #countedSince = Number.NEGATIVE_INFINITY;
-  /** When half of the pool was last too little, or the pool has last shrunk. */
+  /** The last time at which demand exceeded half of the pool, or at which the pool shrank. */
   #neededAt = 0;
 
   get size(): number {
     return this.#size;
   }
 
-  /** So many signatures begin. The pool may grow up to `most`. */
+  /** Records that `count` signatures have started. The pool may grow up to the size `most`. */
   add(count: number, now: number, most: number): void {
     if (now - this.#countedSince >= WINDOW_MILLIS) {
       this.#countedSince = now;

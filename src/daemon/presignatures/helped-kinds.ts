@@ -1,14 +1,20 @@
-/** The kinds of presignatures that this party has lately helped its peers to make. A set-up stays loaded for each of them. */
+/**
+ * Tracks the combinations of key and quorum for which this party has recently helped a peer to create
+ * presignatures. The pairwise setup for each of them stays loaded in memory.
+ */
 import type { Clock } from '../../core/clock.js';
 import type { PresignatureKind } from '../../party/operations/operation.js';
 import { kindName } from './pool.js';
 
-/** Peers choose key and quorum, so they could have every set-up loaded. */
+/**
+ * The maximum number of combinations. Peers choose the key and the quorum, so without a limit they could make
+ * this party load every pairwise setup.
+ */
 export const MAX_HELPED = 256;
 
 export class HelpedKinds {
   readonly #clock: Clock;
-  /** By name, in the order in which this party last helped. */
+  /** The combinations by name, least recently used first. */
   readonly #kinds = new Map<string, { readonly kind: PresignatureKind; readonly at: number }>();
 
   constructor(clock: Clock) {
@@ -25,7 +31,9 @@ export class HelpedKinds {
     this.#kinds.delete(kindName(kind));
   }
 
-  /** Those of the last so many milliseconds. Forgets the others. */
+  /**
+   * Returns the combinations that were used within the last `millis` milliseconds, and forgets the others.
+   */
   ofLast(millis: number): readonly PresignatureKind[] {
     const now = this.#clock.millis();
     for (const [name, { at }] of this.#kinds) if (now - at > millis) this.#kinds.delete(name);

@@ -1,35 +1,45 @@
 /**
- * Decides how many batches of presignatures are made side by side. Between distant parties, one batch computes while the messages of
- * another travel. Between near parties, batches side by side would only cost more CPU.
+ * Decides how many batches of presignatures are created in parallel. If the parties are far apart, one batch
+ * can compute while the messages of another are in transit. If they are close together, parallel batches
+ * would only use more CPU.
  */
 import type { ClusterConfig } from '../../config/cluster.js';
 import type { PartyName } from '../../core/errors.js';
 
-/** Most presignatures of one refill: a signature that needs the processors too waits for them. */
+/**
+ * The maximum number of presignatures in one refill. It is limited because a signature that arrives in the
+ * meantime has to wait for the CPU.
+ */
 export const BATCH = 32;
 
-/** Most batches that one party has made side by side. */
+/** The maximum number of batches that one party creates in parallel. */
 export const MAX_PIPELINE_DEPTH = 4;
 
-/** The messages of one batch take so many round trips. */
+/** The number of network round trips that one batch needs. */
 const ROUND_TRIPS = 3.5;
 
-/** Each such part of a batch's time that passes on the network allows a further batch. */
+/**
+ * One more parallel batch is allowed for each such fraction of a batch's duration that is spent on the
+ * network.
+ */
 const NETWORK_PART = 1 / 8;
 
-/** The time of a batch until one has been measured. */
+/** The assumed duration of a batch, until one has been measured. */
 const USUAL_MILLIS = 500;
 
 export interface Distances {
   readonly cluster: Pick<ClusterConfig, 'multiplication'>;
-  /** The shortest round trip to `peer` on the present connection, in milliseconds. Longer ones include work at both ends. */
+  /**
+   * Returns the shortest round trip to `peer` on the current connection, in milliseconds. The shortest is
+   * used because longer ones include processing time at both ends.
+   */
   readonly roundTripTo?: ((peer: PartyName) => number | undefined) | undefined;
 }
 
 export class PipelineDepth {
   readonly #self: PartyName;
   readonly #distances: Distances;
-  /** The time of the last whole batch. It grows when the processors are what holds back. */
+  /** The duration of the last full batch. It grows when the CPU is the bottleneck, which lowers the depth. */
   #millis = USUAL_MILLIS;
 
   constructor(self: PartyName, distances: Distances) {
@@ -37,22 +47,22 @@ export class PipelineDepth {
     this.#distances = distances;
   }
 
-  /** How many batches these parties make side by side: 1 to {@link MAX_PIPELINE_DEPTH}. */
+  /** Returns how many batches these parties create in parallel, from 1 to {@link MAX_PIPELINE_DEPTH}. */
   of(parties: readonly PartyName[]): number {
     const { cluster, roundTripTo } = this.#distances;
-    // Paillier computes for much longer than any network takes.
+    // With Paillier, computation takes much longer than any network delay, so parallel batches gain nothing.
     if (cluster.multiplication === 'paillier') return 1;
     const trips = parties.map((name) => (name === this.#self ? 0 : (roundTripTo?.(name) ?? 0)));
     const part = (ROUND_TRIPS * Math.max(...trips)) / this.#millis;
     return Math.min(1 + Math.floor(part / NETWORK_PART), MAX_PIPELINE_DEPTH);
   }
 
-  /** Whether the network holds these parties back. */
+  /** Whether the network latency between these parties is high enough for parallel batches. */
   areFar(parties: readonly PartyName[]): boolean {
     return this.of(parties) > 1;
   }
 
-  /** Making `count` presignatures has taken so long. */
+  /** Records how long it took to create `count` presignatures. Only full batches count. */
   took(count: number, millis: number): void {
     if (count >= BATCH) this.#millis = Math.max(1, millis);
   }

@@ -1,7 +1,12 @@
 /**
- * Presignatures made ahead, in memory only (docs/security/protocol.md §8). Each belongs to the party that had it made. Only that
- * party names it when a signature begins, so no two signatures take the same one. The other members of the quorum hold
- * their parts of it for that party.
+ * The pool of precomputed presignatures, which exists in memory only (docs/security/protocol.md §8). Each
+ * presignature has an owner: the party that asked for its creation. Only the owner chooses it for a
+ * signature, so two signatures never use the same one. The other members of the quorum hold their parts of it
+ * on behalf of the owner. There is one pool for each *kind*, which is a combination of key and quorum.
+ *
+ * This folder stores and replenishes presignatures. `refiller.ts` creates them, `demand.ts` sizes each pool,
+ * `pipeline-depth.ts` decides how many batches run in parallel, and `helped-kinds.ts` tracks what peers have
+ * recently asked for.
  */
 import { equalBytes } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
@@ -13,10 +18,13 @@ import type { Presignature } from '../../protocol/presign.js';
 import type { StoredKey } from '../../storage/keystore/keystore.js';
 import { Demand, LEAST_SIZE, MOST_EXTRA } from './demand.js';
 
-/** Most presignatures held for one peer. The oldest are given up; their owner learns that when it names them. */
+/**
+ * The maximum number of presignatures that are held for one peer. The oldest are wiped first. Their owner
+ * finds out when it tries to use them.
+ */
 export const MAX_HELD = 2048;
 
-/** How many presignatures of a kind are ready. */
+/** How many presignatures are ready for one key and quorum, and how many there should be. */
 export interface PoolLevel {
   readonly key: string;
   readonly quorum: readonly PartyName[];
@@ -24,36 +32,36 @@ export interface PoolLevel {
   readonly wanted: number;
 }
 
-/** Two kinds are the same if their names are. */
+/** Returns a string that identifies a kind, for use as a map key. */
 export const kindName = ({ keyId, quorum }: PresignatureKind): string =>
   `${printId(keyId)} ${quorum.join(',')}`;
 
 interface Ready {
   readonly kind: PresignatureKind;
   presignatures: Presignature[];
-  /** When one was last asked for, by {@link Clock.millis}. */
+  /** When a presignature of this kind was last requested, in the time of {@link Clock.millis}. */
   wantedAt: number;
-  /** Whether a session has found none since the last refill began. */
+  /** Whether a session has found this pool empty since the last refill began. */
   hasRunDry: boolean;
   readonly demand: Demand;
 }
 
 export class PresignaturePool implements Disposable {
   readonly #clock: Clock;
-  /** By the name of the kind, in the order in which they were last asked for. */
+  /** This party's own pools, by {@link kindName}, least recently requested first. */
   readonly #ready = new Map<string, Ready>();
   readonly #turns = new Map<string, Semaphore>();
-  /** How many presignatures refills are making, by the name of the kind. */
+  /** The number of presignatures that running refills are creating, by {@link kindName}. */
   readonly #coming = new Map<string, number>();
   readonly #condition = new Condition();
-  /** By peer and name of the presignature, oldest first. */
+  /** This party's parts of the presignatures that peers own, by owner and presignature name, oldest first. */
   readonly #held = new Map<PartyName, Map<string, Presignature>>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
   }
 
-  /** Presignatures of this kind are of use from now on. */
+  /** Records that presignatures of this kind are needed, and creates their pool if necessary. */
   want(kind: PresignatureKind): void {
     const name = kindName(kind);
     const ready = this.#ready.get(name) ?? {
@@ -68,7 +76,10 @@ export class PresignaturePool implements Disposable {
     ready.wantedAt = this.#clock.millis();
   }
 
-  /** So many signatures of the kind begin. Its pool may grow up to `most`, as far as the other pools leave room. */
+  /**
+   * Records that `count` signatures of this kind have started. The pool may grow up to the size `most`,
+   * within the limit for all pools together.
+   */
   used(kind: PresignatureKind, count: number, most: number): void {
     const demand = this.#ready.get(kindName(kind))?.demand;
     if (demand === undefined) return;
@@ -78,18 +89,24 @@ export class PresignaturePool implements Disposable {
     demand.add(count, this.#clock.millis(), Math.min(most, demand.size + room));
   }
 
-  /** How many presignatures of the kind should be ready: the `setting`, or else what the demand needs. */
+  /**
+   * Returns the target size of a pool: `setting` if it is defined, and otherwise the size that follows from
+   * the demand.
+   */
   size(kind: PresignatureKind, setting: number | undefined): number {
     return setting ?? this.#ready.get(kindName(kind))?.demand.size ?? LEAST_SIZE;
   }
 
-  /** Whether the demand has made a pool grow. */
+  /** Whether any pool has grown beyond its minimum size. */
   get hasGrown(): boolean {
     for (const { demand } of this.#ready.values()) if (demand.size > LEAST_SIZE) return true;
     return false;
   }
 
-  /** Shrinks the pools to the demand, and wipes the oldest of what is too much. `tell` gets the names, for the peers. */
+  /**
+   * Shrinks the pools to match the demand, and wipes the oldest surplus presignatures. `tell` is called with
+   * their names, so that the peers can be notified.
+   */
   shrink(tell: (quorum: readonly PartyName[], names: Uint8Array[]) => void): void {
     const now = this.#clock.millis();
     for (const { kind, presignatures, demand } of this.#ready.values()) {
@@ -104,7 +121,7 @@ export class PresignaturePool implements Disposable {
     }
   }
 
-  /** A refill is making so many presignatures of the kind, until the result is disposed. */
+  /** Counts `count` presignatures of this kind as being created by a refill, until the result is disposed. */
   expect(kind: PresignatureKind, count: number): Disposable {
     const name = kindName(kind);
     const change = (by: number): void => {
@@ -117,30 +134,38 @@ export class PresignaturePool implements Disposable {
     return { [Symbol.dispose]: () => change(-count) };
   }
 
-  /** How many presignatures of the kind refills are making. */
+  /** Returns the number of presignatures of this kind that running refills are creating. */
   coming(kind: PresignatureKind): number {
     return this.#coming.get(kindName(kind)) ?? 0;
   }
 
-  /** Waits while the kind has none ready, and refills are making at least `count`. Rejects with the signal's reason. */
+  /**
+   * Waits as long as the pool is empty and running refills are creating at least `count` presignatures for
+   * it. Rejects with the signal's reason.
+   */
   refilled(kind: PresignatureKind, count: number, signal: AbortSignal): Promise<void> {
     return this.#condition.until(() => this.level(kind) > 0 || this.coming(kind) < count, signal);
   }
 
-  /** Lets so many sessions at a time make presignatures of a kind: many together cost half as much. Enter it at once. */
+  /**
+   * Returns the semaphore that lets at most `places` sessions create presignatures of this kind at a time.
+   * Waiting requests then share a session, which halves the cost of each presignature. Enter the semaphore
+   * immediately, because an unused one may be discarded.
+   */
   turnOf(kind: PresignatureKind, places = 1): Semaphore {
     const name = kindName(kind);
     const known = this.#turns.get(name);
     known?.resize(places);
     if (known !== undefined) return known;
-    // Clients choose key and quorum, so there is no end of kinds.
+    // Discard unused semaphores. Clients choose the key and the quorum, so the map could otherwise grow
+    // without limit.
     for (const [other, { isUnused }] of this.#turns) if (isUnused) this.#turns.delete(other);
     const turn = new Semaphore(places);
     this.#turns.set(name, turn);
     return turn;
   }
 
-  /** Whether a session has found none of the kind since its last refill began. */
+  /** Whether a session has found this pool empty since its last refill began. */
   hasRunDry(kind: PresignatureKind): boolean {
     return this.#ready.get(kindName(kind))?.hasRunDry === true;
   }
@@ -150,12 +175,15 @@ export class PresignaturePool implements Disposable {
     if (ready !== undefined) ready.hasRunDry = hasRunDry;
   }
 
-  /** For how many milliseconds nobody has asked for one of the kind. */
+  /** Returns the number of milliseconds since a presignature of this kind was last requested. */
   quietFor(kind: PresignatureKind): number {
     return this.#clock.millis() - (this.#ready.get(kindName(kind))?.wantedAt ?? 0);
   }
 
-  /** Gives up the kinds that nobody has asked for during so many milliseconds, and all but the last `most`. */
+  /**
+   * Wipes the pools that have not been requested for `millis` milliseconds. Of the others, keeps only the
+   * `most` pools that were requested most recently.
+   */
   forget(millis: number, most: number): void {
     for (const [name, { presignatures, wantedAt }] of this.#ready) {
       if (this.#ready.size <= most && this.#clock.millis() - wantedAt < millis) break;
@@ -164,17 +192,17 @@ export class PresignaturePool implements Disposable {
     }
   }
 
-  /** The kinds that are of use. */
+  /** The kinds for which this party keeps a pool. */
   get kinds(): readonly PresignatureKind[] {
     return [...this.#ready.values()].map(({ kind }) => kind);
   }
 
-  /** How many presignatures of the kind are ready. */
+  /** Returns the number of presignatures of this kind that are ready. */
   level(kind: PresignatureKind): number {
     return this.#ready.get(kindName(kind))?.presignatures.length ?? 0;
   }
 
-  /** `setting` is as for {@link size}. */
+  /** Returns the level of every pool. `setting` is the fixed pool size, if one is configured. */
   levels(setting?: number): readonly PoolLevel[] {
     return this.kinds.map((kind) => ({
       key: printId(kind.keyId),
@@ -184,12 +212,15 @@ export class PresignaturePool implements Disposable {
     }));
   }
 
-  /** How many parts of presignatures of `owner` are held here. */
+  /** Returns the number of presignatures of `owner` for which this party holds a part. */
   heldFor(owner: PartyName): number {
     return this.#held.get(owner)?.size ?? 0;
   }
 
-  /** Takes over presignatures that this party has had made. Wipes them if their kind is of no use any more. */
+  /**
+   * Adds presignatures that this party owns to their pool, which disposes them from now on. Wipes them if
+   * that pool has been removed.
+   */
   add(kind: PresignatureKind, presignatures: readonly Presignature[]): void {
     const ready = this.#ready.get(kindName(kind));
     if (ready === undefined) for (const presignature of presignatures) presignature[Symbol.dispose]();
@@ -197,8 +228,8 @@ export class PresignaturePool implements Disposable {
   }
 
   /**
-   * The `count` oldest presignatures of the kind that were made with one sharing, which the caller disposes. None if there
-   * are fewer.
+   * Removes and returns the `count` oldest presignatures of this kind that belong to the same sharing.
+   * Returns an empty list if there are not enough. The caller must dispose them.
    */
   take(kind: PresignatureKind, count: number): readonly Presignature[] {
     const ready = this.#ready.get(kindName(kind));
@@ -215,7 +246,7 @@ export class PresignaturePool implements Disposable {
     return [];
   }
 
-  /** Takes over this party's parts of presignatures that `owner` has had made. */
+  /** Stores this party's parts of presignatures that `owner` owns. The pool disposes them from now on. */
   hold(owner: PartyName, presignatures: readonly Presignature[]): void {
     const held = this.#held.get(owner) ?? new Map<string, Presignature>();
     this.#held.set(owner, held);
@@ -237,7 +268,9 @@ export class PresignaturePool implements Disposable {
     return names.every((name) => held?.has(printId(name)));
   }
 
-  /** This party's part of the presignature `name` of `owner`. The caller disposes it. */
+  /**
+   * Removes and returns this party's part of the presignature `name` of `owner`. The caller must dispose it.
+   */
   takeHeld(owner: PartyName, name: Uint8Array): Presignature | undefined {
     const held = this.#held.get(owner);
     const presignature = held?.get(printId(name));
@@ -250,12 +283,12 @@ export class PresignaturePool implements Disposable {
     for (const name of names) this.takeHeld(owner, name)?.[Symbol.dispose]();
   }
 
-  /** Wipes everything that was made with `peer`, who has lost its parts. */
+  /** Wipes all presignatures whose quorum includes `peer`, because that peer has lost its parts of them. */
   dropPeer(peer: PartyName): void {
     this.#drop(({ binding }) => binding.quorum.includes(peer));
   }
 
-  /** Wipes the presignatures of a key that were made with other sharings than `kept`. */
+  /** Wipes the presignatures of a key, except those that belong to one of the sharings in `kept`. */
   keep(keyId: Uint8Array, kept: readonly Uint8Array[]): void {
     this.#drop(
       ({ binding }) =>
@@ -263,7 +296,10 @@ export class PresignaturePool implements Disposable {
     );
   }
 
-  /** The key `keyId` is `key` from now on: wipes what that has made useless. */
+  /**
+   * Wipes the presignatures that a change of the key has made unusable. `key` is the new state of the key, or
+   * undefined if it is gone.
+   */
   keyChanged(keyId: Uint8Array, key: StoredKey | undefined): void {
     const isOfUse = key?.terms.state === 'enabled';
     this.keep(keyId, isOfUse ? key.sharings.map(({ sharing }) => sharing.shid) : []);

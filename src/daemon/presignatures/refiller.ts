@@ -1,4 +1,7 @@
-/** Refills the pool with presignatures for the requests of this party, and helps its peers to refill theirs. */
+/**
+ * Refills the presignature pools for this party's own requests, and helps its peers to refill theirs. There
+ * is one pool for each *kind*, which is a combination of key and quorum.
+ */
 
 import { anyOf } from '../../core/abort-signal.js';
 import { toHex } from '../../core/bytes.js';
@@ -19,26 +22,35 @@ import { HelpedKinds } from './helped-kinds.js';
 import { BATCH, MAX_PIPELINE_DEPTH } from './pipeline-depth.js';
 import { kindName, MAX_HELD } from './pool.js';
 
-/** For how many presignatures work is done ahead: Paillier takes long. */
+/**
+ * The maximum number of presignatures for which local work is precomputed. It is small because that work is
+ * slow with Paillier.
+ */
 const AHEAD = 8;
 
-/** A kind is quiet when nobody has asked for a signature for so long. */
+/** A pool counts as quiet when no signature has been requested from it for this long. */
 const QUIET_MILLIS = 250;
 
-/** The same for a refill that is worth postponing. Longer than the average gap between requests that make a pool grow. */
+/**
+ * Replaces {@link QUIET_MILLIS} for a small refill that is worth postponing. It is longer than the average
+ * gap between requests at a rate that makes a pool grow.
+ */
 const LONG_QUIET_MILLIS = 5_000;
 
-/** Batches that a peer may ask for at a time: half of them wait while this party finishes the others. */
+/**
+ * The maximum number of batches that one peer may have requested at a time. Half of them wait while this
+ * party finishes the others.
+ */
 const MAX_HELPING = 2 * MAX_PIPELINE_DEPTH;
 
-/** Pause when another operation has the key alone at a peer. */
+/** The pause before the next refill if another operation has exclusive use of the key at a peer. */
 const BUSY_MILLIS = 1_000;
 
-/** Pause after a failure to make presignatures of a kind. Each further failure doubles it. */
+/** The pause after a failed refill of a pool. Each further failure doubles it. */
 const PAUSE_MILLIS = 5_000;
 const LONGEST_PAUSE_MILLIS = 300_000;
 
-/** Presignatures of a kind that nobody has asked for during this time are given up. */
+/** A pool is wiped if no signature has been requested from it for this long. */
 const UNUSED_MILLIS = 6 * 3_600_000;
 
 type RefillerContext = Pick<
@@ -48,14 +60,14 @@ type RefillerContext = Pick<
 >;
 
 interface RefillerListeners {
-  /** Told why this party's pool could not be refilled. */
+  /** Called with the reason why one of this party's pools could not be refilled. */
   readonly unfilled: (error: MpcError) => void;
   readonly failed: FailureListener;
-  /** Whether a request of this party runs or is about to begin. */
+  /** Whether a request of this party is running or about to begin. */
   readonly isBusy: () => boolean;
 }
 
-/** A batch in the making, and what ends it. */
+/** A batch of presignatures that is being created, with the controller that aborts it. */
 interface Batch {
   readonly id: string;
   readonly quorum: readonly PartyName[];
@@ -66,19 +78,23 @@ export class PoolRefiller implements Disposable {
   readonly #context: RefillerContext;
   readonly #listeners: RefillerListeners;
   readonly #over = new AbortController();
-  /** The batches for this party, and those for each peer, of which the first {@link MAX_PIPELINE_DEPTH} are being made. */
+  /** The batches that are being created for this party. */
   readonly #own = new Set<Batch>();
+  /**
+   * The batches for each peer. Only the first {@link MAX_PIPELINE_DEPTH} of a peer run, and the rest wait.
+   */
   readonly #helping = new Map<PartyName, readonly Batch[]>();
   readonly #condition = new Condition();
-  /** How often in a row each kind could not be made, and which kinds wait for their timer. */
+  /** The number of consecutive failed refills of each pool. */
   readonly #failures = new Map<string, number>();
+  /** The timers of the pools that pause after a failed refill. */
   readonly #pausing = new Map<string, Disposable>();
-  /** Looks again when it may have become quiet. */
+  /** The timer that calls {@link look} again when a pool may have become quiet. */
   #later: Disposable | undefined;
-  /** Looks again when a pool may shrink. */
+  /** The timer that calls {@link look} again when a pool may be due to shrink. */
   #shrinking: Disposable | undefined;
   readonly #helped: HelpedKinds;
-  /** Set-ups kept loaded for work ahead, by the kind that they serve. */
+  /** The pairwise setups that stay loaded for precomputation, by {@link kindName}. */
   readonly #ahead = new Map<string, WorkAhead>();
   #isPreparing = false;
 
@@ -88,15 +104,19 @@ export class PoolRefiller implements Disposable {
     this.#helped = new HelpedKinds(context.clock);
   }
 
-  /** Refills the lowest level that can be refilled now. Called whenever there may be something to do. */
+  /**
+   * Starts to refill the pools that are due, the emptiest first. Call this whenever there may be something to
+   * do.
+   */
   look(): void {
     const { settings, pool, pipelineDepth, isUp, self } = this.#context;
     if (this.#over.signal.aborted) return;
-    // First, since refilling may wait for peers: what a refresh has erased must not stay in memory.
+    // Do this first, because the rest may have to wait for peers. A pairwise setup that a refresh has erased
+    // must not stay in memory in the meantime.
     this.#dropUseless();
     if (settings.presignatures === undefined) this.#shrink();
     if ([...this.#own].some(({ quorum }) => pipelineDepth.of(quorum) <= this.#own.size)) return;
-    // Peers hold no more than that.
+    // Limit the number of pools, because a peer holds at most `MAX_HELD` presignatures for this party.
     pool.forget(UNUSED_MILLIS, Math.floor(MAX_HELD / Math.max(1, settings.presignatures ?? LEAST_SIZE)));
     const wanting = pool.kinds.filter(
       (kind) =>
@@ -116,7 +136,7 @@ export class PoolRefiller implements Disposable {
     else if (this.#own.size === 0) void this.#workAhead();
   }
 
-  /** A session of this party has begun so many signatures of the kind. */
+  /** Records that a session of this party has started `count` signatures of this kind. */
   used(kind: PresignatureKind, count: number): void {
     const { pool, pipelineDepth, settings, cluster } = this.#context;
     const most = cluster.multiplication === 'paillier' ? MOST_SIZE.paillier : MOST_SIZE.ot;
@@ -124,7 +144,7 @@ export class PoolRefiller implements Disposable {
     if (pipelineDepth.areFar(kind.quorum)) this.look();
   }
 
-  /** How many presignatures of the kind are wanted, and neither ready nor being made. */
+  /** Returns how many presignatures the pool lacks, not counting those that are already being created. */
   #missing(kind: PresignatureKind): number {
     const { pool, settings } = this.#context;
     return pool.size(kind, settings.presignatures) - pool.level(kind) - pool.coming(kind);
@@ -143,10 +163,15 @@ export class PoolRefiller implements Disposable {
   }
 
   /**
-   * Refilling takes the processors from signing. So a pool waits until nothing runs, and until it is quiet or three quarters are
-   * used up. But if requests have had to wait for presignatures, making them is what holds the service back: a whole batch is made
-   * at once, while these requests are signed. Where the pool has no room for that, sessions make their own. Between distant parties
-   * the processors mostly wait, and a refill takes long: it begins when half of the pool is used up.
+   * Whether a pool should be refilled now. Refilling takes CPU time away from signing. A pool therefore
+   * normally waits until no operation is running, and until it is either quiet or three quarters empty. There
+   * are two exceptions:
+   *
+   * - If requests have had to wait for presignatures, creating them is the bottleneck. A full batch is then
+   *   started immediately, while those requests are signed. If the pool is too small for a full batch, the
+   *   sessions create their own presignatures.
+   * - If the parties are far apart, the CPU is mostly idle and a refill takes long. The refill then starts
+   *   when the pool is half empty.
    */
   #isDue(kind: PresignatureKind): boolean {
     const { pool, pipelineDepth, settings, running, cluster } = this.#context;
@@ -165,7 +190,8 @@ export class PoolRefiller implements Disposable {
     )
       return true;
     if (!running.isIdle || this.#listeners.isBusy()) return false;
-    // With `ot`, a batch of one costs as much as several presignatures of a large batch. A pool that has grown expects more requests.
+    // Postpone a small refill. With `ot`, a batch of one costs as much as several presignatures in a large
+    // batch, and a pool that has grown is likely to get more requests soon.
     const hasGrown = settings.presignatures === undefined && size > LEAST_SIZE;
     const canWait = isSmall && hasGrown && cluster.multiplication === 'ot';
     return pool.quietFor(kind) >= (canWait ? LONG_QUIET_MILLIS : QUIET_MILLIS) || 4 * level < size;
@@ -178,7 +204,10 @@ export class PoolRefiller implements Disposable {
     });
   }
 
-  /** Resolves when this party holds these presignatures of `peer`, or when all that is being made for `peer` now is over. */
+  /**
+   * Resolves when this party holds the named presignatures of `peer`, or when all batches that are currently
+   * being created for `peer` have ended.
+   */
   async made(peer: PartyName, names: readonly Uint8Array[]): Promise<void> {
     const batches = this.#helpingFor(peer);
     const isOver = (): boolean =>
@@ -186,7 +215,10 @@ export class PoolRefiller implements Disposable {
     await this.#condition.until(isOver, this.#over.signal).catch(() => {});
   }
 
-  /** `owner` will never name these presignatures. */
+  /**
+   * Wipes this party's parts of presignatures that `owner` has discarded. Waits first if they are still being
+   * created.
+   */
   async discard(owner: PartyName, names: readonly Uint8Array[]): Promise<void> {
     await this.made(owner, names);
     this.#context.pool.dropHeld(owner, names);
@@ -196,19 +228,25 @@ export class PoolRefiller implements Disposable {
     return this.#helping.get(peer) ?? [];
   }
 
-  /** A peer cannot take part in the batch `id`, or has given up its own. */
+  /**
+   * Aborts the batch `id`, because a peer has reported that it cannot take part in it, or has abandoned its
+   * own batch.
+   */
   failed(from: PartyName, id: string, told: ControlBody<'failed'>): void {
     for (const batch of [...this.#own, ...this.#helpingFor(from)])
       if (batch.id === id) batch.stop.abort(failureAt(from, told));
   }
 
-  /** Ends what is made with `peer`, which has forgotten it. A session that has not begun would wait for its time-out. */
+  /**
+   * Aborts all batches that involve `peer`, which has lost its state. Otherwise a session that has not begun
+   * yet would wait until it times out.
+   */
   lost(peer: PartyName, error: MpcError): void {
     for (const batch of [...this.#own, ...[...this.#helping.values()].flat()])
       if (batch.quorum.includes(peer)) batch.stop.abort(error);
   }
 
-  /** Makes presignatures for `from` to use, and holds this party's parts of them. */
+  /** Takes part in creating presignatures that `from` will own, and stores this party's parts of them. */
   async help(from: PartyName, { id, key: keyId, quorum, count }: ControlBody<'presign'>): Promise<void> {
     const { pool, post } = this.#context;
     const batch = { id: toHex(id), quorum, stop: new AbortController() };
@@ -240,7 +278,7 @@ export class PoolRefiller implements Disposable {
     }
   }
 
-  /** Ends what is being made, here and for others. */
+  /** Aborts all running batches, both for this party and for its peers. */
   [Symbol.dispose](): void {
     for (const timer of [...this.#pausing.values(), this.#later, this.#shrinking]) timer?.[Symbol.dispose]();
     for (const ahead of this.#ahead.values()) ahead[Symbol.dispose]();
@@ -279,7 +317,7 @@ export class PoolRefiller implements Disposable {
 
   #pause(kind: PresignatureKind, error: MpcError): void {
     const name = kindName(kind);
-    // Batches side by side fail together.
+    // Parallel batches fail together, so count only the first failure.
     if (this.#pausing.has(name)) return;
     const isBusy = error instanceof BusyError;
     const failures = this.#failures.get(name) ?? 0;
@@ -294,8 +332,8 @@ export class PoolRefiller implements Disposable {
   }
 
   /**
-   * Presignatures of `owner`, made with the rest of the quorum. At the owner, `begin` has the others begin as soon as the
-   * key can be shared.
+   * Creates presignatures for `owner`, together with the rest of the quorum. The owner passes `begin`, which
+   * asks the peers to start. It is called as soon as the owner has the shared lock on the key.
    */
   async #presign(
     owner: PartyName,
@@ -337,9 +375,12 @@ export class PoolRefiller implements Disposable {
     });
   }
 
-  // Work ahead: what the next multiplications need and what depends on no peer.
+  // The methods below precompute the parts of the next multiplications that need no input from a peer.
 
-  /** Wipes what was made ahead for set-ups that are erased, and for kinds that nobody wants. */
+  /**
+   * Wipes the precomputed values for pairwise setups that have been erased, and for kinds that no party needs
+   * any more.
+   */
   #dropUseless(): void {
     const kinds = this.#kinds();
     for (const [name, ahead] of this.#ahead) {
@@ -349,18 +390,19 @@ export class PoolRefiller implements Disposable {
     }
   }
 
-  /** The kinds that this party or its peers want, by name. */
+  /** Returns the kinds that this party or its peers need, by name. */
   #kinds(): ReadonlyMap<string, PresignatureKind> {
     const helped = this.#helped.ofLast(UNUSED_MILLIS);
     return new Map([...this.#context.pool.kinds, ...helped].map((kind) => [kindName(kind), kind]));
   }
 
-  /** If nothing else runs. */
+  /** Precomputes values for all needed kinds, but only if no operation is running. */
   async #workAhead(): Promise<void> {
     if (this.#isPreparing || !this.#context.running.isIdle) return;
     this.#isPreparing = true;
     try {
-      // What fails here also makes refilling fail, which is reported.
+      // Errors are not reported here. The same cause also makes the next refill fail, and that failure is
+      // reported.
       for (const kind of this.#kinds().values())
         await this.#prepare(kind).catch(() => this.#helped.delete(kind));
     } finally {

@@ -1,6 +1,7 @@
 /**
- * Sends the requests of this party to its peers, as far as each peer has room for them. What does not fit is kept, and sent in
- * order when the peer has `ended` earlier requests.
+ * Sends this party's requests to its peers, within the quota that it has at each peer. Requests that exceed
+ * the quota are held back, and are sent in order when the peer reports, with `ended`, that earlier ones are
+ * over.
  */
 
 import type { PartyName } from '../../core/errors.js';
@@ -8,31 +9,46 @@ import { fullestShare, type Usage } from '../../core/usage.js';
 import { hasRoom, type Load, leavesRoom, MAX_OPEN, MAX_OPEN_BYTES } from '../control-messages.js';
 import type { InitiatorContext, OwnRequest } from './own-request.js';
 
-/** A peer that comes back gets so many kept requests at a time, so that new requests need not wait behind thousands. */
+/**
+ * How many held-back requests are sent at a time, for example to a peer that reconnects. Sending them in
+ * slices keeps new requests from waiting behind thousands of old ones.
+ */
 const SLICE = 100;
 const SLICE_MILLIS = 20;
 
-/** Requests that wait for people leave so much room free, for requests that need nobody. */
+/**
+ * The part of the quota that requests which wait for approvers may not use. It stays free for requests that
+ * need no approver.
+ */
 const RESERVE: Load = { count: 1_000, bytes: 2 * 1024 * 1024 };
 
-/** A client or the operator. Their requests that wait for people count apart, and so hold up none of their other requests. */
+/**
+ * Identifies a client or the operator for the purpose of quotas. Each has two such ids: one for requests that
+ * wait for approvers and one for the rest, so that the first group cannot block the second.
+ */
 type Asker = string;
 
 const askerOf = ({ request, quorumTracker }: OwnRequest, isToAll = quorumTracker.isToAll): Asker =>
   `${request.facts.client ?? ''} ${isToAll}`;
 
-/** The requests of this party that may be open at one peer. */
+/** Tracks how much of its quota this party uses at one peer, and which requests are held back. */
 class Quota {
   readonly #open = new Map<string, { readonly asker: Asker; readonly bytes: number }>();
   readonly #all: Load = { count: 0, bytes: 0 };
   readonly #askers = new Map<Asker, Load>();
-  /** Requests that the peer has not got, the oldest first. */
+  /** The requests that have not been sent to the peer yet, by requester, oldest first. */
   readonly kept = new Map<Asker, Set<OwnRequest>>();
-  /** Whether the oldest kept request found no room. Then no other may pass it. */
+  /**
+   * Whether a held-back request did not fit because the whole quota is used. While this is true, newer
+   * requests may not overtake it.
+   */
   isFull = false;
   nextSlice: Disposable | undefined;
 
-  /** Takes room for the request, unless it has some. `share`: its asker has used its share of the room. */
+  /**
+   * Counts the request towards the quota, unless it is already counted. Returns `full` if the whole quota is
+   * used, and `share` if only the part that is available to its requester is used.
+   */
   take(request: OwnRequest): 'taken' | 'full' | 'share' {
     const { id, bytes, facts } = request.request;
     if (this.#open.has(id)) return 'taken';
@@ -71,7 +87,8 @@ class Quota {
 
   drop(own: OwnRequest): void {
     if (this.kept.size === 0) return;
-    // The request may have been kept before it began to wait for people.
+    // Look under both ids of the requester, because the request may have been held back before it began to
+    // wait for approvers.
     for (const asker of [askerOf(own), askerOf(own, false)]) {
       const kept = this.kept.get(asker);
       if (kept?.delete(own) && kept.size === 0) this.kept.delete(asker);
@@ -94,7 +111,10 @@ export class Announcer {
     this.#context = context;
   }
 
-  /** Sends `peer` its proposal of the request, now or when it can be sent. */
+  /**
+   * Sends the request to `peer`, with the quorum that is proposed to that peer. Holds the request back if the
+   * peer is not connected or the quota is used.
+   */
   announce(own: OwnRequest, peer: PartyName): void {
     const quota = this.#quotaAt(peer);
     const isNext = this.#context.isUp(peer) && (!quota.isFull || own.notified.has(peer));
@@ -117,7 +137,9 @@ export class Announcer {
     this.#sendKept(peer);
   }
 
-  /** `peer` has forgotten all requests. Those that are `asked` of it are sent again. */
+  /**
+   * Resets the quota at `peer`, which has lost all requests. The requests in `asked` are sent to it again.
+   */
   lost(peer: PartyName, asked: readonly OwnRequest[]): void {
     this.#quotas.get(peer)?.nextSlice?.[Symbol.dispose]();
     this.#quotas.delete(peer);
@@ -125,14 +147,19 @@ export class Announcer {
     for (const own of asked) quota.keep(own);
   }
 
-  /** The request `id` is over at `peer`. Another one can take its place. */
+  /**
+   * Frees the quota of the request `id`, which has ended at `peer`, and sends held-back requests that now
+   * fit.
+   */
   ended(peer: PartyName, id: string): void {
     const quota = this.#quotaAt(peer);
     quota.free(id);
     if (quota.nextSlice === undefined) this.#sendKept(peer);
   }
 
-  /** The request is sent to nobody any more, unless it is announced again. */
+  /**
+   * Removes the request from all lists of held-back requests. It is not sent unless it is announced again.
+   */
   forget(own: OwnRequest): void {
     for (const [peer, quota] of this.#quotas) {
       quota.drop(own);
@@ -146,7 +173,7 @@ export class Announcer {
     return quota;
   }
 
-  /** Sends kept requests, one of each asker in turn. */
+  /** Sends held-back requests, taking one from each requester in turn. */
   #sendKept(peer: PartyName): void {
     const { isUp, clock, signal } = this.#context;
     const quota = this.#quotaAt(peer);

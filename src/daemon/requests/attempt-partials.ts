@@ -1,4 +1,7 @@
-/** Stores the partial signatures of one session, for those of its requests that last. A session may serve other requests, too. */
+/**
+ * Stores the partial signatures of one session, but only for its durable requests. The same session may also
+ * sign requests that are not durable.
+ */
 import { invariant, MpcError } from '../../core/errors.js';
 import type { SigningFacts } from '../../party/operations/gate.js';
 import type { StoredSigning } from '../../party/operations/operation.js';
@@ -11,15 +14,19 @@ import { partsOf, type ValidRequest } from './validate-request.js';
 type Context = Pick<DaemonContext, 'self' | 'partials' | 'synced' | 'sync'>;
 
 export class AttemptPartials {
-  /** The partial signatures of an earlier attempt, where the session finishes one. */
+  /** The stored partial signatures of an earlier attempt, if this session finishes that attempt. */
   readonly stored: StoredSigning | undefined;
   readonly #context: Context;
   readonly #requests: readonly ValidRequest[];
   readonly #owners: readonly OpenRequest[];
-  /** The partial signatures of all requests, once there are such. */
+  /** The partial signatures of all requests in the session. Undefined until they have been computed. */
   #signing: StoredSigning | undefined;
 
-  /** `owners` are the open `requests`, in the same order. With `isAgain`, throws `DISAGREEMENT` unless a partial signature is stored. */
+  /**
+   * `owners` holds the open request for each entry of `requests`, in the same order. If `isAgain` is true,
+   * the session finishes an earlier attempt, and this throws `DISAGREEMENT` unless its partial signature is
+   * stored.
+   */
   constructor(
     context: Context,
     requests: readonly ValidRequest[],
@@ -36,11 +43,14 @@ export class AttemptPartials {
     this.#signing = this.stored;
   }
 
-  /** `signal` ends the session. */
+  /**
+   * Returns the callbacks through which the signing protocol stores its partial signatures and signatures.
+   * `signal` is aborted when the session is aborted.
+   */
   keeperOf(facts: SigningFacts, signal: AbortSignal): PartialKeeper<PartialSignature> {
     return {
       made: (partials) => {
-        // A session that has ended must not take the place of an earlier one.
+        // An aborted session must not overwrite the partial signatures that an earlier session has stored.
         signal.throwIfAborted();
         this.#signing = { ...facts, partials };
         const count = this.#put('stored');
@@ -48,7 +58,8 @@ export class AttemptPartials {
       },
       signed: (signatures) => {
         const { self, partials, synced } = this.#context;
-        // The initiator stores its result itself, and asks again if it is killed before that.
+        // Only a participant stores the signatures here. The initiator stores its result elsewhere, and
+        // repeats the attempt if it is killed before that.
         if (this.#requests[0]!.from === self || !this.#owners.some(isGiven)) return undefined;
         for (const [i, part] of partsOf(this.#requests, signatures).entries())
           if (isGiven(this.#owners[i]!)) partials.putSignatures(this.#requests[i]!.id, part);
@@ -57,17 +68,26 @@ export class AttemptPartials {
     };
   }
 
-  /** Marks the partial signatures as given. Call it just before the records `signing`. */
+  /**
+   * Marks the stored partial signatures as released. Call this just before the `signing` records are written.
+   */
   give(): void {
     this.#put('given');
   }
 
-  /** Whether the request `id` can send its partial signature again. Its amount must stay counted then. */
+  /**
+   * Whether the partial signature of request `id` is stored and marked as released. It can then be sent
+   * again, so the amount of the request must stay in the spend totals.
+   */
   isGiven(id: string): boolean {
     return this.#owners.some((owner, i) => isGiven(owner) && this.#requests[i]!.id === id);
   }
 
-  /** Erases the given partial signatures, durably. They have not left this party, and a partial signature of another signer is wrong. */
+  /**
+   * Erases the partial signatures that are marked as released, and syncs the journal. Called when another
+   * signer's partial signature is wrong and this party is the only receiver, so that its own partial
+   * signatures were never actually sent.
+   */
   erase(): void {
     const { partials, sync } = this.#context;
     if (!this.#owners.some(isGiven)) return;
@@ -78,7 +98,10 @@ export class AttemptPartials {
     sync();
   }
 
-  /** Stores the partial signatures of the requests that last by now. Returns how many these are. */
+  /**
+   * Stores the partial signatures of the requests that are durable at this moment. Returns the number of
+   * these requests.
+   */
   #put(partial: 'stored' | 'given'): number {
     const count = this.#owners.filter(({ lasts }) => lasts).length;
     if (count === 0) return 0;

@@ -1,6 +1,6 @@
 /**
- * Chooses the parties that carry out each request of this party. The chooser proposes other parties when one refuses, fails or
- * stays away, and ends a request for which no quorum is left.
+ * Chooses the parties that execute each request of this party. The chooser proposes other parties when one
+ * refuses, fails or stays disconnected, and ends a request when no quorum is left.
  */
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { withOtherQuorum } from '../../party/quorum.js';
@@ -9,16 +9,22 @@ import type { InitiatorContext, OwnRequest } from './own-request.js';
 import { QuorumTracker, type QuorumTrackerContext, type Withheld } from './quorum-tracker.js';
 import { requestEvent, type ValidRequest } from './validate-request.js';
 
-/** How long a lost peer may take to come back before another one is asked. */
+/** How long a request waits for a lost peer to reconnect before another peer is asked instead. */
 export const ABSENT_MILLIS = 15_000;
 
-/** How long the proposed parties may take when others have approved. The proposed ones have failed least, and have presignatures. */
+/**
+ * How long a request waits for the proposed parties when another quorum has already approved it. The proposed
+ * parties are preferred because they have failed least often, and presignatures are ready for them.
+ */
 const PROPOSED_MILLIS = 1_000;
 
-/** A peer whose shares do not fit or whose disk hangs counts as one with so many failures, and so is chosen after all others. */
+/**
+ * The penalty that is added to the failure count of a peer whose shares do not match this party's, or whose
+ * disk hangs. It makes that peer the last choice.
+ */
 const STALE_FAILURES = 1_000_000;
 
-/** So many attempts take about half a minute. */
+/** The number of attempts after which a busy peer is replaced. These attempts take about half a minute. */
 const BUSY_ATTEMPTS = 12;
 
 export class Chooser {
@@ -26,9 +32,9 @@ export class Chooser {
   readonly #quorumTrackerContext: QuorumTrackerContext;
   readonly #announcer: Announcer;
   readonly #isStale: (peer: PartyName) => boolean;
-  /** Called when a request has got its parties, or has lost them. */
+  /** Called when the parties for a request have been chosen, or when that choice has been cleared. */
   readonly #changed: (own: OwnRequest) => void;
-  /** How many requests in a row have failed because of each peer. */
+  /** The number of consecutive requests that have failed because of each peer. */
   readonly #failures = new Map<PartyName, number>();
 
   constructor(
@@ -66,7 +72,11 @@ export class Chooser {
     for (const peer of peers) this.#failures.delete(peer);
   }
 
-  /** Counts a failure for the peers that `error` names. If it names no other party, it may be any peer of a failed attempt. */
+  /**
+   * Counts a failure for each peer that the error names as a culprit, and returns these peers. If an attempt
+   * has failed (`isOfAttempt`) and the error names no other party, any peer may be the cause, so the failure
+   * counts for all of them.
+   */
   blame({ peers }: OwnRequest, { culprits }: MpcError, isOfAttempt: boolean): readonly PartyName[] {
     const named = peers.filter((peer) => culprits.includes(peer));
     const isUnclear = isOfAttempt && culprits.every((name) => name === this.#context.self);
@@ -74,7 +84,7 @@ export class Chooser {
     return named;
   }
 
-  /** `peer` takes no part in the request. An attempt with it ends. */
+  /** Excludes `peer` from the request, and aborts any running attempt that includes it. */
   withhold(own: OwnRequest, peer: PartyName, withheld: Withheld): void {
     const { quorumTracker } = own;
     if (withheld.by !== undefined && !quorumTracker.withheld.has(peer)) this.#failed(peer);
@@ -83,19 +93,26 @@ export class Chooser {
     if (own.peers.includes(peer)) own.batch?.abort(withheld.error);
   }
 
-  /** `peer` has not come back in time: proposes parties without it, if there are such. */
+  /**
+   * Proposes a quorum without `peer`, which has not reconnected in time. Does nothing if there is no such
+   * quorum.
+   */
   passOver(own: OwnRequest, peer: PartyName): void {
     if (own.isApproved || !own.peers.includes(peer) || own.ending !== undefined) return;
     const other = this.withoutCutOff(own);
     if (other === undefined) return;
-    // The partial signature stays stored until the next attempt stores one, in case the peer is back by then.
+    // The partial signature stays in the journal until the next attempt stores a new one. If the peer
+    // reconnects before that, the earlier attempt can still be finished.
     own.abandonCutOff();
     this.#failed(peer);
     this.#propose(own, other);
     this.consider(own);
   }
 
-  /** A peer keeps deferring a signing, perhaps since a stalled session has reserved its daily limit. Others take its place if they can. */
+  /**
+   * Replaces a peer that keeps answering that it is busy, if another quorum is available. One possible cause
+   * is a stalled session that has reserved the peer's daily limit.
+   */
   passOverBusy(own: OwnRequest, error: MpcError): void {
     const [peer] = error.culprits;
     if (
@@ -109,12 +126,13 @@ export class Chooser {
       this.withhold(own, peer, { error });
   }
 
-  /** Others take the place of peers whose disks hang, if they can. Otherwise the request keeps waiting. */
+  /** Replaces peers whose disks hang, if another quorum is available. Otherwise the request keeps waiting. */
   #passOverStalled(own: OwnRequest): void {
     const { disks, isUp } = this.#context;
     for (const peer of own.peers) {
       if (!disks.isStalled(peer) || own.quorumTracker.withheld.has(peer) || own.isCommitted) continue;
-      // The signers of an attempt with stored partial signatures may have given theirs.
+      // If an attempt has stored partial signatures, its signers may have released theirs. They could not
+      // sign again, so the other quorum must not include them.
       const used = own.partialSignature === 'none' ? [] : own.peers;
       if (own.quorumTracker.among((name) => isUp(name) && !disks.isStalled(name) && !used.includes(name)))
         this.withhold(own, peer, {
@@ -123,7 +141,11 @@ export class Chooser {
     }
   }
 
-  /** The request for parties that are up and can make a partial signature. The signers of an attempt that was cut off may have given theirs. */
+  /**
+   * Returns the request with a quorum of connected parties that can still create a partial signature, or
+   * undefined if there is none. This excludes the signers of an interrupted attempt, because they may have
+   * released their partial signatures.
+   */
   withoutCutOff({ quorumTracker, cutOff, isReleased, self }: OwnRequest): ValidRequest | undefined {
     const signers = cutOff?.participants.parties.filter((name) => name !== self) ?? [];
     return isReleased
@@ -131,7 +153,7 @@ export class Chooser {
       : quorumTracker.among((peer) => this.#context.isUp(peer) && !signers.includes(peer));
   }
 
-  /** Has the parties of `request` finish their attempt, which was cut off. */
+  /** Makes the parties of `request` finish their interrupted attempt. */
   finish(own: OwnRequest, request: ValidRequest): void {
     const { quorumTracker } = own;
     own.resumeCutOff(request);
@@ -140,13 +162,19 @@ export class Chooser {
     this.consider(own);
   }
 
-  /** Gives up the attempt that was cut off. This party's partial signature of it has not left, and is erased. */
+  /**
+   * Abandons the interrupted attempt, and erases this party's partial signature for it. That partial
+   * signature must not have been released.
+   */
   giveUpCutOff(own: OwnRequest): void {
     this.#context.partials.giveUp(own.request.id);
     own.abandonCutOff();
   }
 
-  /** Looks at the answers again. The parties of an attempt stay until the attempt is over. */
+  /**
+   * Evaluates the answers again, and chooses the parties for the next attempt. The choice never changes while
+   * an attempt is running. `isLate` means that the wait for the proposed parties is over.
+   */
   consider(own: OwnRequest, isLate = false): void {
     if (own.ending === undefined) this.#passOverStalled(own);
     if (own.step !== 'waiting' || own.ending !== undefined) return;
@@ -163,7 +191,7 @@ export class Chooser {
     if (chosen !== before) this.#changed(own);
   }
 
-  /** Sends the request to every holder, since it waits for approvers at some party. */
+  /** Sends the request to every holder. Called when the request waits for approvers at some party. */
   askAll(own: OwnRequest): void {
     const { quorumTracker } = own;
     if (quorumTracker.isToAll) return;
@@ -172,7 +200,7 @@ export class Chooser {
     for (const peer of quorumTracker.asked.keys()) if (!before.has(peer)) this.#announcer.announce(own, peer);
   }
 
-  /** Proposes parties among the key's new holders. Throws if there are none. */
+  /** Proposes a quorum of the key's new holders. Throws if the request allows no such quorum. */
   holdersChanged(own: OwnRequest): void {
     const { quorumTracker } = own;
     if (own.cutOff !== undefined) this.giveUpCutOff(own);
@@ -182,7 +210,11 @@ export class Chooser {
       if (!quorumTracker.withheld.has(peer)) this.#announcer.announce(own, peer);
   }
 
-  /** Has all consoles ask for approvals that only some parties need. The answers to the last approval get a moment to arrive. */
+  /**
+   * If some parties have approved and others still lack approvals, asks all consoles to collect them. The
+   * message is delayed briefly, because the answers that the latest approval has triggered may still be in
+   * transit.
+   */
   #askForApprovals(own: OwnRequest): void {
     const { self, clock, post } = this.#context;
     const wanting = (): readonly PartyName[] => {
@@ -201,12 +233,13 @@ export class Chooser {
     );
   }
 
-  /** `error`, which also names others who could sign. */
+  /** Returns `error` with a hint that names another quorum which could sign, if there is one. */
   withHints({ request, quorumTracker }: OwnRequest, error: MpcError): MpcError {
     const { self, isUp } = this.#context;
     const { sharing } = request.participants;
     if (request.facts.quorum === undefined || sharing === undefined) return error;
-    // Every holder was asked already, and another quorum would wait for the same approvers.
+    // A hint would not help. Every holder has already been asked, and another quorum would wait for the same
+    // approvers.
     if (error.code === 'TIMEOUT' && quorumTracker.lackingApprovals.length > 0) return error;
     const present = sharing.parties.filter(
       (name) => name === self || (isUp(name) && !quorumTracker.withheld.has(name)),
@@ -234,7 +267,11 @@ export class Chooser {
     return undefined;
   }
 
-  /** Replaces a proposal that has a withheld party. Returns false while there is no other, and may end the request then. */
+  /**
+   * Whether the request has a usable proposal. If the proposal includes an excluded party, this replaces it.
+   * If there is no replacement, this returns false, and either ends the request or, with `mayWait`, first
+   * waits for disconnected parties.
+   */
   #hasProposal(own: OwnRequest, mayWait = own.lasts): boolean {
     const { isUp, clock } = this.#context;
     const { quorumTracker } = own;
@@ -245,7 +282,8 @@ export class Chooser {
       return false;
     }
     if (own.cutOff !== undefined) this.giveUpCutOff(own);
-    // A lasting request outlives failures. After a refusal it waits only for parties that may be restarting.
+    // After a failure, a durable request may move to a quorum that is not connected, and wait for it. After a
+    // refusal, it waits only briefly (below), in case the other parties are just restarting.
     const later = own.lasts ? quorumTracker.among(() => true) : undefined;
     const other =
       quorumTracker.among(isUp) ?? (STATES[obstacle.by ?? 'end'] === 'failed' ? later : undefined);
@@ -265,7 +303,10 @@ export class Chooser {
     return false;
   }
 
-  /** Asks the peers again that were only too slow or lost in an attempt, or `only` one of them. Returns whether there are such. */
+  /**
+   * Asks peers again that were excluded only because they timed out or were lost during an attempt. If `only`
+   * is given, considers just that peer. Returns whether there was any such peer.
+   */
   askAgain(own: OwnRequest, only?: PartyName): boolean {
     const { withheld } = own.quorumTracker;
     const peers = [...withheld].filter(
@@ -284,7 +325,10 @@ export class Chooser {
     if (!own.quorumTracker.isToAll) this.#show(own, request);
   }
 
-  /** Tells the caller of another quorum. The last event `request` names the parties that sign. */
+  /**
+   * Emits a new `request` event if the quorum has changed, so that the caller's last such event names the
+   * parties that sign.
+   */
   #show(own: OwnRequest, request: ValidRequest): void {
     const { self, emit } = this.#context;
     if (!own.showQuorum(request.facts.quorum)) return;

@@ -1,7 +1,9 @@
 /**
- * Decides what becomes of an attempt of this party that was cut off after its partial signatures were stored (docs/security/protocol.md §8, Stored
- * partial signatures). The same signers finish the attempt if they can. The initiator gives it up only while its own partial signature has not left: then
- * no signature can come of it, and parties that have not given a partial signature may begin another one.
+ * Handles an attempt of this party that was interrupted ("cut off") after its partial signatures had been
+ * stored (docs/security/protocol.md §8, Stored partial signatures). If possible, the same signers finish the
+ * attempt. The initiator abandons the attempt only if it has not released its own partial signature. In that
+ * case the attempt can never produce a signature, and the parties that have not released a partial signature
+ * may begin a new one.
  */
 import { equalBytes } from '../../core/bytes.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
@@ -12,7 +14,10 @@ import { mayBeSigned } from './request-errors.js';
 import type { StoredAttempt } from './stored-partials.js';
 import { type ValidRequest, withParties } from './validate-request.js';
 
-/** After so many attempts that were given up although no party was lost, the failure counts as that of any other attempt. */
+/**
+ * How many attempts may be interrupted for a reason other than a lost or busy party, and still be retried
+ * immediately. After that, the failure is handled like that of any other attempt.
+ */
 const MAX_BREAKS = 2;
 
 export class CutOffAttempts {
@@ -24,7 +29,10 @@ export class CutOffAttempts {
     this.#chooser = chooser;
   }
 
-  /** Takes up the attempt that an earlier daemon has stored, if there is one. Throws if the key does not allow its quorum any more. */
+  /**
+   * Restores the attempt that was stored before a restart, if there is one. Throws if the key does not allow
+   * the attempt's quorum any more.
+   */
   resume(own: OwnRequest): void {
     const stored = this.#context.partials.attemptOf(own.request.id);
     if (stored === undefined) return;
@@ -35,8 +43,9 @@ export class CutOffAttempts {
   }
 
   /**
-   * An attempt has failed. Returns when the next one follows, or `undefined` when the stored partial signatures have no say in that. Throws
-   * when the request must end.
+   * Decides how to continue after a failed attempt. Returns whether the next attempt starts immediately or
+   * after a pause. Returns undefined if the scheduler's usual retry rules apply, for example because no
+   * partial signature is stored. Throws if the request must end.
    */
   failed(own: OwnRequest, failure: MpcError): 'now' | 'later' | undefined {
     const { partials } = this.#context;
@@ -57,7 +66,10 @@ export class CutOffAttempts {
     return mayPass ? 'later' : 'now';
   }
 
-  /** `from` has given its one partial signature for the request in the attempt `name`. */
+  /**
+   * Handles the report that `from` has released its only partial signature for the request, in the attempt
+   * `name`.
+   */
   given(own: OwnRequest, from: PartyName, name: Uint8Array): void {
     const { partials } = this.#context;
     const { id } = own.request;
@@ -66,13 +78,18 @@ export class CutOffAttempts {
       this.#takeUpAgain(own, stored);
       return;
     }
-    // Only an old image of this party's folder does not know an attempt in which a partial signature has left.
+    // This party stores every attempt before any signer releases a partial signature. If it knows nothing of
+    // this attempt after a restart, its state folder must be an old copy, and the request may already be
+    // signed.
     if (own.caller.isResumed && !partials.isGivenUp(id, name)) own.end(mayBeSigned(own.request, from));
     else this.#chooser.withhold(own, from, { error: usedUp(from), by: 'end' });
     this.#chooser.consider(own);
   }
 
-  /** A signer that was passed over is back, and no other attempt has taken the place of the stored one. */
+  /**
+   * Returns to the stored attempt. Called when a signer that had been replaced is back, and no later attempt
+   * has overwritten the stored one.
+   */
   #takeUpAgain(own: OwnRequest, stored: StoredAttempt): void {
     if (own.partialSignature !== 'none' || own.isReleased) return;
     try {
@@ -90,7 +107,10 @@ export class CutOffAttempts {
   }
 }
 
-/** What has ended a session, also after this party's partial signature has left. */
+/**
+ * Returns the error that ended a session. After this party has released its partial signature, that error is
+ * wrapped in `UNDECIDED`, so this unwraps it.
+ */
 export const causeOf = (failure: MpcError): MpcError =>
   failure.code === 'UNDECIDED' && failure.cause instanceof MpcError ? failure.cause : failure;
 

@@ -1,6 +1,7 @@
 /**
- * Lasting requests of peers that an earlier daemon has left open. Only the audit log has them, without their messages, until their
- * initiator sends them again or tells their end.
+ * Tracks the durable requests of peers that were still open when this daemon last exited. They exist only in
+ * the audit log, which does not contain their messages. They stay dormant until the initiator sends them
+ * again or reports their result, or until they expire.
  */
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { isOperation, operationOf } from '../../party/operations/table.js';
@@ -16,7 +17,7 @@ type Context = Pick<ParticipantContext, 'self' | 'audit' | 'record' | 'clock' | 
 
 export class DormantRequests implements Disposable {
   readonly #context: Context;
-  /** The timers of their expiry, by id. */
+  /** The expiry timer of each dormant request, by request id. */
   readonly #timers = new Map<string, Disposable>();
 
   constructor(context: Context) {
@@ -39,13 +40,13 @@ export class DormantRequests implements Disposable {
     return [...this.#timers.keys()].filter((id) => this.find(id)?.request.from === from);
   }
 
-  /** The request is open in this daemon now, or has ended. */
+  /** Stops tracking a request, because it is open in this daemon again or has ended. */
   forget(id: string): void {
     this.#timers.get(id)?.[Symbol.dispose]();
     this.#timers.delete(id);
   }
 
-  /** `from` tells the end of its request. */
+  /** Ends a dormant request whose final state its initiator `from` has reported. */
   end(from: PartyName, id: string, told: ControlBody<'end'>): void {
     const logged = this.find(id);
     if (logged?.request.from !== from) return;

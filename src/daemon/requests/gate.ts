@@ -1,6 +1,7 @@
 /**
- * The daemon's gate: the one check at the commit point of every operation. A request passes only if the current rules allow it,
- * nobody has rejected or cancelled it, and its key is not frozen. It is then counted and recorded, and the record is on the disk.
+ * The daemon's gate: the single check at the commit point of every operation. A request passes only if the
+ * current rules allow it, nobody has rejected or cancelled it, and its key is not frozen. The gate then adds
+ * its amount to the spend totals, writes an audit record, and waits until that record is on disk.
  */
 import type { Counted } from '../../approvals/spending.js';
 import { toHex } from '../../core/bytes.js';
@@ -33,30 +34,45 @@ type Context = Pick<
 >;
 
 interface GateOptions {
-  /** The open requests, in the order of the list. */
+  /** The open request for each of the session's requests, in the same order. */
   readonly owners: readonly OpenRequest[];
   /** Whether the session finishes an earlier attempt, with stored partial signatures. */
   readonly isAgain: boolean;
   readonly signal: AbortSignal;
-  /** Awaited before the session ends because the verdict has changed. The requests stay open. */
+  /**
+   * Awaited before the gate aborts the session because the verdict has changed. The requests stay open, and
+   * can be attempted again.
+   */
   readonly deferred?: ((error: BusyError) => Promise<void>) | undefined;
 }
 
-/** The codes for a wrong partial signature at its only receiver. ECDSA cannot name its sender. */
+/**
+ * The error codes with which the only receiver of a signature reports a wrong partial signature. With ECDSA,
+ * the receiver cannot identify the sender.
+ */
 const WRONG_PARTIAL: readonly ErrorCode[] = ['EQUIVOCATION', 'PROTOCOL'];
 
-/** The gate of one session. It holds the reservation of the session's amounts until they are counted, or it is disposed. */
+/**
+ * The gate of one session. It keeps the session's amounts reserved against the limits until they are added to
+ * the spend totals, or until the gate is disposed.
+ */
 export class AttemptGate implements Disposable {
   readonly partials: AttemptPartials;
   readonly #context: Context;
   readonly #requests: readonly ValidRequest[];
   readonly #options: GateOptions;
-  /** A partial signature that is sent again has been judged, counted and recorded. */
+  /**
+   * True if the session sends a partial signature again that was already released. Its request has already
+   * been evaluated, counted and recorded.
+   */
   readonly #isRepeated: boolean;
   #admission: Admission | undefined;
   #counted: Counted | undefined;
 
-  /** Throws what would stop the requests at the gate: {@link BusyError} if a later attempt may pass. */
+  /**
+   * Runs the gate's checks in advance, and throws if they fail. The error is a {@link BusyError} if a later
+   * attempt may pass.
+   */
   constructor(context: Context, requests: readonly ValidRequest[], options: GateOptions) {
     this.#context = context;
     this.#requests = requests;
@@ -68,12 +84,18 @@ export class AttemptGate implements Disposable {
     this.#admit();
   }
 
-  /** The attributes of the key may have changed since the requests were approved. */
+  /**
+   * Throws if a request does not fit its key any more. The key's attributes may have changed since the
+   * request was approved.
+   */
   checkKeys(): void {
     for (const { operation, content } of this.#requests) operation.participants(content, this.#context);
   }
 
-  /** See `Gate` in party/operations/gate.ts. Nothing can come between the checks and the records. */
+  /**
+   * Passes the gate, or throws. See `Gate` in party/operations/gate.ts. The checks and the audit records run
+   * without an `await` between them, so that no state can change in between.
+   */
   async pass(signing?: SigningFacts): Promise<void> {
     const { store, record } = this.#context;
     const { owners, signal, deferred } = this.#options;
@@ -96,7 +118,11 @@ export class AttemptGate implements Disposable {
     this.#counted?.recorded();
   }
 
-  /** The session has failed. Every failure after a partial signature has left is `UNDECIDED`; after a bug, nobody knows. */
+  /**
+   * Undoes the effects of the gate after the session has failed, as far as that is safe. The amounts stay
+   * counted after `UNDECIDED`, which is the code of every failure after a partial signature has been sent.
+   * They also stay counted after `BUG`, because it is then unknown what was sent.
+   */
   failed({ code }: MpcError): void {
     if (WRONG_PARTIAL.includes(code) && !this.#isRepeated) this.partials.erase();
     if (code !== 'UNDECIDED' && code !== 'BUG') this.#counted?.takeBack((id) => this.partials.isGiven(id));
@@ -112,7 +138,10 @@ export class AttemptGate implements Disposable {
       throw new BusyError('the approval policy or the holders have changed since the request was decoded');
   }
 
-  /** Computes the verdicts, and reserves the amounts. A verdict ignores the session's own reservation. */
+  /**
+   * Computes the verdicts and reserves the amounts, or throws. Any earlier reservation of this session is
+   * dropped first, so that its amounts do not count twice.
+   */
   #admit(): void {
     const { policyApprovals } = this.#context;
     const { decisions } = this.#context.statements;

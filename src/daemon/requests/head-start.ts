@@ -1,7 +1,9 @@
 /**
- * A head start saves a lone signing one round trip: `begin` and the hello leave together with the request (docs/security/protocol.md §12).
- * Each peer decides first, and only then opens its session. This party's session stands still after the hellos until all have
- * approved. Until then the request waits like any other, and a head start that fails is no failure of anybody.
+ * A head start saves one round trip for a signing request that runs by itself. The initiator sends `begin`
+ * and the session's hello together with the request, without waiting for approvals (docs/security/protocol.md
+ * §12). Each peer still decides first, and only then opens its session. The initiator's session pauses after
+ * the hellos until all parties have approved. Until then the request waits like any other, and a failed head
+ * start does not count as a failure of any party.
  */
 import { whenAborted } from '../../core/abort-signal.js';
 import { Condition } from '../../core/condition.js';
@@ -12,7 +14,7 @@ import { failureToTell } from '../control-messages.js';
 import { Batch, type OpenRequest } from './open-request.js';
 import type { ValidRequest } from './validate-request.js';
 
-/** An approval has come at once if it arrives within this time. */
+/** An approval counts as immediate if it arrives within this time. */
 export const AT_ONCE_MILLIS = 500;
 
 /** How long a head start waits for the decisions, at the initiator and at each peer. */
@@ -23,15 +25,15 @@ type Context = Pick<DaemonContext, 'self' | 'clock' | 'post' | 'signal'>;
 export class HeadStart {
   readonly #context: Context;
   readonly #own: OpenRequest;
-  /** The proposal whose parties get the `begin`. */
+  /** The request with the proposed quorum, whose parties receive the `begin` message. */
   readonly #request: ValidRequest;
   readonly #stop = new AbortController();
   readonly #condition = new Condition();
   readonly #timer: Disposable;
   readonly #unlisten: () => void;
-  /** The number of the attempt and its outcomes, once `begin` is sent. */
+  /** The number of the attempt and its outcomes. Set once `begin` has been sent. */
   #session: { readonly attempt: number; readonly outcomes: Promise<readonly Outcome[]> } | undefined;
-  /** Set when all have approved. */
+  /** Set when all parties have approved. */
   #running: Batch | undefined;
 
   constructor(context: Context, own: OpenRequest, request: ValidRequest) {
@@ -52,18 +54,25 @@ export class HeadStart {
     return this.#running === undefined && !this.signal.aborted;
   }
 
-  /** `begin` has been sent for the request's last attempt. Resolves when its session is over. */
+  /**
+   * Records that `begin` has been sent for the request's latest attempt. Resolves when the session of that
+   * attempt has finished.
+   */
   async begun(outcomes: Promise<readonly Outcome[]>): Promise<void> {
     this.#session = { attempt: this.#own.attemptNumber, outcomes };
     await outcomes;
   }
 
-  /** Resolves when all have approved. Rejects with the reason of the session's `signal`. */
+  /** Resolves when all parties have approved. Rejects with the reason of the session's `signal`. */
   approved(signal: AbortSignal): Promise<void> {
     return this.#condition.until(() => this.#running !== undefined, signal);
   }
 
-  /** Lets the session go on as an attempt for `chosen`, which all its parties have approved. Undefined when the session cannot. */
+  /**
+   * Continues the session as a normal attempt for `chosen`, which all of its parties have approved. Cancels
+   * the head start and returns undefined if that is not possible, for example because `chosen` has other
+   * parties.
+   */
   finish(chosen: ValidRequest): Promise<Outcome> | undefined {
     if (this.isPending && this.#session !== undefined && chosen === this.#request)
       return this.#run(this.#session.outcomes);
@@ -71,7 +80,7 @@ export class HeadStart {
     return undefined;
   }
 
-  /** Ends the session here and at the peers, unless it has become an attempt like any other. */
+  /** Aborts the session here and at the peers, unless it has already become a normal attempt. */
   callOff(): void {
     if (!this.isPending) return;
     const { self, post } = this.#context;

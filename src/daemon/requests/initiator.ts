@@ -1,6 +1,19 @@
 /**
- * The initiator keeps the requests of this party's own users, each under one id from its start to its end. It asks the
- * participants, and waits for people where the approval policy decides. The scheduler then runs the approved requests.
+ * The initiator manages the requests of this party's own users. Each request keeps one id from start to end.
+ * The initiator asks the participants for approval, and waits for approvers if the approval policy requires
+ * them. The scheduler then runs the approved requests.
+ *
+ * This folder takes a request from its creation to its final state, at the initiator and at the other
+ * participants:
+ *
+ * - At the initiator, `announcer.ts` sends a request, `peer-answers.ts` handles the replies, `chooser.ts`
+ *   picks the quorum, and `scheduler.ts` starts and retries attempts. `own-request.ts` holds the state of one
+ *   request.
+ * - At a participant, `participant.ts` decides on a request, and `peer-attempts.ts` takes part in its
+ *   attempts. `peer-request.ts` holds the state of one request.
+ * - Both roles use `validate-request.ts`, `states.ts`, `open-request.ts`, `reviews.ts`, `key-lock.ts`,
+ *   `run-operation.ts`, `gate.ts` and `stored-partials.ts`.
+ * - The subfolder stores durable requests and resumes them after a restart.
  */
 
 import type { PersonalApproval } from '../../approvals/assertion.js';
@@ -41,21 +54,21 @@ import {
 } from './validate-request.js';
 
 export class Initiator {
-  /** Takes the messages of peers about these requests. */
+  /** Handles the messages that peers send about this party's requests. */
   readonly answers: PeerAnswers;
   readonly #context: InitiatorContext;
-  /** By id, the oldest first. */
+  /** The open requests by id, oldest first. */
   readonly #own = new Map<string, OwnRequest>();
   readonly #announcer: Announcer;
   readonly #chooser: Chooser;
   readonly #cutOffs: CutOffAttempts;
   readonly #scheduler: Scheduler;
-  /** Changes when a request has ended. */
+  /** Signalled whenever a request has ended. */
   readonly #condition = new Condition();
-  /** Why nothing more begins. */
+  /** Set when the daemon is stopping. New requests fail with this error. */
   #stopping: MpcError | undefined;
 
-  /** `isStale` tells whether a peer's shares do not fit those of this party. */
+  /** `isStale` returns true for a peer whose shares do not match those of this party. */
   constructor(
     context: InitiatorContext,
     isStale: (peer: PartyName) => boolean,
@@ -81,7 +94,7 @@ export class Initiator {
     });
   }
 
-  /** Whether a request runs or is about to begin. */
+  /** Whether a request is running or about to begin. */
   get isBusy(): boolean {
     return this.#scheduler.isBusy;
   }
@@ -94,7 +107,10 @@ export class Initiator {
     return this.#own.get(id);
   }
 
-  /** The id of another request that has the key reserved or to itself: `own` waits for its end. */
+  /**
+   * Returns the id of another request that has reserved or exclusively locked the key of this request, if
+   * there is one. This request has to wait for it.
+   */
   keyTakenBy({ request }: OwnRequest): string | undefined {
     return this.#context.locks.takenBy(request.facts.key, request.id)?.id;
   }
@@ -103,12 +119,15 @@ export class Initiator {
     return this.#announcer.usage();
   }
 
-  /** How many requests in a row have failed because of `peer`. */
+  /** Returns the number of consecutive requests that have failed because of `peer`. */
   failuresOf(peer: PartyName): number {
     return this.#chooser.failuresOf(peer);
   }
 
-  /** Reads a request of this party as its peers will. Throws `USAGE` for too long a request, and as {@link validateRequest} does. */
+  /**
+   * Validates and decodes a request of this party in the same way as its peers will. Throws `USAGE` if the
+   * request is too long, and otherwise throws like {@link validateRequest}.
+   */
   async read(content: Request): Promise<ValidRequest> {
     if (this.#stopping) throw this.#stopping;
     const { self, audit, policyApprovals } = this.#context;
@@ -117,7 +136,8 @@ export class Initiator {
     const party = audit.unfinished().has(asked.id) ? { ...this.#context, isOpen: true } : this.#context;
 
     const request = await validateRequest(party, asked, policyApprovals.decides(content.operation));
-    // With the lists of another approval policy, the facts may be others.
+    // The approval policy may have changed during the decoding, and its lists affect the decoded fields.
+    // Decode again in that case.
     return isOutdated(this.#context, request) ? await this.read(content) : request;
   }
 
@@ -149,13 +169,14 @@ export class Initiator {
       if (rejection && !own.ending && !own.isCommitted) this.refuse(id, rejection);
       if (own.ending === undefined) this.#ask(own);
     } catch (cause) {
-      // The request is on record, so its end must be recorded, too.
+      // The audit log already has the request, so it also needs a record of the failure. `run` writes that
+      // record.
       own.end({ error: asMpcError(cause), state: 'failed' });
     }
     return own;
   }
 
-  /** Lets the open request `id` outlive its caller and the daemons. */
+  /** Makes the open request `id` durable, so that it survives its caller and restarts of the daemons. */
   keep(id: string): void {
     const { audit, record, post } = this.#context;
     const own = this.#own.get(id);
@@ -166,12 +187,14 @@ export class Initiator {
   }
 
   /**
-   * Carries out the request once enough parties have approved it. If some parties fail and others can take their place, the
-   * others are asked. Throws what ends the request. When the daemon stops, a lasting request stays open, and this throws, too.
+   * Executes the request once enough parties have approved it. If some parties fail and others can replace
+   * them, the others are asked. Throws the error that ends the request. Also throws when the daemon stops,
+   * although a durable request stays open in that case.
    */
   async run(own: OwnRequest): Promise<Outcome> {
     try {
-      // Thousands of requests may wait here for days. The calls below would hold some kilobytes for each.
+      // Wait here, and not inside the calls below. Thousands of requests may wait for days, and those calls
+      // would hold several kilobytes for each.
       while (!own.isApproved && !own.signal.aborted) await own.condition.next();
       const outcome = await (own.caller.runLot ? this.#carryOutLot(own) : this.#carryOut(own));
       this.#chooser.succeeded(own);
@@ -197,7 +220,7 @@ export class Initiator {
     }
   }
 
-  /** Withdraws the request `id`. Returns whether it was open. Throws `USAGE` when it is too late. */
+  /** Cancels the request `id`. Returns whether it was open. Throws `USAGE` if it is too late to cancel. */
   cancel(id: string, reason = cancelled()): boolean {
     const own = this.#own.get(id);
     if (own?.isCommitted || own?.state === 'done') throw tooLateTo('cancellation', id, own.isReleased);
@@ -205,14 +228,20 @@ export class Initiator {
     return own !== undefined;
   }
 
-  /** Ends the lasting request `id` as its caller would, however far it is. It may be one that this daemon cannot read again. */
+  /**
+   * Ends the durable request `id` with `error`, as if its caller had given up, even after the gate. This also
+   * works for a request that exists only in the audit log, because this daemon could not resume it.
+   */
   giveUp(id: string, error: MpcError, state = byCaller(error).state): void {
     const own = this.#own.get(id);
     if (own !== undefined) own.end({ error, state });
     else this.answers.giveUp(id, { error, state });
   }
 
-  /** Begins nothing more. Requests that do not last end with `error`, unless their running attempt succeeds. */
+  /**
+   * Stops starting new attempts. Requests that are not durable end with `error`, unless their running attempt
+   * succeeds.
+   */
   stop(error: MpcError): void {
     this.#stopping = error;
     for (const own of this.#own.values()) own.endAfterAttempt({ error });
@@ -223,14 +252,17 @@ export class Initiator {
     return this.#condition.until(() => this.#own.size === 0, signal);
   }
 
-  /** `from` has given its partial signature for the request `id` in the attempt `name`. */
+  /**
+   * Handles the report that `from` has released its partial signature for the request `id`, in the attempt
+   * `name`.
+   */
   given(from: PartyName, id: string, name: Uint8Array): void {
     const own = this.#own.get(id);
     if (own?.hasEnded !== false || own.request.operation.name !== 'sign') return;
     if (own.notified.has(from) || own.unrecalled?.has(from)) this.#cutOffs.given(own, from, name);
   }
 
-  /** Ends the request `id`, which a person has rejected. Throws `USAGE` when it is too late. */
+  /** Ends the request `id`, which an approver has rejected. Throws `USAGE` if it is too late to reject. */
   refuse(id: string, rejection: PersonalApproval): void {
     const own = this.#own.get(id);
     if (own === undefined) return;
@@ -239,7 +271,11 @@ export class Initiator {
     this.#decide(own, rejecting('policy', personRefusal(rejection)));
   }
 
-  /** The request `id` for a review, if it waits. Each key of a running batch operation is judged by itself. */
+  /**
+   * Returns the request `id` in the form that a review needs, or undefined if it is not waiting. A running
+   * batch operation is not reviewed as a whole, because the request for each of its keys is evaluated
+   * separately.
+   */
   reviewed(id: string): Reviewed | undefined {
     const own = this.#own.get(id);
     if (own?.step !== 'waiting' || own.ending || own.isReleased || (own.caller.runLot && own.isApproved))
@@ -268,7 +304,7 @@ export class Initiator {
     this.#chooser.consider(own);
   }
 
-  /** This party's own approval no longer holds. */
+  /** Revokes this party's own approval of the request. */
   #revoke(own: OwnRequest): void {
     this.#context.record({ event: 'proposed', id: own.request.id });
     own.headStart?.callOff();
@@ -276,13 +312,18 @@ export class Initiator {
     this.#chooser.consider(own);
   }
 
-  /** Takes what the audit log has of a request of an earlier daemon. The log may be an old image, so the holders are asked. */
+  /**
+   * Restores the state of a durable request from the audit log after a restart. The log may be an old copy,
+   * so this also asks the holders whether the request has already ended.
+   */
   #resume(own: OwnRequest): void {
     const { audit, record, clock } = this.#context;
     this.#cutOffs.resume(own);
     const { id, made, facts } = own.request;
     const logged = audit.unfinished().get(id)!;
-    // The peers of an earlier daemon have had sessions of this request, and no name of a session may come twice.
+    // The peers may have run sessions for this request before the restart, and a session name must never
+    // repeat. The name contains the attempt number, so continue from the age of the request in milliseconds,
+    // which exceeds every earlier number.
     own.continueAfter(Math.max(0, clock.now().getTime() - made));
     own.restoreCommitment(logged);
     if (hasTakenEffect(this.#context, id, own.request.content)) {
@@ -297,7 +338,10 @@ export class Initiator {
     else this.#decide(own, rejecting('policy', personRefusal(rejection)));
   }
 
-  /** Has this party decide, and sends the request. A request that waits for people goes to every holder. */
+  /**
+   * Starts this party's own decision, and sends the request to the peers. A request that waits for approvers
+   * goes to every holder.
+   */
   #ask(own: OwnRequest): void {
     const { self, isUp, policyApprovals } = this.#context;
     const { quorumTracker } = own;
@@ -310,7 +354,10 @@ export class Initiator {
     this.#hurry(own);
   }
 
-  /** Gives the request a head start if this party has approved it at once, and its peers are likely to. */
+  /**
+   * Starts the first attempt without waiting for the peers' answers, if this party has approved the request
+   * and the peers are likely to approve it immediately.
+   */
   #hurry(own: OwnRequest): void {
     const { quorumTracker, caller, self } = own;
     if (quorumTracker.isToAll || caller.isResumed || !quorumTracker.approvals.has(self)) return;
@@ -337,7 +384,7 @@ export class Initiator {
     }
   }
 
-  /** This party has decided on its own request. */
+  /** Records and applies this party's decision on its own request. */
   #decide(own: OwnRequest, decided: Decision): void {
     const { self, record } = this.#context;
     const { id } = own.request;
@@ -350,7 +397,8 @@ export class Initiator {
     } else {
       const refusal = refusalOf(decided);
       const error = refusalError(self, refusal, own.request);
-      // The log takes no second decision, and after the gate the outcome is unknown.
+      // End the request without a `decided` record. The audit log accepts no second decision after an
+      // approval, and after the gate the outcome is unknown.
       if (own.isCommitted || this.#context.audit.unfinished().get(id)?.isApproved) {
         own.end({ error, state: 'rejected' });
         return;
@@ -362,7 +410,8 @@ export class Initiator {
   }
 
   async #carryOutLot(own: OwnRequest): Promise<Outcome> {
-    // Presignatures are made between the keys.
+    // Remove the batch operation from the scheduler. Otherwise the daemon would count as busy throughout, and
+    // would create no presignatures between the keys.
     this.#scheduler.remove(own);
     await own.caller.runLot!(own);
     own.signal.throwIfAborted();
@@ -381,19 +430,24 @@ export class Initiator {
         const isOfAttempt = own.ending === undefined;
         const culprits =
           isOfAttempt || own.ending?.state === 'expired' ? this.#chooser.blame(own, error, isOfAttempt) : [];
-        // Without this party's partial signature there is no signature. Once it has left, another quorum could make a second one.
+        // Try another quorum only if this party has not released its partial signature, because no signature
+        // can exist without it. After the release, another quorum could create a second signature.
         if (own.isReleased || !isOfAttempt || culprits.length === 0) throw error;
         for (const peer of culprits) this.#chooser.withhold(own, peer, { error });
         this.#chooser.consider(own);
       }
   }
 
-  /** Ends the request, unless it lasts and only the daemon stops. Returns the error for the caller. */
+  /**
+   * Records the failure of the request, and returns the error for the caller. A durable request stays open if
+   * the only reason is that the daemon is stopping.
+   */
   #fail(own: OwnRequest, thrown: MpcError): MpcError {
     const { ending, quorumTracker } = own;
     if (own.lasts && ending !== undefined && ending.state === undefined)
       return asMpcError(afterStorageFailure(ending.error, own.request.id));
-    // A signing knows by itself whether its partial signature has left.
+    // Any operation other than signing has an unknown outcome after the gate. Signing needs no such rule,
+    // because its error already shows whether the partial signature was released.
     const isUnknown = own.isCommitted && own.request.operation.name !== 'sign';
     const failure = isUnknown
       ? mayHaveTakenEffect(thrown)
@@ -419,7 +473,7 @@ export class Initiator {
     this.#context.record(event);
   }
 
-  /** Tells everybody of the end. */
+  /** Reports the final state to the peers and in the daemon's output. */
   #tellEnd(own: OwnRequest, error?: MpcError): void {
     const { emit, self: party } = this.#context;
     const { id, from, operation, participants } = own.request;

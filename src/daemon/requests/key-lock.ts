@@ -1,28 +1,35 @@
 /**
- * Lets operations use a key side by side (shared), or one alone (exclusive). A refresh needs the key alone, since it
- * erases what other operations work with.
+ * A lock for each key, which operations take either shared or exclusively. A refresh needs the key
+ * exclusively, because it erases data that other operations use.
  *
- * Each party of a key has a lock for it. If each lock were taken by itself, a refresh could hold one party's lock and
- * wait for another's, which a signature holds while it waits for the first. So whoever needs the key alone first has
- * all participants reserve it. A party that has reserved the key starts nothing new on it, still takes part in what
- * others have started, and reports when its own operations are over. When all have reported, none waits for another.
+ * Each holder of a key has its own lock. If these locks were taken independently, they could deadlock: a
+ * refresh could hold alice's lock and wait for bob's, while a signature holds bob's lock and waits for
+ * alice's. So an operation that needs the key exclusively first asks all participants to reserve it. A party
+ * that has reserved the key starts no new operation on it, but still takes part in operations that others
+ * have started. It reports when its own operations have finished. Once all parties have reported, none of
+ * them is waiting for another.
  *
- * A peer that has a key reserved and does nothing, or begins and never goes on, would keep the key from everybody else.
- * So each peer has a limited time on each key, for all its requests together.
+ * A peer could block a key for everybody by reserving it and doing nothing, or by beginning an operation and
+ * never continuing. So each peer has a time budget on each key, which all of its requests share.
  */
 
 import type { Clock } from '../../core/clock.js';
 import { Condition } from '../../core/condition.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 
-/** The key or a daily limit is in use, or the verdict has changed. The request can be tried again later. */
+/**
+ * A temporary failure: the key is locked, a daily limit is reserved by another session, or the verdict has
+ * changed. The request can be retried later.
+ */
 export class BusyError extends MpcError {
   constructor(what: string, culprits: readonly PartyName[] = []) {
     super('DISAGREEMENT', what, { culprits, hint: 'ask again when the other operation has ended' });
   }
 }
 
-/** A key that is reserved for a request, or used by it alone. */
+/**
+ * The reservation of a key for a request. It also stays in place while that request uses the key exclusively.
+ */
 export interface Reservation {
   /** The id of the request. */
   readonly id: string;
@@ -30,32 +37,38 @@ export interface Reservation {
   readonly since: Date;
 }
 
-/** What a party has used of its time on a key, and when that was counted. */
+/** How much of its time budget on a key a party had used at the time `at`. */
 interface Spent {
   readonly millis: number;
   readonly at: number;
 }
 
-/** A party gets its time back at this share of the time that passes. */
+/** The rate at which a party's time budget refills, as a fraction of the time that passes. */
 const RECOVERY = 1 / 20;
 
-/** So much time of an operation that has succeeded is free. Making hundreds of keys in a row is no attack. */
+/**
+ * How much of the duration of a successful operation is not charged to the budget. This lets a peer create
+ * hundreds of keys in a row, which is legitimate use.
+ */
 const FREE_MILLIS = 10_000;
 
 export interface KeyLockOptions {
   readonly self: PartyName;
   readonly clock: Clock;
-  /** How long a peer may keep others from a key. At least half of it must be left when it reserves the key. */
+  /**
+   * A peer's time budget for blocking a key. At least half of it must be left when the peer reserves the key.
+   */
   readonly maxMillis: number;
 }
 
 export class KeyLock {
   readonly #options: KeyLockOptions;
-  /** Operations side by side: all, and those that this party has started. */
+  /** The number of operations that hold the shared lock. */
   #sharing = 0;
+  /** The number of operations with the shared lock that this party has started itself. */
   #started = 0;
   #reservation: (Reservation & { readonly began: number; readonly timer: Disposable }) | undefined;
-  /** An operation has the key alone, or is next. */
+  /** True while an operation has the key exclusively, or only waits for the shared operations to finish. */
   #isExclusive = false;
   readonly #spent = new Map<PartyName, Spent>();
   readonly #condition = new Condition();
@@ -68,7 +81,7 @@ export class KeyLock {
     return this.#reservation;
   }
 
-  /** Lets an operation that this party starts share the key, as soon as the key is not reserved. */
+  /** Takes the shared lock for an operation that this party starts. Waits until the key is not reserved. */
   async share(signal: AbortSignal): Promise<Disposable> {
     await this.#condition.until(() => {
       if (this.#reservation !== undefined || this.#isExclusive) return false;
@@ -82,7 +95,10 @@ export class KeyLock {
     });
   }
 
-  /** Lets an operation that a peer has started share the key. Throws {@link BusyError} while one has it alone. */
+  /**
+   * Takes the shared lock for an operation that a peer has started. Throws {@link BusyError} while the key is
+   * locked exclusively.
+   */
   join(): Disposable {
     if (this.#isExclusive) throw new BusyError('another operation needs the key alone');
     this.#sharing += 1;
@@ -97,9 +113,10 @@ export class KeyLock {
   }
 
   /**
-   * Reserves the key for the request `id` of `from`. Resolves when all operations that this party has started on it are
-   * over. Throws {@link BusyError} when it is reserved for another request, or `from` has used up its time on the key.
-   * When its time is over later, the reservation ends and `expired` is called.
+   * Reserves the key for the request `id` of `from`. Resolves when all operations that this party has started
+   * on the key have finished. Throws {@link BusyError} if the key is reserved for another request, or if
+   * `from` has too little of its time budget left. If the budget runs out later, the reservation ends and
+   * `expired` is called.
    */
   async reserve(
     id: string,
@@ -122,15 +139,18 @@ export class KeyLock {
     await this.#condition.until(() => this.#started === 0, signal);
   }
 
-  /** Milliseconds that count for `party` now. */
+  /**
+   * Returns how many milliseconds of its budget `party` has used, after subtracting what has been refilled.
+   */
   #spentBy(party: PartyName): number {
     const { millis, at } = this.#spent.get(party) ?? { millis: 0, at: 0 };
     return Math.max(0, millis - (this.#options.clock.millis() - at) * RECOVERY);
   }
 
   /**
-   * Gives the key to the request for which it is reserved, as soon as nothing else uses it. Operations that peers begin
-   * in the meantime are refused. That blocks nobody: no participant of this request has an operation of its own running.
+   * Takes the exclusive lock for the request that has reserved the key, as soon as no other operation uses
+   * the key. Operations that peers begin in the meantime are refused. This cannot deadlock, because no
+   * participant of this request has an operation of its own running.
    */
   async exclusive(id: string, signal: AbortSignal): Promise<Disposable> {
     if (this.#reservation?.id !== id || this.#isExclusive)
@@ -148,7 +168,10 @@ export class KeyLock {
     }
   }
 
-  /** Ends the reservation for the request `id`, if there is one. `isDone`: the request has succeeded. */
+  /**
+   * Ends the reservation for the request `id`, if there is one. `isDone` is true if the request has
+   * succeeded.
+   */
   release(id: string, isDone = false): void {
     if (this.#reservation?.id !== id) return;
     const { from, began, timer } = this.#reservation;
@@ -157,7 +180,7 @@ export class KeyLock {
     this.#reservation = undefined;
     const at = clock.millis();
     const used = Math.max(0, at - began - (isDone ? FREE_MILLIS : 0));
-    // This party's own users are no attackers.
+    // The budget protects against peers only, so this party's own requests are not charged.
     if (from !== self) this.#spent.set(from, { millis: this.#spentBy(from) + used, at });
     this.#condition.changed();
   }
@@ -172,7 +195,10 @@ export class KeyLock {
   }
 }
 
-/** The locks of all keys, by key id. Operations that make a key share one lock. */
+/**
+ * The locks of all keys, by key id. Operations that create a key have no key id yet, and all use one common
+ * lock.
+ */
 export class KeyLocks {
   readonly #options: KeyLockOptions;
   readonly #locks = new Map<string, KeyLock>();
@@ -188,13 +214,13 @@ export class KeyLocks {
     return lock;
   }
 
-  /** Who has the key, unless it is the request `id`. */
+  /** Returns the reservation of the key, unless it belongs to the request `id`. */
   takenBy(key: string | undefined, id: string): Reservation | undefined {
     const reservation = this.#locks.get(key ?? '')?.reservation;
     return reservation?.id === id ? undefined : reservation;
   }
 
-  /** The reserved keys. `key` is empty for operations that make one. */
+  /** Returns all reservations. `key` is empty for an operation that creates a key. */
   list(): readonly (Reservation & { readonly key: string })[] {
     return [...this.#locks].flatMap(([key, { reservation }]) =>
       reservation === undefined ? [] : [{ key, ...reservation }],

@@ -1,11 +1,12 @@
 /**
- * The state that the initiator and the participants of an open request have in common, and the batches in which requests run.
- * Only the methods of a request change its state. They keep these invariants:
+ * The state of an open request that the initiator and the participants have in common, and the session groups
+ * in which requests run. Only the methods of a request change its state. They keep these invariants:
  *
- * - The step follows the table in states.ts, and an end is final.
- * - A request is in at most one batch, and passes the gate only while that batch runs.
- * - A durable request stays durable, and a committed one stays committed. Only a partial signature that has not left can be erased.
- * - The first `end` holds, and no attempt begins after it.
+ * - The step follows the table in states.ts, and a final state never changes.
+ * - A request is in at most one session group, and passes the gate only while that group is running.
+ * - A durable request stays durable, and a committed one stays committed. A partial signature can be erased
+ *   only if it has not left this party.
+ * - Only the first call of `end` has an effect, and no attempt begins after it.
  */
 import { anyOf, type CombinedSignal } from '../../core/abort-signal.js';
 import { fromHex } from '../../core/bytes.js';
@@ -25,13 +26,16 @@ import {
 } from './states.js';
 import type { AnyRequest } from './validate-request.js';
 
-/** This party's partial signature for a durable request. A `given` one is stored, too, and may have left. */
+/**
+ * The state of this party's partial signature for a durable request. `given` means that it is stored and also
+ * released: it may have left this party.
+ */
 export type PartialSignatureState = 'none' | 'stored' | 'given';
 
 const NOBODY: readonly PartyName[] = [];
 
 export class OpenRequest {
-  /** The id, as control messages have it. */
+  /** The request id as bytes, which is the form that control messages use. */
   readonly id: Uint8Array;
   readonly condition = new Condition();
   readonly #over = new AbortController();
@@ -55,7 +59,7 @@ export class OpenRequest {
     return this.#step;
   }
 
-  /** Whether the request is durable: it outlives the daemons. */
+  /** Whether the request is durable, so that it survives restarts of the daemons. */
   get lasts(): boolean {
     return this.#lasts;
   }
@@ -64,7 +68,7 @@ export class OpenRequest {
     return this.#partialSignature;
   }
 
-  /** Why the request is to end. */
+  /** The reason why the request must end, once something has asked for that. */
   get ending(): Ending | undefined {
     return this.#ending;
   }
@@ -81,17 +85,17 @@ export class OpenRequest {
     return this.#batch;
   }
 
-  /** How many requests the last attempt was for. */
+  /** The number of requests in the session group of the latest attempt. */
   get batchSize(): number {
     return this.#batchSize;
   }
 
-  /** The parties that lack approvals, while others have approved the request. */
+  /** The parties that still lack approvals, although other parties have approved the request. */
   get approvalsWantedBy(): readonly PartyName[] {
     return this.#approvalsWantedBy;
   }
 
-  /** Aborted when the request must end, together with its running attempt. */
+  /** Aborted when the request must end, including any running attempt. */
   get signal(): AbortSignal {
     return this.#over.signal;
   }
@@ -108,7 +112,10 @@ export class OpenRequest {
     return this.#batch !== undefined && this.#step !== 'reserving';
   }
 
-  /** Whether this party's partial signature may have left. It creates no other one. */
+  /**
+   * Whether this party has released its partial signature, which may therefore have left it. The party never
+   * creates a second one for this request.
+   */
   get isReleased(): boolean {
     return this.#step === 'released' || (this.#partialSignature === 'given' && !this.hasEnded);
   }
@@ -126,7 +133,10 @@ export class OpenRequest {
     this.#approvalsWantedBy = parties;
   }
 
-  /** Takes over from the audit log whether an earlier daemon has passed the gate of an operation other than signing. */
+  /**
+   * Restores from the audit log whether this party passed the gate before a restart. This applies only to
+   * operations other than signing.
+   */
   restoreCommitment({ isCommitted, hasBegun }: UnfinishedRequest): void {
     this.#hasCommitRecord ||= isCommitted && !hasBegun;
   }
@@ -139,7 +149,7 @@ export class OpenRequest {
     this.#partialSignature = state;
   }
 
-  /** The stored partial signature has not left this party, and never will. */
+  /** Forgets the stored partial signature. Call this only if it has not left this party and never will. */
   dropPartialSignature(): void {
     this.#partialSignature = 'none';
   }
@@ -156,14 +166,17 @@ export class OpenRequest {
     else this.#hasCommitRecord = true;
   }
 
-  /** The request waits again, unless it has ended or has given out a partial signature that it cannot send again. */
+  /**
+   * Removes the request from its session group. The request then waits again, unless it has ended, or has
+   * released a partial signature that is not stored and so cannot be sent again.
+   */
   leaveBatch(): void {
     this.#batch = undefined;
     if (!this.hasEnded && (this.#step !== 'released' || this.#partialSignature === 'given'))
       this.move('waiting');
   }
 
-  /** Ends the request, and what runs of it. */
+  /** Ends the request, and aborts its running attempt. */
   end(ending: Ending): void {
     if (this.signal.aborted) return;
     this.#ending = ending;
@@ -177,13 +190,16 @@ export class OpenRequest {
     else this.end(ending);
   }
 
-  /** The lot of the request has ended. A running attempt may finish, unless the lot was rejected before the gate. */
+  /**
+   * Ends the request because its batch operation has ended. A running attempt may finish, unless the batch
+   * operation was rejected before this request passed the gate.
+   */
   endWithLot(ending: Ending): void {
     if (ending.state === 'rejected' && !this.isCommitted) this.end(ending);
     else this.endAfterAttempt(ending.state === 'done' ? { error: ending.error, state: 'failed' } : ending);
   }
 
-  /** The end is about to be recorded. */
+  /** Moves the request to its final state. Called just before that state is recorded. */
   close(state: EndState): void {
     this.move(state);
   }
@@ -208,13 +224,19 @@ export class OpenRequest {
   }
 }
 
-/** When a request expires at this party, in milliseconds since 1970. A time in the future gains its initiator nothing. */
+/**
+ * Returns when a request expires at this party, in milliseconds since 1970. A creation time in the future is
+ * treated as the current time, so that an initiator cannot extend the lifetime of its request.
+ */
 export const expiryOf = (
   { made }: Pick<AnyRequest, 'made'>,
   { clock, settings }: { clock: Clock; settings: { readonly requestTimeoutMillis: number } },
 ): number => Math.min(made, clock.now().getTime()) + settings.requestTimeoutMillis;
 
-/** Calls `act` at `time`, in milliseconds since 1970. It waits while the clock is in doubt, but at most for `lifetime` in all. */
+/**
+ * Calls `act` at `time`, in milliseconds since 1970. If peers have not confirmed that this time has come, the
+ * call is delayed until they do. It happens at the latest `lifetime` milliseconds from now.
+ */
 export function at(clock: Clock, time: number, lifetime: number, act: () => void): Disposable {
   const last = clock.millis() + lifetime;
   const look = (): void => {
@@ -230,20 +252,23 @@ export function at(clock: Clock, time: number, lifetime: number, act: () => void
   return { [Symbol.dispose]: () => timer[Symbol.dispose]() };
 }
 
-/** Whether `time` has passed only by a clock that no peer has confirmed since the start. */
+/**
+ * Whether `time` has passed according to this party's clock, while peers have not confirmed that since the
+ * daemon started.
+ */
 export const isPastInDoubt = (clock: Clock, time: number): boolean =>
   time <= clock.now().getTime() && boundsOf(clock).agreed < time;
 
-/** How often a request looks whether that doubt is over. */
+/** How often a waiting request checks whether peers have confirmed the time. */
 export const DOUBT_MILLIS = 1_000;
 
-/** Requests that run together, until the batch is disposed. */
+/** A session group: requests that run in the same session. They stay in the group until it is disposed. */
 export class Batch implements Disposable {
   readonly #requests: readonly OpenRequest[];
   readonly #ending: CombinedSignal;
   readonly #step: Step;
 
-  /** The batch is aborted with `signal`, too. */
+  /** Aborting `signal` also aborts the group. */
   constructor(requests: readonly OpenRequest[], step: 'reserving' | 'running', signal: AbortSignal) {
     this.#ending = anyOf(signal);
     this.#requests = requests;
@@ -259,7 +284,11 @@ export class Batch implements Disposable {
     this.#ending.abort(reason);
   }
 
-  /** One of the requests has ended. The others run again without it, or go on if partial signatures may have left. */
+  /**
+   * Called when one of the requests has ended. The session is aborted, so that the others can run again
+   * without that request. If partial signatures have already been released, the session continues for the
+   * remaining requests instead.
+   */
   left(reason: MpcError): void {
     if (this.#requests.every(({ signal }) => signal.aborted)) this.abort(reason);
     else if (this.#requests.every(({ step }) => step === this.#step)) this.abort(anotherEnded());
@@ -271,7 +300,7 @@ export class Batch implements Disposable {
   }
 }
 
-/** The error for whoever wants to stop a request after the gate. */
+/** Returns the error for a rejection or cancellation that arrives after the request has passed the gate. */
 export function tooLateTo(what: 'rejection' | 'cancellation', id: string, isSigning: boolean): MpcError {
   const see = `see \`ecdsa-mpc audit show --request ${id.slice(0, 16)}\``;
   return isSigning

@@ -1,4 +1,4 @@
-/** The attempts that this party begins at its own requests. */
+/** Begins an attempt for requests that this party has initiated. */
 import { setImmediate } from 'node:timers/promises';
 import type { Outcome } from '../../party/operations/operation.js';
 import type { ControlBody } from '../control-messages.js';
@@ -10,13 +10,16 @@ import { runOperation } from './run-operation.js';
 import { countSignatures } from './validate-request.js';
 
 interface Options {
-  /** Called when the session has made its own presignatures. */
+  /** Called when the session has created its own presignatures. */
   readonly presigned?: () => void;
-  /** Set when the peers have not answered yet. */
+  /** Set if the attempt begins before the peers have answered. */
   readonly headStart?: HeadStart;
 }
 
-/** Runs the next attempt at some requests in one session, together with all other participants. */
+/**
+ * Runs the next attempt for a group of requests in one session, together with all other participants. Returns
+ * the outcome of each request.
+ */
 export async function beginAttempt(
   context: InitiatorContext,
   batch: readonly OwnRequest[],
@@ -30,7 +33,8 @@ export async function beginAttempt(
   const isAgain = mode === 'again';
   using running = headStart ? undefined : new Batch(batch, 'running', context.signal);
   const { signal } = headStart ?? running!;
-  // Before `begin`: no peer must be left waiting in a session, with its amounts reserved.
+  // Run the gate's early checks before sending `begin`. If they failed afterwards, the peers would be left
+  // waiting in a session, with their amounts reserved.
   using gate = new AttemptGate(context, requests, { owners: batch, isAgain, signal });
   const kind =
     mode === 'prepared'
@@ -45,7 +49,8 @@ export async function beginAttempt(
   if (isAgain) begin.again = true;
   if (headStart !== undefined) begin.early = true;
   for (const peer of peers) post(peer, 'begin', begin);
-  // This lets `begin` leave first. Then all participants prepare the session at the same time, not one after the other.
+  // Yield, so that `begin` is sent first. All participants then prepare the session at the same time, and not
+  // one after the other.
   await (headStart === undefined ? setImmediate() : synced().catch(() => headStart.callOff()));
   return await runOperation(context, requests, {
     number: attempts[0]!.attempt,

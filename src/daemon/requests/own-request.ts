@@ -1,9 +1,11 @@
 /**
- * The state of an open request at its initiator, and the caller who waits for its end. Beside the invariants of open-request.ts:
+ * The state of an open request at its initiator, and the caller that waits for its result. These invariants
+ * hold in addition to those in open-request.ts:
  *
- * - Parties are chosen only while no attempt runs, and only if all of them have approved.
- * - An attempt that was cut off is finished by the same signers, or abandoned while this party's partial signature has not left.
- * - Attempts and reservations of the key get rising numbers.
+ * - Parties are chosen only while no attempt is running, and only if all of them have approved.
+ * - An interrupted ("cut off") attempt is either finished by the same signers, or abandoned before this party
+ *   has released its partial signature.
+ * - Attempts and key reservations get increasing numbers.
  * - No timer or listener outlives the request.
  */
 
@@ -23,47 +25,61 @@ import { byCaller } from './states.js';
 import type { ValidRequest } from './validate-request.js';
 import { withDecoding } from './validate-request.js';
 
-/** How a request of this party has ended. */
+/** The final state of a request of this party, with its outcome or error. */
 export type RequestEnd =
   | { readonly state: 'done'; readonly outcome: Outcome; readonly parties: readonly PartyName[] }
   | {
       readonly state: Exclude<EndState, 'done'>;
       readonly error: MpcError;
-      /** The rules or settings of a party have refused the request, and no person has rejected it. */
+      /** True if the rules or settings of a party refused the request, and no approver rejected it. */
       readonly isByRules: boolean;
     };
 
-/** Who has asked this daemon. */
+/** The user or client that has submitted a request to this daemon. */
 export interface Caller {
   readonly emit: EventSink;
-  /** Aborted when the caller has gone or gives up. This does not end a lasting request. */
+  /** Aborted when the caller disconnects or gives up. This does not end a durable request. */
   readonly signal: AbortSignal;
-  /** Whether the request lasts from the first moment. */
+  /** Whether the request is durable from the start. */
   readonly lasts?: boolean | undefined;
-  /** Whether an earlier daemon has made the lasting request. */
+  /** Whether this is a durable request that is resumed after a restart. */
   readonly isResumed?: boolean | undefined;
-  /** Called just before the end is recorded. */
+  /** Called just before the final state is recorded. */
   readonly ends?: ((end: RequestEnd) => void) | undefined;
-  /** Where the caller wants a new share to be backed up. */
+  /** The destination that the caller has chosen for the backup of a new share. */
   readonly backupTarget?: RunContext['backupTarget'];
-  /** What the caller wants to import. Stays the caller's. */
+  /** The private key that the caller wants to import. The caller remains responsible for wiping it. */
   readonly privateKey?: RunContext['privateKey'];
-  /** Called with the key that the caller makes. */
+  /** Callbacks that are notified of the key that the request creates. */
   readonly maker?: RunContext['maker'];
-  /** Carries out an approved lot, which has no session of its own. */
+  /** Executes an approved batch operation, which has no session of its own. */
   readonly runLot?: ((lot: OwnRequest) => Promise<void>) | undefined;
 }
 
-/** How an attempt uses its key: with ready presignatures if there are such, beside other operations, or alone. */
+/**
+ * How an attempt uses its key:
+ *
+ * - `prepared`: shared with other operations, and with presignatures from the pool if some are ready.
+ * - `shared`: shared with other operations, without the pool.
+ * - `exclusive`: with no other operation on the key.
+ */
 export type Mode = 'prepared' | 'shared' | 'exclusive';
 
 /** The part of the daemon that the initiator and its scheduler use. */
 export type InitiatorContext = Omit<DaemonContext, 'compute' | 'kept' | 'earlierRejections'>;
 
-/** Requests that one session can serve. */
+/** A queue of requests that can run in the same session. */
 export type Queue = RequestQueue<OwnRequest, Outcome>;
 
-/** What the timers of a request wait for: its expiry, the holders after a restart, the proposed parties, absent parties, peers that lack approvals. */
+/**
+ * Names the timers of a request by what they wait for:
+ *
+ * - `expiry`: the request's expiry.
+ * - `recall`: the answers of the holders after a restart.
+ * - `proposed`: the approvals of the proposed parties.
+ * - `absent`: disconnected parties.
+ * - `approvals`: answers in transit, before the consoles are asked for missing approvals.
+ */
 type Wait = 'expiry' | 'recall' | 'proposed' | 'absent' | 'approvals';
 
 export class OwnRequest extends OpenRequest implements Disposable {
@@ -72,7 +88,7 @@ export class OwnRequest extends OpenRequest implements Disposable {
   #headStart: HeadStart | undefined;
   #isAgain = false;
   #breaks = 0;
-  /** The quorum of which the caller was told last. */
+  /** The quorum that was last reported to the caller. */
   #shownQuorum: readonly PartyName[] | undefined;
   #queue: Queue | undefined;
   #batchLimit = MAX_ITEMS;
@@ -88,9 +104,9 @@ export class OwnRequest extends OpenRequest implements Disposable {
   constructor(
     readonly quorumTracker: QuorumTracker,
     readonly caller: Caller,
-    /** The time of this daemon's first look at the request, in milliseconds of a clock that nobody sets back. */
+    /** When this daemon opened the request, in milliseconds of the monotonic clock. */
     readonly madeAt: number,
-    /** Takes the decisions of people until it is disposed. */
+    /** The registration that accepts approvers' decisions on this request. Disposing it stops that. */
     private readonly decisions: Disposable,
     readonly self: PartyName,
   ) {
@@ -99,32 +115,35 @@ export class OwnRequest extends OpenRequest implements Disposable {
     this.#mode = quorumTracker.proposal.operation.exclusive ? 'exclusive' : 'prepared';
   }
 
-  /** The request for parties that have all approved it. The next attempt runs with them. */
+  /** The request with a quorum whose parties have all approved it. The next attempt runs with that quorum. */
   get chosen(): ValidRequest | undefined {
     return this.#chosen;
   }
 
-  /** The request for the signers of an attempt that was cut off. They finish it with their stored partial signatures. */
+  /**
+   * The request with the signers of an interrupted attempt. They finish the attempt with their stored partial
+   * signatures.
+   */
   get cutOff(): ValidRequest | undefined {
     return this.#cutOff;
   }
 
-  /** The first attempt, if it has begun before the peers have answered. */
+  /** The first attempt, if it began before the peers had answered. */
   get headStart(): HeadStart | undefined {
     return this.#headStart;
   }
 
-  /** Whether the last session was to finish an attempt that was cut off. */
+  /** Whether the latest session was started to finish an interrupted attempt. */
   get isAgain(): boolean {
     return this.#isAgain;
   }
 
-  /** How many attempts were cut off although no party was lost. */
+  /** The number of attempts that were interrupted although no party was lost. */
   get breaks(): number {
     return this.#breaks;
   }
 
-  /** How many requests may share its session. */
+  /** The maximum number of requests in a session group that includes this request. */
   get batchLimit(): number {
     return this.#batchLimit;
   }
@@ -138,17 +157,22 @@ export class OwnRequest extends OpenRequest implements Disposable {
     return this.#turn;
   }
 
-  /** The peers that know of the request. */
+  /** The peers to which the request has been sent, and which have not been lost since. */
   get notified(): ReadonlySet<PartyName> {
     return this.#notified;
   }
 
-  /** After a restart: the holders that have not yet said whether the request has ended there. */
+  /**
+   * For a request that is resumed after a restart: the holders that have not yet answered whether it has
+   * already ended.
+   */
   get unrecalled(): ReadonlySet<PartyName> | undefined {
     return this.#unrecalled;
   }
 
-  /** Whether the request has ended with a refusal that other rules could change. */
+  /**
+   * Whether the request ended because rules or settings refused it, so that a change of them could allow it.
+   */
   get isRefusedByRules(): boolean {
     return this.#isRefusedByRules;
   }
@@ -162,12 +186,16 @@ export class OwnRequest extends OpenRequest implements Disposable {
     return this.#timers.recall !== undefined;
   }
 
-  /** The request for the chosen parties, or else for the proposed ones. */
+  /** The request with the chosen quorum, or with the proposed quorum if none is chosen yet. */
   get request(): ValidRequest {
     return this.chosen ?? this.quorumTracker.proposal;
   }
 
-  /** What a review checks. An attempt that was cut off is judged by its own holders. */
+  /**
+   * The version of the request that a review checks. If the key's holders have changed, this is the version
+   * for the former holders, so that the review notices the change. For an interrupted attempt, it is always
+   * the current version.
+   */
   get toReview(): ValidRequest {
     return (this.#cutOff === undefined ? this.quorumTracker.forFormerHolders : undefined) ?? this.request;
   }
@@ -184,12 +212,12 @@ export class OwnRequest extends OpenRequest implements Disposable {
     return this.chosen !== undefined;
   }
 
-  /** Participants that have not approved the request yet. */
+  /** The participants that have not approved the request yet. */
   get waitingFor(): readonly PartyName[] {
     return this.isApproved ? [] : this.quorumTracker.waitingFor;
   }
 
-  /** The request ends when its caller leaves, unless it becomes durable first. */
+  /** Makes the request end when its caller disconnects, unless it becomes durable first. */
   followCaller(): void {
     this.#stopListening = whenAborted(this.caller.signal, (error) => this.end(byCaller(error)));
   }
@@ -203,7 +231,7 @@ export class OwnRequest extends OpenRequest implements Disposable {
     this.#notified.add(peer);
   }
 
-  /** `peer` has forgotten the request. */
+  /** Discards what is known about `peer`, which has lost its state and with it the request. */
   losePeer(peer: PartyName): void {
     this.#notified.delete(peer);
     this.#awaited?.delete(peer);
@@ -212,7 +240,7 @@ export class OwnRequest extends OpenRequest implements Disposable {
       this.quorumTracker.readmit(peer);
   }
 
-  /** Sets the parties of the next attempt, or none. */
+  /** Sets the parties of the next attempt, or clears the choice if `request` is undefined. */
   choose(request: ValidRequest | undefined): void {
     invariant(
       !this.isRunning && (request === undefined || this.quorumTracker.isApproved(request)),
@@ -223,14 +251,16 @@ export class OwnRequest extends OpenRequest implements Disposable {
     this.condition.changed();
   }
 
-  /** Replaces what this party has decoded. The parties must be chosen again. */
+  /** Replaces the decoded form of the request. The parties must then be chosen again. */
   redecode(decoded: ValidRequest): void {
     this.quorumTracker.redecode(decoded);
     this.#cutOff &&= withDecoding(this.#cutOff, decoded);
     this.choose(undefined);
   }
 
-  /** Notes the quorum of which the caller is told. Returns whether it is another one. */
+  /**
+   * Remembers the quorum that is reported to the caller. Returns whether it differs from the previous one.
+   */
   showQuorum(quorum: readonly PartyName[] | undefined): boolean {
     const isNew = quorum?.join() !== this.#shownQuorum?.join();
     this.#shownQuorum = quorum;
@@ -241,7 +271,10 @@ export class OwnRequest extends OpenRequest implements Disposable {
     this.#headStart = headStart;
   }
 
-  /** Resolves with the outcome of the request's session, or with nothing if its parties change first. */
+  /**
+   * Waits in `queue` for a session, and resolves with the outcome. Resolves with undefined if the request
+   * leaves the queue first, for example because its parties have changed.
+   */
   async waitIn(queue: Queue): Promise<Outcome | undefined> {
     this.#queue = queue;
     try {
@@ -251,12 +284,12 @@ export class OwnRequest extends OpenRequest implements Disposable {
     }
   }
 
-  /** The next session finishes the attempt that was cut off, if there is one. */
+  /** Notes whether the next session finishes an interrupted attempt. */
   planSession(): void {
     this.#isAgain = this.#cutOff !== undefined;
   }
 
-  /** Returns the number of the attempt. */
+  /** Counts a new attempt, and returns its number. */
   beginAttempt(): number {
     this.countAttempt(this.attemptNumber + 1);
     return this.attemptNumber;
@@ -266,7 +299,10 @@ export class OwnRequest extends OpenRequest implements Disposable {
     this.#mode = mode;
   }
 
-  /** A session has failed, perhaps because of another request in it. */
+  /**
+   * Limits the request's next session group to half the size of its last one. Called when a session has
+   * failed, possibly because of another request in it.
+   */
   halveBatch(): void {
     this.#batchLimit = this.batchSize >> 1;
   }
@@ -286,13 +322,13 @@ export class OwnRequest extends OpenRequest implements Disposable {
     this.dropPartialSignature();
   }
 
-  /** All peers of the attempt are about to be asked to reserve the key. */
+  /** Starts a new reservation of the key. Call this before the peers are asked to reserve it. */
   beginReservation(): void {
     this.#turn += 1;
     this.#awaited = new Set(this.peers);
   }
 
-  /** Returns whether this answer of `peer` was awaited. */
+  /** Records the answer of `peer` to the reservation `turn`. Returns whether this answer was expected. */
   reservedAt(peer: PartyName, turn: number): boolean {
     return this.step === 'reserving' && turn === this.#turn && this.#awaited?.delete(peer) === true;
   }
@@ -306,18 +342,21 @@ export class OwnRequest extends OpenRequest implements Disposable {
     this.#timers.recall = timer;
   }
 
-  /** Returns whether `holder` was the last to answer `recall`. */
+  /** Records that `holder` has answered `recall`. Returns whether it was the last one to answer. */
   recalledAt(holder: PartyName): boolean {
     return this.#unrecalled?.delete(holder) === true && this.#unrecalled.size === 0;
   }
 
-  /** The holders have answered `recall`, or their time is over. */
+  /**
+   * Stops waiting for answers to `recall`, because all holders have answered or the time is over. Applies any
+   * expiry that was postponed.
+   */
   endRecall(): void {
     this.stopTimer('recall');
     if (this.ending !== undefined) this.endAfterAttempt(this.ending);
   }
 
-  /** Starts a timer, unless it is set. */
+  /** Starts the timer `wait`, unless it is already set. */
   startTimer(wait: Wait, start: () => Disposable): void {
     this.#timers[wait] ??= start();
   }
@@ -327,7 +366,10 @@ export class OwnRequest extends OpenRequest implements Disposable {
     this.#timers[wait] = undefined;
   }
 
-  /** An expiry waits until the holders have told whether they know of a signature: this party's folder may be an old image. */
+  /**
+   * Ends the request. An expiry is postponed until the holders have answered `recall`. This party's state
+   * folder may be an old copy, and a holder may know that the request has been signed.
+   */
   override end(ending: Ending): void {
     if (ending.state === 'expired' && this.isRecalling) this.endLater(ending);
     else {
@@ -337,7 +379,10 @@ export class OwnRequest extends OpenRequest implements Disposable {
     }
   }
 
-  /** Closes the request, and tells its caller. The record of the end must follow. */
+  /**
+   * Moves the request to its final state, and notifies its caller. The audit record of that state must be
+   * written next.
+   */
   conclude(end: RequestEnd): void {
     this.close(end.state);
     this.#isRefusedByRules = end.state !== 'done' && end.isByRules;

@@ -1,6 +1,7 @@
 /**
- * The requests of other parties. This party's own rule decides whether it takes part; the initiator begins what enough parties
- * have approved. A lasting request stays open here while its initiator is away.
+ * Handles the requests of other parties. This party decides by its own settings whether it takes part. The
+ * initiator begins an attempt once enough parties have approved. A durable request stays open here while its
+ * initiator is disconnected.
  */
 import type { PersonalApproval } from '../../approvals/assertion.js';
 import { fromHex } from '../../core/bytes.js';
@@ -50,7 +51,7 @@ export interface ParticipantOptions {
   readonly failed: FailureListener;
   /** Called when a request waits again after an attempt. */
   readonly review: (id: string) => void;
-  /** Told of an error that ends the daemon. */
+  /** Called with an error that must shut the daemon down. */
   readonly fatal: (error: MpcError) => void;
 }
 
@@ -62,7 +63,7 @@ export class Participant implements Disposable {
   readonly #options: ParticipantOptions;
   readonly #requests: PeerRequests;
   readonly #cancellations: UnloggedCancellations;
-  /** How often each peer was lost. */
+  /** How many times each peer has been lost. */
   readonly #losses = new Map<PartyName, number>();
   #isStopping = false;
 
@@ -87,7 +88,10 @@ export class Participant implements Disposable {
     return this.#requests.find(id);
   }
 
-  /** `from` asks for something, proposes another quorum, or asks again after one of the two has lost sight of the other. */
+  /**
+   * Handles a `request` message. It is a new request, a proposal of another quorum, or a repetition after one
+   * of the two parties has lost the other.
+   */
   async request(from: PartyName, { content, lasts, toAll = false }: ControlBody<'request'>): Promise<void> {
     const asked = describeRequest(from, content);
     const ending = this.find(asked.id);
@@ -96,7 +100,7 @@ export class Participant implements Disposable {
       await ending.condition.until(() => !this.#requests.has(ending), this.#context.signal);
       if (ending.reportedEnd !== undefined || this.#losses.get(from) !== losses) return;
     }
-    // The initiator will ask again when this party is back.
+    // Do not answer while stopping. The initiator sends the request again when this party is back.
     if (this.#isStopping) return;
     const known = this.find(asked.id);
     const open = known ?? this.#open(this.#requests.lots.adopt(asked), toAll);
@@ -107,44 +111,55 @@ export class Participant implements Disposable {
     this.#context.statements.retry(asked.id);
   }
 
-  /** The request `id` of `from` has become a lasting one. */
+  /** Makes the request `id` of `from` durable at this party. */
   keep(from: PartyName, id: string): void {
     const open = this.#requests.of(from, id);
     if (open !== undefined) this.#requests.keep(open);
   }
 
-  /** `from` has resumed its request `id`, and asks whether it has ended here. */
+  /**
+   * Answers `from`, which has resumed its request `id` after a restart and asks whether it has already ended
+   * here.
+   */
   recall(from: PartyName, id: string): void {
     this.#tellEnded(from, id);
     this.#context.post(from, 'recalled', { id: fromHex(id)! });
   }
 
-  /** Puts the open request `id` in the audit log, unless it is there. */
+  /** Writes the open request `id` to the audit log, unless it is already there. */
   record(id: string): void {
     const open = this.find(id);
     if (open !== undefined) this.#requests.record(open);
   }
 
-  /** See {@link PeerAttempts.reserve}. A daemon that stops stays silent: its refusal would end a lasting request. */
+  /**
+   * See {@link PeerAttempts.reserve}. A stopping daemon does not answer, because its refusal would end a
+   * durable request.
+   */
   async reserve(from: PartyName, id: string, message: ControlBody<'reserve'>): Promise<void> {
     if (!(this.#isStopping && message.on)) await this.attempts.reserve(from, id, message);
   }
 
-  /** The initiator of some requests begins an attempt: takes part, or says why not. */
+  /**
+   * Handles a `begin` message: takes part in the attempt, or sends the initiator the reason why it cannot.
+   */
   async begin(from: PartyName, message: ControlBody<'begin'>): Promise<void> {
     try {
       if (message.early) await this.attempts.decided(from, message);
       if (this.#isStopping) throw new MpcError('PEER_LEFT', 'this daemon is stopping');
       await this.attempts.run(from, message);
     } catch (cause) {
-      // The initiator does not use these presignatures again.
+      // Wipe the named presignatures, because the initiator never uses them again.
       this.#context.pool.dropHeld(from, message.presignatures);
       this.#context.post(from, 'failed', { ...message.requests[0]!, ...failureToTell(cause) });
       this.#options.failed(from, asMpcError(cause));
     }
   }
 
-  /** The initiator of `id` has ended it. Returns the key that it was about, if it was open here. */
+  /**
+   * Handles the initiator's report that the request `id` has ended. Returns the id of the request's key, if
+   * the request was open here.
+   */
   end(from: PartyName, id: string, told: ControlBody<'end'>): string | undefined {
     const open = this.#requests.of(from, id);
     if (told.state === 'cancelled' && open?.lasts !== false) this.#cancellations.add(from, id);
@@ -155,18 +170,20 @@ export class Participant implements Disposable {
       return key;
     }
     open.reportEnd(told);
-    // What is done there may still be on its way to its end here.
+    // If the initiator reports success, this party's session may still be running. Let it finish.
     if (told.state === 'done') this.#requests.endAfterAttempt(open, toldEnding(from, told));
     else this.#requests.end(open, toldEnding(from, told));
     return open.request.facts.key;
   }
 
   /**
-   * Takes back the approval of the request `id`. Returns whether there was one. Throws `USAGE` after the gate.
+   * Withdraws this party's approval of the request `id`. Returns whether there was an approval. Throws
+   * `USAGE` if the request has already passed the gate.
    */
   withdraw(id: string, reason = '', refusal?: Refusal): boolean {
     const open = this.find(id);
-    // After a restart only the log has the approval, until the request has been read again.
+    // After a restart, the approval exists only in the audit log until the request has been received and
+    // decoded again.
     const isUnread = open === undefined ? this.dormant.find(id) !== undefined : open.step === 'received';
     const logged = isUnread ? this.#context.audit.unfinished().get(id) : undefined;
     if (!open?.isApproved && !open?.isCommitted && !logged?.isApproved) return false;
@@ -184,7 +201,10 @@ export class Participant implements Disposable {
     return true;
   }
 
-  /** Ends the request `id`, which a person has rejected, however far it is. Throws `USAGE` when it is too late. */
+  /**
+   * Ends the request `id`, which an approver has rejected, even if this party has already approved it. Throws
+   * `USAGE` if it has passed the gate.
+   */
   refuse(id: string, rejection: PersonalApproval): void {
     const open = this.find(id);
     const decision = rejecting('policy', personRefusal(rejection));
@@ -193,21 +213,24 @@ export class Participant implements Disposable {
     this.#decide(open, decision);
   }
 
-  /** The initiator of `id` says which parties lack approvals. */
+  /** Handles the initiator's report of which parties still lack approvals for the request `id`. */
   approvalsWanted(from: PartyName, id: string, parties: readonly PartyName[]): void {
     const open = this.#requests.of(from, id);
     if (open && this.#context.policyApprovals.decides(open.request.operation.name))
       open.wantApprovals(parties);
   }
 
-  /** The request `id` for a review, if it is decoded, and waits. */
+  /**
+   * Returns the request `id` in the form that a review needs, or undefined unless it is decoded and waiting.
+   */
   reviewed(id: string): Reviewed | undefined {
     const open = this.find(id);
-    // Its decoding may be waiting for the approval policy.
+    // Wake the decoding of the request, which may be waiting for a missed change of the approval policy.
     open?.condition.changed();
     if (open?.valid === undefined || open.ending || open.isRunning || open.isReleased || open.hasEnded)
       return undefined;
-    // Each key of a running batch operation is judged by itself.
+    // A running batch operation is not reviewed as a whole, because the request for each of its keys is
+    // evaluated separately.
     if (this.#requests.lots.hasBegun(open.request)) return undefined;
     return {
       request: open.valid,
@@ -223,13 +246,16 @@ export class Participant implements Disposable {
     };
   }
 
-  /** Accepts nothing more. Requests that do not last end with `error`, unless their running attempt succeeds. */
+  /**
+   * Stops accepting requests. Requests that are not durable end with `error`, unless their running attempt
+   * succeeds.
+   */
   stop(error: MpcError): void {
     this.#isStopping = true;
     for (const open of this.list()) this.#requests.endAfterAttempt(open, { error });
   }
 
-  /** Forgets all requests without recording their end: the next daemon does that. */
+  /** Drops all requests without recording a final state. The daemon records that at its next start. */
   [Symbol.dispose](): void {
     const error = new MpcError('INTERRUPTED', 'this daemon has ended');
     this.dormant[Symbol.dispose]();
@@ -244,7 +270,10 @@ export class Participant implements Disposable {
     return this.#requests.settled(signal);
   }
 
-  /** `peer` can be reached. It may have ended lasting requests in the meantime. */
+  /**
+   * Sends a newly connected peer the ids of its durable requests that are open here. The peer may have ended
+   * some of them while it was disconnected.
+   */
   linkUp(peer: PartyName): void {
     const open = this.list().filter(({ request, lasts }) => lasts && request.from === peer);
     const ids = [...open.map(({ id }) => id), ...this.dormant.idsOf(peer).map((id) => fromHex(id)!)];
@@ -252,7 +281,7 @@ export class Participant implements Disposable {
       this.#context.post(peer, 'pending', { ids: ids.slice(at, at + MAX_PENDING) });
   }
 
-  /** `peer` is lost, and with it those of its requests that do not last. */
+  /** Handles the loss of `peer`: aborts its attempts, and ends its requests unless they are durable. */
   lost(peer: PartyName, error: MpcError): void {
     this.#losses.set(peer, (this.#losses.get(peer) ?? 0) + 1);
     for (const open of this.list()) {
@@ -260,18 +289,23 @@ export class Participant implements Disposable {
       if (!open.lasts) this.#requests.end(open, { error });
       open.batch?.abort(error);
       this.attempts.release(open);
-      // The next daemon of the peer numbers its attempts by its clock, which may have been set back.
+      // Accept any attempt number again. After a restart, the peer derives the numbers from its clock, which
+      // may have been set back.
       open.continueAfter(0);
     }
   }
 
-  /** Opens a request that is new to this daemon, or refuses it. These refusals leave no trace in the log: a peer could fill it. */
+  /**
+   * Opens a request that is new to this daemon, or refuses it. These refusals are not written to the audit
+   * log, because a peer could otherwise fill the log.
+   */
   #open(asked: AnyRequest, isToAll: boolean): PeerRequest | undefined {
     const { audit, clock } = this.#context;
     const { id, from, made } = asked;
     if (this.#tellEnded(from, id)) return undefined;
     const logged = this.dormant.find(id);
-    // A lot remembers by itself which of its requests have come.
+    // The audit log may have forgotten whether a request of this age has already run. That does not matter
+    // within a batch operation, which tracks its own requests.
     const isForgotten =
       logged === undefined && asked.facts.lot === undefined && made <= audit.begun(from).forgotten;
     const expiry = expiryOf(asked, this.#context);
@@ -299,7 +333,10 @@ export class Participant implements Disposable {
     return undefined;
   }
 
-  /** Tells `from` if its request `id` can never begin here again, with the proof of a person's rejection. Returns whether it is so. */
+  /**
+   * Returns whether the request `id` of `from` has ended here and can never run again. If so, notifies
+   * `from`. If an approver rejected the request, also sends the signed rejection as proof.
+   */
   #tellEnded(from: PartyName, id: string): boolean {
     const { audit, post } = this.#context;
     const begun = audit.begun(from);
@@ -308,7 +345,8 @@ export class Participant implements Disposable {
     const rejection = begun.rejections.get(id);
     if (rejection !== undefined)
       this.#context.statements.send(from, [{ type: 'rejection', id, approval: rejection }]);
-    // The rejection came after the gate, or before a restart that kept the request from ending.
+    // The request is still open despite the rejection, because the rejection arrived after the gate, or
+    // because a restart came before the request could end.
     if (end === 'rejected' && audit.unfinished().has(id)) return false;
     if (end === 'signing' && this.attempts.tellGiven(from, id)) return false;
     post(from, 'withdrawn', {
@@ -321,9 +359,10 @@ export class Participant implements Disposable {
 
   #askedAgain(open: PeerRequest, asked: AnyRequest): void {
     if (this.#tellEnded(asked.from, asked.id)) return;
-    // People may have approved here while the initiator was away.
+    // Send the statements on this request, because approvers may have approved it here while the initiator
+    // was disconnected.
     this.#context.statements.share(asked.from, asked.id);
-    // The initiator tells again which parties lack approvals.
+    // Clear the list of parties that lack approvals. The initiator sends it again.
     open.wantApprovals([]);
     if (open.propose(asked)) this.#takeNext(open);
     else if (open.isApproved) this.#answer(open);
@@ -355,16 +394,18 @@ export class Participant implements Disposable {
       signal.throwIfAborted();
       open.decoded(valid);
       recordFacts(this.#context, valid);
-      // The stored partial signature says with which quorum it can be sent again.
+      // A request whose partial signature is already released needs no new decision. It can be approved for
+      // any quorum, because the stored partial signature can only be sent again to its own quorum.
       if (open.isReleased) return this.#approved(open, true);
       if (this.#rejectsAsSuccessor(open)) return;
       if (this.#keepsApproval(open)) return this.#approved(open, false);
-      // No operator or program is asked for a quorum without this party.
+      // The operator or the approval hook is asked only if the proposed quorum includes this party.
       if (policyApprovals.decides(valid.operation.name) || valid.participants.parties.includes(self)) {
         const deciding =
           this.#requests.lots.decisionOn(valid) ?? this.#options.approval(approvalRequest(valid), signal);
         this.#tellIfWaiting(open);
-        // An early `begin` waits for no person.
+        // Wake a `begin` that arrived together with the request, so that it stops waiting if the decision
+        // needs an approver.
         open.condition.changed();
         decision = await deciding;
       }
@@ -374,14 +415,17 @@ export class Participant implements Disposable {
       this.#options.failed(open.request.from, asMpcError(cause));
       decision = failedCheck(cause);
     }
-    // The initiator has given the request up in the meantime, or is lost.
+    // In the meantime the initiator may have ended the request, or may have been lost.
     if (signal.aborted) return;
     if (decision !== undefined) return this.#decide(open, decision);
     open.decide(undefined);
     this.#takeNext(open);
   }
 
-  /** Ends a request if an approver or this party's operator has rejected one of its predecessors. */
+  /**
+   * Ends the request if an approver or this party's operator has rejected one of its predecessors, which are
+   * earlier requests for the same payment. Returns whether it did so.
+   */
   #rejectsAsSuccessor(open: PeerRequest): boolean {
     const { audit, statements } = this.#context;
     const { id, from, facts } = open.request;
@@ -399,7 +443,10 @@ export class Participant implements Disposable {
     return true;
   }
 
-  /** Reads the request under the approval policy in force. A failure does not count while a missed policy change may still come. */
+  /**
+   * Decodes the request under the current approval policy. If decoding fails while this party may have missed
+   * a policy change, waits for that change and tries again.
+   */
   async #readCurrent(open: PeerRequest): Promise<ValidRequest> {
     const { policyApprovals } = this.#context;
     const isBehind = (): boolean => policyApprovals.isBehind(open.request.from);
@@ -415,11 +462,11 @@ export class Participant implements Disposable {
     }
   }
 
-  /** Records the request, and reads it, when those before it have been read. */
+  /** Waits for the request's turn among the requests of the same peer, and then records and decodes it. */
   async #read(open: PeerRequest): Promise<ValidRequest> {
     const { request, signal } = open;
     using _place = await this.#requests.pacing.turnOf(request, signal);
-    // The request may have ended since it got its place.
+    // The request may have ended since it was given its turn.
     signal.throwIfAborted();
     using _decoding = this.pendingDecodes.begin();
     const isOpen = this.#context.audit.unfinished().has(request.id);
@@ -433,14 +480,16 @@ export class Participant implements Disposable {
   }
 
   /**
-   * Whether the operator has approved this proposal before a restart. Otherwise this party decides anew, and the log is told so
-   * if it has another proposal or an earlier decision.
+   * Whether the operator approved this same proposal before a restart, so that the approval still applies.
+   * Otherwise this party must decide again. In that case, writes a `proposed` record if the audit log has
+   * another proposal or an earlier approval.
    */
   #keepsApproval({ request: { id, made, facts, operation } }: PeerRequest): boolean {
     const { audit, record, clock, policyApprovals } = this.#context;
     const logged = audit.unfinished().get(id)!;
     const isSame = logged.request.quorum?.join() === facts.quorum?.join();
-    // A time in the future would let the approval outlast each restart.
+    // Do not keep the approval of a request whose creation time is in the future. Its expiry is counted again
+    // from each restart, so the approval could live forever.
     if (
       isSame &&
       logged.by === 'user' &&
@@ -458,12 +507,13 @@ export class Participant implements Disposable {
     const { id } = open.request;
     const isApproved = decided.decision === 'approved';
     if (open.isCommitted && !isApproved) {
-      // After the gate, a refusal only keeps this party from another attempt.
+      // After the gate, a refusal cannot undo the request. It only keeps this party out of further attempts.
       this.#requests.end(open, { error: new MpcError('REJECTED', decided.reason ?? ''), state: 'undecided' });
       this.#refuse(open.request, refusalOf(decided));
       return;
     }
-    // A request that is refused after a restart may have an approval in the log.
+    // After a restart, the audit log may already have an approval of this request. A `proposed` record resets
+    // that, so that the log accepts the new decision.
     if (audit.unfinished().get(id)?.isApproved) record({ event: 'proposed', id });
     record({ event: 'decided', id, ...recorded(decided) });
     emit({ event: 'decision', party: self, id, ...recorded(decided) });
@@ -476,7 +526,10 @@ export class Participant implements Disposable {
     this.#refuse(open.request, refusalOf(decided));
   }
 
-  /** From now on the initiator may begin the request, until it expires. */
+  /**
+   * Marks the request as approved, and sends the answer. From now until the request expires, the initiator
+   * may begin an attempt.
+   */
   #approved(open: PeerRequest, isForAny: boolean, reason = ''): void {
     const { quorum, receiver } = open.request.facts;
     open.decide(isForAny || quorum === undefined || receiver === undefined ? 'any' : quorum);

@@ -1,4 +1,7 @@
-/** What peers say about the requests of this party, and what happens to these requests when a peer comes or goes. */
+/**
+ * Handles the messages that peers send about this party's requests, and updates these requests when a peer
+ * connects or is lost.
+ */
 
 import { partiesOf } from '../../config/cluster.js';
 import { fromHex, toHex } from '../../core/bytes.js';
@@ -22,9 +25,11 @@ export class PeerAnswers {
   readonly #own: ReadonlyMap<string, OwnRequest>;
   readonly #announcer: Announcer;
   readonly #chooser: Chooser;
-  /** The timers that wait for lost peers: one for each, however often it is lost. */
+  /**
+   * The timers that wait for lost peers to reconnect. Each peer has at most one, however often it is lost.
+   */
   readonly #absences = new Map<PartyName, Disposable>();
-  /** The peers that have approved the last signing at once. */
+  /** The peers that approved the latest signing request immediately. */
   readonly #quick = new Set<PartyName>();
 
   constructor(
@@ -39,30 +44,39 @@ export class PeerAnswers {
     this.#chooser = chooser;
   }
 
-  /** Whether all peers have got the request, and are likely to approve it at once. */
+  /**
+   * Whether the request has been sent to all of its peers, and all of them are likely to approve it
+   * immediately.
+   */
   areQuick({ peers, notified }: OwnRequest): boolean {
     return peers.every((peer) => notified.has(peer) && this.#quick.has(peer));
   }
 
-  /** The head start of the request has failed, or has waited in vain. The peers that have not answered are not quick. */
+  /**
+   * Called when the head start of a request has failed or timed out. The peers that have not answered yet do
+   * not count as quick any more.
+   */
   wereSlow({ waitingFor }: OwnRequest): void {
     for (const peer of waitingFor) this.#quick.delete(peer);
   }
 
-  /** `peer` can be reached, and may not know of requests that were made in the meantime. */
+  /** Called when `peer` has connected. Sends it the requests that were created while it was disconnected. */
   linkUp(peer: PartyName): void {
     this.#absences.get(peer)?.[Symbol.dispose]();
     this.#absences.delete(peer);
     for (const own of this.#own.values()) {
       if (own.unrecalled?.has(peer)) this.#context.post(peer, 'recall', { id: own.id });
-      // The peer may be the one that can take the place of another.
+      // The newly connected peer may be able to replace one that is still missing.
       for (const absent of own.peers) if (this.#isAway(absent)) this.#chooser.passOver(own, absent);
       this.#chooser.consider(own);
     }
     this.#announcer.linkUp(peer);
   }
 
-  /** `peer` has restarted or is gone. It has to approve again. */
+  /**
+   * Called when `peer` has restarted or has been unreachable for too long. Its approvals are discarded, so it
+   * has to approve again.
+   */
   lost(peer: PartyName, error: MpcError): void {
     this.#quick.delete(peer);
     const asked = [...this.#own.values()].filter(({ quorumTracker }) => quorumTracker.asked.has(peer));
@@ -70,7 +84,8 @@ export class PeerAnswers {
       own.losePeer(peer);
       own.headStart?.callOff();
       if (own.peers.includes(peer)) own.batch?.abort(error);
-      // The peer has forgotten the approval of the lot.
+      // A request within a batch operation cannot continue, because the peer has lost its approval of the
+      // batch operation.
       if (own.request.facts.lot !== undefined) own.endAfterAttempt({ error, state: 'failed' });
     }
     this.#announcer.lost(
@@ -86,7 +101,7 @@ export class PeerAnswers {
     this.#absences.set(peer, timer);
   }
 
-  /** The disk of `peer` hangs, or works again. */
+  /** Called when the disk of `peer` starts to hang or works again. */
   diskChanged(peer: PartyName): void {
     this.#quick.delete(peer);
     for (const own of this.#own.values()) {
@@ -101,12 +116,14 @@ export class PeerAnswers {
     const own = this.#own.get(id);
     if (!awaitsAnswer(own, from)) return;
     const { approvals, asked } = own.quorumTracker;
-    // The peer drops its approval of an earlier proposal when it gets the present one.
+    // Ignore an approval of an earlier proposal. The peer drops that approval when it receives the current
+    // proposal.
     if (approved && quorum !== undefined && quorum.join() !== asked.get(from)?.facts.quorum?.join()) return;
     const approval = quorum ?? 'any';
     if (approved && String(approvals.get(from)) === String(approval)) return;
     this.#noteSpeed(own, from, approved);
-    // An approver's own words come with the signed rejection.
+    // Drop the reason if an approver has rejected the request. The approver's own words arrive in the signed
+    // rejection.
     const told = refusal.type === 'person' ? { ...refusal, reason: '' } : refusal;
     const said = (approved ? legible(reason, MAX_REASON) : reasonOf(told)) || undefined;
     if (approved) own.quorumTracker.approve(from, approval);
@@ -117,17 +134,21 @@ export class PeerAnswers {
       });
     const { self: party, emit } = this.#context;
     const decision = approved ? 'approved' : 'rejected';
-    // A peer that waits and approves in turn must not fill the output.
+    // Limit the events, so that a peer which alternates between waiting and approving cannot fill the output.
     if (!approved || own.quorumTracker.lapses <= MAX_ATTEMPTS)
       for (const tell of [own.caller.emit, emit])
         tell({ event: 'decision', party, id, peer: from, decision, reason: said });
     this.#chooser.consider(own);
   }
 
-  /** The request `id` waits for approvers at `from`, which may have approved it before. */
+  /**
+   * Handles the report that the request `id` is waiting for approvers at `from`. This cancels any earlier
+   * approval by `from`.
+   */
   waits(from: PartyName, id: string): void {
     const own = this.#own.get(id);
-    // Each key of a running batch operation is judged by itself.
+    // Ignore this for a running batch operation, because the request for each of its keys is evaluated
+    // separately.
     if (!awaitsAnswer(own, from) || (own.caller.runLot && own.isApproved)) return;
     this.#noteSpeed(own, from, false);
     own.quorumTracker.lacksApprovals(from);
@@ -137,7 +158,7 @@ export class PeerAnswers {
     this.#chooser.consider(own);
   }
 
-  /** `from` has reserved the key for the request `id`, or says why not. */
+  /** Handles the answer of `from` to a reservation of the key for the request `id`. */
   reserved(from: PartyName, id: string, { turn, answer }: ControlBody<'reserved'>): void {
     const own = this.#own.get(id);
     if (!own?.reservedAt(from, turn)) return;
@@ -146,7 +167,7 @@ export class PeerAnswers {
     own.condition.changed();
   }
 
-  /** An attempt has failed at `from`. */
+  /** Handles the report that an attempt has failed at `from`. */
   failed(from: PartyName, id: string, { attempt, ...told }: ControlBody<'failed'>): void {
     const own = this.#own.get(id);
     if (attempt !== own?.attemptNumber || !own.peers.includes(from)) return;
@@ -154,7 +175,10 @@ export class PeerAnswers {
     else own.headStart?.callOff();
   }
 
-  /** The request `id` has ended at `from` for ever. */
+  /**
+   * Handles the report that the request `id` has reached a final state at `from`, which will never take part
+   * in it again.
+   */
   withdrawn(from: PartyName, id: string, { end, reason }: ControlBody<'withdrawn'>): void {
     const own = this.#own.get(id);
     if (own === undefined || !(own.notified.has(from) || own.unrecalled?.has(from))) return;
@@ -170,14 +194,14 @@ export class PeerAnswers {
     this.#chooser.consider(own);
   }
 
-  /** The request `id` takes no room at `from` any more. */
+  /** Handles the report that the request `id` does not count towards the quota at `from` any more. */
   ended(from: PartyName, id: string): void {
     this.#announcer.ended(from, id);
   }
 
   /**
-   * Asks all holders whether a resumed request has ended there. The request does not begin before they have answered, or have
-   * stayed away for as long as a lost peer may. A holder that comes later is still asked.
+   * Asks all holders whether a resumed request has already ended there. The request does not begin until all
+   * have answered, or {@link ABSENT_MILLIS} have passed. A holder that connects later is still asked.
    */
   recall(own: OwnRequest): void {
     const { self, isUp, post, clock } = this.#context;
@@ -191,7 +215,7 @@ export class PeerAnswers {
     own.beginRecall(holders, timer);
   }
 
-  /** `from` has told all that it knows of the end of the request `id`. */
+  /** Handles the message with which `from` completes its answer to `recall`. */
   recalled(from: PartyName, id: string): void {
     const own = this.#own.get(id);
     if (!own?.recalledAt(from)) return;
@@ -199,12 +223,16 @@ export class PeerAnswers {
     this.#chooser.consider(own);
   }
 
-  /** These lasting requests are open at `from`, which may have missed their ends. */
+  /**
+   * Handles the list of this party's durable requests that are open at `from`. Sends the final state of those
+   * that have ended, because `from` has missed it.
+   */
   pending(from: PartyName, { ids }: ControlBody<'pending'>): void {
     const { self, audit, post, partials } = this.#context;
     for (const bytes of ids) {
       const id = toHex(bytes);
-      // An open request is sent again, perhaps when it has been resumed. Its end goes to every holder.
+      // A request that is still open needs no answer. It is sent to the peer again, at the latest when it is
+      // resumed, and its final state will go to every holder.
       if (audit.unfinished().has(id)) continue;
       const end = audit.begun(self).endOf(id);
       const state = end === undefined ? 'failed' : STATES[end];
@@ -214,7 +242,9 @@ export class PeerAnswers {
     }
   }
 
-  /** Tells the peers that know of a request, or may know of it, that it has ended. */
+  /**
+   * Sends the final state of a request to all peers that have received the request, or may have received it.
+   */
   tellEnd(own: OwnRequest, told: Omit<ControlBody<'end'>, 'id' | 'state'>): void {
     const { post } = this.#context;
     const { id, step: state } = own;
@@ -227,7 +257,7 @@ export class PeerAnswers {
     for (const peer of new Set([...own.notified, ...others])) post(peer, 'end', { id, state, ...told });
   }
 
-  /** Ends a lasting request that is open in the audit log only. */
+  /** Ends a durable request that is open only in the audit log, and not in memory. */
   giveUp(id: string, ending: Ending): void {
     const { error } = ending;
     const { audit, record, post } = this.#context;
@@ -239,7 +269,10 @@ export class PeerAnswers {
     for (const peer of this.#peersUp()) post(peer, 'end', told);
   }
 
-  /** Only requests that could have a head start count. */
+  /**
+   * Records whether `peer` has approved the request immediately. Ignores requests that could not have had a
+   * head start.
+   */
   #noteSpeed({ request, quorumTracker, madeAt }: OwnRequest, peer: PartyName, isApproved: boolean): void {
     if (request.operation.together === undefined || quorumTracker.isToAll) return;
     if (isApproved && this.#context.clock.millis() - madeAt <= AT_ONCE_MILLIS) this.#quick.add(peer);
@@ -272,8 +305,9 @@ const STATES: Readonly<Record<FinalEnd, EndState>> = {
 };
 
 /**
- * What ends a resumed request when `peer` knows more of it than this party's folder does. A holder that has not heard of the end
- * could otherwise carry the request out once more.
+ * Returns how a resumed request must end if `peer` reports that it was cancelled, signed or done, although
+ * this party's state folder does not show that. The request must not continue, because another holder that
+ * has missed the result could execute it a second time. Returns undefined for other reports.
  */
 function endingAfterRecall({ request }: OwnRequest, peer: PartyName, end: FinalEnd): Ending | undefined {
   const hint = oldCopyHint(request.from, peer);

@@ -1,4 +1,7 @@
-/** The attempts that peers begin at their requests. Nothing begins that was not approved here, for the parties of that attempt. */
+/**
+ * Takes part in the attempts that peers begin for their requests. An attempt runs only if this party has
+ * approved the request for the parties of that attempt.
+ */
 import { isLot } from '../../config/operations.js';
 import { equalBytes, fromHex, toHex } from '../../core/bytes.js';
 import { asMpcError, invariant, MpcError, type PartyName } from '../../core/errors.js';
@@ -27,7 +30,10 @@ export class PeerAttempts {
     this.#waits = waits;
   }
 
-  /** The initiator of `id` needs a key alone: reports when this party's own operations on it are over. */
+  /**
+   * Handles a `reserve` message from an initiator that needs a key exclusively. Reserves the key, and answers
+   * when this party's own operations on it have finished.
+   */
   async reserve(
     from: PartyName,
     id: string,
@@ -36,7 +42,8 @@ export class PeerAttempts {
     const open = this.#requests.of(from, id);
     const reply = (answer: ControlBody<'reserved'>['answer']): void =>
       this.#context.post(from, 'reserved', { id: idBytes, turn, answer });
-    // Only what was approved here can hold others up. A lot needs no key, and may be approved although no program has seen it.
+    // Only a request that was approved here may block other operations. A batch operation may not: it needs
+    // no key itself, and it can be approved without the approval hook having seen it.
     if (!open?.isApproved || isLot(open.request.operation.name)) {
       if (on) reply('unknown');
       return;
@@ -57,7 +64,10 @@ export class PeerAttempts {
     }
   }
 
-  /** Ends the reservation for a request. An attempt that is still running keeps the key until its end. */
+  /**
+   * Ends the key reservation of a request. If an attempt is still running, the key stays reserved until that
+   * attempt ends.
+   */
   release(open: PeerRequest): void {
     const { id, facts } = open.request;
     const wasWanted = open.wantsKey;
@@ -65,7 +75,10 @@ export class PeerAttempts {
     if (wasWanted && !open.isRunning) this.#context.locks.of(facts.key).release(id);
   }
 
-  /** Tells `from` in which attempt this party has given its partial signature for the open request `id`. Returns whether it can send one again. */
+  /**
+   * If this party has released a stored partial signature for the open request `id`, reports the attempt to
+   * `from`. Returns whether there is such a partial signature, which can then be sent again.
+   */
   tellGiven(from: PartyName, id: string): boolean {
     const { partials, post } = this.#context;
     const stored = partials.attemptOf(id);
@@ -74,8 +87,8 @@ export class PeerAttempts {
   }
 
   /**
-   * Waits a moment for this party's decision on the request of an early `begin`, and holds nothing meanwhile. {@link run} then checks
-   * the approval as for any other `begin`.
+   * For a `begin` that arrived together with its request: waits briefly for this party's decision, without
+   * holding a lock or reservation. {@link run} then checks the approval as it does for any other `begin`.
    */
   async decided(from: PartyName, { requests }: ControlBody<'begin'>): Promise<void> {
     const { clock, policyApprovals, synced } = this.#context;
@@ -93,11 +106,12 @@ export class PeerAttempts {
       attempt <= open.attemptNumber ||
       policyApprovals.isWaiting(open.request.id);
     await open.condition.until(isOver, open.signal).catch(() => {});
-    // The hello tells of the approval. So it leaves after the record is on the disk, and after the answer.
+    // The session's hello reveals the approval. It must therefore be sent after the audit record is on disk,
+    // and after the `answer` message.
     await synced();
   }
 
-  /** The initiator of `id` has called off its early attempt. */
+  /** Handles the initiator's cancellation of an attempt that it began before the approvals. */
   calledOff(from: PartyName, id: string, { attempt, ...told }: ControlBody<'failed'>): void {
     const open = this.#requests.of(from, id);
     if (open === undefined || attempt < open.attemptNumber) return;
@@ -106,7 +120,7 @@ export class PeerAttempts {
     open.condition.changed();
   }
 
-  /** Takes part in an attempt. Throws what keeps this party from it, or ends it. */
+  /** Takes part in an attempt. Throws if this party cannot take part, or if the attempt fails. */
   async run(
     from: PartyName,
     { requests, parties, exclusive, presignatures, again, early }: ControlBody<'begin'>,
@@ -125,7 +139,8 @@ export class PeerAttempts {
     const lock = locks.of(facts.key);
     try {
       using _lock = exclusive ? await lock.exclusive(id, running.signal) : lock.join();
-      // The initiator must hear that it can try again before it sees the session end.
+      // If the gate defers the attempt, send `failed` before the session is aborted. The initiator must first
+      // learn that it can try again.
       const deferred = (error: MpcError): Promise<void> => {
         post(from, 'failed', { ...requests[0]!, ...failureToTell(error) });
         return synced();
@@ -142,7 +157,8 @@ export class PeerAttempts {
         gate,
         presignatures: this.#presignatures(valid, presignatures),
         signal: running.signal,
-        // Another peer may never approve.
+        // In an attempt that began before the approvals, another peer may never approve. Passing this
+        // callback makes the operation count as running only once the session has opened.
         opened: early && !exclusive ? () => undefined : undefined,
 
         done: (i) => batch[i]!.close('done'),
@@ -150,10 +166,12 @@ export class PeerAttempts {
       for (const open of batch) if (open.hasEnded) this.#requests.close(open, 'done');
     } catch (cause) {
       const error = asMpcError(cause);
-      // Whatever the initiator says later, its users must learn that somebody may have the signatures.
+      // If a released partial signature is not stored, record the unknown outcome now. Whatever the initiator
+      // reports later, this party's users must learn that somebody may have the signatures.
       const unstored = batch.filter((open) => open.partialSignature !== 'given');
       if (error.code === 'UNDECIDED') for (const open of unstored) this.#requests.fail(open, error);
-      // The initiator learns whether a session with the stored partial signatures can do better.
+      // If a partial signature is stored, report the underlying error. The initiator uses it to decide
+      // whether a session with the stored partial signatures could succeed.
       throw unstored.length < batch.length ? causeOf(error) : error;
     } finally {
       running[Symbol.dispose]();
@@ -161,24 +179,30 @@ export class PeerAttempts {
     }
   }
 
-  /** The approved request `id`, whose attempt of that number begins now. */
+  /**
+   * Registers the attempt `number` for the request `id`, and returns the request. Throws if the request is
+   * not approved, or the number is not acceptable.
+   */
   #enter(from: PartyName, id: string, number: number): PeerRequest {
     const open = this.#requests.of(from, id);
     if (!open?.isApproved) throw notApproved();
     if (!open.admitAttempt(number)) throw tooLate();
-    // For the initiator, the earlier attempt is over.
+    // Abort any earlier attempt, because the initiator has already abandoned it.
     open.batch?.abort(new MpcError('PEER_ABORTED', 'the initiator has begun another attempt'));
     return open;
   }
 
-  /** The request for the parties of an attempt. Throws unless the attempt may still begin, and is approved for them. */
+  /**
+   * Returns the request with the parties of this attempt. Throws unless the attempt may still begin and the
+   * request is approved for these parties.
+   */
   #approvedFor(open: PeerRequest, number: number, named?: readonly PartyName[]): ValidRequest {
     const { self, clock } = this.#context;
     const { valid, approval, request } = open;
     if (number !== open.attemptNumber || open.step !== 'waiting' || !this.#requests.has(open))
       throw tooLate();
     if (isPastInDoubt(clock, open.until.getTime())) throw new BusyError('the clocks of the parties differ');
-    // Timers stand still while a machine is suspended.
+    // Check the expiry here as well, because the expiry timer does not run while the machine is suspended.
     if (clock.now() >= open.until) throw notBegunInTime(request.from);
     if (approval === undefined) throw notApproved();
     invariant(valid !== undefined, 'a request was approved before it was read');
@@ -188,7 +212,7 @@ export class PeerAttempts {
     return withParties(this.#context, valid, parties);
   }
 
-  /** An attempt at the request is over. */
+  /** Cleans up after an attempt. The request then either ends or waits again. */
   #leave(open: PeerRequest): void {
     const { id, facts } = open.request;
     this.#context.locks.of(facts.key).release(id);
@@ -197,7 +221,10 @@ export class PeerAttempts {
     else if (open.step === 'waiting') this.#waits(open);
   }
 
-  /** This party's parts of the presignatures that the initiator has named. */
+  /**
+   * Takes this party's parts of the presignatures that the initiator has named out of the pool. Throws if one
+   * is missing or does not fit the requests.
+   */
   #presignatures(requests: readonly ValidRequest[], names: readonly Uint8Array[]): Presignature[] {
     const [{ from, operation, content, participants }] = requests as [ValidRequest];
     if (names.length > 0 && names.length !== countSignatures(requests))
@@ -218,7 +245,7 @@ export class PeerAttempts {
   }
 }
 
-/** Throws unless one session can serve these requests. */
+/** Throws unless these requests can run together in one session, with the given type of lock. */
 function checkTogether(requests: readonly ValidRequest[], exclusive: boolean): void {
   const [{ operation }] = requests as [ValidRequest];
   if (!exclusive && operation.exclusive)

@@ -1,8 +1,10 @@
 /**
- * Paces the reading of each peer's requests, so that nobody holds up the others, and no peer fills the audit log.
+ * Limits the rate at which each peer's requests are decoded, so that no client delays the others and no peer
+ * fills the audit log.
  *
- * The clients of a peer take turns; its operator counts as one client. A client whose requests fail one after the other is slowed
- * down. A dishonest peer can invent clients, so all clients of a peer also share one allowance of requests without a result.
+ * The clients of a peer take turns, and its operator counts as one client. A client whose requests keep
+ * failing is slowed down. A dishonest peer can invent clients, so all clients of a peer also share one
+ * allowance for requests that have not succeeded.
  */
 
 import { whenAborted } from '../../core/abort-signal.js';
@@ -11,25 +13,29 @@ import type { PartyName } from '../../core/errors.js';
 import type { AnyRequest } from './validate-request.js';
 
 /**
- * The allowance of a peer: so many of its requests can be in the log without a result. One more is allowed in each
- * `FORGIVE_MILLIS`, and for each request with a result. A client gets as much as stays free, so other clients always find some.
+ * How many requests of one peer may be written to the audit log without having succeeded. One unit is given
+ * back every `FORGIVE_MILLIS`, and one extra unit for each successful request. A client may use at most as
+ * much as remains free, so that there is always some left for other clients.
  */
 export const ALLOWANCE = 50_000;
 export const FORGIVE_MILLIS = 4000;
 
-/** The n-th failure in a row of a client keeps its next request from being read for n times so many milliseconds. */
+/**
+ * After a client's n-th consecutive failure, the decoding of its next request is delayed by n times this
+ * value.
+ */
 const FAILURE_MILLIS = 20;
 const MAX_FAILURE_MILLIS = 10_000;
-/** Of many requests that end together, only so many count as failures in a row. */
+/** If many requests of a client fail at once, only this many count as consecutive failures. */
 const MAX_TOGETHER = 2;
 
-/** While more requests of a client wait to be read, its newest request gets every second turn. */
+/** While a client has more waiting requests than this, its newest request gets every second turn. */
 const BACKLOG = 128;
 
-/** After so many milliseconds of reading, the daemon does other work first. */
+/** After decoding for this many milliseconds, the daemon yields to other work. */
 const BUSY_MILLIS = 5;
 
-/** What the pacing needs of a request. */
+/** The fields of a request that the pacing uses. */
 export type PacedRequest = Pick<AnyRequest, 'from' | 'made'> & {
   readonly facts: Pick<AnyRequest['facts'], 'client'>;
 };
@@ -39,15 +45,15 @@ interface Waiter {
   readonly enter: (turn: Disposable) => void;
 }
 
-/** One client of a peer. Times are milliseconds of the clock. */
+/** One client of a peer. All times are milliseconds of the monotonic clock. */
 class Asker {
-  /** Requests that wait to be read, the oldest first. */
+  /** The requests that wait to be decoded, oldest first. */
   readonly #waiting: Waiter[] = [];
   #isNewestNext = false;
-  /** The client's part of the allowance. */
+  /** How much of the peer's allowance this client uses. */
   used = 0;
   failures = 0;
-  /** How many more failures can count before another request is read. */
+  /** How many more failures may be counted before the next request of this client is decoded. */
   countable = 0;
   readAt = Number.NEGATIVE_INFINITY;
   notBefore = Number.NEGATIVE_INFINITY;
@@ -71,7 +77,7 @@ class Asker {
     return (this.#isNewestNext ? this.#waiting.pop() : this.#waiting.shift())!;
   }
 
-  /** The place of the first request that was made after `made`. */
+  /** Returns the index of the first waiting request that was created after the time `made`. */
   #after(made: number): number {
     let [low, high] = [0, this.#waiting.length];
     while (low < high) {
@@ -83,13 +89,14 @@ class Asker {
   }
 }
 
-/** The requests of one peer. One of them is read at a time. */
+/** Paces the requests of one peer. Only one of them is decoded at a time. */
 class Pace {
   readonly #clock: Clock;
-  /** Clients that have requests waiting, or use some of the allowance. */
+  /** The clients that have waiting requests or use some of the allowance, by name. */
   readonly #askers = new Map<string | undefined, Asker>();
-  /** Both sets are in the order of their turns. */
+  /** The clients that have waiting requests, in the order of their next turns. */
   readonly #waiting = new Set<Asker>();
+  /** The clients that use some of the allowance, in the order in which they get a unit back. */
   readonly #using = new Set<Asker>();
   #free = ALLOWANCE;
   #forgivenAt: number;
@@ -130,7 +137,8 @@ class Pace {
     if (!asker?.countable) return;
     asker.countable -= 1;
     asker.failures += 1;
-    // The pause counts from the reading: a request that has waited for long has paused already.
+    // Count the delay from the last decoding, and not from now. If the request waited long before it failed,
+    // the client has already been delayed enough.
     const millis = Math.min(asker.failures * FAILURE_MILLIS, MAX_FAILURE_MILLIS);
     asker.notBefore = Math.max(asker.notBefore, asker.readAt) + millis;
   }
@@ -140,12 +148,12 @@ class Pace {
     if (asker === undefined) return;
     asker.failures = 0;
     asker.notBefore = Number.NEGATIVE_INFINITY;
-    // The request itself, and one without a result.
+    // Give back two units: one for this request, and one for an earlier request that did not succeed.
     this.#giveBack(asker, Math.min(asker.used, 2));
     this.#giveTurn();
   }
 
-  /** Gives the turn to the next client that may have it, or waits until one may. */
+  /** Gives the turn to the next eligible client, or sets a timer for the time when one becomes eligible. */
   #giveTurn(): void {
     if (this.#isReading) return;
     this.#timer?.[Symbol.dispose]();
@@ -197,7 +205,9 @@ class Pace {
     }
   }
 
-  /** Gives back the allowance that the time since the last call has earned, to the clients in turn. */
+  /**
+   * Gives back one unit of the allowance for each `FORGIVE_MILLIS` that has passed, to the clients in turn.
+   */
   #forgive(now: number): void {
     for (const asker of this.#using) {
       if (now < this.#forgivenAt + FORGIVE_MILLIS) return;
@@ -230,19 +240,25 @@ export class PeerPacing {
     this.#clock = clock;
   }
 
-  /** Resolves when `request` may be recorded and read. The turn lasts until it is disposed. Rejects with the signal's reason. */
+  /**
+   * Resolves when `request` may be recorded and decoded. Dispose the result to end the turn. Rejects with the
+   * signal's reason.
+   */
   turnOf(request: PacedRequest, signal: AbortSignal): Promise<Disposable> {
     const pace = this.#paces.get(request.from) ?? new Pace(this.#clock);
     this.#paces.set(request.from, pace);
     return pace.turnOf(request, signal);
   }
 
-  /** A recorded request has ended without a result. */
+  /** Called when a request that is in the audit log has ended without success. */
   failed({ from, facts }: PacedRequest): void {
     this.#paces.get(from)?.failed(facts.client);
   }
 
-  /** A request that this party has approved is done. The initiator's word alone must not count: it would cost a peer nothing. */
+  /**
+   * Called when a request that this party has approved is done. Do not call this merely because the initiator
+   * reports success, since a peer could claim that at no cost.
+   */
   succeeded({ from, facts }: PacedRequest): void {
     this.#paces.get(from)?.succeeded(facts.client);
   }

@@ -1,3 +1,7 @@
+/**
+ * The state of a peer's open request at this party: the proposed quorum, the decoded messages and this
+ * party's approval.
+ */
 import { invariant } from '../../core/errors.js';
 import type { DaemonContext } from '../context.js';
 import type { ControlBody } from '../control-messages.js';
@@ -6,26 +10,26 @@ import { OpenRequest } from './open-request.js';
 import type { ApprovalScope } from './quorum-tracker.js';
 import type { AnyRequest, ValidRequest } from './validate-request.js';
 
-/** The part of the daemon that serves the requests of peers. */
+/** The part of the daemon's context that is needed to handle the requests of peers. */
 export type ParticipantContext = Omit<DaemonContext, 'compute' | 'kept' | 'earlierRejections'>;
 
 export class PeerRequest extends OpenRequest implements Disposable {
   #request: AnyRequest;
   #valid: ValidRequest | undefined;
   #approval: ApprovalScope | undefined;
-  /** Another proposal, which waits until this party has decided on the present one. */
+  /** A newer proposal, which waits until this party has decided on the current one. */
   #next: AnyRequest | undefined;
   #reportedEnd: ControlBody<'end'> | undefined;
   #wantsKey = false;
 
   constructor(
     request: AnyRequest,
-    /** Whether the initiator asks every holder. */
+    /** Whether the initiator has sent the request to every holder. */
     readonly isToAll: boolean,
     readonly since: Date,
-    /** When the request expires here, and with it this party's approval. */
+    /** When the request expires at this party. This party's approval expires at the same time. */
     readonly until: Date,
-    /** Takes the decisions of people until it is disposed. */
+    /** The registration that accepts approvers' decisions on this request. Disposing it stops that. */
     private readonly decisions: Disposable,
     private readonly expiry: Disposable,
   ) {
@@ -33,7 +37,7 @@ export class PeerRequest extends OpenRequest implements Disposable {
     this.#request = request;
   }
 
-  /** The request, with the quorum of the present proposal or attempt. */
+  /** The request, with the quorum of the current proposal or attempt. */
   get request(): AnyRequest {
     return this.#request;
   }
@@ -47,7 +51,10 @@ export class PeerRequest extends OpenRequest implements Disposable {
     return this.#approval;
   }
 
-  /** The end, as the initiator reports it. A request that is done there may still run here for a while. */
+  /**
+   * The final state that the initiator has reported. A request that is done at the initiator may still be
+   * running here for a moment.
+   */
   get reportedEnd(): ControlBody<'end'> | undefined {
     return this.#reportedEnd;
   }
@@ -61,12 +68,15 @@ export class PeerRequest extends OpenRequest implements Disposable {
     return this.approval !== undefined;
   }
 
-  /** Whether this party has still to decide. A holder outside the quorum only shows the request, unless a policy decides there. */
+  /**
+   * Whether this party has yet to decide on the request. A holder outside the proposed quorum makes no
+   * decision and only shows the request, unless it uses an approval policy.
+   */
   get isUndecided(): boolean {
     return this.step === 'received' || this.step === 'deciding';
   }
 
-  /** The audit log has the request. */
+  /** Notes that the request has been written to the audit log. */
   recorded(): void {
     this.move('deciding');
   }
@@ -79,7 +89,10 @@ export class PeerRequest extends OpenRequest implements Disposable {
     this.#valid = valid;
   }
 
-  /** Without a scope this party only shows the request: it is outside the quorum, and no policy decides here. */
+  /**
+   * Stores the quorum for which this party approves the request. `scope` is undefined if this party only
+   * shows the request, because it is outside the quorum and uses no approval policy for it.
+   */
   decide(scope: ApprovalScope | undefined): void {
     invariant(this.step === 'deciding' && this.#valid !== undefined, 'a request was approved out of turn');
     this.#approval = scope;
@@ -87,20 +100,23 @@ export class PeerRequest extends OpenRequest implements Disposable {
     this.condition.changed();
   }
 
-  /** The approval no longer holds, and this party decides again. */
+  /** Discards the approval, so that this party decides again. */
   reopen(): void {
     invariant(!this.isReleased, 'a request was reopened after its partial signature had left');
     this.move('deciding');
     this.#approval = undefined;
   }
 
-  /** Notes the initiator's latest proposal. Returns whether it needs a decision of its own. */
+  /** Stores the initiator's latest proposal. Returns whether that proposal needs a new decision. */
   propose(asked: AnyRequest): boolean {
     this.#next = this.#request.facts.quorum?.join() === asked.facts.quorum?.join() ? undefined : asked;
     return this.#needsNext;
   }
 
-  /** Makes the noted proposal the present one, if it needs a decision and can have one now. */
+  /**
+   * Makes the stored proposal the current one, if it needs a decision and the request is ready for one.
+   * Returns whether it did so.
+   */
   takeProposal(): boolean {
     if (!this.#needsNext || this.step !== 'waiting' || this.ending !== undefined) return false;
     this.reopen();
@@ -118,14 +134,17 @@ export class PeerRequest extends OpenRequest implements Disposable {
     this.#wantsKey = isWanted;
   }
 
-  /** Returns false for a number that is used up, and after too many attempts. */
+  /**
+   * Counts the attempt `number`. Returns false if the number is not higher than the previous one, or if there
+   * have been too many attempts.
+   */
   admitAttempt(number: number): boolean {
     if (number <= this.attemptNumber || this.attempts >= MAX_ATTEMPTS) return false;
     this.countAttempt(number);
     return true;
   }
 
-  /** An attempt runs with the parties of `valid`. */
+  /** Sets the parties of the running attempt to those of `valid`. */
   runWith(valid: ValidRequest): void {
     invariant(this.isApproved && this.isRunning, 'parties were set outside of an approved attempt');
     this.#request = this.#valid = valid;

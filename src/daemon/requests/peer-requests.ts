@@ -1,4 +1,7 @@
-/** The open requests of peers, from their first record to their last. */
+/**
+ * The list of the open requests of peers. It enforces each peer's quota, and writes the first and the last
+ * audit record of each request.
+ */
 import { isLot } from '../../config/operations.js';
 import { Condition } from '../../core/condition.js';
 import { formatDuration } from '../../core/duration.js';
@@ -22,7 +25,10 @@ export class PeerRequests {
   readonly #context: ParticipantContext;
   readonly #open = new Map<string, PeerRequest>();
   readonly #loads = new Map<PartyName, Load>();
-  /** Requests that count in these loads, with the bytes of their first proposal. One that is ending takes no room. */
+  /**
+   * The requests that count towards the quotas, each with the size of its first proposal. A request stops
+   * counting when {@link end} or {@link remove} is called.
+   */
   readonly #counted = new Map<PeerRequest, number>();
   readonly #condition = new Condition();
 
@@ -40,7 +46,7 @@ export class PeerRequests {
     return this.#open.get(id);
   }
 
-  /** The open request `id`, if `from` has asked for it. */
+  /** Returns the open request `id`, but only if `from` is its initiator. */
   of(from: PartyName, id: string): PeerRequest | undefined {
     const open = this.#open.get(id);
     return open?.request.from === from ? open : undefined;
@@ -51,7 +57,7 @@ export class PeerRequests {
     return this.#open.get(open.request.id) === open;
   }
 
-  /** Opens a request. Undefined when its initiator has too many open. */
+  /** Opens a request. Returns undefined if its initiator has too many open requests. */
   add(request: AnyRequest, isToAll: boolean): PeerRequest | undefined {
     const { clock, statements } = this.#context;
     const { id, from, bytes, operation } = request;
@@ -74,7 +80,7 @@ export class PeerRequests {
     return open;
   }
 
-  /** Puts the request in the audit log, unless it is there. */
+  /** Writes the request to the audit log, unless it is already there. */
   record(open: PeerRequest): void {
     const { audit, emit, self } = this.#context;
     if (open.step !== 'received') return;
@@ -84,9 +90,13 @@ export class PeerRequests {
     emit(requestEvent(self, open.request));
   }
 
-  /** From now on the request outlives the daemons, unless it is ending: nobody would record its end. */
+  /**
+   * Makes the request durable, so that it survives restarts. A request that is already ending is left as it
+   * is, because its final state would otherwise never be recorded.
+   */
   keep(open: PeerRequest): void {
-    // The end of a lot must end its requests, and no restart may part them.
+    // A batch operation and its requests are never durable at a participant. When the batch operation ends,
+    // its requests must end too, and a restart must not separate them.
     if (isLot(open.request.operation.name) || open.request.facts.lot !== undefined) return;
     if (open.ending !== undefined) return;
     const { audit, record } = this.#context;
@@ -95,7 +105,7 @@ export class PeerRequests {
     if (audit.unfinished().get(id)?.lasts === false) record({ event: 'lasting', id });
   }
 
-  /** Ends the request, and what runs of it. */
+  /** Ends the request, and aborts its running attempt. */
   end(open: PeerRequest, ending: Ending): void {
     this.#uncount(open);
     open.end(ending);
@@ -108,13 +118,17 @@ export class PeerRequests {
     this.settle(open);
   }
 
-  /** Records the end of a request that is to end, once nothing of it runs. */
+  /**
+   * Records the final state of a request that has been asked to end. Does nothing while an attempt is still
+   * running.
+   */
   settle(open: PeerRequest): void {
     const { ending, reportedEnd: told, request } = open;
     if (ending === undefined || open.isRunning || !this.has(open)) return;
     this.#endLot(request, ending);
     const isLogged = this.#context.audit.unfinished().has(request.id);
-    // Only a daemon has stopped. The next one goes on.
+    // Record nothing if the request is not open in the audit log, or if it is durable and only a daemon has
+    // stopped. A durable request continues after the restart.
     if (!isLogged || (open.lasts && ending.state === undefined)) this.remove(open);
     else if (told?.state === 'done' && open.isApproved && isLot(request.operation.name))
       this.close(open, 'done', { event: 'done', id: request.id });
@@ -126,7 +140,7 @@ export class PeerRequests {
     else this.fail(open, ending.error);
   }
 
-  /** This party has recorded its refusal, which ends the request here. */
+  /** Ends a request that this party has refused. The refusal is already in the audit log. */
   refused(open: PeerRequest, error: MpcError): void {
     const ending = { error, state: 'rejected' } as const;
     open.close('rejected');
@@ -142,20 +156,25 @@ export class PeerRequests {
     if (!this.has(open)) return;
     const after =
       ending?.state === 'done' && isCommitted && !isReleased ? 'undecided' : stateAfter(error, ending);
-    // Nothing has taken effect with this party unless it has passed the gate.
+    // The outcome is not unknown unless this party has passed the gate, because before that it has
+    // contributed nothing.
     const state = after === 'undecided' && !isCommitted ? 'failed' : after;
     const isFinal = state === 'undecided' || ending?.state !== undefined;
     this.close(open, state, failureRecord(request.id, error, isFinal ? state : undefined), error);
   }
 
-  /** Ends the request in `state`, with `event` as its last record unless the log has that already. */
+  /**
+   * Ends the request in `state`, and writes `event` as its last audit record. Omit `event` if that record has
+   * already been written.
+   */
   close(open: PeerRequest, state: EndState, event?: AuditEvent, error?: MpcError): void {
     const { record, emit, self: party } = this.#context;
     const { id, from, operation } = open.request;
     const done = state === 'done';
     if (!open.hasEnded) open.close(state);
     if (event !== undefined) record(event);
-    // The initiator's word alone must not count as a success.
+    // Count a success only for a request that this party has approved and that is not a batch operation. The
+    // initiator's claim alone must not earn it more allowance.
     if (done && open.isApproved && !isLot(operation.name)) this.pacing.succeeded(open.request);
     else if (!done) this.pacing.failed(open.request);
     this.remove(open);
@@ -163,7 +182,7 @@ export class PeerRequests {
     emit({ event: 'request-ended', party, id, from, operation: operation.name, done, state, ...failure });
   }
 
-  /** Takes the request from the list, and records nothing. */
+  /** Removes the request from the list, without writing an audit record. */
   remove(open: PeerRequest): void {
     const { id, facts, from } = open.request;
     this.#open.delete(id);
@@ -180,7 +199,9 @@ export class PeerRequests {
     return this.#condition.until(() => this.#open.size === 0, signal);
   }
 
-  /** If the request is a lot, its approval serves no further request. */
+  /**
+   * If the request is a batch operation, ends its open requests. Its approval then covers no further request.
+   */
   #endLot(request: AnyRequest, ending: Ending): void {
     for (const id of this.lots.ended(request)) {
       const part = this.#open.get(id);
@@ -197,7 +218,10 @@ export class PeerRequests {
     else this.close(open, 'undecided', event, unfinished(error));
   }
 
-  /** Whether the initiator's word can be true that others have carried out the request, or have given out their partial signatures. */
+  /**
+   * Whether it is plausible that the request ended without this party: the initiator reports that other
+   * parties have executed it, or have released their partial signatures.
+   */
   #wasNotNeeded({ request, valid }: PeerRequest, { state, parties }: ControlBody<'end'>): boolean {
     const { self } = this.#context;
     const { operation, facts } = request;
@@ -232,7 +256,7 @@ export class PeerRequests {
   }
 }
 
-/** The last record of a holder that was asked, and was not needed. */
+/** Returns the last audit record of a request at a holder that was asked but not needed. */
 export const unneededRecord = (
   id: string,
   { state, reason }: Pick<ControlBody<'end'>, 'state' | 'reason'>,
@@ -241,7 +265,7 @@ export const unneededRecord = (
     ? { event: 'done', id, unneeded: true }
     : { event: 'undecided', id, reason: legible(reason, MAX_REASON), unneeded: true };
 
-/** The end of a request as its initiator tells it. */
+/** Converts the final state that an initiator has reported into the reason for ending its request here. */
 export const toldEnding = (from: PartyName, { state, reason }: ControlBody<'end'>): Ending => ({
   state,
   error: new MpcError(

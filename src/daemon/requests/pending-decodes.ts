@@ -1,7 +1,13 @@
-/** The requests of peers that this party is decoding. */
+/**
+ * Tracks the requests of peers that this party is currently decoding. Commands that show or decide on
+ * requests wait for these decodes first.
+ */
 import type { Clock } from '../../core/clock.js';
 
-/** A peer can send what takes long to read, and must not keep the operator from seeing and rejecting it. */
+/**
+ * The longest wait for pending decodes. A peer can send a request that is slow to decode, and that must not
+ * keep the operator from seeing and rejecting it.
+ */
 export const MAX_WAIT_MILLIS = 2000;
 
 export class PendingDecodes {
@@ -16,7 +22,7 @@ export class PendingDecodes {
     return this.#running.size === 0;
   }
 
-  /** A decode begins. It lasts until the result is disposed. */
+  /** Registers a decode, which counts as pending until the result is disposed. */
   begin(): Disposable {
     let end = (): void => {};
     const running = new Promise<void>((resolve) => {

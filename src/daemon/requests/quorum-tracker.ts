@@ -1,6 +1,7 @@
 /**
- * Who is asked for one request of this party, and who has answered. The request keeps its id whichever parties carry it out.
- * An approval by the approval policy holds for every quorum. An operator or a program approves the proposed quorum only.
+ * Tracks, for one request of this party, which parties have been asked and how they have answered. The
+ * request keeps its id whichever quorum executes it. An approval under the approval policy is valid for every
+ * quorum. An approval by an operator or an approval hook is valid only for the proposed quorum.
  */
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy } from '../../crypto/access/policy.js';
@@ -10,12 +11,16 @@ import { holdersOf, type ValidRequest, withDecoding, withParties } from './valid
 /** The quorum for which a party has approved a request. */
 export type ApprovalScope = readonly PartyName[] | 'any';
 
-/** Why a party takes no part. */
+/** The reason why a party is excluded from a request. */
 export interface Withheld {
   readonly error: MpcError;
   /**
-   * What has ended the request at that party: its rules, others who decide there, its time, or an earlier end. Missing where
-   * only an attempt has failed.
+   * What has ended the request at that party. Missing if only an attempt has failed.
+   *
+   * - `rules`: the party's rules or settings refused it.
+   * - `others`: another refusal, for example by the operator or an approver.
+   * - `time`: it expired there.
+   * - `end`: it had already ended there.
    */
   readonly by?: 'rules' | 'others' | 'time' | 'end' | undefined;
 }
@@ -29,7 +34,7 @@ const partiesIn = ({ participants }: ValidRequest): readonly PartyName[] => part
 
 export class QuorumTracker {
   #proposal: ValidRequest;
-  /** The request as it was last decoded, with the key's holders of that time. */
+  /** The request as it was last decoded, with the holders that the key had at that time. */
   #decoded: ValidRequest;
   readonly #asked = new Map<PartyName, ValidRequest>();
   readonly #approvals = new Map<PartyName, ApprovalScope>();
@@ -46,14 +51,15 @@ export class QuorumTracker {
     this.propose(request);
   }
 
-  /** The request for the parties that should carry it out. */
+  /** The request with the currently proposed quorum. */
   get proposal(): ValidRequest {
     return this.#proposal;
   }
 
   /**
-   * The request for the key's former holders, if a removed holder's refusal has led to a proposal for the new ones. That
-   * proposal must not hide the change from the review, which asks all new holders.
+   * The request as it was decoded for the key's former holders, if the current proposal is already for new
+   * holders. That happens when a removed holder refuses and another quorum is proposed. A review needs the
+   * old version in order to notice the change of holders, and then to ask all new holders.
    */
   get forFormerHolders(): ValidRequest | undefined {
     const [then, now] = [this.#decoded, this.#proposal].map(
@@ -63,7 +69,7 @@ export class QuorumTracker {
     return differ ? this.#decoded : undefined;
   }
 
-  /** The peers that are asked, and the proposal for each. */
+  /** The peers that have been asked, each with the proposal that it is sent. */
   get asked(): ReadonlyMap<PartyName, ValidRequest> {
     return this.#asked;
   }
@@ -76,17 +82,17 @@ export class QuorumTracker {
     return this.#withheld;
   }
 
-  /** The peers that have answered that they wait for approvers. */
+  /** The peers that have answered that they are waiting for approvers. */
   get lackingApprovals(): readonly PartyName[] {
     return this.#lackingApprovals;
   }
 
-  /** How often a peer has gone back from its approval to waiting. */
+  /** How many times a peer has approved and then gone back to waiting for approvers. */
   get lapses(): number {
     return this.#lapses;
   }
 
-  /** Whether every holder is asked. */
+  /** Whether the request is sent to every holder. */
   get isToAll(): boolean {
     return this.#isToAll;
   }
@@ -96,7 +102,7 @@ export class QuorumTracker {
     return partiesIn(this.#proposal).filter((name) => !this.#hasApproved(name, this.#proposal));
   }
 
-  /** Why a party of the proposal takes no part, if one does not. */
+  /** If the proposal includes an excluded party, the reason for its exclusion. */
   get obstacle(): Withheld | undefined {
     if (this.#withheld.size === 0) return undefined;
     return [...this.#withheld].findLast(([name]) => partiesIn(this.#proposal).includes(name))?.[1];
@@ -115,7 +121,8 @@ export class QuorumTracker {
 
   withhold(peer: PartyName, withheld: Withheld): void {
     this.forgetAnswer(peer);
-    // A refusal says more than the failure of the attempt that it has ended.
+    // Keep an earlier refusal. It is more informative than the failure of the attempt that the refusal
+    // aborted.
     if (this.#withheld.get(peer)?.by === undefined) this.#withheld.set(peer, withheld);
   }
 
@@ -137,7 +144,10 @@ export class QuorumTracker {
       this.#asked.set(peer, request === before ? this.#proposal : withDecoding(request, decoded));
   }
 
-  /** The key has other holders, so all proposals are replaced. Throws if the request allows no quorum of the new holders. */
+  /**
+   * Replaces all proposals after the key's holders have changed. Throws if the request allows no quorum of
+   * the new holders.
+   */
   proposeAnew(isUp: (peer: PartyName) => boolean): void {
     const request = this.among(isUp) ?? this.among(() => true) ?? this.#proposal;
     request.operation.participants(request.content, { ...this.#context, isOpen: true });
@@ -152,7 +162,9 @@ export class QuorumTracker {
     if (this.#isToAll) this.askAll(isUp);
   }
 
-  /** Makes `request` the proposal. Returns the peers that have to be told, and that then decide anew. */
+  /**
+   * Makes `request` the current proposal. Returns the peers that must be sent the proposal and decide on it.
+   */
   propose(request: ValidRequest): readonly PartyName[] {
     this.#proposal = request;
     const peers = partiesIn(request).filter((name) => {
@@ -167,7 +179,10 @@ export class QuorumTracker {
     return peers;
   }
 
-  /** Asks the other holders, too. Each gets a quorum that contains it, if the request allows one. */
+  /**
+   * Adds all other holders to the asked peers. Each is proposed a quorum that includes it, if the request
+   * allows one.
+   */
   askAll(isUp: (peer: PartyName) => boolean): void {
     this.#isToAll = true;
     for (const peer of holdersOf(this.#proposal, this.#context)) {
@@ -181,7 +196,10 @@ export class QuorumTracker {
     return partiesIn(request).every((name) => this.#hasApproved(name, request));
   }
 
-  /** The request for any parties that have all approved it and are up. */
+  /**
+   * Returns the request with any quorum whose parties have all approved it and are connected, or undefined if
+   * there is none.
+   */
   approved(isUp: (peer: PartyName) => boolean): ValidRequest | undefined {
     const { self } = this.#context;
     const proposed = [...this.#asked.values()].find(
@@ -191,7 +209,10 @@ export class QuorumTracker {
     return proposed ?? this.among((name) => this.#approvals.get(name) === 'any' && isUp(name));
   }
 
-  /** The request for parties that are present and not withheld. Undefined when there are too few, or the caller has named the quorum. */
+  /**
+   * Returns the request with a quorum of parties that satisfy `isPresent` and are not excluded, preferring
+   * `first`. Returns undefined if there are too few such parties, or if the caller has named the quorum.
+   */
   among(isPresent: (peer: PartyName) => boolean, first?: PartyName): ValidRequest | undefined {
     const { operation, content } = this.#proposal;
     const context = this.#context;
@@ -200,7 +221,7 @@ export class QuorumTracker {
       const parties = operation.choice?.choose(content, context, { ...context, isUp, first });
       return parties && withParties(context, this.#proposal, parties);
     } catch (error) {
-      // The key may be gone or disabled by now.
+      // The key may have been deleted or disabled in the meantime.
       if (error instanceof MpcError && error.code !== 'BUG') return undefined;
       throw error;
     }

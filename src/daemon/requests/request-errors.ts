@@ -1,4 +1,7 @@
-/** What the user is told when a request of this party fails because of its peers. */
+/**
+ * The errors that a user sees when a request of this party times out, is cancelled, or has an unknown
+ * outcome.
+ */
 
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { TOO_LARGE_HINT } from '../../core/large-files.js';
@@ -6,8 +9,9 @@ import { legible } from '../../core/untrusted.js';
 import type { Ending } from './states.js';
 
 /**
- * The error for a request whose time is over while `missing` have not approved it. A party without a link could not approve,
- * so `hint` is for those that have one.
+ * Returns the error for a request that timed out before the parties in `missing` approved it. `hint` is used
+ * only if all of them are connected. Otherwise the hint points to the missing connection, without which a
+ * party cannot approve.
  */
 export function timedOut(
   what: string,
@@ -40,7 +44,10 @@ export function expired(
   return timedOut(what, waitingFor, context, hint);
 }
 
-/** The error for the caller of the request `id`, which may outlive a storage failure. Any other `cause` stays as it is. */
+/**
+ * Converts a storage failure into `UNDECIDED` for the caller of the request `id`, because the request may be
+ * on disk and continue after a restart. Returns any other `cause` unchanged.
+ */
 export const afterStorageFailure = (cause: unknown, id: string | undefined): unknown =>
   id !== undefined && cause instanceof MpcError && cause.code === 'FILE'
     ? new MpcError('UNDECIDED', `the outcome of the request ${id} is unknown: ${cause.message}`, {
@@ -55,11 +62,14 @@ export const tooLong = (): MpcError =>
     hint: `${TOO_LARGE_HINT}; or stop the daemons and run \`sign\` at all parties of the quorum: that signs longer messages`,
   });
 
-/** The hint for a resumed request of `initiator`, of which `peer` knows more than the initiator does. */
+/** Returns the hint for a resumed request about which `peer` knows more than its `initiator` does. */
 export const oldCopyHint = (initiator: PartyName, peer: PartyName): string =>
   `see the audit log of ${peer}; the state folder of ${initiator} may be an old copy`;
 
-/** The end of a resumed signing for which `peer` has given a partial signature that the initiator does not know of. */
+/**
+ * Ends a resumed signing request with an unknown outcome, because `peer` has released a partial signature in
+ * an attempt that the initiator does not know.
+ */
 export const mayBeSigned = ({ from }: { readonly from: PartyName }, peer: PartyName): Ending => ({
   error: new MpcError('UNDECIDED', `${peer} says that the request may be signed already`, {
     hint: oldCopyHint(from, peer),
@@ -67,7 +77,7 @@ export const mayBeSigned = ({ from }: { readonly from: PartyName }, peer: PartyN
   state: 'undecided',
 });
 
-/** The error for a signing that `failure` ends after this party has given its partial signature. */
+/** Returns the error for a signing request that fails after this party has released its partial signature. */
 export const unfinished = (failure: MpcError): MpcError =>
   failure.code === 'UNDECIDED'
     ? failure
@@ -80,7 +90,7 @@ export const unfinished = (failure: MpcError): MpcError =>
 export const cancelled = (reason?: string): MpcError =>
   new MpcError('INTERRUPTED', `the request was cancelled${reason ? `: ${legible(reason, 300)}` : ''}`);
 
-/** The error for a request whose caller's `timeout`, which is `time`, is over. */
+/** Returns the error for a request that has exceeded its caller's `timeout`. `time` is that limit as text. */
 export function notDone(
   time: string,
   own: { readonly waitingFor: readonly PartyName[] } | undefined,

@@ -1,6 +1,6 @@
 /**
- * What waits to be done together. A batch costs little more than one item. So the next one begins only when there is room for
- * it, and further items gather in the meantime.
+ * A queue of items that are processed in groups. A group costs little more than a single item. So the next
+ * group starts only when there is capacity for it, and further items accumulate in the meantime.
  */
 
 interface Waiting<R> {
@@ -14,24 +14,27 @@ export class RequestQueue<T, R> {
   #isServed = false;
 
   /**
-   * `next` gets the item that has waited longest, and calls {@link serve} when there is room for a batch. It rejects when there will
-   * never be any.
+   * `next` is called with the item that has waited longest, and must call {@link serve} as soon as there is
+   * capacity for a group. It rejects if there will never be capacity.
    */
   constructor(next: (oldest: T) => Promise<void>) {
     this.#next = next;
   }
 
-  /** Whether nothing waits, and no batch is to come. */
+  /** Whether no item is waiting and no group is being started. */
   get isUnused(): boolean {
     return this.#waiting.size === 0 && !this.#isServed;
   }
 
-  /** The items that wait, the oldest first. */
+  /** The waiting items, oldest first. */
   get waiting(): Iterable<T> {
     return this.#waiting.keys();
   }
 
-  /** Resolves with the result of `item` once it has been taken and done, or with undefined if it has left before. */
+  /**
+   * Adds `item` to the queue, and resolves with its result once it has been processed. Resolves with
+   * undefined if the item is removed with {@link leave} first.
+   */
   wait(item: T): Promise<R | undefined> {
     return new Promise((resolve, reject) => {
       this.#waiting.set(item, { resolve, reject });
@@ -39,13 +42,17 @@ export class RequestQueue<T, R> {
     });
   }
 
-  /** Lets `item` go, unless it has been taken. */
+  /** Removes `item` from the queue, unless it is already being processed. */
   leave(item: T): void {
     this.#waiting.get(item)?.resolve(undefined);
     this.#waiting.delete(item);
   }
 
-  /** Does those items that `choose` takes of all that wait, the oldest first. Each gets its result, or the common error. */
+  /**
+   * Processes one group. `choose` selects it from the waiting items, which it receives oldest first, and
+   * `act` processes it. Each item gets its own result. If `act` throws, all items of the group get that
+   * error.
+   */
   async serve(
     choose: (waiting: readonly T[]) => readonly T[],
     act: (items: readonly T[]) => Promise<readonly R[]>,

@@ -1,4 +1,4 @@
-/** What the audit log records of a request before anybody decides on it. */
+/** Writes the audit records that describe a request, before anybody decides on it. */
 import { namesOf } from '../../approvals/key-names.js';
 import { pathText } from '../../approvals/paths.js';
 import { fromHex } from '../../core/bytes.js';
@@ -22,7 +22,8 @@ export function recordRequested(
   const { id, made, content, operation, facts, lotProof } = request;
   // Unlike `key`, `list` does not throw for a damaged key.
   const [stored] = facts.key === undefined ? [] : store.list([fromHex(facts.key)!]);
-  // No rule judges the name of a key that is still to be made.
+  // Take the name of a new key from the request itself. `nameAfter` gives only names that rules evaluate, and
+  // no rule evaluates the name of a key that does not exist yet.
   const after = content.operation === 'keygen' ? content.name : operation.nameAfter(content);
   const { keyName } = namesOf(stored?.terms, operation.name, after);
   const newName = after === null || after === keyName ? undefined : after;
@@ -40,8 +41,8 @@ export function recordRequested(
 }
 
 /**
- * Records the note and the facts of a request that this party has read, if the settings say so. A request that is read again
- * after a restart gets another record only if its facts have become others.
+ * Records the note and the decoded fields of a request, if the setting `audit.facts` is on. A request that is
+ * decoded again, for example after a restart, gets another record only if its decoded fields have changed.
  */
 export function recordFacts(
   { record, audit, settings }: Pick<DaemonContext, 'record' | 'audit' | 'settings'>,
@@ -65,7 +66,10 @@ export function recordFacts(
   if (isNew) record(read);
 }
 
-/** The last record of a policy change or lifting that has taken effect here outside of an attempt. */
+/**
+ * Returns the last audit record of a policy change, or of the lifting of a freeze, that took effect at this
+ * party outside of an attempt.
+ */
 export const effectRecord = (id: string, isCommitted: boolean): AuditEventOf<'done'> => ({
   event: 'done',
   id,
@@ -83,7 +87,10 @@ const textsOf = (paths: readonly Path[]): string[] => [...new Set(paths.map(path
 const unlessEmpty = (texts: readonly string[] = []): string[] | undefined =>
   texts.length === 0 ? undefined : [...texts];
 
-/** All that rules judge of a message beside its facts, in the order of the record. */
+/**
+ * Returns everything that rules evaluate about a message apart from its decoded fields. The properties are in
+ * the order of the audit record.
+ */
 function recordedReading(read: ReadMessage): RecordedReading {
   const { path, digests, change = [], grave, signer, basicFacts, calls } = read;
   const paths = textsOf(digests.map((digest) => digest.path));

@@ -1,6 +1,7 @@
 /**
- * Computes the verdict on open requests again when one of its inputs has changed, and has each request follow it. Thousands may
- * wait, so a review of all of them runs in slices. Safety never depends on a review: the gate computes the verdict itself.
+ * Reviews open requests: computes the verdict on a request again when one of its inputs has changed, and
+ * updates the request accordingly. Thousands of requests may be waiting, so a review of all of them runs in
+ * slices. Safety never depends on a review, because the gate computes the verdict itself.
  */
 import { asMpcError, type MpcError } from '../../core/errors.js';
 import { NotHolderError, refused } from '../../party/operations/fields.js';
@@ -20,33 +21,48 @@ import {
   type ValidRequest,
 } from './validate-request.js';
 
-/** Approvals expire, and rules know the time of day and the last 24 hours. */
+/**
+ * How often all requests are reviewed. Time alone can change a verdict: approvals expire, and rules depend on
+ * the time of day and on the amounts of the last 24 hours.
+ */
 const PERIOD_MILLIS = 60_000;
-/** After so many messages, calls or keys, the daemon does other work for so many milliseconds. */
+/**
+ * After evaluating this many messages, inner calls or keys, a review pauses for `PAUSE_MILLIS`, so that the
+ * daemon can do other work.
+ */
 const SLICE = 32;
 const PAUSE_MILLIS = 10;
-/** The holders of a key finish a change of it at slightly different times. */
+/**
+ * The delay between a change of a key and the review of its requests. The holders finish the change at
+ * slightly different times.
+ */
 const KEY_MILLIS = 1_000;
 
 /** An open request that is not running, with the transitions that a review can cause. */
 export interface Reviewed {
   readonly request: ValidRequest;
-  /** Whether this party has approved it. */
+  /** Whether this party has approved the request. */
   readonly isApproved: boolean;
   readonly redecode: (request: ValidRequest) => void;
   readonly reopen: () => void;
-  /** The request has taken effect here without an attempt: through a peer, or before a restart. */
+  /**
+   * Ends the request as done, because it took effect here without an attempt: through a peer, or before a
+   * restart.
+   */
   readonly finish: () => void;
   readonly refuse: (decision: Decision) => void;
 }
 
-/** The initiator or the participant. */
+/** A source of open requests: either the initiator or the participant. */
 interface Role {
   list(): readonly { readonly request: AnyRequest }[];
   reviewed(id: string): Reviewed | undefined;
 }
 
-/** The decision on a request that does not fit this party's keys or settings, or cannot be decoded. */
+/**
+ * Returns the refusal of a request that does not fit this party's keys or settings, or that cannot be
+ * decoded.
+ */
 export const failedCheck = (cause: unknown): Decision =>
   rejecting('rule', {
     type: cause instanceof NotHolderError ? 'not-holder' : 'check',
@@ -57,7 +73,7 @@ export class Reviews implements Disposable {
   readonly #context: DaemonContext;
   readonly #roles: readonly [Role, Role];
   readonly #fatal: (error: MpcError) => void;
-  /** The ids that the next slices review, in order. */
+  /** The ids of the requests that still have to be reviewed, in order. */
   readonly #due = new Set<string>();
   readonly #decoding = new Set<string>();
   readonly #changedKeys = new Set<string | undefined>();
@@ -69,13 +85,19 @@ export class Reviews implements Disposable {
     this.#fatal = fatal;
   }
 
-  /** A request is open, so time can change a verdict. */
+  /**
+   * Schedules the periodic review. Called when a request is opened, because the passage of time can change
+   * its verdict.
+   */
   opened(): void {
     if (this.#context.policyApprovals.file.policy !== undefined)
       this.#after('period', PERIOD_MILLIS, () => this.reviewAll());
   }
 
-  /** Reviews the first requests at once, unless slices are running: a flood of changes must not speed them up. */
+  /**
+   * Queues all affected requests for review. The first slice runs immediately, unless a review is already in
+   * progress: a flood of changes must not make the slices run faster.
+   */
   reviewAll(isAffected: (request: AnyRequest) => boolean = () => true): void {
     for (const role of this.#roles)
       for (const { request } of role.list()) if (isAffected(request)) this.#due.add(request.id);
@@ -83,7 +105,7 @@ export class Reviews implements Disposable {
     if (!this.#timers.has('slice')) this.#slice();
   }
 
-  /** The key may have another name, or other holders. */
+  /** Schedules a review of the requests for a key whose name or holders may have changed. */
   keyChanged(key: string): void {
     this.#changedKeys.add(key);
     this.#after('keys', KEY_MILLIS, () => {
@@ -93,7 +115,9 @@ export class Reviews implements Disposable {
     });
   }
 
-  /** Returns how much there was to judge. */
+  /**
+   * Reviews one request. Returns the amount of work, as the number of messages, inner calls or keys in it.
+   */
   review(id: string): number {
     const { policyApprovals } = this.#context;
     const reviewed = this.#find(id);
@@ -131,7 +155,8 @@ export class Reviews implements Disposable {
       facts: { key },
     } = request;
     if (this.#decoding.has(id)) return;
-    // A new holder would refuse the request until the resharing has finished there.
+    // Postpone the review while the resharing still has the key reserved. A new holder would refuse the
+    // request until the resharing has finished there.
     if (hasOtherHolders(context, request) && locks.takenBy(key, id)) return this.keyChanged(key!);
     const { policy } = policyApprovals.file;
     if (
@@ -155,7 +180,10 @@ export class Reviews implements Disposable {
     this.review(id);
   }
 
-  /** A key that cannot be read is tried again in the next period. A failing audit log ends the daemon by itself. */
+  /**
+   * Shuts the daemon down after a bug, and ignores other errors. A key that cannot be read is tried again in
+   * the next periodic review, and a failure of the audit log shuts the daemon down anyway.
+   */
   #failed(cause: unknown): void {
     const error = asMpcError(cause);
     if (error.code === 'BUG') this.#fatal(error);

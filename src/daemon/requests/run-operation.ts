@@ -1,4 +1,7 @@
-/** One attempt at requests that run together, at each participant: the operation, and what the audit log records of it. */
+/**
+ * Runs one attempt for a group of requests, at the initiator and at every other participant: executes the
+ * operation, and records its result in the audit log.
+ */
 
 import { toHex } from '../../core/bytes.js';
 import { asMpcError, invariant } from '../../core/errors.js';
@@ -13,31 +16,38 @@ import type { DaemonContext } from '../context.js';
 import type { AttemptGate } from './gate.js';
 import { partsOf, type ValidRequest } from './validate-request.js';
 
-/** Whether the event tells of new shares or their backups. Every participant tells its own user of those, whoever has asked. */
+/**
+ * Whether the event is about new shares or their backups. Every participant reports such events to its own
+ * operator, whichever party made the request.
+ */
 const isForEveryUser = (event: PartyEvent): boolean =>
   tellsOfShares(event) || event.event === 'backup' || event.event === 'backup-verified';
 
 export interface Attempt {
-  /** The number of this attempt at the first request. */
+  /** The attempt number of the first request in the group. */
   readonly number: number;
-  /** Whether nothing else runs on the key. */
+  /** Whether the operation has exclusive use of the key. */
   readonly exclusive: boolean;
   readonly gate: AttemptGate;
-  /** The presignatures to use, which are taken over. */
+  /** The presignatures to use. {@link runOperation} disposes them. */
   readonly presignatures?: readonly Presignature[] | undefined;
   readonly signal: AbortSignal;
-  /** Tells the callers, who are at the initiator, of the progress. */
+  /** Reports progress to the callers. Only set at the initiator. */
   readonly tellCallers?: EventSink | undefined;
   /**
-   * For an attempt that begins before all have approved. Called when the hellos of a session agree, with its signal. The session
-   * waits for the result, and checks the key again. The operation counts as running only from then on.
+   * Set for an attempt that begins before all parties have approved. It is called with the session's signal
+   * once the hellos of the session agree. The session awaits the result, and then checks the key again. Only
+   * from then on does the operation count as running.
    */
   readonly opened?: ((signal: AbortSignal) => Promise<void> | undefined) | undefined;
-  /** Called when the presignatures have been made that the requests need. */
+  /** Called when the presignatures for the requests have been created. */
   readonly presigned?: (() => void) | undefined;
-  /** Called for each request, by its place in the list, just before it is recorded as done. */
+  /** Called for each request, with its index in the list, just before it is recorded as done. */
   readonly done: (index: number, outcome: Outcome) => void;
-  /** Where the caller wants a new share to be backed up. Default: where the settings say. */
+  /**
+   * The destination that the caller has chosen for the backup of a new share. Defaults to the one in the
+   * settings.
+   */
   readonly backupTarget?: RunContext['backupTarget'];
   /** The key that the caller wants to import. */
   readonly privateKey?: RunContext['privateKey'];
@@ -45,8 +55,9 @@ export interface Attempt {
 }
 
 /**
- * Takes part in what `requests` ask for, all in one session, and records each if it ends well. Returns their outcomes. A peer's
- * request whose partial signature is stored stays open: its initiator may have to ask for the partial signature again.
+ * Runs this party's part of `requests` in one session, and records each request as done if the session
+ * succeeds. Returns their outcomes. A peer's request with a stored partial signature is not recorded and
+ * stays open, because its initiator may have to ask for that partial signature again.
  */
 export async function runOperation(
   context: Pick<
@@ -105,7 +116,7 @@ export async function runOperation(
       {
         keys,
         session: Object.assign({ progress }, session, opened && { withSession: whenOpened }),
-        // No two attempts have a name in common: a request begins each attempt at most once.
+        // This name is unique, because each attempt number is used at most once for a request.
         name: `${id} ${number}`,
         shared: !exclusive,
         messages: requests.flatMap(({ messages }) => messages),

@@ -1,4 +1,4 @@
-/** The operations that are running, for `status`. */
+/** Tracks the running operations and their progress, which `status` shows. */
 
 import type { Clock } from '../../core/clock.js';
 import { Condition } from '../../core/condition.js';
@@ -8,7 +8,7 @@ export interface RunningOperation {
   readonly id: string;
   readonly operation: string;
   readonly key?: string | undefined;
-  /** When it began, and its progress. */
+  /** When the operation began. The fields below give its progress. */
   readonly since: Date;
   readonly stage: string;
   readonly done: number;
@@ -22,13 +22,13 @@ export class RunningOperations {
   readonly #clock: Clock;
   readonly #took: (operation: string, millis: number) => void;
 
-  /** `took` is told how long each operation has run. */
+  /** `took` is called with the duration of each operation when it ends. */
   constructor(clock: Clock, took: (operation: string, millis: number) => void = () => {}) {
     this.#clock = clock;
     this.#took = took;
   }
 
-  /** Resolves when none is running. Rejects with the signal's reason. */
+  /** Resolves when no operation is running. Rejects with the signal's reason. */
   ended(signal: AbortSignal): Promise<void> {
     return this.#condition.until(() => this.isIdle, signal);
   }
@@ -41,7 +41,10 @@ export class RunningOperations {
     return Array.from(this.#running, (entry) => ({ ...entry }));
   }
 
-  /** Lists an operation until the result is disposed. Its `progress` takes reports. */
+  /**
+   * Lists an operation as running until the result is disposed. Call the result's `progress` to update the
+   * entry.
+   */
   enter({
     id,
     operation,

@@ -1,7 +1,8 @@
 /**
- * The scheduler decides when the approved requests of this party run. Signings for the same signers share a session. An operation
- * that needs its key alone has all participants reserve the key first. A failed attempt is repeated while no partial signature has left,
- * or is finished with its stored partial signatures.
+ * The scheduler decides when the approved requests of this party run. Signing requests for the same signers
+ * share a session. An operation that needs its key exclusively first asks all participants to reserve the
+ * key. A failed attempt is retried as long as no partial signature has been released. An attempt with stored
+ * partial signatures is finished with them.
  */
 import { pause } from '../../core/clock.js';
 import { Condition, Semaphore } from '../../core/condition.js';
@@ -19,36 +20,54 @@ import type { InitiatorContext, Mode, OwnRequest, Queue } from './own-request.js
 import { RequestQueue } from './request-queue.js';
 import { countSignatures, sessionKindOf, signaturesOf, type ValidRequest } from './validate-request.js';
 
-/** Most sessions for this party's users that run at a time. Further requests wait, and are signed together then. */
+/**
+ * The maximum number of concurrent sessions for this party's own requests. Further requests wait, and are
+ * then signed together.
+ */
 const MAX_RUNNING = 4;
 
-/** Most sessions of one queue between distant parties. Other keys find a place at once. */
+/**
+ * The maximum number of concurrent sessions of one queue, when the parties are far apart. One slot stays
+ * free, so that a request for another key can start immediately.
+ */
 const MAX_OF_QUEUE = MAX_RUNNING - 1;
 
 /**
- * A session costs as much as several signatures. So it waits for requests that were made just now and are about to be approved,
- * but no longer than this.
+ * How long a session waits for requests that were just created and are about to be approved. Waiting is
+ * worthwhile because starting a session costs as much as several signatures.
  */
 const GATHERING_MILLIS = 50;
 
-/** Most attempts that may fail because a peer was lost, unless the request lasts. */
+/**
+ * The maximum number of attempts that may fail because a peer was lost. Durable requests have no such limit.
+ */
 const MAX_LOSSES = 3;
 
-/** First pause after a loss: each party notices the restart of a peer at another time, and ends what it does then. */
+/**
+ * The first pause after the loss of a peer. Each party notices a restart at a different time and then aborts
+ * its sessions with that peer, so an immediate retry could be aborted again.
+ */
 const LOSS_PAUSE_MILLIS = 500;
 
-/** First pause, and the longest of the first ten, when the key is busy. Pauses are random: two requests that collide would collide again. */
+/**
+ * The first pause when the key is busy. Pauses are random, because two requests that have collided would
+ * otherwise collide again.
+ */
 const BUSY_PAUSE_MILLIS = 200;
+/** The upper limit for the first ten pauses of a request. Later pauses may be longer. */
 const BUSY_PAUSE_MAX_MILLIS = 5_000;
 
 export interface SchedulerListeners {
-  /** Called when a request waits again after an attempt, since its peers may have answered otherwise in the meantime. */
+  /**
+   * Called before a request waits for its next attempt, because its peers may have changed their answers in
+   * the meantime.
+   */
   readonly waits: (own: OwnRequest) => void;
-  /** Called when an attempt has to be repeated later, perhaps since the verdict has changed. */
+  /** Called when an attempt has to be retried later, for example because the verdict has changed. */
   readonly deferred: (own: OwnRequest, error: BusyError) => void;
-  /** Called when the head start of a request has come to nothing. */
+  /** Called when the head start of a request has failed or timed out. */
   readonly wasSlow: (own: OwnRequest) => void;
-  /** Called when approved requests begin so many signatures. */
+  /** Called when a session starts `count` signatures that need presignatures of this kind. */
   readonly used: (kind: PresignatureKind, count: number) => void;
 }
 
@@ -57,14 +76,20 @@ export class Scheduler {
   readonly #listeners: SchedulerListeners;
   readonly #cutOffs: CutOffAttempts;
   readonly #approved = new Set<OwnRequest>();
-  /** Requests that are not approved yet, and were made just now, the oldest first. Older ones leave at the next look. */
+  /**
+   * The requests that were just created and are not approved yet, oldest first. `#isGathering` removes those
+   * that have become too old.
+   */
   readonly #new = new Set<OwnRequest>();
   readonly #places = new Semaphore(MAX_RUNNING);
-  /** Approved requests that wait for a session, by what they have in common. */
+  /**
+   * The queues of approved requests that wait for a session. The requests in one queue can share a session.
+   */
   readonly #queues = new Map<string, Queue>();
   readonly #condition = new Condition();
-  /** The last head start, and the number of requests in the last signing session. */
+  /** The latest head start. */
   #headStart: HeadStart | undefined;
+  /** The number of requests in the latest signing session. */
   #lastSize = 1;
 
   constructor(context: InitiatorContext, cutOffs: CutOffAttempts, listeners: SchedulerListeners) {
@@ -77,7 +102,7 @@ export class Scheduler {
     this.#new.add(own);
   }
 
-  /** A request has got the approval of enough parties, or has lost it. */
+  /** Called when a request has gained or lost the approval of a quorum. */
   changed(own: OwnRequest): void {
     this.remove(own);
     if (own.isApproved) this.#approved.add(own);
@@ -89,7 +114,10 @@ export class Scheduler {
     this.#condition.changed();
   }
 
-  /** Begins a new signing before its peers have answered, unless the request could share a session with others. */
+  /**
+   * Gives a new signing request a head start, so that it begins before its peers have answered. Does nothing
+   * if the request could share a session with others.
+   */
   hurry(own: OwnRequest): void {
     const { pool, pipelineDepth } = this.#context;
     const { request } = own;
@@ -117,14 +145,18 @@ export class Scheduler {
       signal.throwIfAborted();
       await headStart.begun(beginAttempt(this.#context, [own], 'prepared', { headStart }));
     } catch {
-      // A failure after the approvals is that of the attempt. Before them, the next attempt finds the same cause, if it is still there.
+      // The error is not thrown here. If the peers had already approved, the normal attempt receives the same
+      // error. Otherwise the next attempt runs into the same cause, if it persists.
       headStart.callOff();
       this.#listeners.wasSlow(own);
     }
     if (this.#headStart === headStart) this.#headStart = undefined;
   }
 
-  /** Runs the request once it is approved. Tries again until it is done, or a failure will not pass by itself. */
+  /**
+   * Runs the request once it is approved. Retries until it succeeds, or until it fails in a way that a retry
+   * cannot fix.
+   */
   async run(own: OwnRequest): Promise<Outcome> {
     const { signal, request } = own;
     let losses = 0;
@@ -132,7 +164,8 @@ export class Scheduler {
       try {
         return await this.#attempt(own);
       } catch (error) {
-        // A party that has given out its partial signature makes no other one.
+        // A party never creates a second partial signature for a request. If the released one is not stored,
+        // it cannot be sent again either, so no retry is possible.
         if (own.isReleased && own.partialSignature !== 'given') throw error;
         if (own.ending !== undefined) throw own.ending.error;
         if (own.attempts >= MAX_ATTEMPTS) {
@@ -143,9 +176,9 @@ export class Scheduler {
         const again = this.#cutOffs.failed(own, asMpcError(error));
         if (again === 'later') await this.#pause(LOSS_PAUSE_MILLIS, pauses++, signal);
         if (again !== undefined) continue;
-        // A party has withdrawn. Another one may take its place.
+        // A party has been excluded from the request. Retry, because another party may replace it.
         if (own.peers.some((peer) => own.quorumTracker.withheld.has(peer))) continue;
-        // A durable request outlasts a hanging disk, also that of this party.
+        // A durable request keeps retrying while a disk hangs, even if it is this party's own disk.
         const isStalled = [own.self, ...own.peers].some((name) => this.#context.disks.isStalled(name));
         if (
           isStalled &&
@@ -155,7 +188,8 @@ export class Scheduler {
         )
           continue;
         if (own.batchSize > 1 && isRefusal(error)) {
-          // Perhaps because of another request. Halves find out which.
+          // Another request in the session may have caused the refusal. Retry in groups of half the size to
+          // isolate it.
           own.halveBatch();
           continue;
         }
@@ -169,12 +203,12 @@ export class Scheduler {
     }
   }
 
-  /** Runs the request as soon as all have approved it and its key is free for it. */
+  /** Runs one attempt, as soon as a quorum has approved the request and its key is available. */
   async #attempt(own: OwnRequest): Promise<Outcome> {
     for (;;) {
       this.#listeners.waits(own);
       await own.condition.until(() => own.isApproved, own.signal);
-      // The request may have ended, or lost an approval, while this function woke up.
+      // The request may have ended or lost an approval before this function resumed.
       if (own.signal.aborted || !own.isApproved) continue;
       const early = own.headStart?.finish(own.request);
       if (early !== undefined) {
@@ -187,19 +221,26 @@ export class Scheduler {
         : own.mode === 'exclusive'
           ? this.#runAlone(own)
           : this.#runTogether(own));
-      // Otherwise a peer was lost or has withdrawn while the request waited.
+      // There is no outcome if a peer was lost or withdrew while the request waited. Wait for approvals again
+      // in that case.
       if (outcome !== undefined) return outcome;
     }
   }
 
-  /** Runs the request with others that wait for the same signers. Undefined when it has to be approved again. */
+  /**
+   * Runs the request in one session with other requests for the same signers. Resolves with undefined if it
+   * has to be approved again.
+   */
   #runTogether(own: OwnRequest): Promise<Outcome | undefined> {
     const outcome = own.waitIn(this.#queueOf(own));
     this.#condition.changed();
     return outcome;
   }
 
-  /** Finishes the attempt that was cut off, in a session of its own. Undefined when the request has to be approved again. */
+  /**
+   * Finishes an interrupted attempt, in a session of its own. Resolves with undefined if the request has to
+   * be approved again.
+   */
   async #runAgain(own: OwnRequest): Promise<Outcome | undefined> {
     const { signal } = own;
     using _lock = await this.#context.locks.of(own.request.facts.key).share(signal);
@@ -211,11 +252,13 @@ export class Scheduler {
   }
 
   #queueOf({ request, mode, lasts }: OwnRequest): Queue {
-    // The other requests need not wait until the partial signatures of lasting ones are on the disk.
+    // Durable requests get their own queue, so that other requests need not wait until partial signatures are
+    // written to disk.
     const name = `${sessionKindOf(request)} ${mode} ${lasts}`;
     const known = this.#queues.get(name);
     if (known !== undefined) return known;
-    // Clients choose key, quorum and receivers, so there is no end of names.
+    // Discard unused queues. Clients choose the key, the quorum and the receivers, so the map could otherwise
+    // grow without limit.
     for (const [other, { isUnused }] of this.#queues) if (isUnused) this.#queues.delete(other);
     const sessions = new Semaphore(MAX_OF_QUEUE);
     const queue: Queue = new RequestQueue((oldest) => this.#serve(queue, sessions, oldest, mode));
@@ -224,8 +267,9 @@ export class Scheduler {
   }
 
   /**
-   * Runs a session for what waits in the queue, as soon as there is room. There may be nothing left by then. Resolves when the next
-   * session may follow: between distant parties as soon as this one has begun.
+   * Runs a session for the requests in the queue, as soon as there is capacity. The queue may be empty by
+   * then. Resolves when the next session may start. If the parties are far apart, that is as soon as this one
+   * has begun.
    */
   async #serve(
     queue: Queue,
@@ -239,13 +283,16 @@ export class Scheduler {
     const session = width > 1 ? await sessions.enter(signal) : undefined;
     const kind = operation.presignatures?.(content, participants);
     const ready = (): number => (kind !== undefined && mode === 'prepared' ? pool.level(kind) : 0);
-    // Between distant parties, the approvals of requests that were made together come a round trip later.
+    // If the parties are far apart, approvals arrive a full round trip after their requests. So wait for the
+    // requests that were created at about the same time as the oldest one, and not for those created just
+    // now.
     const areComing = (): boolean =>
       width > 1 ? this.#isGathering(madeAt) && signaturesIn(queue, BATCH) < BATCH : this.#isGathering();
     if (areComing()) await this.#gather(areComing);
     const isDry = kind !== undefined && ready() === 0;
     if (isDry && mode === 'prepared') pool.setRunDry(kind, true);
-    // If the pool is being refilled, it waits for that. Otherwise it keeps the turn, and makes its own presignatures.
+    // If the pool is empty and a refill is running, wait for the refill. If the pool is still empty after
+    // that, the session takes its turn and creates its own presignatures.
     if (isDry && mode === 'prepared' && width > 1)
       await pool.refilled(kind, Math.max(1, signaturesIn(queue, width * BATCH)), signal);
     const turn = isDry && ready() === 0 ? await pool.turnOf(kind, width).enter(signal) : undefined;
@@ -262,7 +309,7 @@ export class Scheduler {
           const presigned = (): void => {
             if (kind !== undefined)
               pipelineDepth.took(countSignatures(batch.map((own) => own.request)), clock.millis() - began);
-            // While this session signs, the next one makes its presignatures.
+            // Let the next session create its presignatures while this one signs.
             turn?.[Symbol.dispose]();
             next();
           };
@@ -276,7 +323,7 @@ export class Scheduler {
     await new Promise<void>((resolve, reject) => void serve(resolve).then(resolve, reject));
   }
 
-  /** A session for these approved requests has begun. */
+  /** Updates the statistics after a session for these approved requests has begun. */
   #began(batch: readonly OwnRequest[]): void {
     const requests = batch.map((own) => own.request);
     const [{ operation, content, participants }] = requests as [ValidRequest];
@@ -285,7 +332,7 @@ export class Scheduler {
     if (kind !== undefined) this.#listeners.used(kind, countSignatures(requests));
   }
 
-  /** Waits while requests are coming, but no longer than {@link GATHERING_MILLIS}. */
+  /** Waits while more requests are about to be approved, but no longer than {@link GATHERING_MILLIS}. */
   async #gather(areComing: () => boolean): Promise<void> {
     const { clock, signal } = this.#context;
     let isLate = false;
@@ -294,11 +341,14 @@ export class Scheduler {
       this.#condition.changed();
     });
     await this.#condition.until(() => isLate || !areComing(), signal);
-    // The request that was approved last is on its way into its queue.
+    // Yield once more, so that the request that was approved last can reach its queue.
     await pause(clock, 0, signal);
   }
 
-  /** Whether a request that is not approved yet was made at about this time. `other` does not count. */
+  /**
+   * Whether a request that is not approved yet was created within {@link GATHERING_MILLIS} of `time`. The
+   * request `other` is ignored.
+   */
   #isGathering(time = this.#context.clock.millis(), other?: OwnRequest): boolean {
     const now = this.#context.clock.millis();
     for (const own of this.#new) {
@@ -309,12 +359,14 @@ export class Scheduler {
     return false;
   }
 
-  /** Whether a request runs or is about to begin: it is approved, or was made just now. */
+  /** Whether a request is running or about to begin, which means that it is approved or was just created. */
   get isBusy(): boolean {
     return this.#approved.size > 0 || this.#isGathering();
   }
 
-  /** Runs the request while nothing else runs on its key. Undefined when it has to be approved again. */
+  /**
+   * Runs the request with exclusive use of its key. Resolves with undefined if it has to be approved again.
+   */
   async #runAlone(own: OwnRequest): Promise<Outcome | undefined> {
     const { signal } = own;
     const lock = this.#context.locks.of(own.request.facts.key);
@@ -327,14 +379,15 @@ export class Scheduler {
       using _place = await this.#places.enter(signal);
       signal.throwIfAborted();
       this.#listeners.waits(own);
-      // An approval may also have been lost while the request waited for the key or for its place.
+      // Check the choice again, because an approval may have been lost while the request waited for the key
+      // or for a session slot.
       return own.chosen === chosen ? (await beginAttempt(this.#context, [own], 'exclusive'))[0] : undefined;
     } finally {
       this.#release(own);
     }
   }
 
-  /** Has all participants reserve the key, and waits until nothing runs on the key here. */
+  /** Asks all participants to reserve the key, and then takes this party's exclusive lock on it. */
   async #lockExclusively(own: OwnRequest, lock: KeyLock): Promise<Disposable> {
     const { id } = own.request;
     using reserving = new Batch([own], 'reserving', this.#context.signal);
@@ -356,7 +409,10 @@ export class Scheduler {
     for (const peer of own.notified) post(peer, 'reserve', { id: own.id, turn: own.turn, on: false });
   }
 
-  /** Waits for a random time that grows with the `earlier` pauses. All attempts together outlast a stalled session at a peer. */
+  /**
+   * Waits for a random time, which starts at about `first` and grows with the number of `earlier` pauses. The
+   * pauses of all attempts together are longer than a stalled session can block a peer.
+   */
   #pause(first: number, earlier: number, signal: AbortSignal): Promise<void> {
     const longest = Math.min(first * 2 ** earlier, BUSY_PAUSE_MAX_MILLIS * Math.max(1, earlier / 10));
     const [byte = 0] = this.#context.random(1);
@@ -365,8 +421,9 @@ export class Scheduler {
 }
 
 /**
- * The waiting requests that the next session serves: as many as have a presignature ready, or else as many as can have them
- * made.
+ * Selects the waiting requests for the next session. If the `ready` presignatures are enough for the first
+ * request, it selects as many requests as they cover. Otherwise it selects as many as one session can create
+ * presignatures for.
  */
 function batchOf(waiting: readonly OwnRequest[], ready: number): readonly OwnRequest[] {
   const [first] = waiting as readonly [OwnRequest];
@@ -380,7 +437,7 @@ function batchOf(waiting: readonly OwnRequest[], ready: number): readonly OwnReq
   return end < 0 ? waiting : waiting.slice(0, end);
 }
 
-/** How many signatures the waiting requests need, up to `most`. */
+/** Returns the number of signatures that the waiting requests need, but at most `most`. */
 function signaturesIn({ waiting }: Queue, most: number): number {
   let count = 0;
   for (const { request } of waiting) {
@@ -390,7 +447,10 @@ function signaturesIn({ waiting }: Queue, most: number): number {
   return count;
 }
 
-/** Whether a party takes no part in a session, for a reason that may lie in one of its requests. */
+/**
+ * Whether the error means that a party refused the session, for a reason that may concern just one of its
+ * requests.
+ */
 const isRefusal = (error: unknown): boolean =>
   error instanceof MpcError &&
   !(error instanceof BusyError) &&
@@ -398,13 +458,18 @@ const isRefusal = (error: unknown): boolean =>
 
 const isLoss = (error: unknown): boolean => error instanceof MpcError && error.code === 'PEER_LEFT';
 
-/** How to go on after an attempt that failed before anything was signed; undefined: not at all. */
+/**
+ * Returns the mode for the next attempt, after one that failed before anything was signed. Returns undefined
+ * if the request should not be retried.
+ */
 function nextMode(mode: Mode, error: unknown, { operation }: ValidRequest): Mode | undefined {
   if (!(error instanceof MpcError)) return undefined;
-  // The operation that was faster may have made what this one needed the key alone for.
+  // Go back to the shared lock if the operation allows it. The operation that got the key first may already
+  // have created whatever this one needed the exclusive lock for.
   if (error instanceof BusyError) return operation.exclusive ? mode : 'shared';
   if (error.code === 'NOT_ALONE') return mode === 'exclusive' ? undefined : 'exclusive';
-  // A peer that has lost its part of a presignature is no reason to refuse the signature.
+  // Retry without the pool. The cause may be that a peer has lost its part of a presignature, which should
+  // not make the signature fail.
   if (mode === 'prepared') return 'shared';
   return isLoss(error) ? mode : undefined;
 }

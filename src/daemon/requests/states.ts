@@ -1,4 +1,4 @@
-/** The states of a request. One table of transitions serves the initiator and the participants. */
+/** The states of a request. The initiator and the participants use the same table of transitions. */
 import { MpcError } from '../../core/errors.js';
 import { END_STATES, type FAILED_STATES, REQUEST_STATES } from '../../core/request-states.js';
 
@@ -9,12 +9,14 @@ export type FailedState = (typeof FAILED_STATES)[number];
 export type RequestState = (typeof REQUEST_STATES)[number];
 
 /**
- * The states, and the finer steps that only the daemon sees:
+ * The public states of a request, and these finer steps that only the daemon sees:
  *
- * - `received`: a peer's request is not in the audit log yet;
- * - `deciding`: a peer's request is before this party's operator, program or policy;
- * - `reserving`: the participants reserve the key;
- * - `released`: this party's partial signature may have left. A request waits again only to send a stored partial signature again.
+ * - `received`: a peer's request is not in the audit log yet.
+ * - `deciding`: a peer's request waits for the decision of this party's operator, approval hook or approval
+ *   policy.
+ * - `reserving`: the participants are reserving the key.
+ * - `released`: this party's partial signature may have left it. From here, a request returns to `waiting`
+ *   only in order to send a stored partial signature again.
  */
 export type Step = RequestState | 'received' | 'deciding' | 'reserving' | 'released';
 
@@ -37,27 +39,40 @@ export const stateAt = (step: Step): RequestState => TABLE[step].state;
 export const mayFollow = (step: Step, next: Step): boolean => TABLE[step].next.includes(next);
 export const isEnd = (step: Step): step is EndState => TABLE[step].next.length === 0;
 
-/** Why a request is to end. */
+/** The reason why a request must end. */
 export interface Ending {
   readonly error: MpcError;
-  /** Missing where only a daemon stops or is lost. A lasting request then stays open in the audit log. */
+  /**
+   * The final state. Missing if the only reason is that a daemon has stopped or was lost. A durable request
+   * then stays open in the audit log.
+   */
   readonly state?: EndState | undefined;
 }
 
-/** The state of a request that ends with `error`, after `ending` if something has asked for its end. */
+/**
+ * Returns the final state of a request that fails with the given error. `ending` is set if something had
+ * already asked the request to end.
+ */
 export function stateAfter({ code }: MpcError, ending: Ending | undefined): Exclude<EndState, 'done'> {
   if (code === 'UNDECIDED') return 'undecided';
   if (ending?.state !== undefined && ending.state !== 'done') return ending.state;
   return code === 'REJECTED' ? 'rejected' : 'failed';
 }
 
-/** The end that a caller brings about with `error`. A caller's own time limit counts as an expiry. */
+/**
+ * Returns how a request ends when its caller gives up with `error`. If the caller's own time limit is over,
+ * the request counts as expired.
+ */
 export const byCaller = (error: MpcError): Ending => ({
   error,
   state: error.code === 'TIMEOUT' ? 'expired' : error.code === 'UNREACHABLE' ? 'failed' : 'cancelled',
 });
 
-/** The error for an operation other than signing that fails after the initiator's gate. The code for cheating stays, as an alarm. */
+/**
+ * Returns the error for an operation other than signing that fails after the initiator has passed the gate.
+ * The code becomes `UNDECIDED`, except that a code which indicates cheating is kept, so that the user is
+ * still warned.
+ */
 export function mayHaveTakenEffect(failure: MpcError): MpcError {
   const { code, message, culprits, hint } = failure;
   if (code === 'UNDECIDED') return failure;
@@ -74,7 +89,7 @@ export function mayHaveTakenEffect(failure: MpcError): MpcError {
   );
 }
 
-/** Stops what still waits for a request that has taken effect. */
+/** Ends a waiting request as done, because it has already taken effect by another route. */
 export const alreadyDone = (): Ending => ({
   error: new MpcError('UNDECIDED', 'the request has already taken effect'),
   state: 'done',

@@ -1,6 +1,8 @@
 /**
- * This party's partial signatures of lasting requests, sealed in the journal (docs/security/protocol.md §8, Stored partial signatures). A request
- * has one stored partial signature at most. The next attempt takes its place only while the audit log has no record `signing`.
+ * Stores this party's partial signatures for durable requests, encrypted, in the journal
+ * (docs/security/protocol.md §8, Stored partial signatures). The partial signatures of at most one attempt
+ * are stored for each request. A later attempt may replace them only as long as the audit log has no
+ * `signing` record for the request.
  */
 import { z } from 'zod';
 import { equalBytes, toHex } from '../../core/bytes.js';
@@ -29,27 +31,38 @@ export const entrySchema = z.strictObject({
   quorum: parties,
   receivers: parties,
   items: z.array(storedPartialField({ digest: bytesField(32), presignature: bytesField(32) })),
-  /** The record `signing` is about these partial signatures. A journal that is older than the audit log may have others. */
+  /**
+   * True if these are the partial signatures that the `signing` record refers to. A journal that is older
+   * than the audit log may hold those of an earlier attempt instead.
+   */
   isGiven: z.boolean(),
-  /** At a receiver that is not the initiator: in their usual form, hex. */
+  /**
+   * The complete signatures, in their standard encoding, as hex. Only stored at a receiver that is not the
+   * initiator.
+   */
   signatures: z.array(z.string()).optional(),
 });
 type Entry = z.output<typeof entrySchema>;
 
-/** What an initiator notes of a request whose stored partial signature it has given up. */
+/**
+ * What an initiator remembers about the abandoned attempts of a request, after erasing or replacing their
+ * stored partial signatures.
+ */
 export const givenUpSchema = z.strictObject({
-  /** The names of these attempts. Peers may have given their one partial signature in them. */
+  /**
+   * The names of the abandoned attempts. A peer may have released its only partial signature in one of them.
+   */
   names: z.array(bytesField(32)),
-  /** The quorum of the last attempt that has stored a partial signature. */
+  /** The quorum of the latest attempt that stored a partial signature. */
   quorum: parties,
 });
 
 /** An attempt whose partial signatures are stored. */
 export interface StoredAttempt {
-  /** The name of the first presignature of the request. */
+  /** The name of the request's first presignature, which identifies the attempt. */
   readonly name: Uint8Array;
   readonly quorum: readonly PartyName[];
-  /** Whether the partial signature may have left this party. */
+  /** Whether the partial signature has been released, and so may have left this party. */
   readonly isGiven: boolean;
 }
 
@@ -64,7 +77,7 @@ export class StoredPartials {
   readonly #entries: Table<Entry>;
   readonly #givenUp: Table<z.output<typeof givenUpSchema>>;
 
-  /** Erases the partial signatures of requests that the last daemon has ended. */
+  /** Opens the tables, and erases the partial signatures of requests that ended before this start. */
   constructor(context: Context) {
     this.#context = context;
     this.#entries = context.journal.table('shares of signatures', entrySchema);
@@ -72,13 +85,13 @@ export class StoredPartials {
     for (const id of this.#entries.keys()) this.#eraseIfEnded(id);
   }
 
-  /** The attempt that the request `id` can finish. */
+  /** Returns the stored attempt of the request `id`, if there is one that can be finished. */
   attemptOf(id: string): StoredAttempt | undefined {
     const entry = this.#entryOf(id);
     return entry && { name: nameOf(entry), quorum: entry.quorum, isGiven: this.#hasBegun(id) };
   }
 
-  /** The partial signatures of that attempt. */
+  /** Returns the stored partial signatures of the request `id`, if there are any. */
   signingOf(id: string): StoredSigning | undefined {
     const entry = this.#entryOf(id);
     if (entry === undefined) return undefined;
@@ -92,7 +105,10 @@ export class StoredPartials {
     };
   }
 
-  /** Stores the partial signatures of an attempt. With `isGiven`, the record `signing` comes next. */
+  /**
+   * Stores the partial signatures of an attempt. Pass true for `isGiven` if the `signing` record is written
+   * next.
+   */
   put(id: string, signing: StoredSigning, isGiven: boolean): void {
     invariant(!this.#hasBegun(id), 'a second share of a signature was made for one request');
     const { keyId, epoch, digests, presignatures, partials } = signing;
@@ -107,33 +123,41 @@ export class StoredPartials {
     this.#entries.put(id, { curve, keyId, epoch, quorum, receivers: [...signing.receivers], items, isGiven });
   }
 
-  /** Stores the signatures until the initiator tells the end. */
+  /** Stores the complete signatures until the initiator reports the final state of the request. */
   putSignatures(id: string, signatures: readonly Signature[]): void {
     const entry = this.#entryOf(id);
     if (entry !== undefined)
       this.#entries.put(id, { ...entry, signatures: signatures.map(({ bytes }) => toHex(bytes)) });
   }
 
-  /** Erases a partial signature that has not left this party: no signature can come of its attempt any more. */
+  /**
+   * Abandons the stored attempt, and erases its partial signature. That partial signature must not have left
+   * this party, so that the attempt can never produce a signature.
+   */
   giveUp(id: string): void {
     if (this.#isOwn(id)) this.#noteGivenUp(id, []);
     this.#entries.delete(id);
   }
 
-  /** Whether this party has given up the attempt `name` at its request `id`. */
+  /** Whether this party has abandoned the attempt `name` of its own request `id`. */
   isGivenUp(id: string, name: Uint8Array): boolean {
     return this.#givenUp.getIfIntact(id)?.names.some((each) => equalBytes(each, name)) === true;
   }
 
-  /** The quorum of the last attempt at this party's request `id`, if other parties may have given partial signatures in an earlier one. */
+  /**
+   * Returns the quorum of the latest attempt of this party's request `id`, but only if an earlier attempt was
+   * abandoned. The signers of that earlier attempt need it to find out that their partial signatures were not
+   * used.
+   */
   lastQuorumOf(id: string): PartyName[] | undefined {
     const quorum = this.#givenUp.getIfIntact(id)?.quorum;
     return quorum?.length ? quorum : undefined;
   }
 
   /**
-   * The last record of a peer's request whose partial signature has left this party. The request is done if this party has the signatures,
-   * or if the initiator has `told` that this party's quorum has signed.
+   * Returns the last audit record of a peer's request for which this party has released its partial
+   * signature. The request is done if this party has the signatures, or if the initiator reports that this
+   * party's quorum has signed. Otherwise its outcome is unknown.
    */
   endRecord(id: string, told: ControlBody<'end'> | undefined, error: MpcError): AuditEvent {
     const entry = this.#entryOf(id);
@@ -150,10 +174,13 @@ export class StoredPartials {
     return failureRecord(id, error, 'undecided');
   }
 
-  /** Erases the partial signature of a request once the record of its end is on the disk. */
+  /**
+   * Called with each new audit record. If the record ends a request, erases the request's partial signature
+   * once the record is on disk.
+   */
   recorded(event: AuditEvent): void {
     if (!('id' in event) || !this.#entries.has(event.id) || this.#isOpen(event.id)) return;
-    // A journal that fails ends the daemon.
+    // Errors need no handling here, because a journal failure shuts the daemon down anyway.
     this.#context
       .synced()
       .then(() => this.#eraseIfEnded(event.id))
@@ -164,19 +191,27 @@ export class StoredPartials {
     if (!this.#isOpen(id)) this.#entries.delete(id);
   }
 
-  /** Notes the name of the stored attempt, if there is one, and the quorum of the attempt that takes its place. */
+  /**
+   * Adds the stored attempt, if there is one, to the abandoned attempts. `quorum` belongs to the attempt that
+   * replaces it, and is empty if none does.
+   */
   #noteGivenUp(id: string, quorum: PartyName[]): void {
     const entry = this.#entries.getIfIntact(id);
     const names = [
       ...(this.#givenUp.getIfIntact(id)?.names ?? []),
       ...(entry === undefined ? [] : [nameOf(entry)]),
     ];
-    // A peer that was away may ask for the end until the request expires there.
+    // Keep the entry for the longest possible lifetime of a request. A peer that was disconnected may ask for
+    // the final state until the request expires there.
     const until = this.#context.clock.now().getTime() + MAX_DURATION_MILLIS;
     if (names.length > 0) this.#givenUp.put(id, { names, quorum }, until);
   }
 
-  /** A damaged value counts as missing. Then nothing is sent again, and the audit log still forbids a second partial signature. */
+  /**
+   * Returns the stored entry of an open request. A damaged entry is treated as missing, as is one that the
+   * `signing` record does not refer to. That is safe: nothing is sent again, and the audit log still forbids
+   * a second partial signature.
+   */
   #entryOf(id: string): Entry | undefined {
     const entry = this.#isOpen(id) ? this.#entries.getIfIntact(id) : undefined;
     return entry?.isGiven || !this.#hasBegun(id) ? entry : undefined;

@@ -1,13 +1,17 @@
 /**
- * Cancellations that peers have told of requests which this party's audit log does not have. An initiator that starts from an old
- * image of its folder would ask for such a request, and must learn of the cancellation then.
+ * Remembers the cancellations that peers have reported for requests which are not in this party's audit log.
+ * If the initiator later starts from an old copy of its state folder, it sends such a request again, and must
+ * then learn that it was cancelled.
  */
 import { z } from 'zod';
 import type { PartyName } from '../../core/errors.js';
 import type { Table } from '../../storage/journal/journal.js';
 import type { ParticipantContext } from './peer-request.js';
 
-/** A peer can name any id. So many of each peer are kept, the latest ones. */
+/**
+ * The maximum number of cancellations that are kept for each peer, because a peer can report arbitrary ids.
+ * The oldest are dropped first.
+ */
 export const MAX_CANCELLATIONS = 1_024;
 
 type Context = Pick<ParticipantContext, 'journal' | 'audit' | 'clock' | 'settings'>;
@@ -15,7 +19,7 @@ type Context = Pick<ParticipantContext, 'journal' | 'audit' | 'clock' | 'setting
 export class UnloggedCancellations {
   readonly #context: Context;
   readonly #table: Table<true>;
-  /** The keys in the table by peer, the oldest first. */
+  /** The keys in the table, by peer, oldest first. */
   readonly #keys = new Map<PartyName, Set<string>>();
 
   constructor(context: Context) {
@@ -27,7 +31,10 @@ export class UnloggedCancellations {
     return this.#table.has(`${from} ${id}`);
   }
 
-  /** Keeps the cancellation until the request would have expired here, unless the log can tell of it. */
+  /**
+   * Stores a cancellation until the request would have expired here. Does nothing if the audit log knows the
+   * request.
+   */
   add(from: PartyName, id: string): void {
     const { audit, clock, settings } = this.#context;
     if (audit.unfinished().has(id) || audit.begun(from).has(id) || this.has(from, id)) return;

@@ -1,4 +1,7 @@
-/** A request as each participant understands it, and whether this party can take part in it. */
+/**
+ * Computes the id of a request, decodes its messages, and checks whether this party can take part in it.
+ * Every participant does this for itself.
+ */
 import { toHex } from '../../core/bytes.js';
 import type { MpcError, PartyName } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
@@ -24,30 +27,33 @@ import type { ApprovalRequest } from '../approvals/approval-request.js';
 import { encodeRequest, MAX_REASON } from '../control-messages.js';
 import type { EndState } from './states.js';
 
-/** A request as it came. */
+/** A request as it was received, before any validation. */
 export interface AnyRequest {
-  /** The hash of the initiator's name and the content, but for a proposed quorum. */
+  /** A hash of the initiator's name and the content. It does not cover a quorum that is only proposed. */
   readonly id: string;
   readonly from: PartyName;
-  /** When the initiator made the request, milliseconds since 1970. */
+  /** When the initiator created the request, in milliseconds since 1970. */
   readonly made: number;
   readonly content: Request;
   readonly operation: Operation<Request, Outcome>;
   readonly facts: RequestFacts;
   /** Length of the encoded content. */
   readonly bytes: number;
-  /** The hashes that lead from the id to the lot in `facts`. */
+  /**
+   * For a request within a batch operation: the hashes that prove that this id belongs to the batch operation
+   * in `facts`.
+   */
   readonly lotProof?: string[] | undefined;
 }
 
 /** A request in which this party can take part. */
 export interface ValidRequest extends AnyRequest {
   readonly participants: Participants;
-  /** The parties at whose consoles the request stands. */
+  /** The parties whose consoles show the request. */
   readonly shownAt: readonly PartyName[];
-  /** The messages to sign, as this party has read them. */
+  /** The messages to sign, as this party has decoded them. */
   readonly messages: readonly ReadMessage[];
-  /** The hash of the approval policy whose lists were used for that. */
+  /** The hash of the approval policy whose lists were used to decode the messages. */
   readonly decodedUnder: string | undefined;
 }
 
@@ -59,11 +65,11 @@ export function describeRequest(from: PartyName, content: Request): AnyRequest {
   return { id, from, made: timeOf(content.nonce), content, operation, facts, bytes };
 }
 
-/** The entries of a lot. Other requests have none. */
+/** Returns the entries of a batch operation, or undefined for any other request. */
 export const entriesOf = (content: Request): readonly LotEntry[] | undefined =>
   'entries' in content ? content.entries : undefined;
 
-/** The request as a part of the lot with that id. */
+/** Returns a copy of the request that is marked as part of the batch operation with the id `lot`. */
 export const inLot = <R extends AnyRequest>(request: R, lot: string, lotProof: string[]): R => ({
   ...request,
   facts: { ...request.facts, lot },
@@ -96,8 +102,9 @@ export function identityOf({
 }
 
 /**
- * Throws `DISAGREEMENT`, `CONFIG` or `CONTENT` unless the request fits this party's cluster file and keys, and both its initiator
- * and this party take part. Where every holder is asked (`isToAll`), this party need only be a holder.
+ * Validates and decodes a request. Throws `DISAGREEMENT`, `CONFIG` or `CONTENT` unless the request fits this
+ * party's cluster file and keys, and both its initiator and this party take part in it. If the request goes
+ * to every holder (`isToAll`), it is enough that this party is a holder.
  */
 export async function validateRequest(
   party: KeyHolder,
@@ -129,7 +136,10 @@ export function hasOtherHolders({ store }: KeyHolder, { participants: { sharing 
   return policy !== sharing.policy && formatPolicy(policy) !== formatPolicy(sharing.policy);
 }
 
-/** Decodes an open request again. A proposed quorum stays, since each attempt checks its own. Throws as {@link validateRequest} does. */
+/**
+ * Decodes an open request again. The proposed quorum is kept without a check, because each attempt checks its
+ * own quorum. Throws like {@link validateRequest}.
+ */
 export async function decodeAgain(party: KeyHolder, request: ValidRequest): Promise<ValidRequest> {
   const { operation, content } = request;
   let { participants } = request;
@@ -151,7 +161,10 @@ export async function decodeAgain(party: KeyHolder, request: ValidRequest): Prom
   };
 }
 
-/** `proposal` with what {@link decodeAgain} has found for another proposal of the same request. */
+/**
+ * Returns `proposal`, updated with the result of {@link decodeAgain} for another proposal of the same
+ * request.
+ */
 export function withDecoding(proposal: ValidRequest, decoded: ValidRequest): ValidRequest {
   if (proposal.content === decoded.content) return decoded;
   const {
@@ -163,8 +176,10 @@ export function withDecoding(proposal: ValidRequest, decoded: ValidRequest): Val
 }
 
 /**
- * Whether the request must wait for the end of a recovery. A holder that delays it can still be removed, but not at the wish of just
- * any peer: that peer could remove the only holder that knows of a freeze.
+ * Whether the request must be refused while its key is still being recovered at this party. A resharing is
+ * exempt if this party brings no share to it. A resharing without new holders is exempt if this party or a
+ * trusted peer has requested it, so that a holder which delays the recovery can still be removed. Other peers
+ * may not do that, because they could remove the only holder that knows of a freeze.
  */
 function needsRelease({ store }: KeyHolder, { from, content, facts }: AnyRequest): boolean {
   if (content.operation !== 'reshare') return facts.quorum !== undefined;
@@ -172,7 +187,10 @@ function needsRelease({ store }: KeyHolder, { from, content, facts }: AnyRequest
   return content.holders.includes(store.party) && !(isTrusted && content.newcomers.length === 0);
 }
 
-/** The same request for other parties. Throws `DISAGREEMENT` unless the request allows them, and its initiator is among them. */
+/**
+ * Returns the same request with other parties. Throws `DISAGREEMENT` unless the request allows these parties
+ * and its initiator is among them.
+ */
 export function withParties(
   party: KeyHolder,
   request: ValidRequest,
@@ -190,7 +208,7 @@ export function withParties(
   return { id, from, made, content, operation, facts, bytes, participants, messages, shownAt, decodedUnder };
 }
 
-/** The parties that see a request while it waits for people. */
+/** Returns the parties that receive a request while it waits for approvers. */
 export const holdersOf = (
   { operation, participants }: Pick<ValidRequest, 'operation' | 'participants'>,
   party: KeyHolder,
@@ -199,11 +217,11 @@ export const holdersOf = (
 const takesNoPart = (name: PartyName, parties: readonly PartyName[]): string =>
   `${name} takes no part in it: ${parties.join(', ')} do`;
 
-/** How many signatures a request needs. */
+/** Returns the number of signatures that a request needs. */
 export const signaturesOf = ({ messages }: ValidRequest): number =>
   messages.reduce((sum, { digests }) => sum + digests.length, 0);
 
-/** The part of each request in a list that has an entry for every signature. */
+/** Splits a list that has one entry for each signature into one slice for each request. */
 export function partsOf<T>(requests: readonly ValidRequest[], list: readonly T[]): readonly (readonly T[])[] {
   let end = 0;
   return requests.map((request) => {
@@ -216,11 +234,13 @@ export function partsOf<T>(requests: readonly ValidRequest[], list: readonly T[]
 export const countSignatures = (requests: readonly ValidRequest[]): number =>
   requests.reduce((sum, request) => sum + signaturesOf(request), 0);
 
-/** Requests of one initiator can share a session if their session kind is the same. */
+/** Returns a string that is equal for two requests of one initiator exactly if they can share a session. */
 export const sessionKindOf = ({ id, operation, facts: { key, quorum, receivers } }: ValidRequest): string =>
   operation.together === undefined ? id : [key, quorum, receivers].join(' ');
 
-/** The request as an approver gets it. */
+/**
+ * Converts a request into the form on which the operator, the approval hook or the approval policy decides.
+ */
 export function approvalRequest(request: ValidRequest): ApprovalRequest {
   const { id, from, content, operation, facts, shownAt, messages } = request;
   const { summary, client, note, lot, key, quorum, receivers } = facts;
@@ -242,7 +262,10 @@ export function approvalRequest(request: ValidRequest): ApprovalRequest {
   };
 }
 
-/** The audit record of a request that ends without a result here. With `state`, the end is final. */
+/**
+ * Returns the audit record of a request that ends without a result at this party. If `state` is given, the
+ * end is final, and the request can never be sent again.
+ */
 export function failureRecord(
   id: string,
   { code, message }: MpcError,
@@ -254,7 +277,7 @@ export function failureRecord(
     : { event: 'failed', id, code, reason, state };
 }
 
-/** The event that tells the user of a request. */
+/** Returns the event that reports a request to the user. */
 export const requestEvent = (party: PartyName, { id, from, operation, facts }: AnyRequest): PartyEvent => ({
   event: 'request',
   party,

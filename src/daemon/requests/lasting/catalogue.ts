@@ -1,6 +1,7 @@
 /**
- * The catalogue of lasting requests: all that a daemon holds of them in memory, and the limits on what its users may have stored.
- * An entry is also the request's key in the journal, so that a start reads no request to learn of it.
+ * The in-memory index of durable requests, and the quotas on what each user may have stored. An entry is all
+ * that a daemon holds in memory about a stored request. Each entry is also encoded as the request's key in
+ * the journal, so that the index can be rebuilt at startup without reading any request.
  */
 import { MpcError } from '../../../core/errors.js';
 import { fullestShare, type Usage } from '../../../core/usage.js';
@@ -8,25 +9,28 @@ import type { RequestState } from '../states.js';
 
 export interface Entry {
   readonly id: string;
-  /** The access key id of the client. Undefined for the operator. */
+  /** The access key id of the client that owns the request. Undefined if the operator owns it. */
   readonly owner: string | undefined;
-  /** A request that began to last later has a higher number. */
+  /** A sequence number. A request that became durable later has a higher one. */
   readonly number: number;
-  /** The id of the request's key, hex. */
+  /** The id of the key that the request uses, in hex. */
   readonly key: string | undefined;
-  /** The hash by which a repeated order finds the request. */
+  /** The hash by which a repeated API call finds this request. */
   readonly name: string | undefined;
   /** `waiting` until the request has ended. */
   readonly state: RequestState;
-  /** The size of the content or of the end. */
+  /** The size of the request's content while it is open, and the size of its result afterwards. */
   readonly bytes: number;
-  /** When the end is forgotten, milliseconds since 1970. Undefined while the request is open. */
+  /** When the result expires, in milliseconds since 1970. Undefined while the request is open. */
   readonly until: number | undefined;
-  /** When the request ended. Version 0.3 stored that only with the result. */
+  /**
+   * When the request ended. Missing in entries from version 0.3, which stored this time only inside the
+   * result.
+   */
   readonly endedAt?: number;
 }
 
-/** The key of an entry in the journal. */
+/** Encodes an entry as its key in the journal. */
 export const labelOf = ({ id, owner, number, key, name, state, bytes, until, endedAt }: Entry): string =>
   [id, owner, number, key, name, state, bytes, until].concat(endedAt ?? []).join(' ');
 
@@ -50,7 +54,10 @@ interface Use {
   bytes: number;
 }
 
-/** What all owners together may have stored. `kept` counts open requests, too: so each end has a place. */
+/**
+ * The limits for all owners together. `kept` limits the results. It also counts open requests, so that there
+ * is always capacity for the result of an open request.
+ */
 export type Limits = Readonly<Record<'open' | 'kept', Use>>;
 
 const MIB = 1024 * 1024;
@@ -70,23 +77,34 @@ const FULL = {
   ],
 } as const;
 
-/** Expired entries are invisible at once. Their memory and their room are freed at most once in this time. */
+/**
+ * The minimum interval between sweeps, which free the memory and quota of expired entries. Lookups ignore an
+ * expired entry immediately.
+ */
 const SWEEP_MILLIS = 60_000;
 
-/** The most results of version 0.3 that one sweep reads. */
+/**
+ * The maximum number of results from version 0.3 that one sweep reads from disk to find out when they ended.
+ */
 const READS_PER_SWEEP = 5_000;
 
-/** What applies a shorter `keepResults` to stored results. The journal keeps them as first planned, so a mistake can be undone. */
+/**
+ * The inputs for applying a shortened `keepResults` to results that are already stored. The journal keeps
+ * each result until its original expiry, so that a mistaken setting can be undone.
+ */
 export interface Retention {
   readonly keepMillis: () => number;
-  /** The time by which room is freed. It may be in doubt: nothing is forgotten by it. */
+  /**
+   * The current time, for freeing quota. Peers may not have confirmed it, so it is never used to drop an
+   * entry.
+   */
   readonly now: () => number;
   readonly readEnd: (entry: Entry) => number | undefined;
 }
 
 export class Catalogue {
   readonly #retention: Retention;
-  /** Entries that take no room any more. */
+  /** Expired entries whose quota has been freed, but which have not been dropped yet. */
   readonly #freed = new WeakSet<Entry>();
   readonly #readEnds = new WeakMap<Entry, number>();
   readonly #now: () => number;
@@ -94,13 +112,17 @@ export class Catalogue {
   readonly #limits: Limits;
   readonly #byId = new Map<string, Entry>();
   readonly #byName = new Map<string, Entry>();
-  /** By their numbers. */
+  /** All entries, sorted by `number`. */
   #entries: Entry[] = [];
   readonly #all = unused();
   readonly #owners = new Map<string | undefined, Limits>();
   #swept = { at: -Infinity, keepMillis: 0 };
 
-  /** `now` gives milliseconds since 1970, and `settled` the time by which entries are dropped. Of two entries with one id, the later one counts. */
+  /**
+   * `now` returns the time that decides whether an entry has expired, and `settled` the time that decides
+   * whether it may be dropped. Both are milliseconds since 1970. If two of the `entries` have the same id,
+   * the later one is used.
+   */
   constructor(
     entries: readonly Entry[],
     now: () => number,
@@ -115,7 +137,10 @@ export class Catalogue {
     for (const entry of entries.toSorted((one, other) => one.number - other.number)) this.set(entry);
   }
 
-  /** The time keeps a number from being used twice when its entry has expired. */
+  /**
+   * The number for a new entry. It is at least the current time, so that the number of an entry that has
+   * expired is not used again.
+   */
   get nextNumber(): number {
     return Math.max((this.#entries.at(-1)?.number ?? 0) + 1, this.#now());
   }
@@ -124,12 +149,12 @@ export class Catalogue {
     return this.#unexpired(this.#byId.get(id));
   }
 
-  /** The latest entry of that name. */
+  /** Returns the latest entry with this `name`, unless it has expired. */
   named(name: string): Entry | undefined {
     return this.#unexpired(this.#byName.get(name));
   }
 
-  /** The entries that come after `last`, the oldest first. */
+  /** Yields the unexpired entries that come after `last`, oldest first. */
   *after(last?: Entry): Generator<Entry> {
     const [entries, now] = [this.#entries, this.#now()];
     for (let at = last === undefined ? 0 : this.#placeOf(last) + 1; at < entries.length; at += 1)
@@ -137,8 +162,10 @@ export class Catalogue {
   }
 
   /**
-   * Throws `UNREACHABLE` unless `owner` may have one more request of so many bytes. An owner gets at most as much as stays free: so
-   * one owner gets half, and others find room. No result gives way, since its order would then be carried out a second time.
+   * Throws `UNREACHABLE` unless `owner` may store another request of this size. An owner may use at most as
+   * much as remains free afterwards. A single owner therefore gets half of the limit, and there is always
+   * some left for others. Results are never evicted to make space, because a repeated API call would then be
+   * executed a second time.
    */
   checkQuota(owner: string | undefined, bytes: number): void {
     this.#sweep();
@@ -218,7 +245,8 @@ export class Catalogue {
     const settled = this.#settled();
     let reads = 0;
     this.#entries = this.#entries.filter((entry) => {
-      // The number is about the time at which the request began.
+      // An entry from version 0.3 has no `endedAt`. Its number is roughly the time at which the request
+      // began, so read its result from disk only if it is old enough to have expired.
       const mayBeOver =
         entry.endedAt === undefined && (entry.until ?? 0) > now && entry.number + keepMillis <= now;
       if (mayBeOver && !this.#readEnds.has(entry) && reads++ < READS_PER_SWEEP)

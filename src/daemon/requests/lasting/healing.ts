@@ -1,6 +1,6 @@
 /**
- * Brings the journal and the audit log together at a start. A crash may come between their writes, and either file may be an old
- * copy. The journal is written first, so it is usually ahead.
+ * Reconciles the journal and the audit log at startup. They can disagree because a crash happened between
+ * their writes, or because either file is an old copy. The journal is written first, so it is usually ahead.
  */
 import { MpcError } from '../../../core/errors.js';
 import { jsonOf } from '../../../core/json.js';
@@ -13,7 +13,7 @@ import type { EndState } from '../states.js';
 import { failureRecord } from '../validate-request.js';
 import { errorOf, type LastingRequest } from './store.js';
 
-/** The end of a request without a result. */
+/** The final state and error of a request that has no result. */
 export interface Failure {
   readonly state: Exclude<EndState, 'done'>;
   readonly error: MpcError;
@@ -21,7 +21,10 @@ export interface Failure {
 
 const auditHint = (id: string): string => `see \`ecdsa-mpc audit show --request ${id.slice(0, 16)}\``;
 
-/** The end of a request that the journal has open, while the audit log says that it must not begin again. */
+/**
+ * Returns the final state and error for a request that is open in the journal, although the audit log shows
+ * that it has ended and must not run again.
+ */
 export function lostEnd(id: string, operation: string, end: FinalEnd): Failure {
   const hint = `${auditHint(id)}; the journal may be an old copy`;
   if (end === 'done' || end === 'signing')
@@ -40,7 +43,10 @@ export function lostEnd(id: string, operation: string, end: FinalEnd): Failure {
   return { state, error: new MpcError(code, `the audit log has the request as ${state}`, { hint }) };
 }
 
-/** The record that ends a lasting request which the audit log has open. `stored` is its end in the journal, if that knows the request. */
+/**
+ * Returns the audit record that ends a durable request which is open in the audit log, but not in the
+ * journal. `stored` is the ended request from the journal, or undefined if the journal does not have it.
+ */
 export function missingRecord(
   id: string,
   logged: UnfinishedRequest,
@@ -63,7 +69,8 @@ function failureOf(stored: LastingRequest | undefined): Failure {
   if (stored !== undefined && error !== undefined) return { state: stored.state as Failure['state'], error };
   if (stored === undefined)
     return { state: 'failed', error: new MpcError('FILE', 'the journal has lost the request') };
-  // The log cannot take a result whose approval or signing it lacks.
+  // The audit log does not accept a `done` record for a request whose approval or `signing` record it lacks,
+  // so the outcome is recorded as unknown.
   const lacking = new MpcError('FILE', 'the journal has the request as done, and this log lacks its records');
   return { state: 'undecided', error: lacking };
 }

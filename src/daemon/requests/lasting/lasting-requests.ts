@@ -1,6 +1,11 @@
 /**
- * The requests of this party that outlast their callers and the daemon. Each is put into the journal before the audit log records
- * that it lasts, and its end before the log records that end. Whoever tells a user of either must wait for `context.synced()`.
+ * Manages this party's durable requests, which survive their callers and restarts of the daemon. The journal
+ * is written before the audit log, both when a request becomes durable and when it ends. Code that reports
+ * either event to a user must first await `context.synced()`.
+ *
+ * This folder stores durable requests and their results, and resumes them after a restart. `store.ts` has the
+ * journal tables, `catalogue.ts` the in-memory index and the quotas, `healing.ts` the repairs after a crash,
+ * and `resuming.ts` reopens the stored requests.
  */
 
 import { whenAborted } from '../../../core/abort-signal.js';
@@ -31,23 +36,26 @@ import {
   type StoredOpen,
 } from './store.js';
 
-/** What is stored of the caller of a lasting request. */
+/** The details of the API call that are stored with a durable request. */
 export interface Keeping extends Pick<StoredOpen, 'timeout' | 'backup'> {
-  /** The access key id of the client. Missing for the operator. */
+  /** The access key id of the client. Missing if the caller is the operator. */
   readonly owner?: string | undefined;
   readonly repetition?: Repetition | undefined;
-  /** The hashes of the forms of the order that count as a repetition. */
+  /** The hashes of all variants of the API call that count as a repetition of it. */
   readonly orders?: readonly string[] | undefined;
 }
 
-/** The clients of a daemon, by their access key ids. */
+/** Access to the clients of a daemon, by their access key ids. */
 export interface Owners<Client> {
   withId(accessKeyId: string): Client | undefined;
   makerFor(client: Client): KeyMaker;
   onRemoved: (accessKeyId: string) => void;
 }
 
-/** An order that brings a private key never lasts: the key would have to be stored. */
+/**
+ * Whether a request for this operation may be durable. A request that carries a private key may not, because
+ * that key would have to be stored.
+ */
 export const mayLast = (operation: OperationName): boolean => operationOf(operation).privateKey === undefined;
 
 export class LastingRequests {
@@ -55,15 +63,15 @@ export class LastingRequests {
   readonly #daemon: Asking;
   readonly #store: LastingStore;
   readonly #listeners: ((ended: LastingRequest) => void)[] = [];
-  /** Those who wait for the end of a request, by its id. */
+  /** The callbacks that wait for a request to end, by request id. */
   readonly #waiting = new Map<string, Set<() => void>>();
-  /** By the name of a repetition. */
+  /** The locks of {@link turnOf}, by the hash that identifies a repeated API call. */
   readonly #turns = new Map<string, Semaphore>();
-  /** When requests that can be repeated have ended, by the clock that nobody sets. */
+  /** When each repeatable request ended, by the monotonic clock. */
   readonly #endedAt = new WeakMap<Entry, number>();
   #resuming: Resuming | undefined;
 
-  /** Knows all stored requests at once. They go on after {@link resume}. */
+  /** Loads the index of all stored requests. The requests themselves continue only after {@link resume}. */
   constructor(context: DaemonContext, daemon: Asking, limits?: Limits) {
     this.#context = context;
     this.#daemon = daemon;
@@ -74,16 +82,18 @@ export class LastingRequests {
   }
 
   /**
-   * Has `listener` called when an end has been put into the journal. After a crash at that moment it is called again at the next
-   * start, so it must be registered before {@link resume}.
+   * Registers a listener that is called when the final state of a request has been written to the journal. If
+   * the daemon crashes at that moment, the listener is called again at the next start. It must therefore be
+   * registered before {@link resume}.
    */
   onEnd(listener: (ended: LastingRequest) => void): void {
     this.#listeners.push(listener);
   }
 
   /**
-   * Heals what a crash has left between journal and audit log, and takes up the open requests. With `clients`, those of a removed
-   * client end. Resolves soon, even if many requests are still to follow.
+   * Repairs any differences between the journal and the audit log that a crash has left, and resumes the open
+   * requests. If `clients` is given, the requests of removed clients are cancelled. Resolves after a short
+   * time, even if many requests have not been resumed yet.
    */
   resume<Client>(clients?: Owners<Client>): Promise<void> {
     invariant(this.#resuming === undefined, 'lasting requests were resumed twice');
@@ -108,7 +118,10 @@ export class LastingRequests {
     return this.#resuming.begin(open);
   }
 
-  /** Opens a request that lasts from its first moment; see {@link Asking.open}. Throws `UNREACHABLE` when its owner has no room. */
+  /**
+   * Opens a request that is durable from the start. See {@link Asking.open}. Throws `UNREACHABLE` if the
+   * owner's quota is used up.
+   */
   open(request: ValidRequest, caller: Caller, keeping: Keeping = {}): OwnRequest {
     invariant(mayLast(request.operation.name), 'a request with a private key was to last');
     caller.signal.throwIfAborted();
@@ -120,7 +133,8 @@ export class LastingRequests {
         this.#store.remove(entry);
         if (asMpcError(error).code === 'FILE') this.#context.sync();
       } catch (failure) {
-        // The request may be on the disk, and its removal is not.
+        // The request may have reached the disk while its removal has not, so it could still run after a
+        // restart.
         throw afterStorageFailure(failure, entry.id);
       }
       throw error;
@@ -128,8 +142,9 @@ export class LastingRequests {
   }
 
   /**
-   * Makes an open request last, unless it is an import. Returns false when its caller must wait for its end instead: the request is
-   * ending, or is ended here because its owner has no room.
+   * Makes an open request durable. An import is left as it is, and the result is still true. Returns false if
+   * the caller must wait for the request to end instead. That happens if the request is already ending, or if
+   * the owner's quota is used up, in which case the request is ended here unless it has passed the gate.
    */
   keep(own: OwnRequest, keeping: Keeping = {}): boolean {
     const { initiator } = this.#daemon;
@@ -148,7 +163,10 @@ export class LastingRequests {
     return true;
   }
 
-  /** A request of this party, lasting or not, is about to record its end. */
+  /**
+   * Called just before the final state of any request of this party is written to the audit log. Stores the
+   * result if the request is durable, and wakes the callers that wait for it.
+   */
   ended({ id, operation }: ValidRequest, end: RequestEnd): void {
     if (end.state !== 'done') this.#keepEnd(id, end.state, failedEnd(end.error, end.isByRules));
     else if (this.isOpen(id)) {
@@ -158,12 +176,15 @@ export class LastingRequests {
     this.#wake(id);
   }
 
-  /** What is known of a lasting request without reading the disk. */
+  /** Returns the index entry of a durable request, without reading the disk. */
   entry(id: string): Entry | undefined {
     return this.#store.catalogue.get(id);
   }
 
-  /** How long ago the request `id` has ended, whose stored end has the time `at`. A clock that is set forward makes it no longer. */
+  /**
+   * Returns how many milliseconds ago the request `id` ended. `at` is the time that is stored with its
+   * result. Setting the system clock forward does not increase the value.
+   */
   millisSinceEnd(id: string, at: number): number {
     const { clock } = this.#context;
     const ended = this.#endedAt.get(this.entry(id)!);
@@ -183,17 +204,22 @@ export class LastingRequests {
     return state === 'waiting' && this.#daemon.initiator.find(id)?.state === 'running' ? 'running' : state;
   }
 
-  /** The entries that come after `last`, the oldest first. */
+  /** Returns the entries that come after `last`, oldest first. */
   after(last?: Entry): Iterable<Entry> {
     return this.#store.catalogue.after(last);
   }
 
-  /** The lasting request of that id, open or ended. Throws `FILE` when the journal is damaged. */
+  /**
+   * Reads the durable request `id`, whether it is open or has ended. Throws `FILE` if the journal is damaged.
+   */
   find(id: string): LastingRequest | undefined {
     return this.#read(this.entry(id));
   }
 
-  /** The latest request of `owner` with that idempotency key or order. Throws `UNDECIDED` when it cannot be read. */
+  /**
+   * Reads the latest request of `owner` that has the same idempotency key or the same API call. Throws
+   * `UNDECIDED` if that request exists but cannot be read.
+   */
   repeated(owner: string | undefined, repetition: Repetition): LastingRequest | undefined {
     const id = this.idOf(owner, repetition);
     try {
@@ -203,12 +229,16 @@ export class LastingRequests {
     }
   }
 
-  /** Its id, without reading the disk. */
+  /** Returns the id of the request that {@link repeated} would return, without reading the disk. */
   idOf(owner: string | undefined, repetition: Repetition): string | undefined {
     return this.#store.catalogue.named(nameOf(owner, repetition))?.id;
   }
 
-  /** Lets one of equal orders in at a time, from its look at {@link repeated} until it is open. Rejects with the signal's reason. */
+  /**
+   * Takes a lock that serialises identical API calls. A call holds it from its lookup with {@link repeated}
+   * until its request is open, so that two identical calls cannot both create a request. Rejects with the
+   * signal's reason.
+   */
   async turnOf(owner: string | undefined, repetition: Repetition, signal: AbortSignal): Promise<Disposable> {
     signal.throwIfAborted();
     const name = nameOf(owner, repetition);
@@ -223,13 +253,19 @@ export class LastingRequests {
     };
   }
 
-  /** The request when it has ended. It is still open after so many milliseconds, when `signal` is aborted, or the daemon ends. */
+  /**
+   * Waits until the request has ended, and returns it. Returns it while it is still open if `patience.millis`
+   * have passed, `patience.signal` is aborted, or the daemon exits.
+   */
   async wait(id: string, patience: Patience = {}): Promise<LastingRequest | undefined> {
     if (this.isOpen(id)) await this.#untilEnded(id, patience);
     return this.find(id);
   }
 
-  /** Withdraws an open request of this party, lasting or not, and waits for its end. Throws `USAGE` when it is unknown or too late. */
+  /**
+   * Cancels an open request of this party, durable or not, and waits until it has ended. Throws `USAGE` if
+   * the request is unknown or it is too late to cancel.
+   */
   async cancel(id: string, reason?: string): Promise<void> {
     const { initiator } = this.#daemon;
     const own = initiator.find(id);
@@ -248,7 +284,7 @@ export class LastingRequests {
     this.#resuming?.linkUp();
   }
 
-  /** The daemon stops. Open requests stay in the journal. */
+  /** Stops resuming requests, because the daemon is stopping. Open requests stay in the journal. */
   stop(): void {
     this.#resuming?.stop();
   }
@@ -305,7 +341,10 @@ export class LastingRequests {
     );
   }
 
-  /** Ends an open request. One that is not resumed has no caller, whom the initiator would tell. */
+  /**
+   * Ends an open request. If the request has not been resumed yet, the initiator does not have it and will
+   * not call {@link ended}, so its final state is stored here.
+   */
   #end(id: string, { state, error }: Failure): void {
     const { initiator } = this.#daemon;
     if (!this.isOpen(id)) return;
@@ -337,7 +376,10 @@ export class LastingRequests {
     if (ended?.name !== undefined) this.#endedAt.set(ended, clock.millis());
   }
 
-  /** The open entry stays until the listeners have been told. So a start sees whether they may have missed the end. */
+  /**
+   * Notifies the listeners, and only then deletes the open entry from the journal. If that entry still exists
+   * at the next start, the listeners may have missed the result, and are notified again.
+   */
   #tell(open: Entry, ended: LastingRequest | undefined): void {
     if (ended !== undefined) for (const listener of this.#listeners) listener(ended);
     this.#store.close(open);
@@ -366,7 +408,7 @@ export class LastingRequests {
   }
 }
 
-/** How long somebody waits. */
+/** The limits on a wait for a request to end. */
 interface Patience {
   readonly signal?: AbortSignal | undefined;
   readonly millis?: number | undefined;

@@ -1,4 +1,7 @@
-/** Takes up the lasting requests of an earlier daemon, one in each turn of the event loop: new requests are served in between. */
+/**
+ * Resumes the stored durable requests after a restart. It resumes one in each turn of the event loop, so that
+ * new requests can be handled in between.
+ */
 
 import { setImmediate } from 'node:timers/promises';
 import { pause } from '../../../core/clock.js';
@@ -20,7 +23,7 @@ import type { Entry } from './catalogue.js';
 import { type Failure, lostEnd } from './healing.js';
 import { contentOf, type LastingStore } from './store.js';
 
-/** The part of the daemon that makes requests. */
+/** The part of the daemon that opens and runs this party's requests. */
 export interface Asking {
   readonly initiator: Initiator;
   read(content: Request): Promise<ValidRequest>;
@@ -28,27 +31,30 @@ export interface Asking {
   run(own: OwnRequest): Promise<Outcome>;
 }
 
-/** A start waits so long for the requests, so that lists are whole at once unless there are many. */
+/**
+ * How long startup waits for the requests to be resumed. Unless there are many, request lists are then
+ * complete from the first call.
+ */
 const AWAITED_MILLIS = 500;
-/** The pause after an I/O error. */
+/** The pause before another try after an I/O error. */
 const RETRY_MILLIS = 1_000;
 
-/** Sets the timer for the caller's own time limit, if there is one. */
+/** Starts the timer for the caller's own time limit. Undefined if there is no such limit. */
 type Deadline = (() => Disposable) | undefined;
 
 export interface ResumingOptions {
   readonly context: DaemonContext;
   readonly daemon: Asking;
   readonly store: LastingStore;
-  /** Ends a lasting request, whether it has been resumed or not. */
+  /** Ends a durable request, whether it has been resumed or not. */
   readonly end: (id: string, failure: Failure) => void;
-  /** The maker of the key that this client asks for. */
+  /** Returns the callbacks that give a client access to a key which it has asked to create. */
   readonly makerOf: (owner: string) => KeyMaker | undefined;
 }
 
 export class Resuming {
   readonly #options: ResumingOptions;
-  /** Changes when a link is up. */
+  /** Signalled whenever a peer connects. */
   readonly #links = new Condition();
   readonly #stop = new AbortController();
 
@@ -56,7 +62,10 @@ export class Resuming {
     this.#options = options;
   }
 
-  /** Resolves when all requests are resumed, or after {@link AWAITED_MILLIS}. The others follow. Never rejects. */
+  /**
+   * Starts to resume the requests. Resolves when all are resumed, or after {@link AWAITED_MILLIS}, in which
+   * case the rest follow in the background. Never rejects.
+   */
   begin(entries: readonly Entry[]): Promise<void> {
     const { clock } = this.#options.context;
     const start = clock.millis();
@@ -77,7 +86,7 @@ export class Resuming {
     this.#links.changed();
   }
 
-  /** What is not resumed yet stays as it is, for the next daemon. */
+  /** Stops resuming. The remaining requests stay in the journal for the next start. */
   stop(): void {
     this.#stop.abort();
   }
@@ -86,14 +95,17 @@ export class Resuming {
     return this.#stop.signal.aborted || this.#options.context.signal.aborted;
   }
 
-  /** Runs the request to its end. Calls `next` when the next request may have its turn. */
+  /**
+   * Resumes one request and runs it until it ends. Calls `next` as soon as the next request may be resumed.
+   */
   async #resume(entry: Entry, next: () => void): Promise<void> {
     const { context, daemon, store, end } = this.#options;
     const isOpen = (): boolean => !this.#isOver && store.catalogue.get(entry.id) === entry;
     if (!isOpen()) return;
     try {
       const { content, caller, deadline, limit = Infinity } = this.#read(entry);
-      // A start with a wrong clock must not expire the requests that wait.
+      // If the request seems to have expired, wait until the time is confirmed. Otherwise a start with a
+      // wrong clock would expire all waiting requests.
       const expiry = Math.min(limit, expiryOf({ made: timeOf(content.nonce) }, context));
       while (isPastInDoubt(context.clock, expiry)) {
         next();
@@ -103,14 +115,16 @@ export class Resuming {
       const request = await daemon.read(content);
       if (!isOpen()) return;
       invariant(request.id === entry.id, 'a stored request has another id');
-      // A rejection may have come since the start, of a request that the audit log lacks.
+      // Check the audit log again. If it does not have this request as open, a rejection may have arrived and
+      // ended the request since startup.
       const { self, audit } = context;
       const ended = audit.unfinished().has(entry.id) ? undefined : audit.begun(self).endOf(entry.id);
       if (ended !== undefined) return end(entry.id, lostEnd(entry.id, content.operation, ended));
       const own = daemon.open(request, caller);
       using _deadline = deadline?.();
       next();
-      // The end is stored and recorded, and nobody waits here.
+      // The error can be ignored. It is already in the journal and the audit log, and no caller is waiting
+      // here.
       await daemon.run(own).catch(() => {});
     } catch (cause) {
       if (isTransient(cause)) context.clock.after(RETRY_MILLIS, () => void this.#resume(entry, next));
@@ -133,7 +147,8 @@ export class Resuming {
       backupTarget: backup && (() => newTarget(backup)),
       maker: owner !== undefined && content.operation === 'keygen' ? makerOf(owner) : undefined,
     };
-    // A partial signature that has left may still give the signature. To give up would only make the request undecided.
+    // Ignore the caller's time limit if the partial signature has been released. The signature may still be
+    // completed, and giving up would only leave the outcome unknown.
     if (timeout === undefined || context.audit.unfinished().get(id)?.hasBegun)
       return { content, caller, deadline: undefined };
     const error = (): MpcError => notDone(formatDuration(timeout), daemon.initiator.find(id), context);
@@ -141,7 +156,10 @@ export class Resuming {
     return { content, caller, limit, deadline: () => this.#expire(id, limit, error) };
   }
 
-  /** A resharing names the certificates of its new holders, so it can be read only while their links are up. */
+  /**
+   * For a resharing, waits until all new holders are connected. The request names their certificates, so it
+   * can be validated only while they are connected.
+   */
   async #linked(id: string, content: Request, next: () => void, deadline: Deadline): Promise<void> {
     if (content.operation !== 'reshare') return;
     const { context } = this.#options;
@@ -163,12 +181,15 @@ export class Resuming {
     const expire = (): void => {
       if (!this.#isOver) this.#guarded(() => end(id, { state: 'expired', error: error() }));
     };
-    // A request whose time is over must not begin before its timer has run.
+    // Expire the request now if its time is already over. Otherwise it could begin before the timer fires.
     if (time <= context.clock.now().getTime()) expire();
     return at(context.clock, time, MAX_DURATION_MILLIS, expire);
   }
 
-  /** A journal or log that cannot be written ends the daemon by itself. */
+  /**
+   * Runs a write, and ignores storage errors. A journal or audit log that cannot be written shuts the daemon
+   * down anyway.
+   */
   #guarded(write: () => void): void {
     try {
       write();

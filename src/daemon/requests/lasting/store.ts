@@ -1,4 +1,4 @@
-/** Lasting requests in the journal: one table for those that are open, and one for their ends. */
+/** Stores durable requests in the journal, in one table for open requests and one for ended requests. */
 import { z } from 'zod';
 import { toHex } from '../../../core/bytes.js';
 import { boundsOf } from '../../../core/clock.js';
@@ -14,7 +14,10 @@ import { Catalogue, type Entry, entryOf, type Limits, labelOf } from './catalogu
 
 const bytes = z.custom<Uint8Array>((value) => value instanceof Uint8Array);
 
-/** What is known of a request for as long as it is kept. Times are milliseconds since 1970. */
+/**
+ * The details of a request that are stored both while it is open and after it has ended. Times are
+ * milliseconds since 1970.
+ */
 const factsSchema = z.strictObject({
   operation: z.string(),
   summary: z.string(),
@@ -23,7 +26,7 @@ const factsSchema = z.strictObject({
   grave: z.array(z.string()).optional(),
   since: z.int(),
   idempotencyKey: z.string().optional(),
-  /** The hashes of the forms of its order that count as a repetition. */
+  /** The hashes of all variants of the API call that count as a repetition of it. */
   orders: z.array(z.string()),
 });
 
@@ -31,16 +34,19 @@ export const openSchema = z.strictObject({
   facts: factsSchema,
   /** The encoded request. */
   content: bytes,
-  /** The caller's `timeout`, in milliseconds from `since` on. */
+  /** The caller's `timeout`, in milliseconds after `since`. */
   timeout: z.int().optional(),
   backup: backupField.optional(),
 });
 
 const endSchema = z.strictObject({
   at: z.int(),
-  /** The parties that have carried the request out. */
+  /** The parties that executed the request. */
   parties: z.array(z.string()).optional(),
-  /** The operation's own fields of the result, as JSON: so each answer has the same bytes. */
+  /**
+   * The operation-specific fields of the result. They are stored as JSON text, so that every answer has the
+   * same bytes.
+   */
   result: z.string().optional(),
   error: z
     .strictObject({
@@ -50,13 +56,18 @@ const endSchema = z.strictObject({
       culprits: z.array(z.string()),
     })
     .optional(),
-  /** Whether a change of rules could change a rejection. */
+  /**
+   * For a rejected request: whether rules or settings refused it, so that a change of them could allow it.
+   */
   isByRules: z.boolean().optional(),
 });
 
 export const endedSchema = z.strictObject({
   facts: factsSchema,
-  /** Only of a signing by the operator, whose command line puts the signatures into the messages. */
+  /**
+   * The encoded request. It is kept only for the operator's signing requests, because the command line needs
+   * the messages in order to insert the signatures.
+   */
   content: bytes.optional(),
   end: endSchema,
 });
@@ -64,13 +75,16 @@ export const endedSchema = z.strictObject({
 export type StoredOpen = z.output<typeof openSchema>;
 export type StoredEnd = z.output<typeof endSchema>;
 
-/** A lasting request, open or ended. */
+/** A durable request, open or ended. */
 export interface LastingRequest extends Entry, Omit<StoredOpen, 'content'> {
   readonly content?: Uint8Array | undefined;
   readonly end?: StoredEnd;
 }
 
-/** What a repeated order has in common with the first: its idempotency key, or else the hash of the order. */
+/**
+ * Identifies the repetitions of an API call: by its idempotency key, or by the hash of the call if it has
+ * none.
+ */
 export type Repetition = { readonly idempotencyKey: string } | { readonly order: string };
 
 export const nameOf = (owner: string | undefined, repetition: Repetition): string => {
@@ -85,7 +99,10 @@ export const errorOf = ({ error }: StoredEnd): MpcError | undefined =>
 
 export class LastingStore {
   readonly catalogue: Catalogue;
-  /** The open entries of requests whose ends are stored, too. A crash has come between the two steps of {@link end}. */
+  /**
+   * Open entries of requests that also have a stored result. They remain if the daemon crashed between
+   * {@link end} and {@link close}.
+   */
   readonly leftOver: readonly Entry[];
   readonly #open: Table<StoredOpen>;
   readonly #ended: Table<z.output<typeof endedSchema>>;
@@ -109,13 +126,13 @@ export class LastingStore {
     this.leftOver = open.filter((entry) => this.catalogue.get(entry.id) !== entry);
   }
 
-  /** Reads the disk. Throws `FILE` when the request is damaged there. */
+  /** Reads a request from disk. Throws `FILE` if it is damaged. */
   read(entry: Entry): LastingRequest | undefined {
     const stored = (entry.until === undefined ? this.#open : this.#ended).get(labelOf(entry));
     return stored && { ...entry, ...stored };
   }
 
-  /** Throws `UNREACHABLE` when the owner has no room for the request. */
+  /** Stores a new open request. Throws `UNREACHABLE` if it exceeds the owner's quota. */
   add(asked: Pick<Entry, 'id' | 'owner' | 'key' | 'name'>, stored: StoredOpen): Entry {
     const { catalogue } = this;
     const bytes = stored.content.length;
@@ -132,15 +149,21 @@ export class LastingStore {
     return entry;
   }
 
-  /** Forgets an open request that nobody has heard of. */
+  /**
+   * Deletes an open request without storing a result. Use this only if no caller or peer has learned of the
+   * request.
+   */
   remove(open: Entry): void {
     this.close(open);
     this.catalogue.delete(open);
   }
 
-  /** Stores the end of an open request until that time. The caller must {@link close} the open entry then. */
+  /**
+   * Stores the result of an open request, to be kept until the time `until`. The caller must then
+   * {@link close} the open entry.
+   */
   end(open: Entry, state: RequestState, end: StoredEnd, until: number, endedAt = end.at): LastingRequest {
-    // A damaged request must get its end, too.
+    // Tolerate a damaged request, because it must be possible to end it, too.
     const asked = this.#open.getIfIntact(labelOf(open));
     const facts = asked?.facts ?? {
       operation: 'unknown',
