@@ -1,4 +1,4 @@
-// A running cluster changes from Paillier to oblivious transfer, by the steps of the manual.
+// Switches a running cluster from Paillier to oblivious transfer, following the steps in the manual.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -14,7 +14,7 @@ const PARTIES = ['alice', 'bob', 'charlie'];
 const makeFolder = clusterFolders();
 reuseProcesses();
 
-test('daemons change to `ot` one by one: the key stays and signs, and a refresh erases the primes', async () => {
+test('daemons can switch to `ot` one by one: the key keeps signing, and a refresh erases the Paillier primes', async () => {
   const { cwd } = await makeFolder('change', PARTIES, { policy: { threshold: 2, of: PARTIES } });
   const daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => ({ approval: 'auto', presignatures: 1 }));
   await daemons.startAll();
@@ -33,7 +33,7 @@ test('daemons change to `ot` one by one: the key stays and signs, and a refresh 
   };
   await sign('alice');
 
-  // The parties share this file. A daemon keeps the multiplication with which it has started.
+  // All parties share this file, but each daemon keeps its multiplication protocol until it restarts.
   const path = join(cwd, 'cluster.json');
   writeFileSync(path, JSON.stringify({ ...JSON.parse(readFileSync(path, 'utf8')), multiplication: 'ot' }));
   await restart('alice');

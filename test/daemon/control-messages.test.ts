@@ -1,4 +1,5 @@
-// Control messages among daemons: each has one encoding, sizes are limited, and the id of a request binds its whole content.
+// Tests the control messages between daemons: each has exactly one encoding, sizes are limited, and the id of
+// a request covers its whole content.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { randomBytes } from '#src/core/bytes.js';
@@ -20,16 +21,16 @@ const { sign: content, keygen: keygenRequest } = REQUESTS;
 const [item] = content.items as [Item];
 const idOf = (from: string, request: Request): string => describeRequest(from, request).id;
 
-test('the message with the most values can be decoded', () => {
+test('decodes the control message with the largest number of values', () => {
   const shares = new Array(MAX_BACKED_UP).fill({ key: randomBytes(16), shid: randomBytes(32) });
   const body = { anew: true, folder: 'ready' as const, shares };
   assert.deepEqual(decodeControl('backed-up', encodeControl('backed-up', body)).body, body);
 });
 
-/** These messages are told apart by their subjects alone. */
+/** These messages all have the same body, so they differ only in their subject. */
 const ID_ONLY: readonly string[] = ['ended', 'lasting', 'recall', 'recalled', 'waits'];
 
-test('every message decodes to what was encoded, under its own subject only', () => {
+test('every message survives a round trip, and is rejected under any other subject', () => {
   for (const [subject, bytes] of MESSAGES) {
     const message = decodeControl(subject, bytes);
     assert.deepEqual(encodeControl(message.subject, message.body as never), bytes);
@@ -41,7 +42,7 @@ test('every message decodes to what was encoded, under its own subject only', ()
     assert.throws(() => decodeControl(subject, MESSAGES[0]![1]), UndecodableError);
 });
 
-test('a message of 1 MiB can be asked for with any number of parties, and no much longer one', () => {
+test('a request fits a message of 1 MiB and the maximum number of parties, but not a much longer message', () => {
   const quorum = Array.from({ length: MAX_PARTIES }, (_, index) => `${index}`.padStart(32, 'x'));
   const longest = {
     ...content,
@@ -60,7 +61,7 @@ test('a message of 1 MiB can be asked for with any number of parties, and no muc
   );
 });
 
-test('the id of a request binds its initiator and its whole content', () => {
+test('the id of a request depends on its initiator and on its whole content', () => {
   const others: readonly Request[] = [
     { ...content, nonce: randomBytes(16) },
     { ...content, client: 'shop' },
@@ -84,7 +85,7 @@ test('the id of a request binds its initiator and its whole content', () => {
   assert.equal(idOf('alice', { ...content }), ids[0]);
 });
 
-test('a public key that is no point of its curve never comes as far as the request to import it', () => {
+test('rejects an import request whose public key is not a point on its curve', () => {
   const content = REQUESTS.import;
   const bytes = encodeControl('request', { content });
   const at = Buffer.from(bytes).indexOf(content.publicKey);

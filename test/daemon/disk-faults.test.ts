@@ -1,4 +1,4 @@
-// Daemons whose disks hang, or fail for a moment.
+// Tests daemons whose disks hang or fail temporarily.
 import type { Settings } from '#src/config/settings.js';
 import { type EndpointContext, openEndpoints } from '#src/endpoints/endpoints.js';
 import '../support/shortcuts.js';
@@ -73,7 +73,7 @@ async function restart(pair: LastingPair): Promise<void> {
   await pair.start();
 }
 
-test('a peer whose disk hangs is passed over, and is chosen again when the disk works', async () => {
+test('a peer whose disk hangs is replaced, and is chosen again when its disk works', async () => {
   const pair = await LastingPair.of(three);
   const clock = new TestClock();
   await pair.daemons.start('charlie');
@@ -106,7 +106,7 @@ test('a peer whose disk hangs is passed over, and is chosen again when the disk 
   assert.equal(await signersOf(await pair.detach(orderOf('after'))), 'alice,bob');
 });
 
-test('a suspended process does not blame its disk, and a flapping peer stays stalled', () => {
+test('a suspended process does not report its disk as stalled, and a flapping peer stays stalled', () => {
   const [clock, changes] = [new TestClock(), [] as string[]];
   const disks = new DiskWatch('alice', clock, (...change) => changes.push(change.join()));
   const sync = disks.watch();
@@ -117,7 +117,7 @@ test('a suspended process does not blame its disk, and a flapping peer stays sta
   assert.deepEqual(changes, ['bob,true']);
 });
 
-test('a request ends with its content while no descriptor is free', async () => {
+test('a request can be cancelled, and stays readable, when no file descriptor is free', async () => {
   const pair = await LastingPair.of(two);
   const { id } = await pair.ask(ORDER);
   await hasRequests(pair.bob, 1);
@@ -126,7 +126,7 @@ test('a request ends with its content while no descriptor is free', async () => 
   assert.deepEqual(pair.alice.faults, []);
 });
 
-test('a read error is never stored, and callers get the id of the request', async () => {
+test('a read error is never stored as the result, and callers get the id of the request', async () => {
   const pair = await LastingPair.of(two);
   const { id } = await pair.ask(ORDER);
   await hasRequests(pair.bob, 1);
@@ -148,14 +148,14 @@ test('a read error is never stored, and callers get the id of the request', asyn
   assert.equal((await pair.ask(ORDER)).id, id);
 });
 
-test('a decoder that could not be loaded ends the daemon', async (t) => {
+test('the daemon exits if a decoder cannot be loaded', async (t) => {
   const pair = await LastingPair.of(two);
   t.mock.method(pair.alice.daemon.initiator, 'read', () => import('./missing.js' as string));
   await assert.rejects(pair.ask(ORDER));
   assert.match(pair.alice.faults[0]!.message, /a module cannot be loaded/);
 });
 
-test('an I/O error makes no file missing or invalid, and no key damaged', async () => {
+test('an I/O error is not mistaken for a missing or invalid file, or for a damaged key', async () => {
   const { daemons, key } = await LastingPair.of(two);
   daemons.kill('alice');
   using store = await daemons.homes.open('alice');
@@ -171,7 +171,7 @@ test('an I/O error makes no file missing or invalid, and no key damaged', async 
 });
 
 for (const method of ['append', 'syncInBackground'] as const)
-  test(`a durable request that outlives a failure of ${method} is undecided, with its id`, async () => {
+  test(`a durable request that survives a failure of ${method} is reported as UNDECIDED, with its id`, async () => {
     const pair = await LastingPair.of(two);
     breakLog(pair, method);
     const error: MpcError = await pair.detach(orderOf('pay')).then(assert.fail, (thrown) => thrown);
@@ -182,7 +182,7 @@ for (const method of ['append', 'syncInBackground'] as const)
     assert.equal((await pair.stateOf(request)).state, 'waiting');
   });
 
-test('a request that is made durable for a waiting client is undecided, and one that dies with the daemon fails', async () => {
+test('a storage failure gives UNDECIDED for a request that is made durable, and FILE for one that is not', async () => {
   const pair = await LastingPair.of(two);
   const session = pair.sessionOf(pair.addClient('shop'));
   const request = await session.ask('sign', orderOf('pay'));

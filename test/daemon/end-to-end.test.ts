@@ -1,4 +1,5 @@
-// The life of a 2-of-3 key on three daemon processes over TLS. Each test continues from the one before.
+// Follows the lifecycle of a 2-of-3 key on three daemon processes over TLS. Each test continues from the
+// previous one.
 import assert from 'node:assert/strict';
 import { createPublicKey } from 'node:crypto';
 import { join } from 'node:path';
@@ -49,7 +50,7 @@ test('`sign` gets its signature after `approve` at a peer', async () => {
   await daemons.atRest();
 });
 
-test('the requester learns of a rejection', async () => {
+test('the requester is notified of a rejection', async () => {
   const refused = assert.rejects(sign('alice', 'bob', 'pay more'), { code: 'REJECTED', message: /too much/ });
   await daemons.order('bob', 'reject', { id: (await daemons.waiting('bob')).id, reason: 'too much' });
   await refused;
@@ -67,7 +68,7 @@ test('the plug-in for cosign gets the public key', async () => {
   assert.ok(createPublicKey(given).equals(createPublicKey(pem)));
 });
 
-test('after a refresh, two sign while the third is killed, and the third signs after its restart', async () => {
+test('after a refresh, two parties sign while the third is killed, and the third signs after its restart', async () => {
   await Promise.all([daemons.request('bob', 'refresh', {}), daemons.approve(['alice', 'charlie'])]);
   await daemons.atRest();
   await daemons.kill('bob');

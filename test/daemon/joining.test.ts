@@ -1,4 +1,4 @@
-// A fourth party joins three daemons that run, as processes over TLS, while a client signs all the time.
+// A fourth party joins three running daemon processes over TLS, while a client signs continuously.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -21,11 +21,11 @@ interface ClusterFile {
 let daemons: DaemonProcesses;
 let file: ClusterFile;
 
-/** Writes the cluster file of all machines. Each daemon uses it once it has read it. */
+/** Writes the cluster file, which all daemons share. A daemon uses the new file only after a reload. */
 const write = (change: Partial<ClusterFile>): void =>
   writeFileSync(join(daemons.cwd, 'cluster.json'), JSON.stringify({ ...file, ...change }));
 
-/** Has the daemon of `self` read the file. Returns why it does not use it, if so. */
+/** Makes the daemon of `self` reload the cluster file. Returns the reason if the daemon refuses the file. */
 async function reload(self: PartyName): Promise<string | undefined> {
   const { child, stdout } = daemons.at(self);
   const told = () => stdout().match(/\{"event":"reloaded".*\}\n/g) ?? [];
@@ -49,7 +49,7 @@ before(async () => {
   daemons = await DaemonProcesses.prepare(cwd, ALL, () => ({ approval: 'auto', presignatures: 2 }));
 });
 
-test('a fourth party joins, machine by machine, and nobody is disturbed', async () => {
+test('a fourth party is added one machine at a time, without interrupting signatures or connections', async () => {
   write({ parties: file.parties.filter(({ name }) => name !== 'dave') });
   for (const self of PRESENT) await daemons.start(self);
   await daemons.linked();
@@ -68,7 +68,7 @@ test('a fourth party joins, machine by machine, and nobody is disturbed', async 
     async () => /is a party in the cluster.json/.test((await linkOf('dave', 'alice'))?.problem ?? ''),
     'dave is told that alice does not know him yet',
   );
-  // Alice's machine expects another certificate at first.
+  // At first, alice's cluster file pins the wrong certificate for dave.
   write({ parties: file.parties.map((party) => (party.name === 'dave' ? pinnedWrongly(party) : party)) });
   assert.equal(await reload('alice'), undefined);
   await until(
@@ -87,7 +87,7 @@ test('a fourth party joins, machine by machine, and nobody is disturbed', async 
   await signing;
   for (const self of PRESENT) assert.doesNotMatch(daemons.at(self).stdout(), /"event":"link".*"up":false/);
 
-  // By default a new key belongs to all parties of the file.
+  // By default, all parties in the cluster file hold a new key.
   await daemons.request('alice', 'keygen', { name: 'new' });
   await sign('new', 'by all four');
   for (const self of ALL) {
@@ -96,7 +96,7 @@ test('a fourth party joins, machine by machine, and nobody is disturbed', async 
   }
 });
 
-test('what needs a restart is refused as a whole', async () => {
+test('refuses the whole reload if a change in the cluster file needs a restart', async () => {
   const moved = file.parties.map((party) =>
     party.name === 'alice' ? { ...party, address: '127.0.0.1:9' } : party,
   );

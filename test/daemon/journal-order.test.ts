@@ -1,4 +1,4 @@
-/** No record of the audit log is on the disk without the changes of the journal that were made before it. */
+/** Tests that an audit record never reaches the disk without the journal changes that preceded it. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { after, test } from 'node:test';
@@ -12,7 +12,7 @@ import { FolderInMemory } from '../support/storage/growing-folder.js';
 import { temporaryFolder } from '../support/storage/stored-keys.js';
 import { until } from '../support/until.js';
 
-/** A recorder whose journal waits for the test in each sync in the background. */
+/** Creates a recorder whose journal pauses in each background sync until the test lets it continue. */
 function newRecorder(fullBytes?: number) {
   const { folder, remove } = temporaryFolder();
   const log = AuditLog.open(folder, 'alice', fullBytes);
@@ -39,7 +39,7 @@ function newRecorder(fullBytes?: number) {
     recorded: (): number =>
       auditFiles(folder).flatMap((file) => readFileSync(file, 'utf8').match(/"event":"requested"/g) ?? [])
         .length,
-    /** How many puts the worst power cut leaves. */
+    /** Simulates the worst possible power cut, and returns how many journal entries survive it. */
     afterPowerCut(): number {
       disk.cutPower((bound) => bound - 1);
       using next = openJournal(disk.on(atOnce));
@@ -48,7 +48,7 @@ function newRecorder(fullBytes?: number) {
   };
 }
 
-test('a put alone is synced, and `synced` waits for it', async () => {
+test('a journal write without an audit record is synced, and `synced` waits for it', async () => {
   const { recorder, notes, syncOfJournal, afterPowerCut } = newRecorder();
   await recorder.synced();
   notes.put('a', 'note');
@@ -60,7 +60,7 @@ test('a put alone is synced, and `synced` waits for it', async () => {
   assert.equal(afterPowerCut(), 1);
 });
 
-test('a record waits for the puts before it, also one that is made during a sync', async () => {
+test('an audit record is written only after earlier journal writes, even if it is added during a sync', async () => {
   const { recorder, both, syncOfJournal, recorded, afterPowerCut } = newRecorder();
   both(1);
   const first = recorder.synced();
@@ -73,7 +73,7 @@ test('a record waits for the puts before it, also one that is made during a sync
   assert.deepEqual([recorded(), afterPowerCut()], [1, 1]);
 });
 
-test('a sync at once writes the journal first, also during a sync in the background', async () => {
+test('a blocking sync writes the journal first, even during a background sync', async () => {
   const { recorder, both, syncOfJournal, recorded, afterPowerCut } = newRecorder();
   both(1);
   const first = recorder.synced();
@@ -86,14 +86,14 @@ test('a sync at once writes the journal first, also during a sync in the backgro
   assert.deepEqual([recorded(), afterPowerCut()], [2, 2]);
 });
 
-test('a log that begins a new file has the journal written first', () => {
+test('the journal is written before the audit log starts a new file', () => {
   const { both, recorded, afterPowerCut } = newRecorder(400);
   both(1);
   both(2);
   assert.deepEqual([recorded(), afterPowerCut()], [1, 2]);
 });
 
-test('a journal that fails ends the daemon, and the records behind it are never written', async () => {
+test('a journal failure shuts the daemon down, and later audit records are never written', async () => {
   const { recorder, errors, notes, both, syncOfJournal, recorded } = newRecorder();
   both(1);
   const synced = recorder.synced();

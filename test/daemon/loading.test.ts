@@ -1,4 +1,5 @@
-// Which packages run beside the key shares, and that a daemon which serves has loaded the optional ones.
+// Tests which packages are loaded into the process that holds the key shares, and that a daemon loads the
+// optional packages it needs in advance.
 import assert from 'node:assert/strict';
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -28,7 +29,7 @@ const makeFolder = clusterFolders();
 let daemons: DaemonProcesses;
 let installed: string;
 
-/** Gives alice an installation of her own, whose launcher prints what is loaded. */
+/** Gives alice a separate installation, whose launcher prints the modules that are loaded. */
 before(async () => {
   const { cwd } = await makeFolder('loading', ['alice', 'bob'], { multiplication: 'ot' });
   daemons = await DaemonProcesses.prepare(cwd, ['alice', 'bob'], () => SETTINGS);
@@ -59,7 +60,7 @@ test('the packages for a new key are loaded before its first message', async () 
   assert.deepEqual(loaded(), [...ALWAYS, ...CHAINS, ...X509].sort());
 });
 
-test('a daemon loads all that it needs at its start, and works when the files of its optional packages are gone', async () => {
+test('a daemon loads all it needs at startup, and keeps working if its optional packages are then deleted', async () => {
   const [monitor, api, console] = [await freePort(), await freePort(), await freePort()].map(
     (port) => `${HOST}:${port}`,
   );

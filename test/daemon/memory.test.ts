@@ -1,4 +1,5 @@
-// A daemon holds nothing of a request that has ended, whatever its peers and clients have done meanwhile.
+// Tests that a daemon frees everything that belongs to an ended request, whatever its peers and clients have
+// done in the meantime.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -14,7 +15,7 @@ import { until } from '../support/until.js';
 const shared = new DaemonsWithKey(['alice', 'bob'], 2);
 after(() => shared[Symbol.dispose]());
 
-test("a peer that is lost again and again sets one timer, and a request's timers end with it", async () => {
+test("a peer that is lost repeatedly causes only one timer, and a request's timers end with the request", async () => {
   const { daemons, sharing } = await shared.make();
   const timers = new Set<object>();
   const clock = new (class extends TestClock {
@@ -25,7 +26,7 @@ test("a peer that is lost again and again sets one timer, and a request's timers
     }
   })();
   const { daemon, context } = await daemons.start('alice', { clock });
-  // A running sync has a timer of its own.
+  // Wait for the sync before counting, because a running sync has its own timer.
   const count = (): Promise<number> => context.synced().then(() => timers.size);
   const idle = await count();
   const end = new AbortController();
@@ -39,13 +40,13 @@ test("a peer that is lost again and again sets one timer, and a request's timers
   assert.equal(await count(), idle + 1);
 });
 
-test('neither the messages nor the queues of signings that are done are held', async (context) => {
+test('the messages and queues of finished signing requests can be garbage-collected', async (context) => {
   const { daemons, sharing } = await shared.make();
   await daemons.startAll();
   const queues: WeakRef<object>[] = [];
   const { wait } = RequestQueue.prototype;
   context.after(() => Object.assign(RequestQueue.prototype, { wait }));
-  // A mock would hold the queues.
+  // Patch the method by hand, because a mock would keep references to the queues.
   RequestQueue.prototype.wait = function (item) {
     queues.push(new WeakRef(this));
     return wait.call(this, item);

@@ -1,5 +1,6 @@
-// Four daemons as processes over TLS, and the commands of their users: what is asked for at one is approved or rejected
-// at the others, given up, and cut short; and beside them commands that run without a daemon.
+// Runs four daemon processes over TLS, and drives them with CLI commands. Requests that are made at one party
+// are approved or rejected at the others, cancelled, or interrupted. Also tests commands that run without a
+// daemon.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -22,7 +23,10 @@ const makeFolder = clusterFolders();
 reuseProcesses();
 
 let daemons: DaemonProcesses;
-/** Where alice serves a monitor on her machine, and bob one that comes from elsewhere. */
+/**
+ * The addresses of two monitoring endpoints: `monitor` is alice's, for local access, and `remoteMonitor` is
+ * bob's, for remote access.
+ */
 let monitor: string;
 let remoteMonitor: string;
 
@@ -40,12 +44,15 @@ before(async () => {
   setToken('first');
 });
 
-/** A token of bob's monitor. */
+/** Returns a token for bob's monitoring endpoint. */
 const tokenOf = (name: string): string => name.padEnd(16, '0');
 const setToken = (name: string): void =>
   writeFileSync(join(daemons.stateOf('bob'), 'monitor.token'), `${tokenOf(name)}\n`, { mode: 0o600 });
 
-/** What bob answers to a monitor with this token: the status, the metrics, and the fingerprint of his certificate. */
+/**
+ * Fetches bob's metrics with this token. Resolves with the HTTP status, the body, and the fingerprint of his
+ * certificate.
+ */
 const scrape = (token?: string) =>
   new Promise<{ status: number; metrics: string; fingerprint: string }>((resolve, reject) => {
     const ca = readFileSync(join(daemons.cwd, 'certs', 'rootCA.pem'));
@@ -57,20 +64,20 @@ const scrape = (token?: string) =>
     }).on('error', reject);
   });
 
-/** Starts `sign` at `self`; its message is what the others are asked to sign. */
+/** Starts the command `sign` at the party `self`. */
 const sign = (self: PartyName, message: string, ...args: readonly string[]): Running =>
   daemons.command(self, 'sign', '--json', `--message=${message}`, ...args);
 
 const ends = (self: PartyName) => daemons.records(self).at(-1)!;
 
-/** What the log of `self` says of the request `id`. */
+/** Returns the event names of all audit records that `self` has for the request `id`. */
 const lifeOf = (self: PartyName, id: string) =>
   daemons
     .records(self)
     .filter((record) => 'id' in record && record.id === id)
     .map(({ event }) => event);
 
-/** The last request in the log of `self`. */
+/** Returns the id of the last request in the audit log of `self`. */
 function lastAsked(self: PartyName): string {
   const last = daemons.records(self).findLast(({ event }) => event === 'requested');
   assert.ok(last?.event === 'requested');
@@ -78,13 +85,13 @@ function lastAsked(self: PartyName): string {
 }
 
 describe('without daemons', () => {
-  test('the same command at all parties makes a key, as ever', async () => {
+  test('running `keygen` at all parties creates a key', async () => {
     const ended = await Promise.all(PARTIES.map((self) => daemons.run(self, 'keygen', '--json')));
     const [first, ...others] = ended.map(resultIn);
     for (const { keyId } of others) assert.equal(keyId, first!.keyId);
   });
 
-  test('`status` says that there is none, and `requests` how to start it', async () => {
+  test('`status` reports that no daemon is running, and `requests` says how to start one', async () => {
     const found = await daemons.run('alice', 'status', '--json');
     const { event, running } = JSON.parse(found.stdout);
     assert.deepEqual([event, running, found.status], ['status', false, exitStatus('UNREACHABLE')]);
@@ -100,7 +107,7 @@ describe('without daemons', () => {
 describe('requests', () => {
   before(() => daemons.startAll());
 
-  test('wait for those who take part, are shown to them, and end when all have approved', async () => {
+  test('are shown to the participants, wait for them, and complete when all have approved', async () => {
     const signing = sign('alice', 'first of March', '--out=sig.der');
     const { id } = await daemons.waiting('bob');
     const { stdout } = await daemons.run('bob', 'requests', '--json');
@@ -138,7 +145,7 @@ describe('requests', () => {
     assert.match(again.stderr, /no request "[0-9a-f]+.*" waits for a decision here/);
   });
 
-  test('end when one rejects them: the caller learns who, and why', async () => {
+  test('end when one party rejects them, and the caller learns who rejected and why', async () => {
     const signing = sign('alice', 'no');
     const { id } = await daemons.waiting('charlie');
     const { status } = await daemons.run('charlie', 'reject', id, '--reason=not on a Sunday');
@@ -153,7 +160,7 @@ describe('requests', () => {
     assert.deepEqual(lifeOf('bob', id), ['requested', 'failed']);
   });
 
-  test('are approved without an id only one at a time, and if the user says yes', async () => {
+  test('can be approved without an id only if just one is waiting and the user confirms', async () => {
     const approve = (...args: string[]) => daemons.run('bob', 'approve', ...args);
     assert.equal((await approve()).stdout, 'nothing waits for bob\n');
     const signings = [sign('alice', 'one')];
@@ -172,7 +179,7 @@ describe('requests', () => {
     await daemons.atRest();
   });
 
-  test('give their signature also where its file cannot be written', async () => {
+  test('print their signature even if the output file cannot be written', async () => {
     const signing = sign('alice', 'no room', '--out=taken.der');
     await daemons.waiting('bob');
     writeFileSync(join(daemons.cwd, 'taken.der'), '');
@@ -204,7 +211,7 @@ describe('requests', () => {
     assert.deepEqual(lifeOf('alice', id).at(-1), 'failed');
   });
 
-  test('of several users at once end each for itself', async () => {
+  test('from several users at once each get their own signature', async () => {
     const messages = ['one', 'two', 'three'];
     const asked = messages.map((text, at) =>
       daemons.request(PARTIES[at]!, 'sign', { items: [{ message: Buffer.from(text) }] }),
@@ -223,7 +230,7 @@ describe('requests', () => {
     for (const [at, result] of results.entries()) assertSigned(result, messages[at]!);
   });
 
-  test('for a refresh are approved by all who hold the key', async () => {
+  test('for a refresh complete when all holders of the key have approved', async () => {
     const refreshing = daemons.command('dave', 'refresh', '--json');
     await daemons.approve(['alice', 'bob', 'charlie']);
     assert.equal(resultIn(await refreshing.ended).epoch, 1);
@@ -234,18 +241,18 @@ describe('requests', () => {
   });
 });
 
-describe('a daemon that runs', () => {
-  test('has the state folder and the socket for itself', async () => {
+describe('a running daemon', () => {
+  test('has exclusive use of the state folder and the control socket', async () => {
     const second = await daemons.run('alice', 'serve');
     assert.equal(second.status, exitStatus('FILE'));
     assert.match(second.stderr, /state\/alice is in use by process \d+/);
-    // A command that is told of another socket still finds the daemon by its state folder.
+    // A command whose settings name another socket still finds the daemon through the state folder.
     writeFileSync(join(daemons.cwd, 'other.json'), '{"control":"other.sock"}', { mode: 0o600 });
     const beside = await daemons.run('alice', 'keys', '--settings=other.json');
     assert.equal(beside.status, 0, beside.stderr);
   });
 
-  test('tells a monitor on its machine how it is', async () => {
+  test('serves its health and metrics to a local monitor', async () => {
     const health = await fetch(`http://${monitor}/healthz`);
     assert.equal(health.status, 200);
     const { status, party, missing } = (await health.json()) as Record<string, unknown>;
@@ -255,7 +262,7 @@ describe('a daemon that runs', () => {
     assert.equal((await fetch(`http://${monitor}/`)).status, 404);
   });
 
-  test('tells a monitor elsewhere the same over TLS, if that shows the token of now', async () => {
+  test('serves its metrics over TLS to a remote monitor that presents the current token', async () => {
     for (const token of [undefined, 'second']) {
       const { status, metrics } = await scrape(token);
       assert.deepEqual([status, metrics], [401, 'show the token of the monitor\n']);
@@ -299,7 +306,7 @@ describe('a daemon that runs', () => {
   });
 });
 
-test('SIGHUP has a daemon read its settings and fingerprints again; faulty ones change nothing', async () => {
+test('SIGHUP reloads the settings and fingerprints, and invalid files change nothing', async () => {
   const { child, prints } = daemons.at('dave');
   const reload = async (file: object, told: RegExp) => {
     daemons.configure('dave', { presignatures: 0, stopTimeout: '5m', ...file });
@@ -317,7 +324,7 @@ test('SIGHUP has a daemon read its settings and fingerprints again; faulty ones 
   assertSigned(resultIn(await signing.ended), 'by another rule');
   await daemons.atRest();
 
-  // Alice's certificate is not the one that is pinned now.
+  // Pin a fingerprint that does not match alice's certificate.
   const cluster = join(daemons.cwd, 'cluster.json');
   const before = readFileSync(cluster, 'utf8');
   const file = JSON.parse(before);
@@ -333,7 +340,7 @@ test('SIGHUP has a daemon read its settings and fingerprints again; faulty ones 
   await reload({ approval: 'manual' }, /"event":"reloaded","party":"dave","approval":"manual"}/);
 });
 
-test('a daemon goes on when nobody reads its output', async () => {
+test('a daemon keeps running when nobody reads its output', async () => {
   const { child, ended } = daemons.at('bob');
   child.stdout!.destroy();
   child.stderr!.destroy();
@@ -346,7 +353,10 @@ test('a daemon goes on when nobody reads its output', async () => {
   await daemons.startAll();
 });
 
-/** Has alice ask for a signature that is under way everywhere, and waits for charlie, whose process is stopped. */
+/**
+ * Starts a signing request at alice, and suspends charlie's process after his approval. Resolves when the
+ * session is running and is waiting for charlie.
+ */
 async function signingUnderWay(message: string): Promise<Running> {
   const signing = sign('alice', message);
   await daemons.approve(['charlie']);
@@ -363,8 +373,8 @@ async function signingUnderWay(message: string): Promise<Running> {
 
 const isStopping = (self: PartyName): Promise<void> => daemons.at(self).prints(/"event":"stopping"/);
 
-describe('the end of a daemon', () => {
-  test('SIGTERM: what runs ends well first', async () => {
+describe('stopping a daemon', () => {
+  test('SIGTERM lets running operations finish first', async () => {
     const signing = await signingUnderWay('last order');
     const { child, ended } = daemons.at('dave');
     child.kill('SIGTERM');
@@ -381,13 +391,13 @@ describe('the end of a daemon', () => {
     assert.deepEqual(lifeOf('dave', lastAsked('dave')), ['requested', 'decided', 'signing', 'done']);
   });
 
-  test('a party without a daemon beside others that have one is told so at once', async () => {
+  test('a command at a party without a daemon fails immediately if the other parties run daemons', async () => {
     const { status, stderr } = await daemons.run('dave', 'sign', '--message=x', '--connect-timeout=2m');
     assert.equal(status, exitStatus('PEER_ABORTED'), stderr);
     assert.match(unfolded({ stderr }), /runs as a daemon, which takes part in requests of other/);
   });
 
-  test('a request that waits for others ends with its daemon, everywhere', async () => {
+  test('a waiting request fails at all parties when its initiator stops', async () => {
     await daemons.startAll();
     const signing = sign('dave', 'too late');
     const { id } = await daemons.waiting('alice');
@@ -400,7 +410,7 @@ describe('the end of a daemon', () => {
     assert.equal(ends('dave').event, 'closed');
   });
 
-  test('a second SIGTERM ends it at once, and the next start accounts for what ran', async () => {
+  test('a second SIGTERM exits immediately, and the next start records the interrupted request as failed', async () => {
     await daemons.startAll();
     const signing = await signingUnderWay('cut short');
     const { child, ended } = daemons.at('alice');
@@ -417,14 +427,14 @@ describe('the end of a daemon', () => {
     await daemons.atRest();
   });
 
-  test('two signals at once lose nothing of its output', async () => {
+  test('no output is lost when two signals arrive together', async () => {
     const { child, ended } = daemons.at('alice');
     for (const signal of ['SIGSTOP', 'SIGINT', 'SIGTERM', 'SIGCONT'] as const) child.kill(signal);
     assert.match((await ended).stdout, /"event":"stopping"/);
     await daemons.startAll();
   });
 
-  test('after all of it the key signs, and the audit logs agree', async () => {
+  test('the key still signs after all these tests, and the audit logs agree', async () => {
     const signing = sign('charlie', 'the end');
     await daemons.approve(['alice', 'bob', 'dave']);
     assertSigned(resultIn(await signing.ended), 'the end');

@@ -1,4 +1,7 @@
-/** What daemons record beside the way of a request: notes and facts, and the names, terms and holders of keys. */
+/**
+ * Tests what daemons record in addition to the steps of a request: notes, decoded fields, and the names,
+ * attributes and holders of keys.
+ */
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { chmodSync, copyFileSync, readFileSync } from 'node:fs';
@@ -30,7 +33,9 @@ after(() => shared[Symbol.dispose]());
 const peopleChecker = () => new RecordedApprovals();
 const logOf = (daemons: Daemons, self: PartyName): string => join(daemons.homes.folderOf(self), AUDIT_FILE);
 
-/** The records of one event in the log of `self`, without their places. */
+/**
+ * Returns the records of one event type in the audit log of `self`, without their number, time and hashes.
+ */
 const told = <E extends AuditEvent['event']>(
   daemons: Daemons,
   self: PartyName,
@@ -55,7 +60,7 @@ async function order<N extends OperationName>(daemons: Daemons, name: N, fields:
   return outcome;
 }
 
-test('note and facts are recorded where the settings say so, whoever decides', async () => {
+test('each party records notes and decoded fields only if its settings say so, even without an approval policy', async () => {
   const { daemons, sharing } = await shared.make();
   for (const self of PARTIES) await daemons.start(self, { facts: self !== 'charlie' });
   await order(daemons, 'terms', { key: toHex(sharing.keyId), name: 'tokens', kinds: ['jwt'] });
@@ -79,7 +84,8 @@ test('note and facts are recorded where the settings say so, whoever decides', a
       ['tokens', undefined],
     ]);
   }
-  // The change of terms has neither a note nor facts.
+  // Only the signing request has such a record. The change of key attributes has neither a note nor decoded
+  // fields.
   assert.equal(told(daemons, 'bob', 'facts').length, 1);
   assert.equal(told(daemons, 'charlie', 'signing').length, 1);
   assert.doesNotMatch(daemons.linesOf('charlie').join(), /the-note|the-issuer/);
@@ -96,7 +102,7 @@ test('note and facts are recorded where the settings say so, whoever decides', a
   );
 });
 
-test('each holder records the names, terms and holders of its keys', async () => {
+test('each holder records the names, attributes and holders of its keys', async () => {
   const { daemons } = await shared.make();
   await daemons.startAll();
   const policy = { threshold: 2, of: PARTIES };
@@ -146,7 +152,7 @@ test('each holder records the names, terms and holders of its keys', async () =>
   );
 });
 
-test('daemons go on with logs of version 0.2, whose approvals are verified', async () => {
+test('daemons continue audit logs from version 0.2, and the approvals in them are verified', async () => {
   const { daemons, sharing } = await shared.make();
   const logs = ['alice', 'bob'].map((self) => {
     copyFileSync(join(FIXTURES, 'audit-2', `${self}.log`), logOf(daemons, self));

@@ -1,4 +1,4 @@
-/** Nothing leaves a daemon before the disk has the records that it tells of. */
+/** Tests that a daemon sends nothing before the audit records that it depends on are on disk. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,7 +11,7 @@ import { onFaultyDisk } from '../support/storage/faulty-disk.js';
 import { temporaryFolder } from '../support/storage/stored-keys.js';
 import { until } from '../support/until.js';
 
-/** A recorder that waits for the test before each sync, and again before it hears of the end. */
+/** Creates a recorder that pauses before and after each disk sync, until the test lets it continue. */
 function newRecorder() {
   const { folder, remove } = temporaryFolder();
   const log = AuditLog.open(folder, 'alice');
@@ -45,7 +45,7 @@ function newRecorder() {
   return { recorder, errors, goOn, left, tell, recorded };
 }
 
-test('one sync serves all records that wait, and messages leave after it in their order', async () => {
+test('one sync covers all pending records, and messages are then sent in order', async () => {
   const { recorder, goOn, left, tell, recorded } = newRecorder();
   await tell('a greeting');
   recorder.record(opened('alice'));
@@ -62,7 +62,7 @@ test('one sync serves all records that wait, and messages leave after it in thei
   assert.deepEqual(left, ['a greeting', 'a request', 'an answer']);
 });
 
-test('what is recorded during a sync waits for the next one', async () => {
+test('a record that is added during a sync waits for the next sync', async () => {
   const { recorder, goOn, left, tell, recorded } = newRecorder();
   recorder.record(opened('alice'));
   const early = tell('an early message');
@@ -81,7 +81,7 @@ test('what is recorded during a sync waits for the next one', async () => {
 });
 
 for (const [at, call] of ['the write', 'the sync'].entries())
-  test(`a disk that fails at ${call} ends the daemon once, and what waits never leaves`, async () => {
+  test(`a disk failure at ${call} shuts the daemon down once, and waiting messages are never sent`, async () => {
     const { recorder, errors, goOn, left, tell } = newRecorder();
     recorder.record(opened('alice'));
     const answer = tell('an answer');
@@ -95,7 +95,7 @@ for (const [at, call] of ['the write', 'the sync'].entries())
     assert.deepEqual([left, errors], [[], [error]]);
   });
 
-test('a record that a running sync has written is not taken for durable when another call of the disk fails', async () => {
+test('a record from a running sync does not count as durable if another sync fails in the meantime', async () => {
   const { recorder, errors, goOn, left, tell, recorded } = newRecorder();
   recorder.record(opened('alice'));
   const answer = tell('an answer');

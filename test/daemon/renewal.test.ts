@@ -1,10 +1,10 @@
-// A certificate that is renewed on disk is used from then on, and one that does not fit is complained of once.
+// Tests that a certificate which is renewed on disk is put to use, and that an unusable one is reported once.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MpcError } from '#src/core/errors.js';
 import { Renewal } from '#src/daemon/renewal.js';
 
-/** What is on disk: another certificate than the one in use, the same, or one that cannot be used. */
+/** The certificate on disk: a new one, the one in use, or an error if it cannot be used. */
 type OnDisk = 'other' | 'same' | MpcError;
 
 function renewalOf(first: OnDisk) {
@@ -29,7 +29,7 @@ function renewalOf(first: OnDisk) {
 
 const unfit = (message: string) => new MpcError('CERTIFICATE', message);
 
-test('a new one is told of, the one in use is not', async () => {
+test('reports a new certificate, but not the one in use', async () => {
   const { renewal, disk, told, expires } = renewalOf('same');
   using _renewal = renewal;
   await renewal.look();
@@ -39,7 +39,7 @@ test('a new one is told of, the one in use is not', async () => {
   assert.deepEqual(told, [expires]);
 });
 
-test('each cause is told once, and again after it had gone', async () => {
+test('reports each error once, and again only if it returns after a different result', async () => {
   const { renewal, disk, told } = renewalOf(unfit('expired'));
   using _renewal = renewal;
   for (const holds of [
@@ -55,7 +55,7 @@ test('each cause is told once, and again after it had gone', async () => {
   assert.deepEqual(told, ['expired', 'no key', 'no key']);
 });
 
-test('who looks while that is being done waits for it', async () => {
+test('a check that starts during another check waits for that one', async () => {
   const { renewal, disk } = renewalOf('same');
   using _renewal = renewal;
   await Promise.all([renewal.look(), renewal.look()]);
@@ -64,7 +64,7 @@ test('who looks while that is being done waits for it', async () => {
   assert.equal(disk.looks, 2);
 });
 
-test('it looks by itself, every minute, as long as it is wanted', async ({ mock }) => {
+test('checks every minute until it is disposed', async ({ mock }) => {
   mock.timers.enable({ apis: ['setInterval'] });
   const { renewal, disk } = renewalOf('same');
   const minute = async () => {

@@ -1,4 +1,5 @@
-// Signals that reach a daemon while it starts, and what a command says of the files that a daemon has written.
+// Tests signals that reach a daemon during startup, and what a command reports about the files that a daemon
+// has written.
 import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
@@ -19,7 +20,10 @@ before(async () => {
   daemons = await DaemonProcesses.prepare(cwd, PARTIES, () => ({ presignatures: 0 }));
 });
 
-/** Has alice's program get `signal` when it loads `module`, after it has run `statement`. */
+/**
+ * Installs a launcher for alice that, when `module` is loaded, runs `statement` and then sends `signal` to
+ * its own process.
+ */
 function signalAt(module: string, signal: string, statement = ''): void {
   const hooks = `import fs from 'node:fs';
     export async function load(url, context, next) {
@@ -35,9 +39,10 @@ function signalAt(module: string, signal: string, statement = ''): void {
   daemons.install('alice', launcher);
 }
 
-// The first module is loaded before the command line is read, the second after the settings are.
+// The first module is loaded before the command line is parsed, and the second after the settings have been
+// read.
 for (const module of ['dist/cli/main.js', 'dist/endpoints/serve.js'])
-  test(`a SIGHUP while ${module} loads ends no daemon, and is not lost`, async () => {
+  test(`a SIGHUP while ${module} loads does not kill the daemon, and still causes a reload`, async () => {
     daemons.configure('alice', { approval: 'manual' });
     const settings = JSON.stringify(join(daemons.stateOf('alice'), 'settings.json'));
     signalAt(module, 'SIGHUP', `fs.writeFileSync(${settings}, '{"approval":"auto"}')`);
@@ -46,13 +51,13 @@ for (const module of ['dist/cli/main.js', 'dist/endpoints/serve.js'])
     assert.equal((await daemons.stop('alice')).status, 0);
   });
 
-test('a SIGTERM during the start ends the daemon', async () => {
+test('a SIGTERM during startup makes the daemon exit', async () => {
   signalAt('dist/endpoints/serve.js', 'SIGTERM');
   const { status, stderr } = await daemons.run('alice', 'serve');
   assert.ok(status === 0 || status === 130, stderr);
 });
 
-test('refresh and reshare name the backup that the settings have placed', async () => {
+test('refresh and reshare print the path of the backup that was written to the configured folder', async () => {
   const [to, folder] = [join(daemons.cwd, 'recovery.pem'), join(daemons.cwd, 'backups')];
   const { publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   writeFileSync(to, publicKey.export({ type: 'spki', format: 'pem' }));

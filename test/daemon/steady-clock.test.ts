@@ -1,4 +1,4 @@
-// A wrong system clock expires nothing, and a right one is followed.
+// Tests that a wrong system clock expires nothing, and that the daemon follows a correct one.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -23,7 +23,10 @@ const shifted = (real: Clock, shift: () => number): SteadyClock =>
     after: (millis, act) => real.after(millis, act),
   });
 
-/** All times are days ahead of the real time. */
+/**
+ * Simulates a machine with its own system clock. All times are given as the number of days ahead of the real
+ * time.
+ */
 function machine(ahead = 0) {
   const real = new TestClock();
   const clock = shifted(real, () => ahead * DAY);
@@ -47,7 +50,7 @@ function running(peers = ['bob', 'carol']) {
   return own;
 }
 
-test('a step of one clock is ignored until it has lasted an hour', () => {
+test("a jump of one party's clock is ignored for an hour", () => {
   for (const days of [30, -30]) {
     const own = running(['bob']);
     for (const [ahead, minutes, expected] of [
@@ -73,7 +76,7 @@ test('a time that most parties contradict is never used', () => {
   assert.deepEqual(own.bounds(), [0, 0, 0, 0]);
 });
 
-test('a timer that was set by a wrong clock ends at the right time', () => {
+test('a timer that was set while the clock was wrong fires at the right time', () => {
   const own = machine(0.5);
   let hasEnded = false;
   at(own.clock, own.real.now().getTime() + DAY, 2 * DAY, () => {
@@ -87,7 +90,7 @@ test('a timer that was set by a wrong clock ends at the right time', () => {
   assert.ok(hasEnded);
 });
 
-test('peers confirm a step only together, and cannot cause one', () => {
+test('a jump is accepted early only if all peers confirm it, and peers cannot cause a jump', () => {
   const own = running();
   for (const peer of ['bob', 'carol']) own.hear(peer, 30);
   assert.equal(own.now(), 0);
@@ -105,7 +108,7 @@ test('peers confirm a step only together, and cannot cause one', () => {
   assert.deepEqual(own.bounds(), [0, 0, 30, 0]);
 });
 
-test('after a start, the time is in doubt until a peer agrees', () => {
+test('after startup, the time is unconfirmed until a peer agrees', () => {
   const own = machine(30);
   assert.deepEqual(own.bounds(), ['never', 'never', 30, 'never']);
   own.hear('bob', 0);
@@ -159,7 +162,7 @@ async function pair(bob: DaemonSettings = {}) {
   return { daemons, ahead, warnings, start, set, ask, sign, compact };
 }
 
-test('an idempotency key outlasts one wrong clock, all wrong clocks, and a start with a wrong clock', async () => {
+test('an idempotency key survives one wrong clock, all clocks being wrong, and a start with a wrong clock', async () => {
   const { daemons, ahead, warnings, start, set, sign, compact } = await pair();
   const id = await sign('first');
   await set(30, 0);
@@ -182,7 +185,7 @@ test('an idempotency key outlasts one wrong clock, all wrong clocks, and a start
   assert.equal(await sign('first'), id);
 });
 
-test('a start with a wrong clock expires no waiting request, and a right clock does', async () => {
+test('a start with a wrong clock expires no waiting request, but a confirmed time does', async () => {
   for (const [atAlice, days, state] of [
     [0, 0, 'done'],
     [30, 0, 'done'],

@@ -1,5 +1,5 @@
-// Several callers ask daemons at once, while daemons are killed, restarted and separated at random: each request ends once,
-// signed or refused, and the audit logs agree.
+// Several callers submit requests concurrently, while daemons are killed, restarted and disconnected at
+// random. Each request must end exactly once, with a signature or an error, and the audit logs must agree.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, type TestContext, test } from 'node:test';
@@ -25,12 +25,15 @@ const shared = new DaemonsWithKey(PARTIES, 2);
 after(() => shared[Symbol.dispose]());
 
 const SETTINGS = { presignatures: 2, requestTimeoutMillis: 30_000 };
-/** How requests may fail here. */
+/** The ways in which a request may fail in this test. */
 const ENDS = ['killed', 'PEER_LEFT', 'PEER_ABORTED', 'TIMEOUT', 'INTERRUPTED', 'DISAGREEMENT', 'NOT_ALONE'];
 
 const pause = (millis: number) => new Promise((resolve) => setTimeout(resolve, millis));
 
-/** Something that happens to the daemons. */
+/**
+ * Causes a random disruption: either disconnects two daemons, or kills and restarts one. Returns which it
+ * was.
+ */
 async function strike(daemons: Daemons, chance: Chance): Promise<string> {
   const [one, other] = chance.shuffle(PARTIES) as [PartyName, PartyName];
   if (chance.between(0, 2) === 0) {
@@ -50,7 +53,7 @@ function contentFor(initiator: PartyName, sharing: Sharing, chance: Chance): Req
   return signContent(sharing, { quorum, receivers: [initiator] });
 }
 
-/** Asks for `content`. Returns `done`, `killed` if its daemon was, or the code of its error. */
+/** Submits `content`. Returns `done`, `killed` if the daemon was killed, or the code of the error. */
 async function outcomeAt({ daemon, end }: TestDaemon, content: Request, sharing: Sharing): Promise<string> {
   try {
     const { signatures } = await daemon.ask(content, nobody());
@@ -101,4 +104,4 @@ async function storm(context: TestContext, requests: number): Promise<void> {
   for (const [what, times] of Object.entries(struck)) count(context, what, times);
 }
 
-test('each request ends, whatever happens', (context) => storm(context, either(25, 1500)));
+test('every request ends despite random kills and disconnections', (context) => storm(context, either(25, 1500)));

@@ -1,5 +1,5 @@
-// Two versions of the program that speak the same protocol: daemons are upgraded one after the other, and sign all
-// the time.
+// Tests a rolling upgrade between two versions of ecdsa-mpc that use the same protocol. The daemons are
+// upgraded one after the other, and keep signing throughout.
 import assert from 'node:assert/strict';
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -16,7 +16,10 @@ const makeFolder = clusterFolders();
 
 const { version: PRESENT, ...manifest } = JSON.parse(readFileSync(join(REPOSITORY, 'package.json'), 'utf8'));
 
-/** Makes `folder`, with the built program as a package of another version. Returns its launcher. */
+/**
+ * Creates `folder` with a copy of the built package that has another version number. Returns the path of its
+ * launcher.
+ */
 function copyOfProgram(folder: string, version: string): string {
   mkdirSync(folder);
   writeFileSync(join(folder, 'package.json'), JSON.stringify({ ...manifest, version }));
@@ -38,7 +41,7 @@ test('daemons are upgraded one by one, while the others sign', async () => {
   await daemons.startAll();
   const { publicKey } = await daemons.request('alice', 'keygen', {});
   let signatures = 0;
-  /** Has the first of these parties sign with the others. */
+  /** Signs a message with `quorum`, whose first party is the initiator. */
   const sign = async (...quorum: string[]): Promise<void> => {
     const message = `message ${++signatures}`;
     const order = { items: [{ message: Buffer.from(message) }], quorum };
@@ -56,7 +59,7 @@ test('daemons are upgraded one by one, while the others sign', async () => {
     await daemons.start(self);
     await daemons.linked();
     await sign(self, ...others.slice(0, -1));
-    // Some parties run each version: now all of them make new shares together.
+    // Refresh the key at a point where both versions are running, so that they create new shares together.
     if (at === 1) assert.equal((await daemons.request('alice', 'refresh', {})).epoch, 1);
 
     for (const party of PARTIES)

@@ -18,7 +18,7 @@ const PARTIES = [{ name: 'alice' }, { name: 'bob' }, { name: 'bob-2' }];
 let authority: TestAuthority;
 let ca: readonly X509Certificate[];
 let bob: X509Certificate;
-/** Certificates count in seconds. */
+/** Rounded to whole seconds, which is the precision of a certificate. */
 const expires = new Date(Math.floor(daysFromNow(9).getTime() / 1000) * 1000);
 const shown = () => ({ expires, fingerprint: bob.fingerprint256.replaceAll(':', '').toLowerCase() });
 
@@ -36,7 +36,9 @@ interface Seen {
   certificate?: X509Certificate;
 }
 
-/** A socket after its handshake with bob. `seen` says what is unusual about it. */
+/**
+ * Returns a fake socket that has completed a TLS handshake with bob. `seen` overrides its normal properties.
+ */
 const socketThat = (seen: Seen): TLSSocket =>
   ({
     getPeerX509Certificate: () => ('certificate' in seen ? seen.certificate : bob),
@@ -46,11 +48,11 @@ const socketThat = (seen: Seen): TLSSocket =>
     authorized: seen.authorized ?? true,
   }) as unknown as TLSSocket;
 
-test('a good certificate names its party, and says how long', () => {
+test('a valid certificate identifies its party and gives its expiry', () => {
   assert.deepEqual(judgePeer(socketThat({}), ca, 'alice', PARTIES), { party: 'bob', certificate: shown() });
 });
 
-test('each doubt about the connection is a refusal of its own', () => {
+test('refuses each problem of the TLS connection with the matching reason', () => {
   const cases: [Refusal, Seen][] = [
     ['tls', { protocol: 'TLSv1.2' }],
     ['tls', { reused: true }],
@@ -66,7 +68,7 @@ test('each doubt about the connection is a refusal of its own', () => {
   });
 });
 
-test('a pin must match, whatever its colons and case', () => {
+test('a pinned fingerprint must match, ignoring colons and case', () => {
   const pinned = (fingerprint: string) =>
     judgePeer(socketThat({}), ca, 'alice', [{ name: 'alice' }, { name: 'bob', fingerprint }]);
   const pin = bob.fingerprint256;
@@ -78,7 +80,7 @@ test('a pin must match, whatever its colons and case', () => {
   }
 });
 
-test('names are whole DNS names: no part, no wildcard, no address, no common name', async () => {
+test('a party name must equal a whole DNS name, not a part, a wildcard or the common name', async () => {
   const names = async (dns: readonly string[], commonName?: string) => {
     const { cert } = await authority.issue(dns, commonName === undefined ? {} : { commonName });
     return judgeCertificate(new X509Certificate(cert), ca, PARTIES).names;
@@ -91,7 +93,7 @@ test('names are whole DNS names: no part, no wildcard, no address, no common nam
   }
 });
 
-test('each side is told whose certificate is refused', () => {
+test('the refusal text on each side says whose certificate is refused', () => {
   assert.equal(refusalOfPeer('expired'), 'its certificate has expired');
   assert.equal(refusalByPeer('expired'), "the peer refuses this party: this party's certificate has expired");
   assert.equal(refusalOfPeer('superseded'), REFUSALS.superseded);
@@ -99,7 +101,7 @@ test('each side is told whose certificate is refused', () => {
   assert.equal(refusalByPeer(undefined), 'the peer refuses this party: for an unknown reason');
 });
 
-test('every refusal survives the wire, and unknown ones are undefined', () => {
+test('every refusal survives encoding and decoding, and an unknown one decodes to undefined', () => {
   for (const refusal of Object.keys(REFUSALS) as Refusal[]) {
     assert.ok(encodeRefusal(refusal).length <= 64);
     assert.equal(decodeRefusal(encodeRefusal(refusal)), refusal);

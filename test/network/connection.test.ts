@@ -22,7 +22,7 @@ const user = (frames: Frame[], drained = () => {}) => ({
 
 const settle = () => new Promise((resolve) => setImmediate(resolve));
 
-test('asks for no more to be written while the socket is full, and says when it has drained', async () => {
+test('is not writable while the socket is full, and reports when it has drained', async () => {
   const socket = new StuckSocket();
   const connection = new Connection(socket);
   let drained = 0;
@@ -44,7 +44,7 @@ test('asks for no more to be written while the socket is full, and says when it 
   assert.ok(!connection.writable);
 });
 
-test('gives the first frame to `next`, and the rest to the user that follows', async () => {
+test('delivers the first frame to `next`, and later frames to the handler that is set afterwards', async () => {
   const socket = new StuckSocket();
   const connection = new Connection(socket);
   socket.push(bytesOf(HELLO, message(1), message(2)));
@@ -59,7 +59,7 @@ test('gives the first frame to `next`, and the rest to the user that follows', a
   connection.destroy('done');
 });
 
-test('closes on the first bytes that are no frame, with the reason', async () => {
+test('closes with a reason at the first invalid frame', async () => {
   const socket = new StuckSocket();
   const connection = new Connection(socket);
   const frames: Frame[] = [];
@@ -78,7 +78,7 @@ test('`next` rejects when the connection ends', async () => {
   assert.equal(await connection.closed, 'ECONNRESET');
 });
 
-test('after its own end it takes nothing more, but keeps reading until the other side has closed', async () => {
+test('after `end`, sends and delivers no more frames, but keeps reading until the other side closes', async () => {
   const socket = new StuckSocket();
   const connection = new Connection(socket);
   const frames: Frame[] = [];
@@ -98,7 +98,7 @@ test('after its own end it takes nothing more, but keeps reading until the other
   assert.equal(socket.taken, bytesOf({ kind: 'bye' }).length);
 });
 
-test('an end without ever having read still reads what comes, until the other side has closed', async () => {
+test('after `end`, drains incoming data even if it had never started reading', async () => {
   const socket = new StuckSocket();
   const connection = new Connection(socket);
   connection.end('enough', { kind: 'bye' });
@@ -112,7 +112,7 @@ test('an end without ever having read still reads what comes, until the other si
   assert.ok(socket.readableEnded, 'closed with nothing unread');
 });
 
-test('an end that the other side ignores is final all the same', async () => {
+test('after `end`, closes even if the other side never does', async () => {
   const socket = new StuckSocket();
   const connection = new Connection(socket);
   const keepAlive = setTimeout(() => {}, 60_000);
@@ -121,7 +121,7 @@ test('an end that the other side ignores is final all the same', async () => {
   clearTimeout(keepAlive);
 });
 
-test('a process that waits for the end of a connection does not exit before it', () => {
+test('a process does not exit while it waits for a connection to close', () => {
   const script = `
     import { Connection } from "${import.meta.resolve('#src/network/connection.js')}";
     import { StuckSocket } from "${import.meta.resolve('./stuck-socket.js')}";

@@ -1,4 +1,7 @@
-/** Run as a process of its own: a party that links up, sends, closes, and must then end by itself. */
+/**
+ * A script for a child process: a party that connects, sends a message and closes its transport. The process
+ * must then exit by itself.
+ */
 import type { TransportOptions } from '#src/network/tls-transport.js';
 import { TlsTransport } from '#src/network/tls-transport.js';
 

@@ -9,7 +9,7 @@ const HELLO: Frame = { kind: 'hello', body: Uint8Array.of(1, 2, 3) };
 
 const bytesOf = (...frames: readonly Frame[]): Uint8Array => concatBytes(...frames.flatMap(encodeFrame));
 
-/** The frames in `bytes`, pushed in pieces of the given sizes (over and over) one after the other. */
+/** Decodes the frames in `bytes`, which it pushes in chunks. The chunk sizes cycle through `sizes`. */
 function decodeInPieces(bytes: Uint8Array, sizes: readonly number[]): Frame[] {
   const decoder = new FrameDecoder();
   const frames: Frame[] = [];
@@ -41,7 +41,7 @@ const laterFrame: fc.Arbitrary<Frame> = fc.oneof(
   fc.constant<Frame>({ kind: 'bye' }),
 );
 
-test('frames survive any cutting of the stream', () => {
+test('decodes the same frames however the stream is split into chunks', () => {
   fc.assert(
     fc.property(
       fc.array(laterFrame, { maxLength: 12 }),
@@ -54,7 +54,7 @@ test('frames survive any cutting of the stream', () => {
   );
 });
 
-test('any bytes at all give frames, a wait for more, or a FrameError', () => {
+test('arbitrary bytes yield frames, a wait for more data, or a FrameError', () => {
   fc.assert(
     fc.property(
       fc.boolean(),
@@ -72,7 +72,7 @@ test('any bytes at all give frames, a wait for more, or a FrameError', () => {
   );
 });
 
-test('frames with one byte altered never grow, and never break the decoder', () => {
+test('altering one byte never yields an oversized frame or an error other than FrameError', () => {
   fc.assert(
     fc.property(
       fc.array(laterFrame, { minLength: 1, maxLength: 4 }),
@@ -95,7 +95,7 @@ test('frames with one byte altered never grow, and never break the decoder', () 
   );
 });
 
-test('the largest message passes, one byte more is refused by its length alone', () => {
+test('accepts the largest message, and rejects a longer one from its header alone', () => {
   const largest = bytesOf(HELLO, { kind: 'message', number: 1, body: new Uint8Array(MAX_MESSAGE_BYTES) });
   assert.equal(largest.length, bytesOf(HELLO).length + 4 + MAX_FRAME_BYTES);
   assert.equal(decodeInPieces(largest, [65536]).length, 2);
@@ -104,7 +104,7 @@ test('the largest message passes, one byte more is refused by its length alone',
   }
 });
 
-test('each kind has its own bounds', () => {
+test('enforces the size limits of each frame type', () => {
   const refused: [string, number, number][] = [
     ['empty frame', 0, 3],
     ['message without a number', 1, 3],
@@ -128,7 +128,7 @@ test('each kind has its own bounds', () => {
   }
 });
 
-test('before the hello nothing but a hello or a refusal, of bounded length, is taken', () => {
+test('accepts only a hello or a refusal of limited size as the first frame, and no second hello', () => {
   for (const code of [3, 4, 5, 6, 7]) {
     assert.throws(() => decodeInPieces(header(7, code), [64]), /before the hello/);
   }
@@ -146,7 +146,7 @@ test('a decoder that has thrown throws again', () => {
   assert.throws(() => decoder.next(), FrameError);
 });
 
-test('what is not a frame is not encoded', () => {
+test('refuses to encode a frame whose body has an invalid size', () => {
   const bug = { code: 'BUG' };
   assert.throws(() => encodeFrame({ kind: 'message', number: 1, body: new Uint8Array(0) }), bug);
   assert.throws(

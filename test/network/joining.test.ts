@@ -1,4 +1,4 @@
-/** Lists of parties that differ, and that grow while links are up. */
+/** Tests parties whose lists of parties differ, and lists that grow while connections are established. */
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { before, test } from 'node:test';
@@ -25,14 +25,14 @@ const listed = (cluster: TestCluster, ...names: readonly PartyName[]) =>
 const isUp = (node: TestNode, peer: PartyName): boolean =>
   node.transport.parties.includes(peer) && node.transport.peerFacts(peer).up;
 
-test('two parties talk as soon as each lists the other; links between others stay', TIMEOUT, async () => {
+test('two parties connect as soon as each lists the other, and existing connections stay open', TIMEOUT, async () => {
   const cluster = await four.moved();
   const parties = listed(cluster, 'bob', 'charlie');
   const bob = await TestNode.start(cluster, 'bob', { parties });
   const charlie = await TestNode.start(cluster, 'charlie', { parties });
   await Promise.all([bob.ready(), charlie.ready()]);
   const since = bob.transport.peerFacts('charlie').connectedSince;
-  // Everybody dials aaron, and zoe dials everybody.
+  // The party with the later name dials, so everybody dials aaron, and zoe dials everybody.
   const aaron = await TestNode.start(cluster, 'aaron');
   const zoe = await TestNode.start(cluster, 'zoe');
   await zoe.until(() => zoe.transport.problems.bob === refusalByPeer('no-name'));
@@ -49,7 +49,7 @@ test('two parties talk as soon as each lists the other; links between others sta
   await closeAll(...nodes);
 });
 
-test('a router that was there before serves sessions with a party that joins', TIMEOUT, async () => {
+test('an existing session router runs sessions with a party that joins later', TIMEOUT, async () => {
   const cluster = await four.moved();
   const names = ['bob', 'charlie', 'zoe'];
   const bob = await TestNode.start(cluster, 'bob', { parties: listed(cluster, 'bob', 'charlie') });
@@ -62,7 +62,7 @@ test('a router that was there before serves sessions with a party that joins', T
   const common = { operation: 'talk', parties: names, descriptor: {}, rounds: ROUNDS, signal };
   const talk = (router: SessionRouter) =>
     withSession(router, { ...common, random: randomBytes, compute: inlineCompute(randomBytes) }, converse);
-  // The newcomer speaks first: its messages wait for the others.
+  // The new party sends first, so its messages have to wait until the others open the session.
   const first = talk(routers[2]!);
   await bob.until(() => bob.texts('zoe').length > 0);
   const results = await Promise.all([first, ...routers.slice(0, 2).map(talk)]);
@@ -74,7 +74,7 @@ test('a router that was there before serves sessions with a party that joins', T
   await closeAll(bob, charlie, zoe);
 });
 
-test('a party that joins needs the certificate that is pinned', TIMEOUT, async () => {
+test('a joining party must present the pinned certificate', TIMEOUT, async () => {
   const cluster = await four.moved();
   const pinned = (fingerprint: string) =>
     listed(cluster, 'bob', 'zoe').map((party) => (party.name === 'zoe' ? { ...party, fingerprint } : party));
@@ -87,7 +87,7 @@ test('a party that joins needs the certificate that is pinned', TIMEOUT, async (
   assert.deepEqual(bob.links, []);
   await bob.transport.change(pinned(fingerprintOf(credentials)));
   await bob.until(() => isUp(bob, 'zoe'));
-  // A link ends when its certificate is not the pinned one any more.
+  // An established connection is closed when another certificate is pinned.
   await bob.transport.change(pinned(fingerprintOf(cluster.credentials('zoe'))));
   assert.ok(!isUp(bob, 'zoe'));
   await zoe.until(() => zoe.transport.problems.bob === refusalByPeer('fingerprint'));
@@ -95,7 +95,7 @@ test('a party that joins needs the certificate that is pinned', TIMEOUT, async (
 });
 
 test(
-  'a peer is dialled at its new address; the link to the old one stays while it works',
+  'a peer is dialled at its new address once the connection to the old address ends',
   TIMEOUT,
   async () => {
     const cluster = await four.moved();

@@ -18,7 +18,7 @@ before(async () => {
   two = await TestCluster.create(['alice', 'bob']);
 });
 
-/** alice's address replaced by another. */
+/** Returns the list of parties with another address for alice. */
 const aliceAt = (cluster: TestCluster, host: string, port: number) =>
   cluster.parties().map((party) => (party.name === 'alice' ? { ...party, host, port } : party));
 
@@ -51,7 +51,7 @@ test('an address that cannot be listened on is a PORT error with a hint', TIMEOU
   await closeAll(alice);
 });
 
-test('a key that is not the certificate’s is a CERTIFICATE error', TIMEOUT, async () => {
+test('a key that does not match the certificate is a CERTIFICATE error', TIMEOUT, async () => {
   const cluster = await two.moved();
   const credentials = { cert: cluster.credentials('alice').cert, key: cluster.credentials('bob').key };
   await assert.rejects(TestNode.start(cluster, 'alice', { credentials }), { code: 'CERTIFICATE' });
@@ -59,7 +59,7 @@ test('a key that is not the certificate’s is a CERTIFICATE error', TIMEOUT, as
   await assert.rejects(TestNode.start(cluster, 'alice', { credentials: nonsense }), { code: 'CERTIFICATE' });
 });
 
-test('wildcard, IPv6 and named addresses', TIMEOUT, async (context) => {
+test('listens on wildcard addresses, IPv6 addresses and host names', TIMEOUT, async (context) => {
   for (const [listen, dial] of [
     ['0.0.0.0', HOST],
     ['::', HOST],
@@ -86,7 +86,7 @@ const hasIpv6 = (): Promise<boolean> =>
     server.once('error', () => resolve(false));
   });
 
-test('closing first delivers what is queued, then says goodbye', TIMEOUT, async () => {
+test('closing first delivers the queued messages, and then notifies the peer', TIMEOUT, async () => {
   const cluster = await two.moved();
   const alice = await TestNode.start(cluster, 'alice');
   const bob = await TestNode.start(cluster, 'bob');
@@ -109,7 +109,7 @@ test('closing first delivers what is queued, then says goodbye', TIMEOUT, async 
   await closeAll(alice);
 });
 
-test('who has closed dials no more', TIMEOUT, async ({ mock }) => {
+test('a closed transport stops dialling', TIMEOUT, async ({ mock }) => {
   const dialling = mock.method(Dialler.prototype, 'run').mock;
   const cluster = await two.moved();
   const proxy = await TcpProxy.start(cluster.port('alice'));
@@ -120,7 +120,7 @@ test('who has closed dials no more', TIMEOUT, async ({ mock }) => {
     if (linked) await bob.ready();
     else await bob.until(() => bob.transport.problems.alice !== 'no connection yet');
     await closeAll(bob);
-    // The loop that dials has ended.
+    // Check that the dialling loop has ended.
     assert.equal(dialling.callCount(), 1);
     await dialling.calls[0]!.result;
     dialling.resetCalls();
@@ -129,7 +129,7 @@ test('who has closed dials no more', TIMEOUT, async ({ mock }) => {
   await proxy.close();
 });
 
-test('who has said goodbye may come back as a new process', TIMEOUT, async () => {
+test('a party that has shut down can reconnect as a new process', TIMEOUT, async () => {
   const cluster = await two.moved();
   const alice = await TestNode.start(cluster, 'alice');
   for (const round of [1, 2, 3]) {
@@ -144,7 +144,7 @@ test('who has said goodbye may come back as a new process', TIMEOUT, async () =>
   await closeAll(alice);
 });
 
-test('both closing at once, closing twice, and closing unconnected', TIMEOUT, async () => {
+test('closing works on both sides at once, twice in a row, and without a connection', TIMEOUT, async () => {
   const cluster = await two.moved();
   const alice = await TestNode.start(cluster, 'alice');
   const bob = await TestNode.start(cluster, 'bob');
@@ -160,7 +160,8 @@ test('both closing at once, closing twice, and closing unconnected', TIMEOUT, as
 test('closing does not wait for a peer that does not answer', TIMEOUT, async () => {
   const cluster = await two.moved();
   const proxy = await TcpProxy.start(cluster.port('alice'));
-  // Without pings nobody gives up the link, so a close that waited would never return.
+  // Disable pings, so that neither side ever declares the other lost. A close that waited for the peer would
+  // then never return.
   const limits = { pingMillis: 3_600_000 };
   const alice = await TestNode.start(cluster, 'alice', { limits });
   const bob = await TestNode.start(cluster, 'bob', { limits, via: { alice: proxy.port } });
@@ -173,7 +174,7 @@ test('closing does not wait for a peer that does not answer', TIMEOUT, async () 
   await proxy.close();
 });
 
-test('a finished process ends by itself, whatever its links were doing', TIMEOUT, async () => {
+test('a process exits by itself after closing its transport', TIMEOUT, async () => {
   const cluster = await two.moved();
   const child = fork(new URL('./exiting-party.js', import.meta.url));
   const alice = await TestNode.start(cluster, 'alice');
@@ -189,7 +190,7 @@ test('a finished process ends by itself, whatever its links were doing', TIMEOUT
   await closeAll(alice);
 });
 
-test('a killed process is reported within the limit', TIMEOUT, async () => {
+test('a killed process is reported as lost within the time limit', TIMEOUT, async () => {
   const cluster = await two.moved();
   const child = fork(new URL('./exiting-party.js', import.meta.url));
   const alice = await TestNode.start(cluster, 'alice', {
@@ -205,7 +206,7 @@ test('a killed process is reported within the limit', TIMEOUT, async () => {
   await closeAll(alice);
 });
 
-test('a pino logger fits, and only the allowed fields are logged', TIMEOUT, async () => {
+test('works with a pino logger, and logs only the allowed fields', TIMEOUT, async () => {
   const cluster = await two.moved();
   const lines: string[] = [];
   const logger: TransportLogger = pino({ level: 'debug' }, { write: (line: string) => lines.push(line) });

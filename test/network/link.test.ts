@@ -37,7 +37,10 @@ const signalOf = (code: 'TIMEOUT', afterMillis: number): AbortSignal => {
 
 const PING_MILLIS = 50;
 
-/** Stops the clock by which links judge silence. Call it before the nodes start, and give them {@link PING_MILLIS}. */
+/**
+ * Freezes the clock with which links measure silence, and returns functions that advance it. Call this before
+ * the nodes start, and give them {@link PING_MILLIS} as their ping interval.
+ */
 function stoppedClock({ mock }: TestContext) {
   let now = 0;
   mock.method(performance, 'now', () => now);
@@ -52,7 +55,7 @@ function stoppedClock({ mock }: TestContext) {
   return { tickAfter, pass };
 }
 
-/** alice, and bob who dials her through a proxy. */
+/** Starts alice and bob, with bob dialling alice through a proxy. */
 async function proxied(
   limits = {},
 ): Promise<{ alice: TestNode; bob: TestNode; proxy: TcpProxy; cluster: TestCluster }> {
@@ -64,7 +67,7 @@ async function proxied(
   return { alice, bob, proxy, cluster };
 }
 
-test('four parties started in any order, with pauses, all hear from all', TIMEOUT, async () => {
+test('four parties that start in any order, with pauses, can all exchange messages', TIMEOUT, async () => {
   const cluster = await four.moved();
   const nodes = new Map<string, TestNode>();
   for (const name of ['charlie', 'alice', 'dave', 'bob']) {
@@ -85,7 +88,7 @@ test('four parties started in any order, with pauses, all hear from all', TIMEOU
   await closeAll(...nodes.values());
 });
 
-test('while waiting, the missing and what is known about them are told', TIMEOUT, async () => {
+test('reports which peers are not connected yet, and why', TIMEOUT, async () => {
   const cluster = await four.moved();
   const bob = await TestNode.start(cluster, 'bob');
   await bob.until(() => /nobody listens/.test(bob.transport.problems.alice ?? ''));
@@ -95,7 +98,7 @@ test('while waiting, the missing and what is known about them are told', TIMEOUT
   await closeAll(bob);
 });
 
-test('messages sent before the link is up arrive, in order', TIMEOUT, async () => {
+test('messages that are sent before the peer connects arrive in order', TIMEOUT, async () => {
   const cluster = await two.moved();
   const alice = await TestNode.start(cluster, 'alice');
   const wanted = texts(50);
@@ -106,7 +109,7 @@ test('messages sent before the link is up arrive, in order', TIMEOUT, async () =
   await closeAll(alice, bob);
 });
 
-test('many small and the largest messages, both ways at once, in order and once', TIMEOUT, async () => {
+test('delivers many small and maximum-size messages in both directions at once, in order and exactly once', TIMEOUT, async () => {
   const { alice, bob, proxy } = await proxied();
   const small = texts(5000);
   const large = new Uint8Array(MAX_MESSAGE_BYTES).map((_, index) => index * 31);
@@ -132,7 +135,7 @@ test('many small and the largest messages, both ways at once, in order and once'
   await proxy.close();
 });
 
-test('messages of no bytes and above the limit are bugs of the caller', TIMEOUT, async () => {
+test('sending an empty or oversized message is a BUG error', TIMEOUT, async () => {
   const cluster = await two.moved();
   const alice = await TestNode.start(cluster, 'alice');
   for (const bytes of [new Uint8Array(0), new Uint8Array(MAX_MESSAGE_BYTES + 1)]) {
@@ -142,7 +145,7 @@ test('messages of no bytes and above the limit are bugs of the caller', TIMEOUT,
   await closeAll(alice);
 });
 
-test('a slow line in tiny pieces, and a stall, only cost time', TIMEOUT, async () => {
+test('a slow, fragmented or stalled connection delays messages but loses none', TIMEOUT, async () => {
   const { alice, bob, proxy } = await proxied();
   proxy.delayMillis = 2;
   proxy.pieceBytes = 100;
@@ -158,7 +161,7 @@ test('a slow line in tiny pieces, and a stall, only cost time', TIMEOUT, async (
   await proxy.close();
 });
 
-test('a connection that falls silent is made anew, and nothing is lost', TIMEOUT, async () => {
+test('a silent connection is replaced, and no message is lost', TIMEOUT, async () => {
   const { alice, bob, proxy } = await proxied({ pingMillis: 50, silentMillis: 300 });
   await alice.send('bob', 'before');
   await bob.until(() => bob.received.length === 1);
@@ -175,8 +178,8 @@ test('a connection that falls silent is made anew, and nothing is lost', TIMEOUT
   await proxy.close();
 });
 
-test('a second connection of the same process takes over before the first has ended', TIMEOUT, async () => {
-  // The cut is seen by bob alone: alice still holds the old connection when the new one arrives.
+test('a new connection from the same process replaces one that has not closed yet', TIMEOUT, async () => {
+  // Only bob sees the connection break, so alice still has the old connection when the new one arrives.
   const { alice, bob, proxy } = await proxied();
   const wanted = texts(300);
   for (const [index, text] of wanted.entries()) {
@@ -199,7 +202,7 @@ test('a second connection of the same process takes over before the first has en
   await proxy.close();
 });
 
-test('a connection whose bytes are played to the peer twice has no effect', TIMEOUT, async () => {
+test('replaying the bytes of a connection has no effect', TIMEOUT, async () => {
   const cluster = await two.moved();
   const proxy = await TcpProxy.start(cluster.port('alice'));
   proxy.duplicating = true;
@@ -214,7 +217,7 @@ test('a connection whose bytes are played to the peer twice has no effect', TIME
 });
 
 test(
-  'a restarted peer is reported as lost, and the link works on with the new process',
+  'a restarted peer is reported as lost, and the link continues with the new process',
   TIMEOUT,
   async () => {
     for (const restarted of ['alice', 'bob'] as const) {
@@ -250,12 +253,13 @@ test(
   },
 );
 
-test('a process that has been replaced under its name cannot come back', TIMEOUT, async () => {
+test('a process cannot reconnect after another process has replaced it under the same name', TIMEOUT, async () => {
   const cluster = await two.moved();
   const alice = await TestNode.start(cluster, 'alice');
   const first = await TestNode.start(cluster, 'bob');
   await alice.ready();
-  // The second process of bob's is on another machine, so the port of the first does not stop it.
+  // bob's second process listens on another port, as if on another machine, so it does not conflict with the
+  // first.
   const elsewhere = await two.moved();
   const second = await TestNode.start(elsewhere, 'bob', { via: { alice: cluster.port('alice') } });
   await alice.until(() => alice.lost.length === 1);
@@ -267,7 +271,7 @@ test('a process that has been replaced under its name cannot come back', TIMEOUT
   await closeAll(alice, first, second);
 });
 
-test('a peer away for too long is lost; both start anew when it is back', TIMEOUT, async () => {
+test('a peer that is disconnected for too long is lost, and both sides start afresh when it reconnects', TIMEOUT, async () => {
   const { alice, bob, proxy } = await proxied({ pingMillis: 50, silentMillis: 200, goneMillis: 600 });
   await alice.send('bob', 'before');
   await bob.until(() => bob.received.length === 1);
@@ -299,7 +303,7 @@ test('a peer away for too long is lost; both start anew when it is back', TIMEOU
   await proxy.close();
 });
 
-test('if only one side gives the other up, the other learns of it when they meet', TIMEOUT, async () => {
+test('if only one side declares the other lost, the other side finds out when they reconnect', TIMEOUT, async () => {
   const cluster = await two.moved();
   const proxy = await TcpProxy.start(cluster.port('alice'));
   const impatient = { pingMillis: 50, silentMillis: 200, goneMillis: 400 };
@@ -324,10 +328,10 @@ test('if only one side gives the other up, the other learns of it when they meet
   await proxy.close();
 });
 
-test('a peer given up in the middle of a reconnect is met anew', TIMEOUT, async () => {
+test('a peer that is declared lost during a reconnect can still connect afterwards', TIMEOUT, async () => {
   const { alice, bob, proxy } = await proxied({ pingMillis: 50, silentMillis: 200, goneMillis: 500 });
   proxy.cut();
-  // The new connection hangs before alice has answered bob's hello, until bob has given alice up.
+  // Stall the new connection before alice answers bob's hello, until bob has declared alice lost.
   proxy.stall();
   await bob.until(() => bob.lost.length === 1);
   await alice.until(() => alice.lost.length === 1);
@@ -335,7 +339,7 @@ test('a peer given up in the middle of a reconnect is met anew', TIMEOUT, async 
   await Promise.all([alice.ready(), bob.ready()]);
   await alice.send('bob', 'after');
   await bob.until(() => bob.received.length === 1);
-  // Both know each other's present incarnation: the next reconnect is an ordinary one.
+  // Both sides know each other's current incarnation, so the next reconnect must not count as a loss.
   proxy.cut();
   await alice.send('bob', 'after a cut');
   await bob.until(() => bob.received.length === 2);
@@ -344,7 +348,7 @@ test('a peer given up in the middle of a reconnect is met anew', TIMEOUT, async 
   await proxy.close();
 });
 
-test('a peer that is back in time is not lost later', TIMEOUT, async ({ mock }) => {
+test('a peer that reconnects in time is not reported as lost later', TIMEOUT, async ({ mock }) => {
   mock.timers.enable({ apis: ['setTimeout'] });
   const goneMillis = 400;
   const { alice, bob, proxy } = await proxied({ goneMillis });
@@ -358,11 +362,12 @@ test('a peer that is back in time is not lost later', TIMEOUT, async ({ mock }) 
   await proxy.close();
 });
 
-test('a hello that has become stale while under way is not relied on', TIMEOUT, async () => {
+test('a handshake is restarted if the peer is declared lost while the hello is in transit', TIMEOUT, async () => {
   const cluster = await two.moved();
   const incarnation = new Uint8Array(16).fill(1);
   const introductions: string[] = [];
-  // An alice who answers bob's first hello at once and the second only after he has given her up.
+  // A fake alice, who answers bob's first hello immediately, and his second only after he has declared her
+  // lost.
   const alice = createServer(
     {
       ca: cluster.authority.cert,
@@ -401,7 +406,7 @@ test('a hello that has become stale while under way is not relied on', TIMEOUT, 
   await closeAll(bob);
 });
 
-test('a process that was held up blames nobody for the silence', TIMEOUT, async (context) => {
+test('a suspended process does not count its own pause as silence of the peer', TIMEOUT, async (context) => {
   const clock = stoppedClock(context);
   const { alice, bob, proxy } = await proxied({
     pingMillis: PING_MILLIS,
@@ -417,7 +422,7 @@ test('a process that was held up blames nobody for the silence', TIMEOUT, async 
   await proxy.close();
 });
 
-test('nothing comes before somebody has subscribed', TIMEOUT, async () => {
+test('no message is delivered before the first handler has subscribed', TIMEOUT, async () => {
   const cluster = await two.moved();
   const bob = await TestNode.start(cluster, 'bob');
   const quiet = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
@@ -439,7 +444,7 @@ test('nothing comes before somebody has subscribed', TIMEOUT, async () => {
   await closeAll(bob);
 });
 
-test('a peer that takes too little is given up before it costs too much memory', TIMEOUT, async () => {
+test('a peer that reads too slowly is declared lost before its queue uses too much memory', TIMEOUT, async () => {
   const { alice, bob, proxy } = await proxied({ queuedBytes: 256 * 1024 });
   proxy.stall();
   const size = 16 * 1024;
@@ -460,7 +465,7 @@ test('a peer that takes too little is given up before it costs too much memory',
   await proxy.close();
 });
 
-test('so is a peer that was never there', TIMEOUT, async () => {
+test('a peer that has never connected is also declared lost when its queue is too large', TIMEOUT, async () => {
   const cluster = await two.moved();
   const alice = await TestNode.start(cluster, 'alice', { limits: { queuedBytes: 1000 } });
   await alice.transport.send('bob', new Uint8Array(2000));
@@ -472,14 +477,14 @@ test('so is a peer that was never there', TIMEOUT, async () => {
   await closeAll(alice, bob);
 });
 
-/** What `frames` end with: why the connection was refused. */
+/** Returns the reason for the refusal if the last of `frames` is one. */
 const refusalIn = (frames: readonly Frame[]): string | undefined => {
   const last = frames.at(-1);
   return last?.kind === 'refusal' ? decodeRefusal(last.body) : undefined;
 };
 
 test(
-  'a peer that acknowledges nothing while messages wait is given up, and told why',
+  'a peer that acknowledges no queued message is declared lost, and is sent the reason',
   TIMEOUT,
   async (context) => {
     const clock = stoppedClock(context);
@@ -488,7 +493,7 @@ test(
     const alice = await TestNode.start(cluster, 'alice', { limits });
     const bob = await dialRaw(cluster, 'bob', 'alice');
     await alice.until(() => alice.links.length === 1);
-    // Nothing waits, so nothing is missed.
+    // No message is queued, so the lack of acknowledgements is not a problem yet.
     clock.pass(500);
     await settled();
     assert.equal(alice.lost.length, 0);
@@ -497,7 +502,7 @@ test(
     await alice.until(() => bob.received.filter(({ kind }) => kind === 'message').length === 2);
     clock.pass(150);
     bob.send({ kind: 'ack', number: 1 });
-    // When this message is there, alice has read the acknowledgement.
+    // Once this message has arrived, alice has also processed the acknowledgement before it.
     bob.send({ kind: 'message', number: 1, body: Uint8Array.of(1) });
     await alice.until(() => alice.received.length === 1);
     clock.pass(300);
@@ -511,7 +516,7 @@ test(
   },
 );
 
-test('a peer that asks for answers and acknowledges none costs little memory', TIMEOUT, async () => {
+test('a peer that triggers answers but never acknowledges them uses little memory', TIMEOUT, async () => {
   const cluster = await two.moved();
   const alice = await TestNode.start(cluster, 'alice', { limits: { queuedBytes: 1024 * 1024 } });
   let answers = 0;
@@ -532,14 +537,14 @@ test('a peer that asks for answers and acknowledges none costs little memory', T
   await closeAll(alice);
 });
 
-/** A link to bob that nobody listens to. */
+/** Returns a link to bob that ignores all events and logs nothing. */
 function quietLink(): Link {
   const events = { message: () => {}, lost: () => {}, changed: () => {} };
   const quiet = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
   return new Link('bob', DEFAULT_LIMITS, quiet, events);
 }
 
-test('messages leave together, before their sender goes on with its work', async (context) => {
+test('messages that are sent together go into one write, before the sender continues', async (context) => {
   const link = quietLink();
   const connection = new Connection(new StuckSocket());
   link.attach(connection, { expires: daysFromNow(1), fingerprint: 'ab'.repeat(32) });
@@ -550,7 +555,7 @@ test('messages leave together, before their sender goes on with its work', async
   assert.deepEqual([writes.mock.callCount(), frames.mock.callCount()], [1, 3]);
 });
 
-test('no more is handed to a full socket than it takes', async () => {
+test('stops writing to a socket whose buffer is full', async () => {
   const link = quietLink();
   const socket = new StuckSocket();
   const hello = {
@@ -568,7 +573,7 @@ test('no more is handed to a full socket than it takes', async () => {
   socket.destroy();
 });
 
-test('an acknowledgement leaves with the answer, and by itself if none comes', async (context) => {
+test('an acknowledgement is sent with the next message, or alone after a short delay', async (context) => {
   context.mock.timers.enable({ apis: ['setTimeout'] });
   const link = quietLink();
   const connection = new Connection(new StuckSocket());
@@ -591,7 +596,7 @@ test('an acknowledgement leaves with the answer, and by itself if none comes', a
   }
 });
 
-test('a handler that throws does not disturb the others or the link', TIMEOUT, async () => {
+test('a handler that throws affects neither the other handlers nor the connection', TIMEOUT, async () => {
   const cluster = await two.moved();
   const alice = await TestNode.start(cluster, 'alice');
   const bob = await TestNode.start(cluster, 'bob');

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { mock, test } from 'node:test';
 import { type LogFields, limitedLogger } from '#src/network/log.js';
 
-test('a peer that comes and goes all day writes little', () => {
+test('a peer that keeps connecting and disconnecting causes few log lines', () => {
   mock.timers.enable({ apis: ['setTimeout'] });
   const lines: (LogFields & { readonly level: string; readonly message: string })[] = [];
   const at = (level: string) => (fields: LogFields, message: string) =>
@@ -13,7 +13,7 @@ test('a peer that comes and goes all day writes little', () => {
     warn: at('warn'),
     error: at('error'),
   });
-  // Ten times a second for an hour.
+  // The peer connects and disconnects ten times a second for an hour.
   for (let second = 0; second < 3600; second += 1) {
     for (let time = 0; time < 10; time += 1) {
       logger.info({ peer: 'dave' }, 'link up');
@@ -38,7 +38,7 @@ test('a peer that comes and goes all day writes little', () => {
   mock.timers.reset();
 });
 
-test('each endpoint has its own allowance, says when it is used up, and gets a new one', (context) => {
+test('each endpoint has its own log limit, which is reported when reached and resets later', (context) => {
   context.mock.timers.enable({ apis: ['setTimeout'] });
   const lines: LogFields[] = [];
   const write = (fields: LogFields): void => void lines.push(fields);

@@ -1,4 +1,6 @@
-/** Parties' transports for tests: real TLS on loopback, everything they hear recorded. */
+/**
+ * Transports for tests. They use real TLS on the loopback interface, and record everything that they receive.
+ */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
@@ -18,7 +20,10 @@ import { until } from '../support/until.js';
 
 export const HOST = '127.0.0.1';
 
-/** Nodes that a failed test has left open would keep its file running for ever. */
+/**
+ * All started nodes. They are closed at the end, because a node that a failed test has left open would keep
+ * the process running forever.
+ */
 const started = new Set<TestNode>();
 after(async () => {
   await closeAll(...started);
@@ -26,7 +31,7 @@ after(async () => {
 
 export { freePort };
 
-/** An authority and parties with a certificate and an address each. */
+/** A CA, and parties that each have a certificate and an address. */
 export class TestCluster {
   readonly #ports = new Map<PartyName, number>();
   readonly #credentials = new Map<PartyName, Credentials>();
@@ -45,7 +50,7 @@ export class TestCluster {
     return cluster;
   }
 
-  /** The same parties at addresses of their own, for a test of its own. */
+  /** Returns a copy of the cluster with new ports, so that a test does not interfere with others. */
   async moved(): Promise<TestCluster> {
     const cluster = new TestCluster(this.names, this.authority);
     for (const name of this.names) {
@@ -73,7 +78,7 @@ export interface NodeOptions {
   readonly credentials?: Credentials;
   readonly ca?: string;
   readonly parties?: readonly TransportParty[];
-  /** Ports at which this node dials certain peers: a proxy's. */
+  /** Overrides the ports at which this node dials certain peers, for example to go through a proxy. */
   readonly via?: Readonly<Record<PartyName, number>>;
 }
 
@@ -82,7 +87,7 @@ export interface LogLine extends LogFields {
   readonly message: string;
 }
 
-/** One party's transport, with a handler that records. */
+/** One party's transport, with a record of its messages, lost peers, connection changes and log lines. */
 export class TestNode {
   readonly received: { readonly from: PartyName; readonly bytes: Uint8Array }[] = [];
   readonly lost: { readonly peer: PartyName; readonly error: MpcError }[] = [];
@@ -150,7 +155,10 @@ export const closeAll = async (...nodes: readonly TestNode[]): Promise<void> => 
   await Promise.all(nodes.map((node) => node.transport.close()));
 };
 
-/** A connection of `self` to `peer` that sends the frames it is given and no others, not even acknowledgements. */
+/**
+ * Opens a raw connection from `self` to `peer`. It sends only the frames that it is given, and not even
+ * acknowledgements.
+ */
 export async function dialRaw(
   cluster: Pick<TestCluster, 'port' | 'credentials'>,
   self: PartyName,
@@ -197,6 +205,6 @@ export async function acceptedAt(port: number): Promise<void> {
   }
 }
 
-/** `count` texts that differ. */
+/** Returns `count` different texts. */
 export const texts = (count: number): string[] =>
   Array.from({ length: count }, (_, index) => `message ${index}`);

@@ -5,7 +5,7 @@ import { Outbox } from '#src/network/outbox.js';
 
 const body = (length: number, fill = 0): Uint8Array => new Uint8Array(length).fill(fill);
 
-test('numbers messages from 1, gives each out once, forgets the acknowledged', () => {
+test('numbers messages from 1, returns each once, and removes acknowledged ones', () => {
   const outbox = new Outbox();
   outbox.add(body(1, 1));
   outbox.add(body(1, 2));
@@ -19,7 +19,7 @@ test('numbers messages from 1, gives each out once, forgets the acknowledged', (
   assert.equal(outbox.bytes, 0);
 });
 
-test('gives out again, after a reconnect, what was not received', () => {
+test('returns unreceived messages again after a reconnect', () => {
   const outbox = new Outbox();
   for (let fill = 1; fill <= 3; fill += 1) outbox.add(body(1, fill));
   for (let count = 0; count < 3; count += 1) outbox.take();
@@ -29,7 +29,7 @@ test('gives out again, after a reconnect, what was not received', () => {
   assert.equal(outbox.take(), undefined);
 });
 
-test('refuses to acknowledge what was not sent, or less than before', () => {
+test('rejects an acknowledgement of unsent messages, or one below an earlier acknowledgement', () => {
   const outbox = new Outbox();
   for (let count = 0; count < 3; count += 1) outbox.add(body(1));
   outbox.take();
@@ -40,7 +40,7 @@ test('refuses to acknowledge what was not sent, or less than before', () => {
   assert.ok(!outbox.resume(0));
 });
 
-test('counts what is not acknowledged, and small messages with what they cost', () => {
+test('counts the bytes of unacknowledged messages, including the overhead of each', () => {
   const outbox = new Outbox();
   for (let count = 0; count < 3; count += 1) outbox.add(body(1000));
   assert.ok(outbox.bytes >= 3000);
@@ -54,7 +54,7 @@ test('counts what is not acknowledged, and small messages with what they cost', 
   assert.ok(outbox.bytes >= 500);
 });
 
-test('clearing drops everything and numbers from 1', () => {
+test('clearing drops all messages and restarts the numbers at 1', () => {
   const outbox = new Outbox();
   outbox.add(body(900));
   outbox.take();
@@ -65,7 +65,7 @@ test('clearing drops everything and numbers from 1', () => {
   assert.deepEqual(outbox.take(), { number: 1, body: body(1, 7) });
 });
 
-test('whatever connections break, the receiver gets every message once and in order', () => {
+test('the receiver gets every message once and in order, however the connections break', () => {
   const step = fc.oneof(
     fc.record({ act: fc.constant('add' as const), length: fc.integer({ min: 1, max: 400 }) }),
     fc.record({ act: fc.constant('deliver' as const), length: fc.integer({ min: 1, max: 4 }) }),

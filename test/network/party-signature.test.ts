@@ -1,4 +1,4 @@
-// Signatures with TLS keys, and the check of gate records in an audit log.
+// Tests signatures with TLS keys, and the verification of gate records in an audit log.
 import assert from 'node:assert/strict';
 import { createPrivateKey, generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { test } from 'node:test';
@@ -29,7 +29,7 @@ const statusOf = (signature: PartySignature, trust: Partial<Trust> = {}, id = ID
     ...trust,
   });
 
-test('every key type of TLS 1.3 signs, and only the given digest', async () => {
+test('every TLS 1.3 key type can sign, and a signature is valid only for its digest', async () => {
   for (const { publicKey, privateKey } of [
     ...['P-256', 'P-384', 'P-521'].map((namedCurve) => generateKeyPairSync('ec', { namedCurve })),
     generateKeyPairSync('ed25519'),
@@ -43,7 +43,7 @@ test('every key type of TLS 1.3 signs, and only the given digest', async () => {
   }
 });
 
-test('a certificate is replaced when it has expired, or another is pinned or in use', async () => {
+test('a certificate counts as replaced if it has expired, or if another one is pinned or in use', async () => {
   const signature = await signed('alice');
   for (const trust of [
     { now: daysFromNow(8) },
@@ -53,7 +53,7 @@ test('a certificate is replaced when it has expired, or another is pinned or in 
     assert.equal(statusOf(signature, trust), 'replaced');
 });
 
-test('a certificate that was never valid for the party proves nothing', async () => {
+test('a signature is invalid if its certificate was never valid for the party', async () => {
   for (const signature of [
     await signed('alice', ['bob']),
     await signed('alice', ['alice', 'bob']),
@@ -66,7 +66,7 @@ test('a certificate that was never valid for the party proves nothing', async ()
     assert.equal(statusOf(signature), 'invalid');
 });
 
-test('an audit log must have genuine gate records, with that of the initiator', async () => {
+test("the gate records in an audit log must be genuine, and must include the initiator's", async () => {
   const [alice, bob, carol] = await Promise.all([signed('alice'), signed('bob'), signed('carol')]);
   const faultOf = (gateRecords: PartySignature[], fields: object = {}) =>
     faultOfGateRecords({

@@ -1,4 +1,4 @@
-/** TLS identities that change or expire while links are up. */
+/** Tests TLS certificates that are renewed or expire while the parties are connected. */
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { before, mock, test } from 'node:test';
@@ -21,7 +21,7 @@ before(async () => {
   two = await TestCluster.create(['alice', 'bob']);
 });
 
-/** Alice and bob, linked; bob dials. */
+/** Starts alice and bob, and waits until they are connected. bob is the dialling side. */
 async function linked(limits = {}) {
   const cluster = await two.moved();
   const alice = await TestNode.start(cluster, 'alice', { limits });
@@ -35,7 +35,7 @@ interface Renewal extends Credentials {
   readonly expires: Date;
 }
 
-/** Another certificate for `name`, which says by its end which it is. */
+/** Issues a new certificate for `name`. The tests recognise it by its expiry time. */
 async function issue(name: string, days: number, authority = two.authority): Promise<Renewal> {
   const expires = new Date(Math.floor(daysFromNow(days).getTime() / 1000) * 1000);
   const credentials = await authority.issue([name, 'localhost'], { ips: [HOST], notAfter: expires });
@@ -45,12 +45,12 @@ async function issue(name: string, days: number, authority = two.authority): Pro
 const expiryAt = (node: TestNode, peer: string): number | undefined =>
   node.transport.peerFacts(peer).certificate?.expires.getTime();
 
-/** Resolves when the link of `node` to `peer` is up, with the certificate that expires then. */
+/** Resolves when `node` is connected to `peer`, and the peer's certificate expires at `expires`. */
 const sees = (node: TestNode, peer: string, expires: Date): Promise<void> =>
   node.until(() => expiryAt(node, peer) === expires.getTime());
 
 test(
-  'a renewed certificate is shown on every connection from then on, whichever side dials',
+  'a renewed certificate is presented on all later connections, whichever side dials',
   TIMEOUT,
   async () => {
     const { alice, bob } = await linked();
@@ -72,7 +72,7 @@ test(
   },
 );
 
-test('files that TLS refuses change nothing', TIMEOUT, async () => {
+test('a renewal with files that TLS refuses changes nothing', TIMEOUT, async () => {
   const { cluster, alice, bob } = await linked();
   const nodes = [
     [alice, 'bob', 'alice'],
@@ -91,7 +91,7 @@ test('files that TLS refuses change nothing', TIMEOUT, async () => {
       await assert.rejects(node.transport.renew(bad), { code: 'CERTIFICATE' });
   }
   assert.deepEqual(connections(), before);
-  // New connections are made with the files that were good.
+  // Force a reconnect, to check that new connections still use the valid files.
   const since = bob.links.length;
   await alice.transport.renew({ ca: cluster.authority.cert, ...cluster.credentials('alice') });
   await bob.until(() => bob.links.length >= since + 2);
@@ -100,7 +100,7 @@ test('files that TLS refuses change nothing', TIMEOUT, async () => {
 });
 
 test(
-  'both sides renewed again and again: every message once and in order, nobody lost',
+  'repeated renewals on both sides lose no peer, and deliver every message once and in order',
   TIMEOUT,
   async () => {
     const { alice, bob } = await linked();
@@ -121,7 +121,7 @@ test(
       }
     })();
     for (const renewal of renewals) {
-      // At once, and one after the other.
+      // The first round renews both sides at once. Later rounds renew one after the other.
       const renewed = [alice.transport.renew(renewal.alice)];
       if (renewal !== renewals[0]) await pause(10);
       renewed.push(bob.transport.renew(renewal.bob));
@@ -143,7 +143,7 @@ test(
   },
 );
 
-test('sessions in progress do not notice', TIMEOUT, async () => {
+test('renewals do not disturb running sessions', TIMEOUT, async () => {
   const { alice, bob } = await linked();
   const signal = new AbortController().signal;
   const random = randomBytes;
@@ -172,7 +172,7 @@ test('sessions in progress do not notice', TIMEOUT, async () => {
   await closeAll(alice, bob);
 });
 
-test('a handshake under way is begun anew with the renewed certificate', TIMEOUT, async () => {
+test('a handshake in progress is restarted with the renewed certificate', TIMEOUT, async () => {
   for (const name of ['alice', 'bob'] as const) {
     const cluster = await two.moved();
     const proxy = await TcpProxy.start(cluster.port('alice'));
@@ -180,7 +180,7 @@ test('a handshake under way is begun anew with the renewed certificate', TIMEOUT
     const alice = await TestNode.start(cluster, 'alice');
     const accepted = acceptedAt(cluster.port('alice'));
     const bob = await TestNode.start(cluster, 'bob', { via: { alice: proxy.port } });
-    // Both have made their end of it, with the certificate that they have.
+    // At this point both sides have opened their sockets with the old certificates.
     await accepted;
     const [node, peer] = name === 'alice' ? [alice, bob] : [bob, alice];
     const renewal = await issue(name, 10);
@@ -193,7 +193,7 @@ test('a handshake under way is begun anew with the renewed certificate', TIMEOUT
   }
 });
 
-test('a new authority: one side after the other, with both in between', TIMEOUT, async () => {
+test('the parties can move to a new CA one after the other, trusting both CAs in between', TIMEOUT, async () => {
   const { cluster, alice, bob } = await linked();
   const other = await TestAuthority.create('the next authority');
   const both = `${cluster.authority.cert}\n${other.cert}`;
@@ -210,13 +210,13 @@ test('a new authority: one side after the other, with both in between', TIMEOUT,
   await alice.transport.renew(next.alice);
   await Promise.all([alice.ready(), bob.ready()]);
   assert.deepEqual([alice.lost, bob.lost], [[], []]);
-  // A certificate of the earlier one is worth nothing any more.
+  // A certificate from the old CA is refused from here on.
   await bob.transport.renew({ ...cluster.credentials('bob'), ca: both });
   await alice.until(() => /not signed by the cluster's CA/.test(alice.transport.problems.bob ?? ''));
   await closeAll(alice, bob);
 });
 
-test('an expired certificate keeps its party out until it is renewed, and both say so', TIMEOUT, async () => {
+test('a party with an expired certificate cannot connect until it renews, and both sides report why', TIMEOUT, async () => {
   for (const [name, peerName] of [
     ['alice', 'bob'],
     ['bob', 'alice'],
@@ -238,7 +238,7 @@ test('an expired certificate keeps its party out until it is renewed, and both s
 });
 
 test(
-  'a connection ends when its peer’s certificate does, and that one brings no other',
+  "a connection is closed when the peer's certificate expires, and that certificate cannot reconnect",
   TIMEOUT,
   async () => {
     for (const name of ['alice', 'bob'] as const) {
@@ -248,7 +248,7 @@ test(
       await node.until(() =>
         /this party's certificate has expired/.test(node.transport.problems[other] ?? ''),
       );
-      // The other one has refused it in a handshake, since.
+      // Wait until the peer has also refused the certificate in a new handshake.
       await peer.until(() => !/^connection lost/.test(peer.transport.problems[name] ?? 'connection lost'));
       assert.match(peer.transport.problems[name] ?? '', / certificate has expired/);
       const reasons = peer.log.filter(({ message }) => message === 'link down').map(({ reason }) => reason);
@@ -265,7 +265,10 @@ test(
   },
 );
 
-/** The party `name` with a certificate that expires in a moment, linked to its peer all the same. */
+/**
+ * Starts the party `name` with a certificate that is about to expire, and connects it to its peer before it
+ * does.
+ */
 async function briefly(name: 'alice' | 'bob', limits: object) {
   for (let seconds = 2; ; seconds *= 2) {
     const cluster = await two.moved();
@@ -275,13 +278,13 @@ async function briefly(name: 'alice' | 'bob', limits: object) {
     const peer = await TestNode.start(cluster, name === 'alice' ? 'bob' : 'alice', { limits });
     await peer.until(() => peer.links.length > 0 || Date.now() >= notAfter.getTime());
     if (peer.links.length > 0) return { node, peer };
-    // This machine is too slow for so short a life.
+    // The certificate expired before the parties connected. Try again with a longer lifetime.
     await closeAll(node, peer);
   }
 }
 
 test(
-  'what is known of a link: its round trip, its age, and the end of its peer’s certificate',
+  "reports a connection's round-trip time, its start time, and the expiry of the peer's certificate",
   TIMEOUT,
   async () => {
     const cluster = await two.moved();
@@ -319,7 +322,7 @@ test(
   },
 );
 
-test('the key stays in OpenSSL: what the server keeps of it is wiped', TIMEOUT, async () => {
+test("the server's copy of the private key is wiped, so that only OpenSSL keeps it", TIMEOUT, async () => {
   const secured = mock.method(Server.prototype, 'setSecureContext');
   const { alice, bob } = await linked();
   const renewal = await issue('alice', 10);
@@ -337,7 +340,7 @@ test('the key stays in OpenSSL: what the server keeps of it is wiped', TIMEOUT, 
   await closeAll(alice, bob);
 });
 
-test('who has closed renews nothing', TIMEOUT, async () => {
+test('a closed transport refuses to renew', TIMEOUT, async () => {
   const { alice, bob } = await linked();
   await closeAll(alice, bob);
   await assert.rejects(alice.transport.renew(await issue('alice', 10)), { code: 'INTERRUPTED' });

@@ -1,4 +1,7 @@
-/** Connections of strangers, and of the wrong party, are refused with a reason. The other links do not notice. */
+/**
+ * Tests that connections from unauthenticated clients and from the wrong party are refused with a reason, and
+ * that other connections are not affected.
+ */
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
@@ -25,7 +28,7 @@ const HANDSHAKE_MILLIS = 1_000;
 
 let cluster: TestCluster;
 let otherAuthority: TestAuthority;
-/** alice and bob are linked throughout; strangers call on alice. */
+/** alice and bob stay connected throughout. The unauthenticated clients dial alice. */
 let alice: TestNode;
 let bob: TestNode;
 
@@ -48,7 +51,7 @@ after(async () => {
   await closeAll(alice, bob);
 });
 
-/** The link between alice and bob still works, both ways. */
+/** Asserts that the connection between alice and bob still works in both directions. */
 async function assertUndisturbed(): Promise<void> {
   const before = [alice.received.length, bob.received.length] as const;
   await bob.send('alice', 'still here');
@@ -60,10 +63,10 @@ async function assertUndisturbed(): Promise<void> {
 
 interface CallOptions extends ConnectionOptions {
   readonly credentials?: Credentials;
-  /** Frames to send once TLS is up, default a hello. */
+  /** The frames to send after the TLS handshake. Defaults to a hello. */
   readonly frames?: readonly Frame[];
   readonly raw?: Uint8Array;
-  /** Default alice's. */
+  /** The port to dial. Defaults to alice's. */
   readonly port?: number;
 }
 
@@ -77,7 +80,7 @@ const hello = (fields: Partial<Hello> = {}): Frame => ({
   }),
 });
 
-/** Dials alice as somebody, and returns what she answered before she closed the connection. */
+/** Dials alice with the given options, and returns what she answered before she closed the connection. */
 async function call(options: CallOptions): Promise<{ frames: Frame[]; error: string | undefined }> {
   const socket = connect({
     host: HOST,
@@ -105,7 +108,7 @@ async function call(options: CallOptions): Promise<{ frames: Frame[]; error: str
   return { frames, error };
 }
 
-/** Dials alice as `call` does, and checks that she refuses for `refusal` alone and stays undisturbed. */
+/** Dials alice, and asserts that her only answer is `refusal` and that her connection to bob still works. */
 async function assertRefused(refusal: Refusal, options: CallOptions): Promise<void> {
   const { frames } = await call(options);
   assert.deepEqual(
@@ -115,9 +118,9 @@ async function assertRefused(refusal: Refusal, options: CallOptions): Promise<vo
   await assertUndisturbed();
 }
 
-test('no certificate', TIMEOUT, () => assertRefused('no-certificate', {}));
+test('refuses a client without a certificate', TIMEOUT, () => assertRefused('no-certificate', {}));
 
-test('a certificate of another authority', TIMEOUT, async () => {
+test('refuses a certificate from another CA', TIMEOUT, async () => {
   await assertRefused('other-authority', { credentials: await otherAuthority.issue(['charlie']) });
   assert.match(
     alice.transport.problems.charlie ?? '',
@@ -125,15 +128,15 @@ test('a certificate of another authority', TIMEOUT, async () => {
   );
 });
 
-test('a short RSA key', TIMEOUT, async () => {
+test('refuses a short RSA key', TIMEOUT, async () => {
   await assertRefused('weak-key', {
     credentials: await cluster.authority.issue(['charlie'], { rsaBits: 1024 }),
-    // For the client: newer versions of OpenSSL do not use such a key.
+    // Lower the client's security level, because newer versions of OpenSSL would not use such a key.
     ciphers: 'DEFAULT@SECLEVEL=0',
   });
 });
 
-test('an expired certificate, and one not valid yet', TIMEOUT, async () => {
+test('refuses a certificate that has expired or is not valid yet', TIMEOUT, async () => {
   const expired = { notBefore: daysFromNow(-3), notAfter: daysFromNow(-1) };
   await assertRefused('expired', { credentials: await cluster.authority.issue(['charlie'], expired) });
   assert.match(alice.transport.problems.charlie ?? '', /has expired/);
@@ -141,12 +144,12 @@ test('an expired certificate, and one not valid yet', TIMEOUT, async () => {
   await assertRefused('not-yet-valid', { credentials: await cluster.authority.issue(['charlie'], early) });
 });
 
-test('a certificate for servers only', TIMEOUT, async () => {
+test('refuses a certificate that is valid for servers only', TIMEOUT, async () => {
   const credentials = await cluster.authority.issue(['charlie'], { usages: ['server'] });
   await assertRefused('purpose', { credentials });
 });
 
-test('a name that is not in the cluster, and one in the common name only', TIMEOUT, async () => {
+test('refuses a name that is not in the cluster, or that appears only as the common name', TIMEOUT, async () => {
   await assertRefused('no-name', { credentials: await cluster.authority.issue(['mallory']) });
   await assertRefused('no-name', {
     credentials: await cluster.authority.issue(['mallory'], { commonName: 'charlie' }),
@@ -160,32 +163,32 @@ test('a name that is not in the cluster, and one in the common name only', TIMEO
   await assertRefused('no-name', { credentials: await cluster.authority.issue(['x, DNS:charlie, y']) });
 });
 
-test('two names of the cluster in one certificate', TIMEOUT, async () => {
+test('refuses a certificate with the names of two parties', TIMEOUT, async () => {
   await assertRefused('several-names', { credentials: await cluster.authority.issue(['charlie', 'bob']) });
   await assertRefused('several-names', { credentials: await cluster.authority.issue(['charlie', 'alice']) });
 });
 
-test("alice's own certificate", TIMEOUT, () =>
+test("refuses a client that presents the listener's own certificate", TIMEOUT, () =>
   assertRefused('self', { credentials: cluster.credentials('alice') }),
 );
 
-test("another party's name in the hello", TIMEOUT, () =>
+test('refuses a hello that names another party than the certificate', TIMEOUT, () =>
   assertRefused('other-name', {
     credentials: cluster.credentials('charlie'),
     frames: [hello({ from: 'bob' })],
   }),
 );
 
-test('a connection without the protocol of this program', TIMEOUT, async () => {
+test('refuses a connection without the ALPN protocol of ecdsa-mpc', TIMEOUT, async () => {
   const credentials = cluster.credentials('charlie');
-  // No ALPN at all.
+  // First, offer no ALPN protocol at all.
   await assertRefused('tls', { credentials, ALPNProtocols: [] });
   const { frames, error } = await call({ credentials, ALPNProtocols: ['h2'] });
   assert.deepEqual([frames, error], [[], 'ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL']);
   await assertUndisturbed();
 });
 
-test('TLS 1.2', TIMEOUT, async () => {
+test('refuses TLS 1.2', TIMEOUT, async () => {
   const { frames, error } = await call({
     credentials: cluster.credentials('charlie'),
     minVersion: 'TLSv1.2',
@@ -221,7 +224,7 @@ test('a TLS session is never resumed', TIMEOUT, async () => {
   assert.equal(await dial(sessions[0]), false);
 });
 
-test('a good certificate and bad frames', TIMEOUT, async () => {
+test('refuses invalid frames from a client with a valid certificate', TIMEOUT, async () => {
   const credentials = cluster.credentials('charlie');
   await assertRefused('malformed', { credentials, frames: [{ kind: 'hello', body: Uint8Array.of(0xff) }] });
   await assertRefused('malformed', {
@@ -246,7 +249,7 @@ test('a good certificate and bad frames', TIMEOUT, async () => {
 });
 
 test(
-  'a party that leaves out or repeats a message, or acknowledges what was never sent',
+  'refuses a party that skips or repeats a message, or acknowledges one that was never sent',
   TIMEOUT,
   async () => {
     const moved = await cluster.moved();
@@ -272,7 +275,7 @@ test(
   },
 );
 
-test('a party that takes back its hello, and a reason that this version does not know', TIMEOUT, async () => {
+test("reports a refusal that follows the peer's hello, even if its reason is unknown to this version", TIMEOUT, async () => {
   const moved = await cluster.moved();
   const node = await TestNode.start(moved, 'alice');
   const cases = [
@@ -294,7 +297,7 @@ test('a party that takes back its hello, and a reason that this version does not
   await closeAll(node);
 });
 
-test('closing drops strangers that are still in their handshake', TIMEOUT, async () => {
+test('closing drops unauthenticated connections that are still in their handshake', TIMEOUT, async () => {
   const moved = await cluster.moved();
   const node = await TestNode.start(moved, 'alice');
   const socket = connectTcp(moved.port('alice'), HOST);
@@ -305,7 +308,7 @@ test('closing drops strangers that are still in their handshake', TIMEOUT, async
   if (!socket.closed) await once(socket, 'close');
 });
 
-test('plain text, HTTP, garbage, and a port scan', TIMEOUT, async () => {
+test('plain text, HTTP, garbage and a port scan do not affect other connections', TIMEOUT, async () => {
   for (const bytes of ['GET / HTTP/1.1\r\n\r\n', 'hello\n', '\x16\x03\x01\xff\xff garbage', '']) {
     const socket = connectTcp(cluster.port('alice'), HOST);
     socket.on('error', () => {});
@@ -317,7 +320,7 @@ test('plain text, HTTP, garbage, and a port scan', TIMEOUT, async () => {
   await assertUndisturbed();
 });
 
-test('a handshake that stops half-way is dropped in time, before TLS and after it', TIMEOUT, async () => {
+test('drops a stalled handshake after the time limit, both before and after TLS', TIMEOUT, async () => {
   const silent = connectTcp(cluster.port('alice'), HOST);
   silent.on('error', () => {});
   silent.resume();
@@ -336,7 +339,7 @@ test('a handshake that stops half-way is dropped in time, before TLS and after i
   await assertUndisturbed();
 });
 
-test('a thousand connections at once keep nobody out', TIMEOUT, async () => {
+test('a flood of a thousand connections keeps no party from connecting', TIMEOUT, async () => {
   const moved = await cluster.moved();
   const strangers = 32;
   const limits = { handshakeMillis: 60_000, strangers, pingMillis: 200 };
@@ -358,7 +361,7 @@ test('a thousand connections at once keep nobody out', TIMEOUT, async () => {
   await closeAll(target, early, late);
 });
 
-/** Starts bob, who dials an alice, both in a cluster of their own, with something about them changed. */
+/** Starts alice and bob on new ports, with the given changes to their options. bob dials alice. */
 async function pair(change: {
   alice?: NodeOptions;
   bob?: NodeOptions;
@@ -372,7 +375,7 @@ async function pair(change: {
   return nodes;
 }
 
-test('a wrong certificate is told on both sides, whichever side has it', TIMEOUT, async () => {
+test('an invalid certificate is reported on both sides, whichever side presents it', TIMEOUT, async () => {
   const expired = await cluster.authority.issue(['bob'], {
     notBefore: daysFromNow(-3),
     notAfter: daysFromNow(-1),
@@ -412,7 +415,7 @@ test('a wrong certificate is told on both sides, whichever side has it', TIMEOUT
 });
 
 test(
-  'a certificate of a sub-authority is refused on both sides, though its chain is shown',
+  'both sides refuse a certificate from an intermediate CA, even if its chain is presented',
   TIMEOUT,
   async () => {
     const company = await TestAuthority.create('company', 1);
@@ -433,7 +436,7 @@ test(
   },
 );
 
-test('a pinned certificate: the one in the list and no other', TIMEOUT, async () => {
+test('with a pinned fingerprint, accepts only that certificate', TIMEOUT, async () => {
   const moved = await cluster.moved();
   const pin = new X509Certificate(moved.credentials('bob').cert).fingerprint256;
   const withPin = (fingerprint: string) =>
@@ -450,7 +453,7 @@ test('a pinned certificate: the one in the list and no other', TIMEOUT, async ()
   await closeAll(strict, another);
 });
 
-test('the dialling side checks as well: something else listens at the address', TIMEOUT, async () => {
+test('the dialling side reports a server that is not a party', TIMEOUT, async () => {
   const moved = await cluster.moved();
   const echo = createServer((socket) => socket.on('error', () => {}).pipe(socket)).listen(
     moved.port('alice'),
@@ -465,7 +468,7 @@ test('the dialling side checks as well: something else listens at the address', 
   await closeAll(node);
 });
 
-test('the dialling side does not wait for ever', TIMEOUT, async () => {
+test('the dialling side times out if the server does not answer', TIMEOUT, async () => {
   const moved = await cluster.moved();
   const mute = createServer((socket) => socket.on('error', () => {})).listen(moved.port('alice'), HOST);
   await once(mute.unref(), 'listening');

@@ -1,6 +1,6 @@
 import { Duplex } from 'node:stream';
 
-/** A socket whose other side takes nothing until it is let. */
+/** A socket whose other side accepts no data until the test calls `release`. */
 export class StuckSocket extends Duplex {
   #release: (() => void) | undefined;
   taken = 0;

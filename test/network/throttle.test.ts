@@ -5,7 +5,10 @@ import { Throttle } from '#src/network/throttle.js';
 beforeEach(() => mock.timers.enable({ apis: ['setTimeout'] }));
 afterEach(() => mock.timers.reset());
 
-/** A throttle that lets two of a kind through in a second, and what it has written. */
+/**
+ * Creates a throttle that lets two items of each category through per second, and a list of what it has
+ * written.
+ */
 function throttled() {
   const written: (readonly [item: string, count: number])[] = [];
   const throttle = new Throttle<string>((item, count) => written.push([item, count]), {
@@ -15,7 +18,7 @@ function throttled() {
   return { throttle, written };
 }
 
-test('writes some at once, then the latest with the number of those held back', () => {
+test('writes the first items immediately, and later the latest one with the count of those held back', () => {
   const { throttle, written } = throttled();
   for (const item of ['a', 'b', 'c', 'd', 'e']) throttle.push('kind', item);
   assert.deepEqual(written.splice(0), [
@@ -24,14 +27,14 @@ test('writes some at once, then the latest with the number of those held back', 
   ]);
   mock.timers.tick(1000);
   assert.deepEqual(written.splice(0), [['e', 3]]);
-  // That one counts for the next second.
+  // The summary that was just written counts towards the limit of the next second.
   for (const item of ['f', 'g']) throttle.push('kind', item);
   assert.deepEqual(written.splice(0), [['f', 1]]);
   mock.timers.tick(1000);
   assert.deepEqual(written, [['g', 1]]);
 });
 
-test('kinds do not disturb one another, and nothing is written without need', () => {
+test('categories are limited separately, and no summary is written if nothing was held back', () => {
   const { throttle, written } = throttled();
   for (const item of ['a', 'b', 'c']) throttle.push('one', item);
   throttle.push('other', 'd');

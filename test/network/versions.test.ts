@@ -1,4 +1,7 @@
-/** Parties of versions 0.1.0 and of this one cannot work together, and both learn it, whoever dials. */
+/**
+ * Tests that a party of version 0.1.0 and one of this version cannot connect, and that both find out why,
+ * whichever side dials.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { createServer } from 'node:tls';
@@ -9,7 +12,7 @@ import { closeAll, dialRaw, HOST, TestCluster, TestNode } from './node.js';
 
 const TIMEOUT = { timeout: 120_000 };
 
-/** The first frames that daemons of version 0.1.0 sent, recorded. */
+/** Recordings of the first frames that daemons of version 0.1.0 sent. */
 const RECORDED = {
   bob:
     '0000007b01a56466726f6d63626f6266726573756d65a2687265636569766564006b696e6361726e6174696f6e50fd77' +
@@ -36,14 +39,15 @@ for (const [self, peer, why] of [
   ['charlie', 'alice', 'as now'],
   ['bob', 'charlie', 'where cluster.json lists charlie first'],
 ] as const)
-  test(`${self} of version 0.1.0 dials ${peer}, ${why}`, TIMEOUT, async () => {
+  test(`reports the version mismatch when ${self} of version 0.1.0 dials ${peer}, ${why}`, TIMEOUT, async () => {
     const cluster = await TestCluster.create(['alice', 'bob', 'charlie']);
     const node = await TestNode.start(cluster, peer);
     const old = await dialRaw(cluster, self, peer, helloOf(self));
     const { message, hint, ...rest } = disagreementWith(self);
     await assert.rejects(node.ready(), { ...rest, message, hint });
     assert.equal(node.transport.problems[self], `${message}: ${hint}`);
-    // The process of this side may end now. All the same, the other side has got its version.
+    // Close this side immediately, as an exiting process would. The other side must still have received this
+    // side's version.
     await closeAll(node);
     await old.closed;
     const [answer] = old.received;
@@ -51,7 +55,7 @@ for (const [self, peer, why] of [
     assert.equal(helloVersion(answer.body), TRANSPORT_VERSION);
   });
 
-test('charlie dials bob of version 0.1.0', TIMEOUT, async () => {
+test('reports the version mismatch when charlie dials bob of version 0.1.0', TIMEOUT, async () => {
   const cluster = await TestCluster.create(['bob', 'charlie']);
   const tls = { ...cluster.credentials('bob'), ca: cluster.authority.cert, requestCert: true };
   const server = createServer({ ...tls, ALPNProtocols: [APPLICATION_PROTOCOL] }, (socket) => {

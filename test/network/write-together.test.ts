@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { writeTogether } from '#src/network/write-together.js';
 
-test('what is written in one turn leaves in one piece, and nothing stays behind', async () => {
+test('writes from one turn of the event loop are sent in one piece, and ending the stream flushes them', async () => {
   const pieces: string[] = [];
   const stream = new Writable({
     writev(chunks, done) {

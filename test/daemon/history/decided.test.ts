@@ -1,4 +1,7 @@
-/** What a daemon keeps of the requests that people have decided on, and how it shows a rejected message that comes again. */
+/**
+ * Tests what a daemon stores about the requests that approvers have decided on, and how it flags a rejected
+ * message that is submitted again.
+ */
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -49,7 +52,7 @@ async function run<N extends CommandName>(at: TestDaemon, name: N, order: object
   return result;
 }
 
-test('each party keeps what people saw, sealed, across a restart, and the history has pages', async () => {
+test('each party stores what approvers saw, encrypted and across a restart, and the history is paginated', async () => {
   const { daemons, sharing, alice, bob } = await started();
   const ids: string[] = [];
   for (const message of [OTHER, MESSAGE]) {
@@ -80,7 +83,7 @@ test('each party keeps what people saw, sealed, across a restart, and the histor
   await assert.rejects(run(alice, 'history', { state: 'rejected', after: id }), /after names no request/);
 });
 
-test('keepMessages ends the keeping, also of what is kept already', async () => {
+test('keepMessages limits how long requests are stored, including those that are already stored', async () => {
   const { sharing, alice } = await started();
   const request = await alice.daemon.read(signContent(sharing));
   const clock = new TestClock();
@@ -126,7 +129,7 @@ test('a rejected message under a new id is shown with the earlier rejection, als
   }
 });
 
-test('only the newest rejected messages are remembered, each for its key', async () => {
+test('remembers only the newest rejected messages, separately for each key', async () => {
   const { journal } = (await started()).alice.context;
   const of = (hash: string, key = 'one') => ({ key, items: [`bytes ${hash} 5`] });
   const rejections = new EarlierRejections(journal, 2);

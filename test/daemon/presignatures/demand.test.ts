@@ -1,4 +1,4 @@
-// How large pools become, and how many batches are made side by side.
+// Tests the size of presignature pools, and how many batches are created in parallel.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { randomBytes } from '#src/core/bytes.js';
@@ -23,7 +23,7 @@ test('rare signatures keep a pool small, and a steady load keeps it large', () =
   assert.deepEqual([load(1, 3_000), load(50, 1_000), load(2, 1_000), load(1, 3_000)], [4, 128, 32, 4]);
 });
 
-test('a hundred busy keys share the room of a few large pools, and idle ones give it back', () => {
+test('a hundred busy keys share the capacity of a few large pools, and idle pools give it back', () => {
   const clock = new TestClock();
   using pool = new PresignaturePool(clock);
   const kinds = Array.from({ length: 100 }, () => ({ keyId: randomBytes(16), quorum }));
@@ -40,7 +40,7 @@ test('a hundred busy keys share the room of a few large pools, and idle ones giv
   assert.deepEqual([pool.size(kinds[0]!, undefined), pool.size(kinds[99]!, undefined)], [64, 128]);
 });
 
-test('batches are made side by side only while the network takes a good part of their time', () => {
+test('batches run in parallel only if network latency is a significant part of their duration', () => {
   const pipelineDepthAt = (
     roundTrip: number | undefined,
     millis: number,
@@ -69,7 +69,7 @@ test('batches are made side by side only while the network takes a good part of 
   );
 });
 
-test('a semaphore with other places lets in as many as it has', async () => {
+test('a resized semaphore admits as many holders as its new size allows', async () => {
   const turns = new Semaphore(1);
   const inside: Disposable[] = [];
   for (let i = 0; i < 4; i += 1)

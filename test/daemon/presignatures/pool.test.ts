@@ -1,4 +1,5 @@
-// The pool of presignatures: who owns each, how many are ready, and that what is given up cannot be used.
+// Tests the presignature pool: who owns each presignature, how many are ready, and that discarded ones cannot
+// be used.
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -22,7 +23,7 @@ function presignature(of: Partial<PresignatureBinding> = {}): Presignature {
   return new Presignature(curve, binding, curve.G, { phi: 1n, u: 2n, v: 3n });
 }
 
-/** Whether it can still be used; it cannot any more after that. */
+/** Whether the presignature could still be used. The check itself uses it up. */
 function isUsable(one: Presignature): boolean {
   try {
     one.reserve()[Symbol.dispose]();
@@ -38,7 +39,7 @@ const assertWiped = (...all: readonly Presignature[]): void =>
     all.map(() => false),
   );
 
-test('presignatures of a kind are taken once each, the oldest first', () => {
+test('hands out each presignature once, oldest first', () => {
   using pool = new PresignaturePool(new TestClock());
   assert.deepEqual(pool.take(kind, 1), []);
   pool.want(kind);
@@ -54,7 +55,7 @@ test('presignatures of a kind are taken once each, the oldest first', () => {
   assert.ok([one, two, three].every(isUsable));
 });
 
-test('presignatures that are taken together were made with one sharing', () => {
+test('presignatures that are taken together belong to the same sharing', () => {
   using pool = new PresignaturePool(new TestClock());
   pool.want(kind);
   const [old, one, two] = [presignature({ shid: randomBytes(32) }), presignature(), presignature()];
@@ -64,7 +65,7 @@ test('presignatures that are taken together were made with one sharing', () => {
   assert.deepEqual(pool.take(kind, 1), [old]);
 });
 
-test('another key or quorum is another kind', () => {
+test('each key and quorum has its own pool', () => {
   using pool = new PresignaturePool(new TestClock());
   const others = [
     { keyId: otherKey, quorum: QUORUM },
@@ -79,7 +80,7 @@ test('another key or quorum is another kind', () => {
   assert.equal(pool.level(kind), 1);
 });
 
-test('a kind that nobody has asked for in a long time is given up, and so is what is added to it later', () => {
+test('wipes a pool that has not been requested for a long time, and anything that is added to it later', () => {
   const clock = new TestClock();
   using pool = new PresignaturePool(clock);
   const used = { keyId: otherKey, quorum: QUORUM };
@@ -99,7 +100,7 @@ test('a kind that nobody has asked for in a long time is given up, and so is wha
   assert.deepEqual(pool.take(used, 1), [young]);
 });
 
-test('of too many kinds those are given up that nobody has asked for the longest', () => {
+test('wipes the least recently requested pools when there are too many', () => {
   using pool = new PresignaturePool(new TestClock());
   const [first, second, third] = [0, 1, 2].map(() => ({ keyId: randomBytes(16), quorum: QUORUM }));
   for (const each of [first!, second!, third!, first!]) pool.want(each);
@@ -110,7 +111,7 @@ test('of too many kinds those are given up that nobody has asked for the longest
   assertWiped(old);
 });
 
-test('a part is held for the party that had it made, and no other gets it', () => {
+test('a held part of a presignature can be taken only for its owner', () => {
   using pool = new PresignaturePool(new TestClock());
   const part = presignature();
   pool.hold('bob', [part]);
@@ -124,7 +125,7 @@ test('a part is held for the party that had it made, and no other gets it', () =
   assert.equal(pool.level(kind), 0);
 });
 
-test('each part is held once, and at most 2048 for a peer: the oldest are given up', () => {
+test('holds each part once, and at most 2048 parts for a peer, wiping the oldest', () => {
   using pool = new PresignaturePool(new TestClock());
   const parts = Array.from({ length: 2050 }, () => presignature());
   pool.hold('bob', parts.slice(0, 2048));
@@ -138,7 +139,7 @@ test('each part is held once, and at most 2048 for a peer: the oldest are given 
   assert.equal(pool.takeHeld('bob', parts[2049]!.binding.sid), parts[2049]);
 });
 
-test('losing a peer wipes everything that was made with it, for any owner', () => {
+test('losing a peer wipes all presignatures whose quorum includes it, whoever owns them', () => {
   using pool = new PresignaturePool(new TestClock());
   const three = ['alice', 'bob', 'charlie'];
   const without = { keyId, quorum: ['alice', 'charlie'] };
@@ -152,12 +153,12 @@ test('losing a peer wipes everything that was made with it, for any owner', () =
   pool.dropPeer('bob');
   assertWiped(mine, his, hers);
   assert.deepEqual([pool.heldFor('bob'), pool.heldFor('charlie')], [0, 0]);
-  // The kind stays wanted, for when the peer is back.
+  // The empty pool remains, so that it is refilled when the peer reconnects.
   assert.equal(pool.kinds.length, 2);
   assert.deepEqual(pool.take(without, 1), [kept]);
 });
 
-test('losing a sharing wipes everything that was made with it', () => {
+test('erasing a sharing wipes all presignatures that belong to it', () => {
   using pool = new PresignaturePool(new TestClock());
   pool.want(kind);
   const [mine, his] = [presignature(), presignature()];
@@ -183,7 +184,7 @@ test('disposing the pool wipes everything', () => {
   assertWiped(mine, his, late);
 });
 
-test('the turn of a kind is kept only while it is used', async () => {
+test('keeps the semaphore of a pool only while it is in use', async () => {
   using pool = new PresignaturePool(new TestClock());
   const used = pool.turnOf(kind);
   using _place = await used.enter(new AbortController().signal);
@@ -194,7 +195,7 @@ test('the turn of a kind is kept only while it is used', async () => {
   assert.notEqual(pool.turnOf(other), unused);
 });
 
-test('of the kinds that peers want, only the latest are kept', () => {
+test('remembers only the most recent keys and quorums for which peers have requested presignatures', () => {
   const clock = new TestClock();
   const helped = new HelpedKinds(clock);
   const kinds = Array.from({ length: MAX_HELPED }, () => ({ keyId: randomBytes(16), quorum: QUORUM }));

@@ -1,4 +1,5 @@
-// What a daemon has made ahead for multiplications is wiped with the set-up that it was made for.
+// Tests that the values which a daemon precomputes for multiplications are wiped together with their pairwise
+// setup.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -16,7 +17,7 @@ const policy = parsePolicy({ and: PARTIES }, PARTIES);
 const daemons = new Daemons(new Homes(PARTIES, { curve: curveByName('P-256'), policy, by: 'paillier' }));
 after(() => daemons.dispose());
 
-test('work ahead is wiped with its set-up, before the pool is refilled', async (context) => {
+test('precomputed values are wiped with their pairwise setup, before the pool is refilled', async (context) => {
   const { homes } = daemons;
   const [sharing] = valuesOf(await homes.command(({ keys, work }) => keys.generate(work, 'keygen')));
   const { keyId, shid } = sharing!;
@@ -41,7 +42,7 @@ test('work ahead is wiped with its set-up, before the pool is refilled', async (
   await until(() => pool.level({ keyId, quorum: PARTIES }) === 1 && kept.length > 0, 'work ahead');
   assert.deepEqual(events, []);
 
-  // As after a refresh: the set-up is erased, and the pool is empty.
+  // Recreate the state after a refresh: the pairwise setup is erased, and the pool is empty.
   const [setup] = alice.keystore.key(keyId)!.sharings[0]!.setups;
   alice.keystore.eraseSetup(keyId, shid, setup!.id);
   pool.keep(keyId, []);

@@ -1,4 +1,5 @@
-// Keys for Schnorr signatures have no presignatures, whatever the settings say and whatever a peer orders.
+// Tests that keys for Schnorr signatures never get presignatures, regardless of the settings and of what a
+// peer asks for.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -14,7 +15,7 @@ for (const curve of ['Ed25519', 'BIP-340'] as const) {
   const key = new PaymentsWithKey(PARTIES, 2, curve);
   after(() => key[Symbol.dispose]());
 
-  test(`${curve}: the order of a peer to presign is refused before any session`, async () => {
+  test(`${curve}: refuses a peer's request for presignatures before opening a session`, async () => {
     using payments = await key.make();
     const { daemons, sharing } = payments;
     const order = { id: randomBytes(32), key: sharing.keyId, quorum: PARTIES, count: 1 };
@@ -29,7 +30,7 @@ for (const curve of ['Ed25519', 'BIP-340'] as const) {
     assert.equal((await payments.end(await payments.pay())).state, 'done');
   });
 
-  test(`${curve}: a daemon that is set to keep presignatures makes none`, async () => {
+  test(`${curve}: creates no presignatures even if the settings ask for a pool`, async () => {
     using payments = await key.make({ presignatures: 8 });
     const { daemons } = payments;
     for (let i = 0; i < 2; i += 1) assert.equal((await payments.end(await payments.pay())).state, 'done');
@@ -37,7 +38,7 @@ for (const curve of ['Ed25519', 'BIP-340'] as const) {
     for (const self of PARTIES) {
       const { pool, settings } = daemons.at(self).context;
       assert.equal(settings.presignatures, 8);
-      // Only what the pool wants is ever refilled.
+      // Only existing pools are refilled, so it is enough to check that there are none.
       assert.deepEqual([pool.kinds, pool.levels()], [[], []]);
       assert.deepEqual(payments.sent.filter(sends(self, 'presign')), []);
       assert.deepEqual(recordsOf(daemons, self, 'presigned'), []);

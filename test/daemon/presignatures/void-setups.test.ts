@@ -1,4 +1,5 @@
-// Each failed check of oblivious transfers tells the peer something of the set-up. So no set-up sees a second one.
+// Each failed check in an oblivious transfer leaks some information about the pairwise setup to the peer.
+// These tests make sure that a setup is never used again after one failed check.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, type TestContext, test } from 'node:test';
@@ -18,7 +19,7 @@ const QUORUM = ['alice', 'bob'];
 const setupsOf = (holders: Holders): string[] =>
   holders.key('alice')!.sharings[0]!.setups.map(({ id }) => printId(id));
 
-/** Bob cheats in a signing with alice. Returns the set-up. */
+/** Makes bob cheat while he signs with alice. Returns the id of the pairwise setup that they used. */
 async function cheat(holders: Holders): Promise<string> {
   const [setup] = setupsOf(holders);
   holders.rule = (from, _to, frame) =>
@@ -37,7 +38,7 @@ const refuseToErase = (context: TestContext, holders: Holders): void =>
     throw new MpcError('FILE', 'read-only file system');
   });
 
-/** Alice and bob sign, and alice does not read that set-up for it. */
+/** Asserts that alice and bob can sign, and that alice does not load the given pairwise setup to do so. */
 async function assertSignsWithout(context: TestContext, holders: Holders, setup: string): Promise<void> {
   const { mock } = context.mock.method(holders.at('alice').keystore, 'loadSetup');
   await holders.assertSigns(QUORUM);
@@ -45,7 +46,7 @@ async function assertSignsWithout(context: TestContext, holders: Holders, setup:
   assert.ok(read.length > 0 && !read.includes(setup));
 }
 
-test('a failed check erases the set-up, and is a record and an event', async () => {
+test('a failed check erases the pairwise setup, writes an audit record and emits an event', async () => {
   const holders = await key.start();
   const setup = await cheat(holders);
   assert.deepEqual(setupsOf(holders), []);
@@ -60,7 +61,7 @@ test('a failed check erases the set-up, and is a record and an event', async () 
   await assertAgreement(holders.daemons);
 });
 
-test('a void set-up that cannot be erased is not used again, even if the log does not know of it', async (context) => {
+test('an invalidated setup that cannot be erased is not used again, even if the audit log does not list it', async (context) => {
   const holders = await key.start();
   refuseToErase(context, holders);
   context.mock.method(holders.at('alice').audit, 'isVoid', () => false);
@@ -69,7 +70,7 @@ test('a void set-up that cannot be erased is not used again, even if the log doe
   await assertSignsWithout(context, holders, setup);
 });
 
-test('an operation that had chosen the set-up before it became void does not read it', async (context) => {
+test('an operation does not load a setup that was invalidated after the operation had chosen it', async (context) => {
   const holders = await key.start();
   const { keys } = holders.at('alice').context;
   const { id } = holders.key('alice')!.sharings[0]!.setups[0]!;
@@ -82,7 +83,7 @@ test('an operation that had chosen the set-up before it became void does not rea
   await assertSignsWithout(context, holders, setup);
 });
 
-test('a void set-up that cannot be erased stays void after a restart, for commands, and in the next file of the log', async (context) => {
+test('a setup that cannot be erased stays invalid after a restart, for commands, and in the next log file', async (context) => {
   const holders = await key.start();
   refuseToErase(context, holders);
   const setup = await cheat(holders);
@@ -104,7 +105,7 @@ test('a void set-up that cannot be erased stays void after a restart, for comman
   assert.ok(!setupsOf(holders).includes(setup));
 });
 
-test('set-ups that a peer cuts off cannot fill the disk', async () => {
+test('a peer cannot fill the disk by interrupting pairwise setups', async () => {
   const holders = await key.start({}, ['alice']);
   const { keyId, shid } = holders.sharing;
   using secret = Secret.random(32);

@@ -1,4 +1,4 @@
-// Which requests find room at a peer.
+// Tests which requests fit into the quota at a peer.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Announcer } from '#src/daemon/requests/announcer.js';
@@ -6,7 +6,7 @@ import type { OwnRequest } from '#src/daemon/requests/own-request.js';
 import { TestClock } from '../../support/daemons/clock.js';
 
 for (const client of [undefined, 'shop'])
-  test(`requests of ${client ?? 'the operator'} that wait for people leave room for those that need nobody`, () => {
+  test(`requests of ${client ?? 'the operator'} that wait for approvers leave capacity for requests that need none`, () => {
     const announcer = new Announcer({
       clock: new TestClock(),
       signal: new AbortController().signal,

@@ -1,4 +1,5 @@
-// Requests that wait for the same signers are signed in one session. Each keeps its approval, its records and its end.
+// Tests that requests for the same signers are signed in one session, while each keeps its own approval,
+// audit records and result.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -36,7 +37,7 @@ interface Asked {
   readonly signed: Promise<Signed>;
 }
 
-/** Sizes of the batches that `alice` begins from now on. */
+/** Returns a list that collects the size of each session group that the daemon begins from now on. */
 function sizesOf({ context }: TestDaemon): number[] {
   const sizes: number[] = [];
   const { post } = context;
@@ -50,14 +51,14 @@ function sizesOf({ context }: TestDaemon): number[] {
   return sizes;
 }
 
-/** Waits until so many requests of this party are approved by all. */
+/** Waits until `count` requests of this party are approved by all participants. */
 const areApproved = ({ daemon }: TestDaemon, count: number): Promise<boolean> =>
   until(
     () => daemon.initiator.list().filter(({ waitingFor }) => waitingFor.length === 0).length === count,
     'all approvals',
   );
 
-/** Has alice ask for so many signatures, and lets them begin when bob has approved all. */
+/** Submits `count` signing requests at alice, and holds them back until bob has approved all of them. */
 async function askTogether(alice: TestDaemon, sharing: Sharing, count: number): Promise<readonly Asked[]> {
   const { signal } = new AbortController();
   const lock = alice.context.locks.of(printId(sharing.keyId));
@@ -93,7 +94,7 @@ async function start(presignatures = 0): Promise<{
   return { daemons, sharing, alice: daemons.at('alice'), bob: daemons.at('bob') };
 }
 
-test('requests that wait are signed in one session, and each has its own records', async () => {
+test('waiting requests are signed in one session, and each has its own audit records', async () => {
   const { daemons, sharing, alice } = await start();
   const sizes = sizesOf(alice);
   const asked = await askTogether(alice, sharing, 10);
@@ -109,7 +110,7 @@ test('requests that wait are signed in one session, and each has its own records
   await assertAgreement(daemons);
 });
 
-test('ready presignatures serve requests while others are being made', async () => {
+test('requests use ready presignatures while further presignatures are being created', async () => {
   let isHeld = false;
   const { daemons, sharing } = await shared.make((_from, _to, bytes) => {
     const frame = decodeFrame(bytes);
@@ -129,12 +130,12 @@ test('ready presignatures serve requests while others are being made', async () 
   assert.ok(isMaking());
 });
 
-test('while a session signs, the next one makes its presignatures', async (context) => {
+test('while one session signs, the next one creates its presignatures', async (context) => {
   const { daemons, sharing } = await start();
   const { run } = sign;
   let presigned = 0;
   context.mock.method(sign, 'run', (given: RunContext, request: SignRequest) => {
-    // bob is not told.
+    // Only the initiator has this callback, so bob runs unchanged.
     if (given.presigned === undefined) return run.call(sign, given, request);
     const told: Pick<RunContext, 'presigned' | 'gate'> = {
       presigned: () => {
@@ -153,7 +154,7 @@ test('while a session signs, the next one makes its presignatures', async (conte
   for (const signed of [first, ask(daemons, 'alice', sharing)]) assertSigned(sharing, await signed);
 });
 
-test('requests that come while a session runs are signed in the next one', async (context) => {
+test('requests that arrive during a session are signed together in the next one', async (context) => {
   const { daemons, sharing, alice } = await start();
   const sizes = sizesOf(alice);
   const { run } = sign;
@@ -172,7 +173,7 @@ test('requests that come while a session runs are signed in the next one', async
   assert.deepEqual(sizes, [1, 4]);
 });
 
-test('as many are signed at once as have presignatures ready', async () => {
+test('a session signs as many requests as there are ready presignatures', async () => {
   const { daemons, sharing, alice } = await start(4);
   const { keyId } = sharing;
   const kind = { keyId, quorum: ['alice', 'bob'] };
@@ -191,7 +192,7 @@ test('as many are signed at once as have presignatures ready', async () => {
 
 test('the pool is not refilled while a request is about to be signed', async (context) => {
   const { daemons, sharing, alice } = await start(4);
-  // The links are up, which is also a moment to refill pools.
+  // Wait until the daemons are idle, because a new connection also triggers a refill.
   await settled();
   const { pool, locks } = alice.context;
   const lock = locks.of(printId(sharing.keyId));
@@ -200,7 +201,7 @@ test('the pool is not refilled while a request is about to be signed', async (co
   await areApproved(alice, 1);
   await settled();
   const turns = context.mock.method(pool, 'turnOf');
-  // It looks whether there is something to refill.
+  // This makes the daemon check whether a pool needs a refill.
   alice.daemon.linkUp('bob');
   assert.equal(turns.mock.callCount(), 0);
   lock.release('the test');
@@ -208,7 +209,7 @@ test('the pool is not refilled while a request is about to be signed', async (co
   await hasPresignatures(alice, { keyId: sharing.keyId, quorum: ['alice', 'bob'] }, 4);
 });
 
-test('a pool that has run dry is refilled while requests are signed', async (context) => {
+test('a pool that has run empty is refilled while requests are being signed', async (context) => {
   const { daemons, sharing, alice } = await start(64);
   const { run } = sign;
   const kind = { keyId: sharing.keyId, quorum: ['alice', 'bob'] };
@@ -218,7 +219,7 @@ test('a pool that has run dry is refilled while requests are signed', async (con
     return await run.apply(sign, given);
   });
   await settled();
-  // The first batch is held back until a request waits for it.
+  // Hold back the first batch of presignatures until a request is waiting for it.
   pool.want(kind);
   const turn = await pool.turnOf(kind).enter(new AbortController().signal);
   alice.daemon.linkUp('bob');
@@ -228,10 +229,10 @@ test('a pool that has run dry is refilled while requests are signed', async (con
   assertSigned(sharing, await signed);
 });
 
-test('a request that is not approved keeps no other from being signed', async (context) => {
+test('an unapproved request does not block other requests', async (context) => {
   const { daemons, sharing, alice } = await start();
   const { initiator } = alice.daemon;
-  // It stays new for ever, and its approval gets lost.
+  // Freeze the clock, so that the first request always counts as just created, and drop its approval.
   context.mock.method(alice.context.clock, 'millis', () => 0);
   context.mock.method(initiator.answers, 'answer', () => {}, { times: 1 });
   const user = new AbortController();
@@ -241,7 +242,7 @@ test('a request that is not approved keeps no other from being signed', async (c
   assert.equal((await failure(waiting)).code, 'INTERRUPTED');
 });
 
-test('a request that a signer does not take part in any more fails alone', async (context) => {
+test('if a signer refuses one request of a session group, only that request fails', async (context) => {
   const { daemons, sharing, alice, bob } = await start();
   const sizes = sizesOf(alice);
   let refused = '';
@@ -263,7 +264,7 @@ test('a request that a signer does not take part in any more fails alone', async
   await assertAgreement(daemons);
 });
 
-test('a request whose user gives up before shares leave is not signed, and the others are', async (context) => {
+test('a request that is cancelled before partial signatures are released is not signed, but the others are', async (context) => {
   const { daemons, sharing, alice } = await start();
   const { run } = sign;
   let begun = () => {};
@@ -283,7 +284,7 @@ test('a request whose user gives up before shares leave is not signed, and the o
   await assertAgreement(daemons);
 });
 
-test('`begin` leaves before the session is prepared, and a user may give up in between', async (context) => {
+test('`begin` is sent before the session is prepared, and a caller can cancel in between', async (context) => {
   const { daemons, sharing, alice } = await start();
   const { post, running } = alice.context;
   const begun = new Promise<void>((resolve) => {
@@ -302,7 +303,7 @@ test('`begin` leaves before the session is prepared, and a user may give up in b
   await assertAgreement(daemons);
 });
 
-test('a user who gives up once shares have left takes no signature from the others', async (context) => {
+test('a cancellation after partial signatures are released does not stop the session', async (context) => {
   const { daemons, sharing, alice } = await start();
   const { run } = sign;
   const gone: Asked[] = [];
@@ -321,7 +322,7 @@ test('a user who gives up once shares have left takes no signature from the othe
   await assertAgreement(daemons);
 });
 
-test('a session serves no requests that differ in their receivers, none twice, and no more than 64 signatures', async () => {
+test('refuses a session group with different receivers, a duplicate request, or more than 64 signatures', async () => {
   const { daemons, sharing, bob } = await start();
   const alice = daemons.at('alice');
   const contents = [

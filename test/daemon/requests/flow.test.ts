@@ -1,5 +1,5 @@
-// Daemons with more to do than they have room for at a time. Who asks, and when, is what is tested here: the protocol is
-// replaced by a stand-in that tells the audit log the same.
+// Tests daemons that get more requests than they can run at once. Only the scheduling is tested, so the
+// signing protocol is replaced by a stub that causes the same audit records.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -20,7 +20,7 @@ after(() => shared[Symbol.dispose]());
 
 const IN_A_ROW = either(300, 1000);
 
-test(`300 requests at once, and ${IN_A_ROW} one after the other, are all signed`, async (context) => {
+test(`signs 300 concurrent requests, and then ${IN_A_ROW} sequential ones`, async (context) => {
   const { daemons, sharing } = await shared.make();
   context.mock.method(sign, 'run', async (run: RunContext, request: SignRequest) => {
     await run.gate(shareFacts(sharing, request));

@@ -1,4 +1,5 @@
-// Every operation passes one gate. Before it, a request can be stopped or go back to waiting; after it, the party finishes.
+// Tests the gate, which every operation must pass. Before the gate, a request can be stopped or sent back to
+// waiting. After the gate, the party completes it.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -47,7 +48,7 @@ function contentOf(name: keyof typeof ORDERS, { context }: TestDaemon): Request 
 const stateOf = ({ keystore }: TestDaemon): unknown =>
   keystore.list().map(({ terms, sharings }) => [terms, sharings.length]);
 
-/** Calls `act` just after the record of the gate. */
+/** Calls `act` just after the gate has written its audit record. */
 const afterGate = (daemon: TestDaemon, act: () => void): void =>
   atCounting(daemon, (count) => {
     queueMicrotask(act);
@@ -55,7 +56,7 @@ const afterGate = (daemon: TestDaemon, act: () => void): void =>
   });
 
 for (const name of NAMES) {
-  test(`${name}: a suspension during the session stops it at the gate, and a cancellation then leaves no trace`, async () => {
+  test(`${name}: a suspension during the session stops it at the gate, and cancelling it then changes nothing`, async () => {
     const { daemons, alice, bob } = await start();
     const before = stateOf(alice);
     atSessionStart(alice, () => alice.context.statements.prohibitions.suspend('ann', true));
@@ -72,7 +73,7 @@ for (const name of NAMES) {
     await assertAgreement(daemons);
   });
 
-  test(`${name}: after the gate it is too late to cancel or reject, and the record names rule and approvers`, async () => {
+  test(`${name}: it is too late to cancel or reject after the gate, whose record names the rule and approvers`, async () => {
     const { daemons, alice, bob } = await start();
     const own = alice.daemon.open(await alice.daemon.read(contentOf(name, alice)), nobody());
     const { id } = own.request;
@@ -96,7 +97,7 @@ for (const name of NAMES) {
   });
 }
 
-test('an operation that is cut off after the gate ends with an unknown outcome', async () => {
+test('an operation that is interrupted after the gate ends with an unknown outcome', async () => {
   const { daemons, alice, bob } = await start();
   const caller = new AbortController();
   afterGate(alice, () => caller.abort());
@@ -107,7 +108,7 @@ test('an operation that is cut off after the gate ends with an unknown outcome',
   await assertAgreement(daemons);
 });
 
-test('a signing whose approvals lapse at the gate of a peer waits, and is signed with new ones', async () => {
+test("a signing request that loses its approvals at a peer's gate waits, and is signed with new approvals", async () => {
   const { daemons, sharing, alice, bob } = await start();
   atSessionStart(bob, () => bob.context.statements.prohibitions.suspend('ann', true));
   const signed = ask(daemons, 'alice', sharing);
@@ -121,7 +122,7 @@ test('a signing whose approvals lapse at the gate of a peer waits, and is signed
   await assertAgreement(daemons);
 });
 
-test('the audit log itself refuses a signing after a rejection', async () => {
+test('the audit log itself refuses a `signing` record after a rejection', async () => {
   const { bob } = await start();
   const id = '11'.repeat(32);
   bob.audit.append({ event: 'requested', id, from: 'alice', operation: 'sign' });
@@ -131,7 +132,7 @@ test('the audit log itself refuses a signing after a rejection', async () => {
   assert.throws(() => bob.audit.append({ event: 'signing', ...signing }), /signing after a rejection/);
 });
 
-test('an operation that skips its gate has no result', async () => {
+test('an operation that skips its gate fails', async () => {
   await assert.rejects(
     gated('nowhere', async () => 'result')({ gate: async () => {} }, {}),
     /did not pass the gate/,

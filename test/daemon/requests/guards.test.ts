@@ -1,4 +1,5 @@
-// Messages and stops that come at a bad moment end no daemon, leave no request open, and have nothing signed.
+// Tests that badly timed messages and shutdowns never crash a daemon, leave a request open, or cause an
+// unwanted signature.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -51,7 +52,7 @@ const bytesOf = (content: Request): Uint8Array => fromHex(idOf(content))!;
 const isApprovedAt = ({ self, daemon }: TestDaemon): Promise<boolean> =>
   until(() => daemon.participant.list()[0]?.isApproved, `the approval of ${self}`);
 
-test('a share that a peer claims to have given for a refresh ends no daemon', async () => {
+test("ignores a peer's claim to have released a partial signature for a refresh", async () => {
   const { daemons, sharing } = await shared.make();
   const alice = await daemons.start('alice');
   const content = refreshContent(sharing);
@@ -66,7 +67,7 @@ for (const [end, state] of [
   ['done', 'undecided'],
   ['cancelled', 'cancelled'],
 ] as const)
-  test(`a holder that comes back late still ends a resumed request that is ${end} there`, async () => {
+  test(`a holder that reconnects late still ends a resumed request that it knows as ${end}`, async () => {
     const { daemons, sharing } = await shared.make();
     const content = signContent(sharing, ANY);
     await send('alice', await daemons.start('bob', { approval: undecided }), 'request', { content });
@@ -86,7 +87,7 @@ for (const [end, state] of [
     assert.equal(own.state, state);
   });
 
-test('a request that is ending cannot be made to last', async () => {
+test('a request that is already ending cannot become durable', async () => {
   const { daemons, sharing } = await shared.make();
   const bob = await daemons.start('bob');
   const content = signContent(sharing);
@@ -101,7 +102,7 @@ test('a request that is ending cannot be made to last', async () => {
   assert.deepEqual([bob.daemon.participant.list(), bob.audit.unfinished().size], [[], 0]);
 });
 
-test('the operator takes an approval back after a restart, while the initiator is away', async () => {
+test('the operator can withdraw an approval after a restart, while the initiator is disconnected', async () => {
   const { daemons, sharing } = await shared.make();
   const content = signContent(sharing);
   const first = await daemons.start('bob', { approval: byOperator });
@@ -114,7 +115,7 @@ test('the operator takes an approval back after a restart, while the initiator i
   assert.deepEqual([error.code, recordsOf(daemons, 'bob', 'signing')], ['REJECTED', []]);
 });
 
-test('a longer proposal frees no more room than its request has taken', async () => {
+test('a request frees only the quota that it took, even if a later proposal is longer', async () => {
   const { daemons, sharing } = await shared.make();
   const requests = new PeerRequests((await daemons.start('bob')).context);
   const sized = (bytes: number) => ({ ...describeRequest('alice', signContent(sharing)), bytes });
@@ -124,7 +125,7 @@ test('a longer proposal frees no more room than its request has taken', async ()
   assert.equal(requests.add(sized(MAX_OPEN_BYTES + 1), false), undefined);
 });
 
-test('an approval does not count once its party has got another proposal', async () => {
+test('an approval does not count after its party has received another proposal', async () => {
   const { daemons, sharing } = await four.make();
   const clock = new TestClock();
   let approveSecond = (): void => {};
@@ -147,7 +148,7 @@ test('an approval does not count once its party has got another proposal', async
   clock.pass(15_000);
   await daemons.start('charlie');
   await until(() => own.quorumTracker.approvals.has('charlie'), 'the approval of charlie');
-  // An answer to the first proposal may still be on its way.
+  // An answer to the first proposal may still be in transit.
   const late = { id: own.id, approved: true, reason: '', quorum: content.quorum };
   for (const isLate of [false, true]) {
     if (isLate) await send('bob', daemons.at('alice'), 'answer', late);
@@ -159,7 +160,7 @@ test('an approval does not count once its party has got another proposal', async
   assert.deepEqual(own.peers, ['bob', 'dave']);
 });
 
-test('a lasting request that needs its key alone outlives the stop of a peer', async () => {
+test('a durable request that needs exclusive use of its key survives the shutdown of a peer', async () => {
   const { daemons, sharing } = await shared.make();
   const [{ daemon }, bob] = [await daemons.start('alice'), await daemons.start('bob')];
   const own = daemon.open(await daemon.read(refreshContent(sharing)), { ...nobody(), lasts: true });
@@ -174,7 +175,7 @@ test('a lasting request that needs its key alone outlives the stop of a peer', a
   assert.equal((await outcome).sharing?.epoch, 1);
 });
 
-test('no attempt begins at a request that is cancelled just after its last approval', async () => {
+test('no attempt begins for a request that is cancelled just after its last approval', async () => {
   const { daemons, sharing } = await shared.make();
   const alice = await daemons.start('alice');
   await daemons.start('bob', { approval: undecided });
@@ -191,7 +192,7 @@ test('no attempt begins at a request that is cancelled just after its last appro
   }
 });
 
-test('a peer with a passkey cannot fill the log with approvals that expire at once', async () => {
+test('a peer with a passkey cannot fill the audit log with approvals that expire immediately', async () => {
   const { daemons, sharing } = await shared.make();
   const clock = new TestClock();
   const bob = await daemons.start('bob', { policy: policyWith(TWO_PEOPLE), clock });

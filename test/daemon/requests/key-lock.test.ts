@@ -1,4 +1,4 @@
-// Who may use a key at the same time.
+// Tests which operations may use a key at the same time.
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { systemClock } from '#src/core/clock.js';
@@ -8,7 +8,7 @@ import { TestClock } from '../../support/daemons/clock.js';
 const never = new AbortController().signal;
 const options = { self: 'alice', clock: systemClock, maxMillis: 180_000 };
 
-/** Whether `promise` has settled once everything that could happen has. */
+/** Whether `promise` has settled after all pending callbacks have run. */
 async function isSettled(promise: Promise<unknown>): Promise<boolean> {
   let settled = false;
   const note = () => {
@@ -19,14 +19,14 @@ async function isSettled(promise: Promise<unknown>): Promise<boolean> {
   return settled;
 }
 
-test('operations share a key', async () => {
+test('several operations can share a key', async () => {
   const lock = new KeyLock(options);
   using _one = await lock.share(never);
   using _other = await lock.share(never);
   using _peers = lock.join();
 });
 
-test('while a key is reserved, this party starts nothing on it, and still joins what peers have started', async () => {
+test('while a key is reserved, this party starts no operation on it, but still joins those of peers', async () => {
   const lock = new KeyLock(options);
   const running = await lock.share(never);
   const reserved = lock.reserve('r', 'alice', never);
@@ -59,7 +59,7 @@ test('a key is reserved for one request at a time', async () => {
   await lock.reserve('s', 'alice', never);
 });
 
-test('a request that has lost its reservation does not get the key, and the next in line keeps others out', async () => {
+test('the exclusive lock needs a reservation, and blocks new operations while it waits', async () => {
   const lock = new KeyLock(options);
   await lock.reserve('r', 'alice', never);
   lock.release('r');
@@ -73,7 +73,7 @@ test('a request that has lost its reservation does not get the key, and the next
   lock.join();
 });
 
-test('waiting ends with its signal', async () => {
+test('waiting for the lock stops when the signal is aborted', async () => {
   const lock = new KeyLock(options);
   await lock.reserve('r', 'alice', never);
   using _running = lock.join();
@@ -84,7 +84,7 @@ test('waiting ends with its signal', async () => {
   await assert.rejects(lock.share(ends.signal), /over/);
 });
 
-test('every key has its own lock, and those that are reserved are listed', async () => {
+test('every key has its own lock, and reserved keys are listed', async () => {
   const locks = new KeyLocks(options);
   assert.equal(locks.of('a'), locks.of('a'));
   assert.notEqual(locks.of('a'), locks.of(undefined));
@@ -99,7 +99,7 @@ test('every key has its own lock, and those that are reserved are listed', async
   );
 });
 
-describe('the time of a peer on a key', () => {
+describe("a peer's time budget on a key", () => {
   const minute = 60_000;
 
   function limited() {
@@ -107,7 +107,7 @@ describe('the time of a peer on a key', () => {
     return { clock, lock: new KeyLock({ self: 'alice', clock, maxMillis: 3 * minute }) };
   }
 
-  test('is the same for all its requests, and comes back in an hour', async () => {
+  test('is shared by all its requests, and refills within an hour', async () => {
     const { clock, lock } = limited();
     for (const id of ['q', 'r', 's']) {
       await lock.reserve(id, 'dave', never);
@@ -127,7 +127,7 @@ describe('the time of a peer on a key', () => {
     await lock.reserve('u', 'dave', never);
   });
 
-  test('does not run while its operations succeed fast, and never for this party itself', async () => {
+  test('is not charged for operations that succeed quickly, and never applies to this party itself', async () => {
     const { clock, lock } = limited();
     for (let i = 0; i < 100; i += 1) {
       await lock.reserve('r', 'dave', never);

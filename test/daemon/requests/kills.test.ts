@@ -1,4 +1,6 @@
-/** A lasting signing ends with exactly one signature, at whichever frame a signer is killed. */
+/**
+ * Tests that a durable signing request produces exactly one signature, at whichever frame a signer is killed.
+ */
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -16,7 +18,10 @@ import { count, either } from '../../support/torture.js';
 
 const PARTIES = ['alice', 'bob', 'charlie'];
 
-/** The short form kills only where shares are stored. */
+/**
+ * Whether to kill a signer at this frame. A short test run kills only in the phase in which partial
+ * signatures are stored.
+ */
 const isStep = (sent: Sent): boolean =>
   sent.frame.kind === 'round'
     ? either(['sign', 'schnorr'].includes(sent.frame.step), true)
@@ -24,7 +29,7 @@ const isStep = (sent: Sent): boolean =>
 
 const placeOf = (sent: Sent): string => `${nameOf(sent)} from ${sent.from} to ${sent.to}`;
 
-/** Pays once, with a kill of `victim` at the frame `place`. */
+/** Makes one payment, and kills `victim` at the frame that `place` describes. */
 async function payThroughKill(payments: Payments, receiver: string, victim: PartyName, place: string) {
   const before = payments.sums();
   payments.sent = [];
@@ -37,7 +42,8 @@ async function payThroughKill(payments: Payments, receiver: string, victim: Part
   await payments.rest();
   const { quorum, receivers } = payment.content;
   const have = payments.assertOneSignature(payment);
-  // Where the initiator has the signature, it does not wait for the other receivers.
+  // An initiator that has the signature does not wait for the other receivers, so a killed receiver may lack
+  // it.
   const mayLack = receiver === 'all' && victim !== 'alice';
   assert.deepEqual(mayLack ? have.slice(0, 1) : have, mayLack ? ['alice'] : receivers);
   for (const [i, self] of payments.daemons.homes.parties.entries()) {
@@ -49,7 +55,7 @@ async function payThroughKill(payments: Payments, receiver: string, victim: Part
   for (const sent of payments.sent) if (nameOf(sent) === SHARE) assert.ok(receivers.includes(sent.to));
 }
 
-/** The curve, so many signers of so many parties, and the receiver. */
+/** The curve, the number of signers, the number of parties, and the receiver. */
 type Case = readonly [CoinCurve, number, number, string];
 
 const CASES = either<readonly Case[]>(
@@ -70,10 +76,10 @@ const CASES = either<readonly Case[]>(
 );
 
 for (const [curve, signers, parties, receiver] of CASES)
-  test(`${curve}, ${signers} of ${parties}, for ${receiver}: one signature, one share of each signer, counted once`, async (context) => {
+  test(`${curve}, ${signers} of ${parties}, for ${receiver}: signs and counts once, with one partial signature per signer`, async (context) => {
     using key = new PaymentsWithKey(PARTIES.slice(0, parties), signers, curve);
     using payments = await key.make();
-    // The first payment makes the set-up.
+    // The first payment creates the pairwise setup.
     await payments.end(await payments.pay(receiver));
     await payments.rest();
     payments.sent = [];

@@ -1,4 +1,5 @@
-// Lasting requests outlive their callers and their daemon, and each crash between journal and audit log heals at the next start.
+// Tests that durable requests survive their callers and restarts of the daemon, and that a crash between the
+// writes to the journal and the audit log is repaired at the next start.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { generateKeyPairSync } from 'node:crypto';
@@ -24,7 +25,7 @@ const DAY = 86_400_000;
 
 const lastEvent = (pair: LastingPair, id: string): string | undefined => pair.records(id).at(-1)?.event;
 
-test('a lasting request goes on after a restart under its id, and its result is kept for keepResults', async () => {
+test('a durable request continues under its id after a restart, and its result is kept for keepResults', async () => {
   const pair = await LastingPair.of(shared);
   const caller = new AbortController();
   const { id } = await pair.ask(orderOf('pay', { detach: true, note: 'invoice 17' }), 'sign', caller.signal);
@@ -45,7 +46,7 @@ test('a lasting request goes on after a restart under its id, and its result is 
   await assertAgreement(pair.daemons);
 });
 
-test('a detached request holds neither its order nor its caller', async () => {
+test('a detached request keeps no reference to its API call or its caller', async () => {
   const pair = await LastingPair.of(shared);
   const detach = async (): Promise<WeakRef<object>[]> => {
     const order = { do: 'sign', ...orderOf('pay', { detach: true, timeout: 60_000 }) };
@@ -58,7 +59,7 @@ test('a detached request holds neither its order nor its caller', async () => {
   assert.equal(await countHeld(given), 0);
 });
 
-test('approvals of people count after a restart', async () => {
+test('passkey approvals still count after a restart', async () => {
   const policy = policyWith(TWO_PEOPLE);
   const pair = await LastingPair.of(shared, { policy });
   pair.daemons.kill('bob');
@@ -71,7 +72,7 @@ test('approvals of people count after a restart', async () => {
   assert.equal((await pair.endOf(id)).state, 'done');
 });
 
-test('neither the id nor the result is given out before the journal on the disk has it', async (context) => {
+test('neither the id nor the result is returned before the journal has it on disk', async (context) => {
   const pair = await LastingPair.of(shared);
   const { journal } = pair.alice;
   const sync = journal.syncInBackground.bind(journal);
@@ -79,7 +80,7 @@ test('neither the id nor the result is given out before the journal on the disk 
   context.mock.method(journal, 'syncInBackground', () =>
     sync()?.then(() => new Promise<void>((resolve) => (release = resolve))),
   );
-  /** Resolves as `answer` does, which must wait for the next sync of the journal. */
+  /** Asserts that `answer` does not resolve before the next sync of the journal, and returns its value. */
   const afterSync = async <T>(answer: Promise<T>): Promise<T> => {
     let isGiven = false;
     void answer.then(() => (isGiven = true));
@@ -103,7 +104,7 @@ test('neither the id nor the result is given out before the journal on the disk 
   await until(() => release!() ?? isGiven, 'the result');
 });
 
-test("the caller's timeout ends a lasting request, also after a restart", async () => {
+test("the caller's timeout ends a durable request, even after a restart", async () => {
   const pair = await LastingPair.of(shared);
   const soon = await pair.detach(orderOf('1', { timeout: 1 }));
   const [over, later] = [
@@ -124,7 +125,7 @@ test("the caller's timeout ends a lasting request, also after a restart", async 
   await assertAgreement(pair.daemons);
 });
 
-test('a refresh is backed up where its caller has said, and a client gets its key, after a restart', async () => {
+test("after a restart, a refresh uses the caller's backup destination, and a client gets access to its new key", async () => {
   const pair = await LastingPair.of(shared);
   const folder = pair.daemons.homes.folderOf('alice');
   const { publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
@@ -144,7 +145,7 @@ test('a refresh is backed up where its caller has said, and a client gets its ke
   assert.ok(pair.sessionOf(maker).key('made'));
 });
 
-test('a request that cannot be read again fails, and says why', async () => {
+test('a request that is not valid any more after a restart fails with the reason', async () => {
   const pair = await LastingPair.of(shared);
   const id = await pair.detach(orderOf('pay'));
   const { keystore } = pair.alice;
@@ -158,7 +159,7 @@ test('a request that cannot be read again fails, and says why', async () => {
   await hasRequests(pair.bob, 0);
 });
 
-test('a request that the journal has and the log lacks goes on', async () => {
+test('a request that is in the journal but not in the audit log continues', async () => {
   const pair = await LastingPair.of(shared);
   const id = await pair.detach(orderOf('pay'));
   await pair.restart(() => pair.cutLog('requested'));
@@ -167,7 +168,7 @@ test('a request that the journal has and the log lacks goes on', async () => {
   await assertAgreement(pair.daemons);
 });
 
-test('an end that the journal has and the log lacks is recorded', async () => {
+test('a final state that is in the journal but not in the audit log is recorded at startup', async () => {
   const pair = await LastingPair.of(shared);
   const [withdrawn, signed] = [await pair.detach(orderOf('1')), await pair.detach(orderOf('2'))];
   await pair.run('cancel', { id: withdrawn }, nobody());
@@ -184,13 +185,13 @@ test('an end that the journal has and the log lacks is recorded', async () => {
   await pair.restart(() => pair.cutLog('done'));
   assert.deepEqual([signatures(), recorded.length], [recorded, 1]);
   await assertAgreement(pair.daemons);
-  // A log that lacks the signing, too, cannot take the signature.
+  // If the audit log also lacks the `signing` record, it cannot accept the signature.
   await pair.restart(() => pair.cutLog('signing'));
   assert.equal(lastEvent(pair, signed), 'undecided');
   assert.deepEqual(await pair.stateOf(signed), done);
 });
 
-test('a request that has ended in the log is not made again from an old journal', async (context) => {
+test('a request that has ended in the audit log is not resumed from an old journal', async (context) => {
   const pair = await LastingPair.of(shared);
   const [withdrawn, signed] = [await pair.detach(orderOf('1')), await pair.detach(orderOf('2'))];
   const setBack = pair.copyJournal();
@@ -207,7 +208,7 @@ test('a request that has ended in the log is not made again from an old journal'
   assert.deepEqual([pair.made, mock.callCount(), pair.alice.faults], [2, 0, []]);
 });
 
-test('a request that lasts in the log and is missing in the journal ends at all parties', async () => {
+test('a request that is durable in the audit log but missing from the journal ends at all parties', async () => {
   const pair = await LastingPair.of(shared);
   const setBack = pair.copyJournal();
   const id = await pair.detach(orderOf('pay'));
@@ -218,7 +219,7 @@ test('a request that lasts in the log and is missing in the journal ends at all 
   await until(() => pair.bob.audit.unfinished().size === 0, 'the end in the log of bob');
 });
 
-test('listeners hear of each end, and again at a start if a crash may have kept it from them', async () => {
+test('listeners are notified of each result, and again at startup if a crash may have prevented that', async () => {
   const pair = await LastingPair.of(shared);
   const [first, second] = [await pair.detach(orderOf('1')), await pair.detach(orderOf('2'))];
   const { daemon, context } = pair.alice;
@@ -240,7 +241,7 @@ test('listeners hear of each end, and again at a start if a crash may have kept 
   assert.deepEqual(heard, [`${first} cancelled`, `${second} cancelled`, `${second} cancelled again`]);
 });
 
-test('the requests of a removed client end, also those of an earlier daemon, and after a crash', async () => {
+test('the requests of a removed client are cancelled, even after a restart or a crash', async () => {
   const pair = await LastingPair.of(shared);
   const ids: string[] = [];
   for (const name of ['now', 'crashed', 'stays'])
@@ -248,7 +249,7 @@ test('the requests of a removed client end, also those of an earlier daemon, and
   await pair.restart();
   pair.alice.clients.remove('now');
   assert.equal((await pair.endOf(ids[0]!)).error?.code, 'FORBIDDEN');
-  // The daemon does not hear of this removal.
+  // Remove the client without notifying the daemon.
   new Clients(pair.alice.keystore).remove('crashed');
   await pair.restart();
   const states = await Promise.all(ids.map(async (id) => (await pair.stateOf(id)).state));
@@ -257,7 +258,7 @@ test('the requests of a removed client end, also those of an earlier daemon, and
   await hasRequests(pair.bob, 1);
 });
 
-test('while a daemon resumes, a repetition joins, a cancellation holds, and new requests are served', async (context) => {
+test('while requests are being resumed, repeated calls, cancellations and new requests all work', async (context) => {
   const pair = await LastingPair.of(shared);
   const orders = ['1', '2', '3'].map((each) => orderOf(each, { idempotencyKey: each }));
   const ids: string[] = [];
@@ -286,7 +287,7 @@ test('while a daemon resumes, a repetition joins, a cancellation holds, and new 
   assert.equal(pair.made, 4);
 });
 
-test('each owner may store as much as stays free, and room comes back when ends expire', () => {
+test('each owner may store as much as remains free, and quota is freed when results expire', () => {
   let now = 1_000;
   for (const [open, most] of [
     [{ count: 8, bytes: 1_000 }, 4],
@@ -327,10 +328,10 @@ test('each owner may store as much as stays free, and room comes back when ends 
   }
 });
 
-test('a shorter keepResults frees room at once, also of results of 0.3, and forgets nothing while the time is in doubt', () => {
+test('a shorter keepResults frees quota at once, also for 0.3 results, but drops nothing until the time is confirmed', () => {
   const now = 10 * DAY;
   let [keepMillis, certain] = [7 * DAY, 0];
-  // All began four days ago. Version 0.3 wrote no last field.
+  // All requests began four days ago. Entries from version 0.3 lack the last field, which is the end time.
   const labels = [
     `old  ${6 * DAY}   done 1 ${13 * DAY}`,
     `slow  ${6 * DAY + 1}   done 1 ${17 * DAY}`,

@@ -1,4 +1,5 @@
-// A request has one id, whichever parties carry it out. What waits for people stands at every holder.
+// Tests that a request keeps one id whichever parties execute it, and that a request which waits for
+// approvers is shown at every holder.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -34,7 +35,8 @@ const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
 const four = new DaemonsWithKey(['alice', 'bob', 'charlie', 'dave'], 3);
 after(async () => {
   for (const each of [shared, four]) {
-    // A run of one test may end before the other key is made.
+    // Wait for the key before disposing it. If only one test runs, it may finish before the other key has
+    // been created.
     await each.make();
     each[Symbol.dispose]();
   }
@@ -53,7 +55,7 @@ const signers = (daemons: Daemons): unknown => read(daemons, 'alice', 'signing')
 
 const three = (daemons: Daemons) => [daemons.at('alice'), daemons.at('bob'), daemons.at('charlie')] as const;
 
-test('the id binds every field but a proposed quorum', async () => {
+test('the id depends on every field except a proposed quorum', async () => {
   const { sharing } = await shared.make();
   const content = signContent(sharing, { ...ANY, note: 'rent' });
   const idOf = (more: Partial<SignRequest>, from = 'alice', base = content): string =>
@@ -80,7 +82,7 @@ test('the id binds every field but a proposed quorum', async () => {
 });
 
 for (const more of [ANY, {}])
-  test(`three consoles can be met with a key of 2 of 3, ${'receiver' in more ? 'whoever signs' : 'and a named quorum'}`, async () => {
+  test(`a rule can require three consoles for a 2-of-3 key, ${'receiver' in more ? 'whoever signs' : 'and a named quorum'}`, async () => {
     const { daemons, sharing } = await shared.make();
     await daemons.startAll({ policy: policyWith({ ...TWO_PEOPLE, approvals: 3, consoles: 3 }) });
     const [alice, bob, charlie] = three(daemons);
@@ -98,7 +100,7 @@ for (const more of [ANY, {}])
     await assertAgreement(daemons);
   });
 
-test('approvals of people hold for another quorum, and the caller is told who signs', async () => {
+test('passkey approvals stay valid for another quorum, and the caller is notified of who signs', async () => {
   const { daemons, sharing } = await shared.make();
   await daemons.startAll({ policy });
   const [alice, bob, charlie] = three(daemons);
@@ -122,7 +124,7 @@ test('approvals of people hold for another quorum, and the caller is told who si
   await assertAgreement(daemons);
 });
 
-test('a party that stays silent keeps no other quorum from what people have approved', async () => {
+test('a silent party does not keep another quorum from signing an approved request', async () => {
   const { daemons, sharing } = await shared.make();
   await daemons.start('bob', { approval: undecided });
   const [alice, charlie] = [
@@ -139,7 +141,7 @@ test('a party that stays silent keeps no other quorum from what people have appr
   );
 });
 
-test('no spare is asked for a request that does not wait for people', async () => {
+test('a request that needs no approvers is sent only to the proposed quorum', async () => {
   const { daemons, sharing } = await shared.make();
   const alice = await daemons.start('alice', {
     policy: policyWith({ name: 'free', operation: 'sign', approvals: 0 }),
@@ -154,7 +156,7 @@ test('no spare is asked for a request that does not wait for people', async () =
   await asked;
 });
 
-test('a holder outside a named quorum shows the request, and asks no operator', async () => {
+test('a holder outside a named quorum shows the request, but does not ask its operator', async () => {
   const { daemons, sharing } = await shared.make();
   const [alice, bob] = [await daemons.start('alice', { policy }), await daemons.start('bob', { policy })];
   const charlie = await daemons.start('charlie', { approval: () => assert.fail('the operator was asked') });
@@ -192,7 +194,7 @@ test('every quorum contains the receiver', async () => {
   assert.deepEqual(recordsOf(daemons, 'bob', 'requested'), []);
 });
 
-test('an operator is asked again for another quorum, and a proposal does not change while it waits', async () => {
+test('an operator is asked again for another quorum, but only after deciding on the current proposal', async () => {
   const { daemons, sharing } = await four.make();
   const shown: ApprovalRequest[] = [];
   let approve = (): void => {};
@@ -268,7 +270,7 @@ for (const [what, settings, more, parties] of [
     assert.deepEqual([code, began.callCount(), bob.faults], ['DISAGREEMENT', 0, []]);
   });
 
-test('the word of an initiator does not make a signer unneeded', async () => {
+test("a signer does not believe an initiator's claim that the request was done without it", async () => {
   const { daemons, sharing } = await shared.make();
   const bob = await daemons.start('bob');
   const content = signContent(sharing);
@@ -280,7 +282,7 @@ test('the word of an initiator does not make a signer unneeded', async () => {
 });
 
 for (const how of ['has another approval policy', 'stays silent'])
-  test(`one party that ${how} cannot veto a change that more than half want`, async () => {
+  test(`one party that ${how} cannot veto a policy change that a majority wants`, async () => {
     const { daemons } = await shared.make();
     const first = policyWith({ ...TWO_PEOPLE, operation: 'approvals', kind: undefined });
     const [alice, bob] = [

@@ -1,5 +1,5 @@
-// Daemons that lose each other during an operation, are stopped, run out of time, or cannot write their logs: each request
-// ends, none is signed twice, and afterwards the key is free.
+// Tests daemons that lose their connection during an operation, are stopped, time out, or cannot write their
+// logs. Each request must end, none may be signed twice, and the key must be unlocked afterwards.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
@@ -47,7 +47,7 @@ after(() => {
 const never = new AbortController().signal;
 const gone = () => new MpcError('INTERRUPTED', 'interrupted');
 
-/** Whether `bytes` are a message in which a signer gives out its shares. */
+/** Whether `bytes` are a message in which a signer sends its partial signatures. */
 function isOfShares(bytes: Uint8Array): boolean {
   const frame = decodeFrame(bytes);
   return frame.kind === 'round' && frame.round === 'partial signature';
@@ -64,7 +64,10 @@ function controlIn(bytes: Uint8Array): ControlMessage | undefined {
   return frame.kind === 'control' ? decodeControl(frame.subject, frame.body) : undefined;
 }
 
-/** A link from one party to another that loses such frames, until it is mended. */
+/**
+ * Creates a faulty connection that drops the frames from `from` to `to` that match `isLost`, until `isMended`
+ * is set.
+ */
 function lossy(from: PartyName, to: PartyName, isLost: (bytes: Uint8Array) => boolean) {
   const link: { isMended: boolean; hasLost: boolean; readonly intercept: Intercept } = {
     isMended: false,
@@ -86,7 +89,7 @@ async function eraseSetups(daemons: Daemons, { keyId }: Sharing, parties: readon
   }
 }
 
-/** Nothing is left of any request, and all daemons work. */
+/** Asserts that no request is left open, that no daemon has failed, and that the audit logs agree. */
 async function assertAtRest(daemons: Daemons): Promise<void> {
   const all = PARTIES.map((self) => daemons.at(self));
   const isAtRest = ({ daemon, context, audit }: TestDaemon): boolean =>
@@ -100,7 +103,7 @@ async function assertAtRest(daemons: Daemons): Promise<void> {
   await assertAgreement(daemons);
 }
 
-describe('a signature whose share has been given out', () => {
+describe('a signature whose partial signature has been released', () => {
   for (const [what, happens] of [
     ['is not repeated by a signer that restarts', (daemons: Daemons) => daemons.restart('bob')],
     ['is not repeated after an outage', (daemons: Daemons) => daemons.separate('bob', 'alice')],
@@ -111,7 +114,8 @@ describe('a signature whose share has been given out', () => {
       await daemons.startAll();
       const asked = failure(ask(daemons, 'alice', sharing));
       const hasShared = (self: string) => recordsOf(daemons, self, 'signing').length > 0;
-      // The record comes before the share, so the record alone does not show that the share has left.
+      // The audit record is written before the partial signature is sent. So also wait until the message has
+      // been dropped.
       await until(() => link.hasLost && ['alice', 'bob'].every(hasShared), 'both shares to be given out');
       link.isMended = true;
       await happens(daemons);
@@ -124,7 +128,7 @@ describe('a signature whose share has been given out', () => {
       await assertAtRest(daemons);
     });
 
-  test('is undecided, and has not failed, when the time-out of its caller passes then', async () => {
+  test('has an unknown outcome, and has not failed, if its caller then times out', async () => {
     const isAnswer = (bytes: Uint8Array): boolean => {
       const frame = decodeFrame(bytes);
       return frame.kind === 'round' && frame.step === 'sign' && frame.round === 'answer';
@@ -143,7 +147,7 @@ describe('a signature whose share has been given out', () => {
     await assertAtRest(daemons);
   });
 
-  test('does not exist if it cannot be recorded: the share stays here, and the daemon ends', async () => {
+  test('requires an audit record: if that fails, nothing is sent and the daemon exits', async () => {
     const sent: PartyName[] = [];
     const { daemons, sharing } = await shared.make((from, _to, bytes) => {
       if (isOfShares(bytes)) sent.push(from);
@@ -173,7 +177,7 @@ describe('a signature whose share has been given out', () => {
 });
 
 describe('a refresh', () => {
-  test('whose end only some have seen leaves a usable key', async () => {
+  test('that only some parties see finish leaves a usable key', async () => {
     const link = lossy('charlie', 'alice', isConfirmation);
     const { daemons, sharing } = await shared.make(link.intercept);
     await daemons.startAll();
@@ -187,7 +191,7 @@ describe('a refresh', () => {
     await assertAtRest(daemons);
   });
 
-  test('that is done for its initiator and then fails here is over here, too', async () => {
+  test('that is done at its initiator and then fails at a participant also ends at that participant', async () => {
     const link = lossy('charlie', 'bob', isConfirmation);
     const { daemons, sharing } = await shared.make(link.intercept);
     await daemons.startAll();
@@ -216,7 +220,7 @@ describe('a refresh', () => {
     await assertAtRest(daemons);
   });
 
-  test('that waits for the key does not block a peer that was lost and has to approve it again', async () => {
+  test('that is waiting for the key does not reserve it until a restarted peer has approved again', async () => {
     const { daemons, sharing } = await shared.make();
     await daemons.startAll();
     const { daemon, context } = daemons.at('alice');
@@ -257,7 +261,7 @@ describe('a refresh', () => {
     await assertAtRest(daemons);
   });
 
-  test('ends when a peer does not let go of the key, names it, and leaves the key to others', async () => {
+  test('times out if a peer does not unlock the key, names that peer, and frees the key', async () => {
     const { daemons, sharing } = await shared.make((from, _to, bytes) =>
       from === 'charlie' && controlIn(bytes)?.subject === 'reserved' ? [] : undefined,
     );
@@ -270,14 +274,14 @@ describe('a refresh', () => {
     clock.pass(180_000);
     const { code, culprits } = await asked;
     assert.deepEqual([code, culprits], ['TIMEOUT', ['charlie']]);
-    // What has failed holds up the next request for a moment.
+    // The failed request delays the next one briefly, so advance the clock.
     await settled();
     clock.pass(100);
     assertSigned(sharing, await ask(daemons, 'alice', sharing));
     await assertAtRest(daemons);
   });
 
-  test('goes on when the time for which it may wait is over', async () => {
+  test('continues if its request expires while it is running', async () => {
     const { daemons, sharing } = await shared.make();
     const clock = new TestClock();
     await daemons.startAll({ clock, requestTimeoutMillis: 60_000 });
@@ -289,8 +293,8 @@ describe('a refresh', () => {
   });
 });
 
-describe('several operations at once', () => {
-  test('do not keep a third party from signing while two make a set-up', async () => {
+describe('concurrent operations', () => {
+  test('let a third party sign while two others create a pairwise setup', async () => {
     const { daemons, sharing } = await shared.make();
     await eraseSetups(daemons, sharing, ['alice']);
     await daemons.startAll();
@@ -304,7 +308,7 @@ describe('several operations at once', () => {
     await assertAtRest(daemons);
   });
 
-  test('that all need the key alone, with different peers, run one after the other', async () => {
+  test('that each need the key exclusively, with different peers, run one after the other', async () => {
     const { daemons, sharing } = await shared.make();
     await eraseSetups(daemons, sharing, PARTIES);
     await daemons.startAll();
@@ -318,12 +322,13 @@ describe('several operations at once', () => {
     await assertAtRest(daemons);
   });
 
-  // charlie fails at once, since he has lost his part of the presignature. bob is still in the first attempt.
+  // charlie fails immediately, because he has lost his part of the presignature. bob is then still in the
+  // first attempt.
   for (const [how, together] of [
     ['', false],
     [', and its control messages arrive together with its frames', true],
   ] as const)
-    test(`are begun again while a party is still in the first attempt${how}`, async () => {
+    test(`are retried while a party is still in the first attempt${how}`, async () => {
       const late: Uint8Array[] = [];
       let isLate = false;
       const { daemons, sharing } = await three.make((from, to, bytes) => {
@@ -347,7 +352,7 @@ describe('several operations at once', () => {
 });
 
 describe('presignatures', () => {
-  test('that cannot be made for one key are made for the others', async () => {
+  test('are still created for other keys when that fails for one key', async () => {
     const { daemons, sharing } = await shared.make();
     await daemons.startAll({ presignatures: 1 });
     const alice = daemons.at('alice');
@@ -361,7 +366,7 @@ describe('presignatures', () => {
     assert.equal(pool.level(unknown), 0);
   });
 
-  test('that are made while a request waits for its approval are used for it', async () => {
+  test('that are created while a request waits for approval are used for that request', async () => {
     const named: boolean[] = [];
     const { daemons, sharing } = await shared.make((_from, _to, bytes) => {
       const message = controlIn(bytes);
@@ -386,8 +391,8 @@ describe('presignatures', () => {
   });
 });
 
-describe('a daemon that stops', () => {
-  test('ends requests that have not begun, and accepts no others', async () => {
+describe('a stopping daemon', () => {
+  test('ends requests that have not begun, and accepts no new ones', async () => {
     const { daemons, sharing } = await shared.make();
     await daemons.startAll();
     const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
@@ -407,7 +412,7 @@ describe('a daemon that stops', () => {
     await late;
   });
 
-  test('ends a request whose content it is still reading', async () => {
+  test('ends a request that it is still decoding', async () => {
     const { daemons, sharing } = await shared.make();
     await daemons.startAll();
     const { daemon } = daemons.at('alice');
@@ -417,7 +422,7 @@ describe('a daemon that stops', () => {
     assert.deepEqual(recordsOf(daemons, 'alice', 'requested'), []);
   });
 
-  test('lets running operations end', async () => {
+  test('lets running operations finish', async () => {
     const { daemons, sharing } = await shared.make();
     await daemons.startAll();
     const bob = daemons.at('bob');
@@ -430,7 +435,7 @@ describe('a daemon that stops', () => {
   });
 });
 
-test('a daemon that is killed withdraws its requests from approval, and the next one records their end', async () => {
+test('a killed daemon aborts its pending decisions, and records those requests as failed at the next start', async () => {
   const { daemons, sharing } = await shared.make();
   await daemons.start('alice');
   let deciding: AbortSignal | undefined;
@@ -442,7 +447,7 @@ test('a daemon that is killed withdraws its requests from approval, and the next
   const caller = new AbortController();
   const asked = failure(ask(daemons, 'alice', sharing, { signal: caller.signal }));
   await until(() => deciding !== undefined, 'the request at bob');
-  // It is on record.
+  // Wait until the request is in the audit log on disk.
   await settled();
   daemons.kill('bob');
   assert.equal(deciding?.aborted, true);
@@ -455,7 +460,7 @@ test('a daemon that is killed withdraws its requests from approval, and the next
   await assertAgreement(daemons);
 });
 
-test('a long reason reaches the initiator cut off', async () => {
+test('a long reason for a refusal is truncated before it reaches the initiator', async () => {
   const { daemons, sharing } = await shared.make();
   await daemons.start('alice');
   const reason = 'x'.repeat(1000);
@@ -465,7 +470,7 @@ test('a long reason reaches the initiator cut off', async () => {
   assert.ok(message.length < 400);
 });
 
-test('a party that was cut off after its signing had begun does not count as having rejected the request', async (context) => {
+test('a party that has already signed a request does not count as having rejected it', async (context) => {
   const { daemons, sharing } = await shared.make();
   await daemons.start('alice');
   const bob = await daemons.start('bob');
@@ -473,7 +478,7 @@ test('a party that was cut off after its signing had begun does not count as hav
   await daemons.at('alice').daemon.ask(content, nobody());
   await hasRequests(bob, 0);
   const { mock: posted } = context.mock.method(bob.context, 'post');
-  // Its initiator has lost sight of it, and asks again.
+  // Send the request again, as an initiator does after it has lost this party.
   await bob.daemon.receive('alice', 'request', encodeControl('request', { content }));
   const [to, subject, said] = posted.calls.at(-1)!.arguments;
   assert.deepEqual([to, subject, (said as ControlBody<'withdrawn'>).end], ['alice', 'withdrawn', 'done']);

@@ -1,4 +1,4 @@
-// The order and the pace in which a daemon reads the requests of a peer.
+// Tests the order and the rate in which a daemon decodes the requests of a peer.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
@@ -13,16 +13,16 @@ import { TestClock } from '../../support/daemons/clock.js';
 
 const GONE = new MpcError('INTERRUPTED', 'the request is over');
 
-/** A party that reads each request as soon as it may. */
+/** A fake party that decodes each request as soon as the pacing allows it. */
 class Reader {
   readonly clock = new TestClock();
   readonly pacing = new PeerPacing(this.clock);
   readonly read: PacedRequest[] = [];
-  /** How long one reading takes. */
+  /** How long it takes to decode one request. */
   millis = 0;
   #made = 0;
 
-  /** So many requests of alice come. `clientOf` names their clients. */
+  /** Submits `count` requests from alice. `clientOf` returns the client of each. */
   ask(count: number, clientOf: (i: number) => string | undefined): PacedRequest[] {
     return Array.from({ length: count }, (_, i) => {
       const request = { from: 'alice', made: ++this.#made, facts: { client: clientOf(i) } };
@@ -37,7 +37,7 @@ class Reader {
     if (this.millis > 0) this.clock.pass(this.millis);
   }
 
-  /** Whether a new request of `client` is read while no time passes. */
+  /** Whether a new request from `client` is decoded without any delay. */
   async serves(client?: string): Promise<boolean> {
     const [request] = this.ask(1, () => client);
     await turn();
@@ -50,7 +50,7 @@ class Reader {
   }
 }
 
-test('10,000 waiting requests that end at once stall nobody', async () => {
+test('10,000 waiting requests that fail at once block no client', async () => {
   const reader = new Reader();
   const waiting = reader.ask(10_000, () => undefined);
   await turn();
@@ -61,7 +61,7 @@ test('10,000 waiting requests that end at once stall nobody', async () => {
   assert.ok(await reader.serves());
 });
 
-test('a client that fails all the time delays only itself, until it has a result', async () => {
+test('a client that keeps failing delays only itself, until one of its requests succeeds', async () => {
   const reader = new Reader();
   for (let i = 1; i <= 600; i += 1) {
     const [request] = reader.ask(1, () => 'broken');
@@ -79,20 +79,20 @@ test('a client that fails all the time delays only itself, until it has a result
   assert.ok(await reader.serves('broken'));
 });
 
-test('a new request does not wait behind a backlog, also of its own client', async () => {
+test('a new request does not wait behind a backlog, not even that of its own client', async () => {
   const reader = new Reader();
   const backlog = reader.ask(1000, () => 'shop');
   const [own, other] = reader.ask(2, (i) => ['shop', 'bank'][i]);
   await turn();
   assert.ok(reader.read.indexOf(own!) < 4 && reader.read.indexOf(other!) < 4);
-  // The oldest are not starved, and a short queue keeps its order.
+  // The oldest requests are not starved, and a short queue keeps its order.
   assert.ok(reader.read.indexOf(backlog[10]!) < 25);
   const few = reader.ask(100, () => 'shop');
   await turn();
   assert.deepEqual(reader.read.slice(-100), few);
 });
 
-test('the daemon does other work between the requests of a backlog', async () => {
+test('the daemon yields to other work while it decodes a backlog', async () => {
   const reader = new Reader();
   reader.millis = 1;
   reader.ask(20, () => 'shop');
@@ -102,7 +102,7 @@ test('the daemon does other work between the requests of a backlog', async () =>
   assert.equal(reader.read.length, 10);
 });
 
-test('a request that ends before its turn is not read', async () => {
+test('a request that ends before its turn is not decoded', async () => {
   const reader = new Reader();
   const over = new AbortController();
   const first = reader.ask(2, () => 'shop');
@@ -114,7 +114,7 @@ test('a request that ends before its turn is not read', async () => {
   assert.deepEqual(reader.read, [...first, ...last]);
 });
 
-test('one client gets half of the allowance, and a result gives it more', async () => {
+test('one client gets half of the allowance, and a successful request earns it more', async () => {
   const reader = new Reader();
   reader.ask(ALLOWANCE / 2 + 10, () => 'broken');
   await turn();
@@ -125,7 +125,7 @@ test('one client gets half of the allowance, and a result gives it more', async 
   assert.ok(await reader.serves('shop'));
 });
 
-test('a peer that invents clients gets its allowance, and no more', async () => {
+test('a peer cannot exceed its allowance by inventing clients', async () => {
   const reader = new Reader();
   reader.ask(ALLOWANCE + 100, (i) => `client${i}`);
   await turn();

@@ -1,4 +1,4 @@
-// What participants keep of a lasting request while one of the two daemons restarts.
+// Tests what participants keep of a durable request when they or its initiator restart.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -47,11 +47,14 @@ const lastOf = (daemons: Daemons, self: PartyName, event: string): Record<string
 const lasting = ({ daemon }: TestDaemon, content: Request) =>
   daemon.ask(content, { ...nobody(), lasts: true });
 
-/** The daemon takes up a request of which its folder knows nothing, as after a restore. */
+/**
+ * Resumes a request that the daemon's state folder does not contain, as happens after an old copy was
+ * restored.
+ */
 const resumed = ({ daemon }: TestDaemon, content: Request) =>
   daemon.ask(content, { ...nobody(), isResumed: true });
 
-test('approvals of people outlive a restart of the participant that has taken them', async () => {
+test('passkey approvals survive a restart of the participant that received them', async () => {
   const { daemons, sharing } = await shared.make();
   const [alice, first] = [await daemons.start('alice', { policy }), await daemons.start('bob', { policy })];
   const asked = lasting(alice, signContent(sharing));
@@ -68,7 +71,7 @@ test('approvals of people outlive a restart of the participant that has taken th
   await assertAgreement(daemons);
 });
 
-test('an approval of the operator outlives a restart, and that of a program does not', async () => {
+test("an operator's approval survives a restart, but an approval hook's does not", async () => {
   for (const by of ['user', 'command'] as const) {
     const { daemons, sharing } = await shared.make();
     const content = signContent(sharing);
@@ -82,7 +85,7 @@ test('an approval of the operator outlives a restart, and that of a program does
   }
 });
 
-test('an approval of the operator does not hold for another quorum after a restart', async () => {
+test("an operator's approval is not valid for another quorum after a restart", async () => {
   const { daemons, sharing } = await shared.make();
   const content = signContent(sharing, ANY);
   await send(await daemons.start('bob', { approval: byOperator }), 'request', { content, lasts: true });
@@ -97,7 +100,7 @@ test('an approval of the operator does not hold for another quorum after a resta
   assert.equal(bob.daemon.participant.list()[0]?.isApproved, false);
 });
 
-test('people decide while the initiator is away, and it signs when it is back', async () => {
+test('approvers can decide while the initiator is down, and the request is signed when it is back', async () => {
   const { daemons, sharing } = await shared.make();
   await daemons.startAll({ policy });
   const [bob, charlie] = [daemons.at('bob'), daemons.at('charlie')];
@@ -114,7 +117,7 @@ test('people decide while the initiator is away, and it signs when it is back', 
   await assertAgreement(daemons);
 });
 
-test('a holder that was away learns the end, and records no failure', async () => {
+test('a holder that was down learns the result, and records no failure', async () => {
   const { daemons, sharing } = await shared.make();
   await daemons.startAll({ policy });
   const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
@@ -131,7 +134,7 @@ test('a holder that was away learns the end, and records no failure', async () =
   await assertAgreement(daemons);
 });
 
-test('a request whose initiator does not come back expires in the log of a restarted participant', async () => {
+test('a restarted participant records a request as expired if its initiator does not come back', async () => {
   const { daemons, sharing } = await shared.make();
   await send(await daemons.start('bob'), 'request', { content: signContent(sharing), lasts: true });
   await until(() => recordsOf(daemons, 'bob', 'decided').length === 1, 'the approval');
@@ -142,7 +145,7 @@ test('a request whose initiator does not come back expires in the log of a resta
   assert.equal(lastOf(daemons, 'bob', 'failed')?.state, 'expired');
 });
 
-test('a stop of a participant leaves a lasting request open, and ends the others', async () => {
+test('stopping a participant leaves durable requests open, and ends the others', async () => {
   const { daemons, sharing } = await shared.make();
   const bob = await daemons.start('bob', { approval: undecided });
   for (const lasts of [true, false]) await send(bob, 'request', { content: signContent(sharing), lasts });
@@ -159,7 +162,7 @@ for (const [end, code] of [
   ['done', 'UNDECIDED'],
   ['cancelled', 'INTERRUPTED'],
 ] as const)
-  test(`an initiator with an old folder does not sign with others what is ${end} at one holder`, async () => {
+  test(`an initiator with an old state folder does not sign a request that one holder knows as ${end}`, async () => {
     const { daemons, sharing } = await shared.make();
     const content = signContent(sharing, ANY);
     const { id } = describeRequest('alice', content);
@@ -172,7 +175,7 @@ for (const [end, code] of [
     assert.deepEqual([recordsOf(daemons, 'bob', 'signing'), daemons.at('alice').faults], [[], []]);
   });
 
-test('a resumed request waits for an absent holder as long as for a lost peer', async () => {
+test('a resumed request waits 15 seconds for a disconnected holder', async () => {
   const { daemons, sharing } = await shared.make();
   const clock = new TestClock();
   const bob = await daemons.start('bob');
@@ -185,7 +188,7 @@ test('a resumed request waits for an absent holder as long as for a lost peer', 
   assert.equal((await asked).signatures?.length, 1);
 });
 
-test('an initiator with an old folder does not call expired what a holder has signed', async () => {
+test('an initiator with an old state folder does not report a request as expired if a holder has signed it', async () => {
   const { daemons, sharing } = await shared.make();
   await daemons.startAll();
   const content = signContent(sharing, { ...ANY, quorum: ['alice', 'charlie'] });
@@ -214,11 +217,11 @@ test('a request that is resumed after weeks is signed', async () => {
   await daemons.startAll({ requestTimeoutMillis: 30 * DAY });
   const nonce = newNonce({ clock: { now: () => new Date(Date.now() - 20 * DAY) }, random: randomBytes });
   assert.equal((await resumed(daemons.at('alice'), signContent(sharing, { nonce }))).signatures?.length, 1);
-  // A refresh has the longest names of sessions.
+  // Also resume a refresh, because it has the longest session names.
   await resumed(daemons.at('alice'), { ...refreshContent(sharing), nonce });
 });
 
-test('a request waits through a freeze and restarts, and is signed after the lifting', async () => {
+test('a request survives a freeze and restarts, and is signed after the freeze is lifted', async () => {
   const { daemons, sharing } = await shared.make();
   await daemons.startAll({ policy });
   const content = signContent(sharing);

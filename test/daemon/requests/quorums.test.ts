@@ -1,4 +1,4 @@
-// Any two of three can sign: a party that rejects, is absent or fails does not keep the others from it.
+// Tests that any two of three parties can sign, even if the third rejects the request, is absent or fails.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -28,7 +28,7 @@ after(() => shared[Symbol.dispose]());
 
 const rejecting: Approval = async () => ({ decision: 'rejected', by: 'user', reason: 'not today' });
 
-/** A user of alice asks for a signature. Returns who made it. */
+/** Requests a signature at alice, and returns the parties that signed. */
 async function signers(daemons: Daemons, quorum?: readonly PartyName[]): Promise<readonly string[]> {
   const approvals = new ManualApprovals();
   const context = { ...daemons.at('alice'), approvals, status: async () => ({}) as Status };
@@ -38,7 +38,7 @@ async function signers(daemons: Daemons, quorum?: readonly PartyName[]): Promise
   return (result as { readonly receivers: readonly string[] }).receivers;
 }
 
-/** All daemons, of which bob's decides so, and the others approve everything. */
+/** Starts all daemons. bob decides with `approval`, and the others approve everything. */
 async function withBob(approval: Approval, clock?: Clock): Promise<Daemons> {
   const { daemons } = await shared.make();
   for (const self of ['alice', 'charlie']) await daemons.start(self, { clock });
@@ -48,21 +48,21 @@ async function withBob(approval: Approval, clock?: Clock): Promise<Daemons> {
 
 const askedAt = (daemons: Daemons, self: PartyName): number => recordsOf(daemons, self, 'requested').length;
 
-test('when a party rejects a request, another one is asked, and is the first choice from then on', async () => {
+test('when a party rejects a request, another party is asked, and is preferred from then on', async () => {
   const daemons = await withBob(rejecting);
   for (let times = 0; times < 2; times += 1) assert.deepEqual(await signers(daemons), ['alice', 'charlie']);
   assert.deepEqual([askedAt(daemons, 'bob'), askedAt(daemons, 'charlie')], [1, 2]);
   await assertAgreement(daemons);
 });
 
-test('when the user has named the quorum, nobody else is asked, and the error names those who could sign', async () => {
+test('with a named quorum, no other party is asked, and the error names a quorum that could sign', async () => {
   const daemons = await withBob(rejecting);
   const { hint } = await failure(signers(daemons, ['alice', 'bob']));
   assert.equal(hint, 'ask the operator of bob, or sign without bob: --quorum alice,charlie');
   assert.equal(askedAt(daemons, 'charlie'), 0);
 });
 
-test('when a party is lost and does not come back, another one is asked', async () => {
+test('when a party is lost and does not reconnect, another party is asked', async () => {
   const clock = new TestClock();
   const daemons = await withBob(undecided, clock);
   const signed = signers(daemons);
@@ -75,7 +75,7 @@ test('when a party is lost and does not come back, another one is asked', async 
   assert.deepEqual(await signed, ['alice', 'charlie']);
 });
 
-test('once the share has left, nobody else is asked: there could be two signatures', async (context) => {
+test('no other party is asked after the partial signature is released, to prevent a second signature', async (context) => {
   const { daemons, sharing } = await shared.make();
   context.mock.method(sign, 'run', async (run: RunContext, request: SignRequest) => {
     await run.gate(shareFacts(sharing, request));
@@ -84,7 +84,7 @@ test('once the share has left, nobody else is asked: there could be two signatur
   await daemons.startAll();
   assert.equal((await failure(signers(daemons))).code, 'PEER_LEFT');
   assert.equal(askedAt(daemons, 'charlie'), 0);
-  // The next request begins with others.
+  // The next request is proposed to another quorum first.
   await failure(signers(daemons));
   assert.equal(askedAt(daemons, 'charlie'), 1);
 });

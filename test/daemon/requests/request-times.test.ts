@@ -1,4 +1,7 @@
-/** A request expires by the time in its nonce. A participant records nothing of one that is too old. */
+/**
+ * Tests that a request expires according to the time in its nonce, and that a participant records nothing
+ * about a request that is too old.
+ */
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -29,7 +32,7 @@ const madeAt = (sharing: Sharing, time: number) =>
   signContent(sharing, { nonce: newNonce({ clock: { now: () => new Date(time) }, random: randomBytes }) });
 
 for (const why of ['it may have been signed and forgotten', 'it has expired at the participant'])
-  test(`a request is refused that is so old that ${why}`, async () => {
+  test(`refuses a request that is so old that ${why}`, async () => {
     const { daemons, sharing } = await shared.make();
     const alice = await daemons.start('alice', { requestTimeoutMillis: 9 * HOUR });
     const isForgotten = why.endsWith('forgotten');
@@ -49,7 +52,7 @@ for (const [first, code] of [
   ['alice', 'TIMEOUT'],
   ['bob', 'REJECTED'],
 ] as const)
-  test(`a request expires at ${first} by its nonce, and is expired in both logs`, async () => {
+  test(`a request expires at ${first} by the time in its nonce, and both logs record it as expired`, async () => {
     const { daemons, sharing } = await shared.make();
     const clock = new TestClock();
     for (const self of ['alice', 'bob'])
@@ -72,7 +75,7 @@ for (const [first, code] of [
       assert.match(recordsOf(daemons, self, 'failed').join(), /"state":"expired"/);
   });
 
-test('a time in the future does not make a request live longer', async () => {
+test('a creation time in the future does not extend the lifetime of a request', async () => {
   const { daemons, sharing } = await shared.make();
   const clock = new TestClock();
   const bob = await daemons.start('bob', { clock, requestTimeoutMillis: HOUR });

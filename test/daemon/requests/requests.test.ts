@@ -1,5 +1,5 @@
-// Daemons in memory: one asks for signatures, refreshes and new keys, and the others approve or reject them. OpenSSL verifies
-// every signature, and the audit logs must agree.
+// Tests requests between in-memory daemons. One daemon requests signatures, refreshes and new keys, and the
+// others approve or reject them. OpenSSL verifies every signature, and the audit logs must agree.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
@@ -39,7 +39,7 @@ const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
 after(() => shared[Symbol.dispose]());
 
 describe('signatures', () => {
-  test('are made one after the other, and many at once for several parties', async () => {
+  test('are created sequentially, and concurrently for several initiators', async () => {
     const { daemons, sharing } = await shared.make();
     await daemons.startAll();
     assertSigned(sharing, await ask(daemons, 'alice', sharing));
@@ -74,7 +74,7 @@ describe('signatures', () => {
     await assertAgreement(daemons);
   });
 
-  test('fail when a peer rejects the request: it is named with its reason', async () => {
+  test('fail when a peer rejects the request, with an error that names the peer and its reason', async () => {
     const { daemons, sharing } = await shared.make();
     await daemons.start('alice');
     await daemons.start('bob', {
@@ -87,7 +87,7 @@ describe('signatures', () => {
     await assertAgreement(daemons);
   });
 
-  test('are approved by someone who sees the whole message, the key and the initiator', async () => {
+  test('are shown for approval with the whole message, the key and the initiator', async () => {
     const { daemons, sharing } = await shared.make();
     const seen: ApprovalRequest[] = [];
     await daemons.start('alice');
@@ -112,7 +112,7 @@ describe('signatures', () => {
     ]);
   });
 
-  test('that fail because of a file of a peer tell its user which, and nobody else', async () => {
+  test("that fail because of a peer's file name that file only to the peer's operator", async () => {
     const { daemons, sharing } = await shared.make();
     const warnings: string[] = [];
     await daemons.startAll({ warned: (reason) => warnings.push(reason) });
@@ -125,7 +125,7 @@ describe('signatures', () => {
     assert.match(warnings[0]!, new RegExp(`${share} does not exist: .*recover the share from a backup`));
   });
 
-  test('wait for a peer that comes later', async () => {
+  test('wait for a peer that connects later', async () => {
     const { daemons, sharing } = await shared.make();
     await daemons.start('alice');
     const asked = ask(daemons, 'alice', sharing);
@@ -154,7 +154,7 @@ describe('signatures', () => {
     await assertAgreement(daemons);
   });
 
-  test('take one more attempt when a peer is lost several times in a row', async () => {
+  test('still succeed when a peer is lost several times in a row', async () => {
     const { daemons, sharing } = await shared.make();
     await daemons.startAll();
     const { running } = daemons.at('bob').context;
@@ -162,7 +162,7 @@ describe('signatures', () => {
     await runs(daemons.at('bob'));
     for (let times = 0; times < 6; times += 1) {
       await daemons.separate('alice', 'bob');
-      // Long enough for an attempt to begin, if one does at once.
+      // Wait long enough for an attempt to begin, in case one starts without a pause.
       for (let turns = 0; turns < 50 && running.list().length === 0; turns += 1)
         await new Promise(setImmediate);
     }
@@ -210,7 +210,7 @@ describe('signatures', () => {
     assert.deepEqual(error.culprits, ['bob']);
   });
 
-  test('that time out blame no approver whose link is down', async () => {
+  test('that time out report a missing connection instead of a missing approval', async () => {
     const { daemons, sharing } = await shared.make();
     const clock = new TestClock();
     await daemons.start('alice', { clock, requestTimeoutMillis: 10_000 });
@@ -226,7 +226,7 @@ describe('signatures', () => {
 describe('presignatures', () => {
   const quorum = ['alice', 'bob'];
 
-  /** Daemons of which alice has two presignatures. */
+  /** Starts the daemons, and waits until alice has two presignatures. */
   async function filled() {
     const { daemons, sharing } = await shared.make();
     await daemons.startAll({ presignatures: 2 });
@@ -237,7 +237,7 @@ describe('presignatures', () => {
     return { daemons, sharing, kind, alice };
   }
 
-  test('are given up when a peer restarts', async () => {
+  test('are wiped when a peer restarts', async () => {
     const { daemons, sharing, kind, alice } = await filled();
     daemons.kill('bob');
     await hasPresignatures(alice, kind, 0);
@@ -246,7 +246,7 @@ describe('presignatures', () => {
     await assertAgreement(daemons);
   });
 
-  test('are used by the party that had them made, and by no other', async () => {
+  test('are used only by the party that owns them', async () => {
     const { daemons, sharing, kind, alice } = await filled();
     const { pool } = daemons.at('bob').context;
     // bob may finish his parts a little later than alice.
@@ -265,7 +265,7 @@ describe('presignatures', () => {
   });
 });
 
-test('the pool is refilled without a complaint when a peer has used the key alone', async () => {
+test('the pool is refilled without a warning after a peer has held the key exclusively', async () => {
   const { daemons, sharing } = await shared.make();
   const warnings: string[] = [];
   const warned = (reason: string) => void warnings.push(reason);
@@ -285,8 +285,8 @@ test('the pool is refilled without a complaint when a peer has used the key alon
   assert.deepEqual(warnings, []);
 });
 
-describe('a peer that breaks the rules', () => {
-  /** alice has asked bob for a signature, and he does not decide. */
+describe('a misbehaving peer', () => {
+  /** Starts the daemons with a signing request from alice, on which bob never decides. */
   async function waiting() {
     const { daemons, sharing } = await shared.make();
     const alice = await daemons.start('alice');
@@ -317,7 +317,7 @@ describe('a peer that breaks the rules', () => {
       presignatures: [],
     });
     await settled();
-    // The gate would refuse it later, too.
+    // Check that the attempt is refused at the first check. The gate would also refuse it, but later.
     assert.equal(admitted.mock.callCount(), 0);
     assert.deepEqual(bob.context.running.list(), []);
     end();
@@ -379,7 +379,7 @@ describe('a peer that breaks the rules', () => {
     await assertAgreement(daemons);
   });
 
-  test('cannot have presignatures made for an unknown key, or a quorum that is not one or lacks it or its peer', async () => {
+  test('cannot request presignatures for an unknown key, an invalid quorum, or a quorum without both parties', async () => {
     const { daemons, sharing } = await shared.make();
     await daemons.startAll();
     const { context: charlie } = daemons.at('charlie');
@@ -400,7 +400,10 @@ describe('a peer that breaks the rules', () => {
 });
 
 describe('a request that its initiator ends early', () => {
-  /** Control messages of alice, who has no daemon, to bob, who approves everything. */
+  /**
+   * Starts bob, who approves everything, and returns functions that send him control messages in the name of
+   * alice. alice has no daemon.
+   */
   async function approving() {
     const { daemons, sharing } = await shared.make();
     const bob = await daemons.start('bob');
@@ -426,14 +429,14 @@ describe('a request that its initiator ends early', () => {
     };
   }
 
-  test('right after asking is over', async () => {
+  test('ends at the participant if it is cancelled right after it was sent', async () => {
     const { request, end, isOver } = await approving();
     request();
     end(false);
     await isOver();
   });
 
-  test('while an attempt is ending, after asking for it again, is over', async () => {
+  test('ends at the participant even if it is sent again while its attempt is being aborted', async () => {
     const { request, begin, end, isRunning, isOver } = await approving();
     request();
     await new Promise(setImmediate);
@@ -445,7 +448,7 @@ describe('a request that its initiator ends early', () => {
     await isOver();
   });
 
-  test('stays over, however often it is asked for again', async () => {
+  test('stays ended if it is sent again', async () => {
     const { request, end, isOver, requested } = await approving();
     request();
     await settled();
@@ -456,7 +459,7 @@ describe('a request that its initiator ends early', () => {
     await isOver();
   });
 
-  test('by its loss during an attempt is open once more, however often it is asked for again', async () => {
+  test('is reopened only once after its initiator was lost during an attempt, however often it is sent again', async () => {
     const { request, begin, end, lose, isRunning, isOver, requested } = await approving();
     request();
     await new Promise(setImmediate);
@@ -471,7 +474,7 @@ describe('a request that its initiator ends early', () => {
     await isOver();
   });
 
-  test('as done is over when the attempt here fails: there is no other attempt', async () => {
+  test("as done gets no further attempt when the participant's running attempt fails", async () => {
     const { request, begin, end, isRunning, isOver } = await approving();
     request();
     await new Promise(setImmediate);
@@ -483,8 +486,8 @@ describe('a request that its initiator ends early', () => {
   });
 });
 
-describe('operations that need the key alone', () => {
-  test('a refresh waits for signatures, holds up new ones, and makes presignatures void', async () => {
+describe('operations that need exclusive use of the key', () => {
+  test('a refresh waits for running signatures, delays new ones, and invalidates presignatures', async () => {
     const { daemons, sharing } = await shared.make();
     await daemons.startAll({ presignatures: 1 });
     assertSigned(sharing, await ask(daemons, 'alice', sharing));
@@ -498,7 +501,7 @@ describe('operations that need the key alone', () => {
     await assertAgreement(daemons);
   });
 
-  test('two refreshes of one key that are asked for at the same time are one', async () => {
+  test('two concurrent refreshes of one key advance the epoch only once', async () => {
     const { daemons, sharing } = await shared.make();
     await daemons.startAll();
     const both = ['alice', 'bob'].map((self) =>
@@ -509,7 +512,7 @@ describe('operations that need the key alone', () => {
     await assertAgreement(daemons);
   });
 
-  test('a key is made', async () => {
+  test('a key is created', async () => {
     const { daemons } = await shared.make();
     await daemons.startAll();
     const { context, daemon } = daemons.at('bob');
@@ -519,9 +522,9 @@ describe('operations that need the key alone', () => {
     await assertAgreement(daemons);
   });
 
-  test('a missing set-up is made once, however many signatures need it', async () => {
+  test('a missing pairwise setup is created once, however many signatures need it', async () => {
     const { daemons, sharing } = await shared.make();
-    // As after a recovery, bob has no set-up.
+    // Erase bob's pairwise setups, which is his state after a recovery.
     const store = await daemons.homes.open('bob');
     for (const { sharing: each, setups } of store.key(sharing.keyId)!.sharings)
       for (const { id } of setups) store.eraseSetup(each.keyId, each.shid, id);
@@ -533,7 +536,7 @@ describe('operations that need the key alone', () => {
   });
 });
 
-test('a client with many requests that wait for approval keeps no other client waiting', async () => {
+test('a client with many requests that wait for approval does not block other clients', async () => {
   const { daemons, sharing } = await shared.make();
   await daemons.start('bob', {
     approval: (request, signal) =>

@@ -1,4 +1,5 @@
-// Waiting requests follow changes of the approval policy, its lists, the suspensions and the key's holders.
+// Tests that waiting requests are reviewed after a change of the approval policy, its lists, the suspensions
+// or the key's holders.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, type TestContext, test } from 'node:test';
@@ -36,7 +37,7 @@ async function start(parties = PARTIES) {
   return { daemons, sharing, alice: daemons.at('alice'), bob: daemons.at('bob') };
 }
 
-/** Proposes the policy in force with other fields. */
+/** Proposes a successor of the current approval policy, with the given fields changed. */
 async function propose({ daemon, context }: TestDaemon, fields: object) {
   const { hash: previous, text } = context.policyApprovals.file.policy!;
   const content = approvals.requestOf(
@@ -78,7 +79,7 @@ test('an approved request waits again after a policy change, is decoded with the
   assertSigned(sharing, await signed);
 });
 
-test('a waiting request ends when no rule allows it any more, and so does a proposal for the replaced policy', async () => {
+test('a policy change ends waiting requests that no rule allows, and proposals based on the old policy', async () => {
   const { daemons, sharing, alice, bob } = await start();
   const payment = failure(ask(daemons, 'alice', sharing));
   const stale = failure((await propose(alice, { tokens: [] })).ended);
@@ -96,7 +97,7 @@ test('a second proposal of the same text ends when the first has taken effect', 
   assert.match((await second).message, /another request has made the same change/);
 });
 
-test('a change that a crash has cut off after it took effect is resumed as done', async () => {
+test('a policy change that took effect just before a crash is resumed as done', async () => {
   const { daemons, alice, bob } = await start();
   const { id, ended } = await propose(alice, {});
   const { content } = alice.daemon.initiator.find(id)!.request;
@@ -141,7 +142,10 @@ test('a waiting request gets a quorum of the new holders, or ends if it names a 
   await assertAgreement(daemons);
 });
 
-/** A waiting request that bob has refused after his removal, and that alice has not reviewed yet. */
+/**
+ * Creates a waiting request that bob has refused because he was removed as a holder, and that alice has not
+ * reviewed yet.
+ */
 async function refusedBeforeReview(context: TestContext) {
   const { daemons, sharing, alice } = await start();
   const { initiator, reviews } = alice.daemon;
@@ -178,7 +182,7 @@ test('a late review keeps an interrupted attempt of the new holders', async (con
   await failure(signed);
 });
 
-test('approvers decide on a policy change in place of "auto" and a hook, but not of the operator', async () => {
+test('approvers decide on a policy change if the mode is "auto" or a hook, but not if it is "manual"', async () => {
   const { alice, bob } = await start(['alice', 'bob']);
   const useMode = (by: string): void => {
     for (const { context } of [alice, bob]) {
@@ -194,7 +198,7 @@ test('approvers decide on a policy change in place of "auto" and a hook, but not
   assert.equal(bob.context.policyApprovals.decides('approvals'), false);
 });
 
-test('after a change of the approval mode the new decider takes over, also what the policy had approved', async () => {
+test('after a change of the approval mode, requests are decided again, even those the policy had approved', async () => {
   const { daemons, sharing } = await shared.make();
   const bob: TestDaemon = await daemons.start('bob', { approval: (...asked) => bob.waiting.wait(...asked) });
   const { policyApprovals } = bob.context;
@@ -223,7 +227,7 @@ test('after a change of the approval mode the new decider takes over, also what 
   assert.equal(open.isApproved, false);
 });
 
-test('a peer whose limit stays reserved is passed over', async (context) => {
+test('a peer whose daily limit stays reserved is replaced by another holder', async (context) => {
   const { daemons, sharing } = await shared.make();
   const clock = new TestClock();
   await daemons.startAll({
@@ -242,7 +246,7 @@ test('a peer whose limit stays reserved is passed over', async (context) => {
   assert.equal((await signed).signatures?.length, 1);
 });
 
-test('an approval reviews its own request, and a suspension reviews all, a few at a time', async (context) => {
+test('an approval triggers a review of its own request, and a suspension a review of all, in slices', async (context) => {
   const { daemons, sharing } = await shared.make();
   const clock = new TestClock();
   const bob = await daemons.start('bob', { policy, clock });
@@ -261,7 +265,7 @@ test('an approval reviews its own request, and a suspension reviews all, a few a
   assert.equal(mock.callCount(), 91);
 });
 
-test('a peer that waits and approves in turn does not fill the output', async () => {
+test('a peer that alternates between waiting and approving cannot fill the output', async () => {
   const { sharing, alice, bob } = await start();
   let decisions = 0;
   const emit = ({ event }: { event: string }): void => {

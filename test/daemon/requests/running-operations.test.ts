@@ -1,4 +1,4 @@
-// The list of running operations.
+// Tests the list of running operations.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MpcError } from '#src/core/errors.js';
@@ -7,7 +7,7 @@ import { TestClock } from '../../support/daemons/clock.js';
 
 const never = new AbortController().signal;
 
-test('an operation is listed with its progress until it ends, and its duration is told', async () => {
+test('an operation is listed with its progress until it ends, and its duration is reported', async () => {
   const took: { readonly operation: string; readonly millis: number }[] = [];
   const clock = new TestClock();
   const running = new RunningOperations(clock, (operation, millis) => took.push({ operation, millis }));
@@ -29,7 +29,7 @@ test('an operation is listed with its progress until it ends, and its duration i
   clock.pass(20);
   const ended = running.ended(never);
   {
-    // Two of one request: an attempt may still be ending when the next begins.
+    // One request can be listed twice, because an attempt may still be ending when the next one begins.
     using _other = running.enter({ id: 'r', operation: 'sign', key: 'k' });
     assert.equal(running.list().length, 2);
     entry[Symbol.dispose]();
@@ -44,7 +44,7 @@ test('an operation is listed with its progress until it ends, and its duration i
   ]);
 });
 
-test('waiting for the end of all ends with its signal', async () => {
+test('waiting for all operations to end stops when the signal is aborted', async () => {
   const running = new RunningOperations(new TestClock());
   using _entry = running.enter({ id: 'p', operation: 'presign' });
   const ends = new AbortController();

@@ -1,4 +1,7 @@
-/** What becomes of the stored partial signatures of a lasting signing when its attempt cannot simply be finished. */
+/**
+ * Tests what happens to the stored partial signatures of a durable request when its attempt cannot simply be
+ * finished.
+ */
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { copyFileSync, readdirSync, rmSync } from 'node:fs';
@@ -34,7 +37,7 @@ after(() => {
   for (const key of keys) key[Symbol.dispose]();
 });
 
-/** A test for each curve. The short form has secp256k1, and the curves that it names `also`. */
+/** Registers a test for each curve. A short test run covers only secp256k1 and the curves in `also`. */
 function onKeys(
   name: string,
   body: (payments: Payments) => Promise<void>,
@@ -50,7 +53,10 @@ function onKeys(
 
 const isOfEcdsa = ({ sharing }: Payments): boolean => isEcdsa(sharing.curve.name);
 
-/** Pays, and kills `victim` when the share of `from` is to leave. That party has recorded its signing by then. */
+/**
+ * Starts a payment, and kills `victim` just as `from` is about to send its partial signature. At that point,
+ * `from` has already written its `signing` record.
+ */
 async function cutOff(payments: Payments, victim: PartyName, from: PartyName, receiver?: string) {
   const killed = payments.killAt(victim, sends(from, SHARE));
   const payment = await payments.pay(receiver);
@@ -70,7 +76,10 @@ async function assertFails(payments: Payments, payment: Payment, state: string, 
   assert.equal(end.error.code === 'UNDECIDED', state === 'undecided');
 }
 
-/** Copies the folder of `self`. The result puts those files back whose names begin with `prefix`. */
+/**
+ * Copies the state folder of `self`. Returns a function that restores the files whose names begin with
+ * `prefix`.
+ */
 function imageOf({ daemons: { homes } }: Payments, self: PartyName): (prefix?: string) => void {
   const [folder, image] = [homes.folderOf(self), homes.folderOf(`image of ${self}`)];
   copyFolder(folder, image);
@@ -84,7 +93,7 @@ function imageOf({ daemons: { homes } }: Payments, self: PartyName): (prefix?: s
   };
 }
 
-/** alice begins an attempt by hand. Returns why bob takes no part. */
+/** Sends bob a hand-made `begin` message from alice. Returns the reason why bob refuses it. */
 async function refusalOf(payments: Payments, { id }: Payment, more: Partial<ControlBody<'begin'>>) {
   payments.sent = [];
   const requests = [{ id: fromHex(id)!, attempt: Date.now() }];
@@ -228,7 +237,7 @@ onKeys(
       [{ quorum: ['bob', 'charlie'] }, /another quorum or other receivers/],
       [{ receivers: ['bob'] }, /another quorum or other receivers/],
       [{ items }, /other digests/],
-      // As in a journal that is older than the audit log.
+      // This simulates a journal that is older than the audit log.
       [{ isGiven: false }, /no stored partial/],
     ] as const) {
       table.put(payment.id, { ...entry, ...changed });
@@ -267,7 +276,7 @@ for (const stop of ['rejection', 'rejection that only the gate sees', 'freeze'])
       }
     };
     payments.sent = [];
-    // The session has begun by then.
+    // Act when alice sends `ready`, so that the session has already begun.
     payments.trap = (sent) => void (sends('alice', 'ready')(sent) && sent.to === 'bob' && act());
     await payments.start('alice', payment);
     await payments.rest();

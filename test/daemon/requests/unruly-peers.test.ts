@@ -1,5 +1,5 @@
-// Control messages that no honest daemon would send, or not at that time. They must not end a daemon, repeat an operation,
-// block a key for good, or fill the log.
+// Tests control messages that an honest daemon would never send, or not at that time. They must not crash a
+// daemon, repeat an operation, block a key permanently, or fill the audit log.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
@@ -52,14 +52,14 @@ after(() => shared[Symbol.dispose]());
 
 const never = new AbortController().signal;
 
-/** Lets everything happen that waits for no timer. */
+/** Runs the event loop until all work that does not wait for a timer is done. */
 async function ticks(): Promise<void> {
   for (let i = 0; i < 20; i += 1) await new Promise(setImmediate);
 }
 
 const idOf = (from: PartyName, content: Request): Uint8Array => fromHex(describeRequest(from, content).id)!;
 
-/** A control message of `from` arrives. */
+/** Delivers a control message from `from` to the daemon. */
 function receive<S extends Subject>(
   { daemon }: TestDaemon,
   from: PartyName,
@@ -69,7 +69,7 @@ function receive<S extends Subject>(
   daemon.receive(from, subject, encodeControl(subject, body));
 }
 
-/** All daemons. bob's has approved a request of alice. */
+/** Starts all daemons, with a request from alice that bob has approved. */
 async function approved(
   contentOf: (sharing: Sharing) => Request = signContent,
   clock?: Clock,
@@ -88,7 +88,7 @@ async function approved(
   return { daemons, sharing, bob, content, id, begin };
 }
 
-/** Nothing is left of any request, and the daemon works. */
+/** Asserts that no request is left open, and that the daemon has not failed. */
 async function assertOver({ daemon, context, faults, audit }: TestDaemon): Promise<void> {
   await ticks();
   assert.deepEqual(context.running.list(), []);
@@ -102,7 +102,7 @@ describe('requests', () => {
     const { daemons, sharing } = await shared.make();
     const bob = await daemons.start('bob');
     const { n } = bob.context.audit.head;
-    // encodeControl does not encode it, so the bytes are changed.
+    // `encodeControl` refuses such a quorum, so patch the encoded bytes.
     const encoded = encodeControl('request', { content: signContent(sharing) });
     const quorum = Buffer.from('\x82ealicecbob', 'latin1');
     const at = Buffer.from(encoded).indexOf(quorum);
@@ -114,7 +114,7 @@ describe('requests', () => {
     assert.equal(bob.context.audit.head.n, n);
   });
 
-  test('for content that this party cannot read, or that the key does not sign, are refused', async () => {
+  test('with a message that cannot be decoded, or of a type that the key does not sign, are refused', async () => {
     const { daemons, sharing } = await shared.make();
     const bob = await daemons.start('bob');
     const { store } = bob.context;
@@ -135,7 +135,7 @@ describe('requests', () => {
     await assertOver(bob);
   });
 
-  test('that have been signed are refused, and leave no trace', async () => {
+  test('that have already been signed are refused without an audit record', async () => {
     const { daemons, sharing } = await shared.make();
     await daemons.startAll();
     const content = signContent(sharing);
@@ -149,7 +149,7 @@ describe('requests', () => {
     await assertAgreement(daemons);
   });
 
-  test('are refused in a flood, before they fill the log', async () => {
+  test('that arrive in a flood are throttled before they fill the audit log', async () => {
     const { daemons, sharing } = await shared.make();
     await daemons.startAll();
     const bob = daemons.at('bob');
@@ -159,12 +159,12 @@ describe('requests', () => {
     await ticks();
     const records = bob.context.audit.head.n - n;
     assert.ok(records < 2 * 300, `${records} records`);
-    // Other parties are still served.
+    // Requests from other parties are still signed.
     assertSigned(sharing, await ask(daemons, 'charlie', sharing, { quorum: ['bob', 'charlie'] }));
     assert.deepEqual(bob.faults, []);
   });
 
-  test('of one peer are read one after the other, and do not hold up those of others', async () => {
+  test('from one peer are decoded one at a time, and do not delay those of other peers', async () => {
     const { daemons, sharing } = await shared.make();
     const approved: string[] = [];
     const bob = await daemons.start('bob', {
@@ -185,7 +185,7 @@ describe('requests', () => {
     assert.deepEqual(approved, ['charlie 2', 'alice 9', 'alice 1']);
   });
 
-  test('that come back while this daemon stops are ignored', async () => {
+  test('that are sent again while this daemon is stopping are ignored', async () => {
     const { bob, content, id, begin, daemons } = await approved();
     begin(1);
     await ticks();
@@ -201,7 +201,7 @@ describe('requests', () => {
   });
 });
 
-describe('a request that was approved', () => {
+describe('an approved request', () => {
   test('does not begin again after its initiator has ended it as done', async () => {
     const { bob, id, begin, daemons } = await approved();
     begin(1);
@@ -216,7 +216,7 @@ describe('a request that was approved', () => {
     await assertAgreement(daemons);
   });
 
-  test('does not begin again when its time is over', async () => {
+  test('does not begin again after it has expired', async () => {
     const clock = new TestClock();
     const { bob, id, begin, sharing } = await approved(signContent, clock);
     receive(bob, 'alice', 'reserve', { id, turn: 1, on: true });
@@ -231,7 +231,7 @@ describe('a request that was approved', () => {
   });
 
   for (const how of ['reserves it again and again', 'begins alone on it and never joins'] as const)
-    test(`keeps others from its key for three minutes at most when its initiator ${how}`, async (context) => {
+    test(`blocks its key for at most three minutes when its initiator ${how}`, async (context) => {
       const clock = new TestClock();
       const { bob, id, sharing, begin } = await approved(signContent, clock, 3_600_000);
       const reserve = (turn: number, on = true) => receive(bob, 'alice', 'reserve', { id, turn, on });
@@ -265,7 +265,7 @@ describe('a request that was approved', () => {
       assert.equal((posted.calls[0]!.arguments[2] as ControlBody<'reserved'>).answer, 'busy');
     });
 
-  /** The user of bob rejects a request. */
+  /** Rejects a request as bob's operator. */
   const reject = (bob: TestDaemon, id: Uint8Array) => {
     const approvals = new ManualApprovals();
     const command = { ...bob, approvals, status: async () => ({}) as Status };
@@ -290,7 +290,7 @@ describe('a request that was approved', () => {
       await assertOver(bob);
     });
 
-  test('cannot be rejected any more when the share of the signature has left', async (context) => {
+  test('cannot be rejected after the partial signature has been released', async (context) => {
     const { bob, id, sharing, begin } = await approved();
     const ending = new AbortController();
     context.mock.method(sign, 'run', async (run: RunContext, request: SignRequest) => {
@@ -306,7 +306,7 @@ describe('a request that was approved', () => {
     await assertOver(bob);
   });
 
-  test('does not begin after its time, also when the machine was suspended and timers stood still', async (context) => {
+  test('does not begin after its expiry, even if the machine was suspended and the timer has not fired', async (context) => {
     const clock = new TestClock();
     const { bob, begin } = await approved(signContent, clock);
     const [{ until: end }] = bob.daemon.participant.list() as [PeerRequest];
@@ -317,7 +317,7 @@ describe('a request that was approved', () => {
     assert.deepEqual(bob.context.running.list(), []);
   });
 
-  test('does not begin beside other operations if it is for a refresh', async () => {
+  test('for a refresh does not begin without exclusive use of the key', async () => {
     const { bob, begin } = await approved(refreshContent);
     begin(1);
     await ticks();
@@ -326,7 +326,7 @@ describe('a request that was approved', () => {
   });
 });
 
-test('presignatures made under the id of a request do not prevent it', async () => {
+test('presignatures that are created under the id of a request do not block that request', async () => {
   const { daemons, sharing } = await shared.make();
   await daemons.start('alice');
   let approve = () => {};
@@ -362,14 +362,14 @@ test('presignatures made under the id of a request do not prevent it', async () 
   assert.deepEqual([...daemons.at('alice').faults, ...bob.faults], []);
 });
 
-/** bob's part of a presignature that alice has had made. */
+/** Creates bob's part of a presignature that alice owns. */
 function partOf({ curve, keyId, shid }: Sharing, of: Partial<PresignatureKind> = {}): Presignature {
   const binding = { keyId, quorum: ['alice', 'bob'], shid, sid: randomBytes(32), ...of };
   return new Presignature(curve, binding, curve.G, { phi: 1n, u: 2n, v: 3n });
 }
 
-// A signature that was approved for one key and quorum must not be made with another.
-test('a presignature of another key or quorum than the approved one is refused, and used up', async (context) => {
+// A signature that was approved for one key and quorum must never be created with another key or quorum.
+test('refuses and wipes a presignature that belongs to another key or quorum than the approved one', async (context) => {
   const others = [
     { keyId: randomBytes(16) },
     { quorum: ['bob', 'charlie'] },
@@ -397,7 +397,7 @@ test('a presignature of another key or quorum than the approved one is refused, 
   }
 });
 
-test('presignatures for more or fewer signatures than were approved are refused, and used up', async (context) => {
+test('refuses and wipes presignatures if their number differs from the number of approved signatures', async (context) => {
   const { sharing, bob, id } = await approved();
   const held = [partOf(sharing), partOf(sharing)];
   bob.context.pool.hold('alice', held);
@@ -410,7 +410,7 @@ test('presignatures for more or fewer signatures than were approved are refused,
   for (const each of held) assert.throws(() => each.reserve(), { code: 'BUG' });
 });
 
-test('a peer can have four batches of presignatures made and the next four waiting, and no more', async (context) => {
+test('a peer can have at most four batches of presignatures running and four more waiting', async (context) => {
   const { daemons, sharing } = await shared.make();
   const bob = await daemons.start('bob');
   const { mock: posted } = context.mock.method(bob.context, 'post');
@@ -420,7 +420,7 @@ test('a peer can have four batches of presignatures made and the next four waiti
   await ticks();
   const failed = () => posted.calls.map(({ arguments: [, , body] }) => (body as ControlBody<'failed'>).id);
   assert.deepEqual(failed(), [ids[8]]);
-  // The next one begins when any has ended.
+  // The next batch begins as soon as any running batch has ended.
   const running = () => bob.context.running.list().map(({ id }) => fromHex(id));
   assert.deepEqual(running(), ids.slice(0, 4));
   receive(bob, 'alice', 'failed', { id: ids[2]!, attempt: 0, code: 'X', reason: '' });
@@ -429,7 +429,7 @@ test('a peer can have four batches of presignatures made and the next four waiti
   assert.deepEqual(running(), [ids[0], ids[1], ids[3], ids[4]]);
 });
 
-test('a presignature that is named for a request that cannot begin is used up', async () => {
+test('wipes a presignature that is named for a request which cannot begin', async () => {
   const { daemons, sharing } = await shared.make();
   const bob = await daemons.start('bob');
   const held = partOf(sharing);
@@ -464,7 +464,7 @@ test('a peer whose requests are all rejected cannot fill the log', async () => {
   assert.ok(count > 100 && count < 500, `${count} requests in half an hour`);
 });
 
-test('a peer can have so many requests open, and no more', async () => {
+test("limits the number and total size of a peer's open requests", async () => {
   const { daemons, sharing } = await shared.make();
   const bob = await daemons.start('bob', { approval: undecided });
   for (let i = 0; i < 50; i += 1)
@@ -479,9 +479,9 @@ test('a peer can have so many requests open, and no more', async () => {
   await settled();
   assert.equal(bob.daemon.participant.list().length, 32);
   assert.deepEqual(bob.faults, []);
-  // Those that are refused leave no trace.
+  // The refused requests are not written to the audit log.
   await until(() => recordsOf(daemons, 'bob', 'requested').length === 32, 'the records');
-  // The number is limited, too.
+  // The number of requests is limited as well as their size.
   assert.deepEqual(
     [MAX_OPEN - 1, MAX_OPEN].map((count) => hasRoom({ count, bytes: 0 }, 1)),
     [true, false],
@@ -489,12 +489,13 @@ test('a peer can have so many requests open, and no more', async () => {
 });
 
 for (const what of ['a request', 'presignatures'] as const)
-  test(`a peer that cheats in ${what} of its own is named to this party's user, with a hint`, async () => {
+  test(`a peer that cheats in ${what} of its own is reported to this party's operator, with a hint`, async () => {
     const intercept: Intercept = (from, _to, bytes) => {
       const frame = decodeFrame(bytes);
       if (from !== 'alice' || frame.kind !== 'round' || frame.step !== 'presign') return undefined;
       if (frame.operation.startsWith('presign') !== (what === 'presignatures')) return undefined;
-      // The last byte is one of the sums of the columns.
+      // This corrupts the last byte of the frame, which belongs to one of the column sums of the oblivious
+      // transfer.
       return [garbled(frame)];
     };
     const { daemons, sharing } = await shared.make(intercept);
