@@ -1,6 +1,7 @@
 /**
- * Encrypts a state folder under another passphrase. All files get a new key, so that the old passphrase and an old copy of the
- * folder open nothing that is stored later. keystore/staging.ts makes the change atomic.
+ * Re-encrypts a state folder under a new passphrase. The file encryption key is replaced too, so the old
+ * passphrase and an old copy of the folder cannot decrypt anything that is stored later. keystore/staging.ts
+ * makes the change atomic.
  */
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
@@ -21,7 +22,10 @@ import { type KeystoreOptions, unlockFolder } from '../storage/keystore/opening.
 import { open, SEALED_MAX_BYTES, seal } from '../storage/keystore/sealed.js';
 import { STAGING, settleStaging } from '../storage/keystore/staging.js';
 
-/** Throws `FILE` when the folder is in use, when `options.passphrase` is wrong, or when a file is damaged. */
+/**
+ * Changes the passphrase to `next`. Throws `FILE` if the folder is in use, if `options.passphrase` is wrong,
+ * or if a file is damaged.
+ */
 export async function changePassphrase(
   options: KeystoreOptions,
   next: Secret,
@@ -65,7 +69,7 @@ export async function changePassphrase(
   }
 }
 
-/** The name and the new bytes of each encrypted file. */
+/** Yields the name and the re-encrypted content of each encrypted file. */
 function* resealed(
   { folder, party }: KeystoreOptions,
   oldKey: Secret,

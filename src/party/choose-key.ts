@@ -10,12 +10,12 @@ import type { PublicStore, StoredKey } from '../storage/keystore/keystore.js';
 import { isDue, nameOf } from '../storage/keystore/terms.js';
 import { isPending, newestOf } from './sharings.js';
 
-/** Fewest digits of a key id that name a key. */
+/** The minimum number of digits of a key id that select a key. */
 const MIN_DIGITS = 4;
 
 /**
- * The key of the name `wanted`, or whose id in hex begins with it. Without `wanted` the only key that there is.
- * Throws `USAGE`, listing the keys, unless exactly one fits.
+ * Returns the key whose name is `wanted`, or whose id (hex) begins with it. If `wanted` is omitted, returns
+ * the only stored key. Unless exactly one key matches, throws `USAGE` with a list of the keys.
  */
 export function chooseKey(store: PublicStore, wanted: string | undefined): StoredKey {
   const text = wanted?.toLowerCase();
@@ -49,17 +49,23 @@ export function chooseKey(store: PublicStore, wanted: string | undefined): Store
   });
 }
 
-/** The name that this party has stored for the key with that id in hex. Unlike `key`, `list` does not throw for a damaged key. */
+/**
+ * Returns the name that this party has stored for the key with this id (hex). Uses `list` and not `key`,
+ * because `list` does not throw for a damaged key.
+ */
 export const storedName = (
   store: Pick<PublicStore, 'list'>,
   keyId: string | undefined,
 ): string | undefined =>
   keyId === undefined ? undefined : (store.list([fromHex(keyId)!])[0]?.terms.name ?? undefined);
 
-/** The most keys that are named in an error. */
+/** The maximum number of keys that an error lists. */
 const MAX_SHOWN = 20;
 
-/** Throws `USAGE` for a key that is pending: not all of its parties are known to have stored it. */
+/**
+ * Throws `USAGE` if the key is pending, which means that not all of its parties are known to have stored
+ * their shares.
+ */
 export function checkComplete(key: StoredKey): void {
   const newest = newestOf(key);
   if (!isPending(newest)) return;
@@ -69,7 +75,10 @@ export function checkComplete(key: StoredKey): void {
   });
 }
 
-/** Throws an error with this code for a key that signs nothing by the terms of `party`. Peers are told the message alone. */
+/**
+ * Throws an error with `code` unless the key is enabled at `party`. The remedy is part of the message,
+ * because peers do not receive an error's hint.
+ */
 export function checkEnabled(key: StoredKey, party: PartyName, code: 'USAGE' | 'DISAGREEMENT'): void {
   const { state } = key.terms;
   if (state === 'enabled') return;
@@ -86,7 +95,7 @@ const UNUSED = {
   'pending-deletion': 'is to be deleted',
 } as const;
 
-/** Throws `USAGE` unless the key is deleted, and its days of waiting are over. */
+/** Throws `USAGE` unless the key is deleted and its waiting period is over. */
 export function checkDue(key: StoredKey, now: Date): void {
   if (isDue(key.terms, now)) return;
   const [name, { deletedAt }] = [nameOf(key), key.terms];

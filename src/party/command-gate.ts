@@ -12,7 +12,10 @@ interface Command extends Pick<RequestFacts, 'key' | 'items'> {
   readonly parties: readonly PartyName[];
 }
 
-/** Runs an operation with a gate that records it. A signing gets a second record when it has succeeded. */
+/**
+ * Runs an operation with a gate that writes a `command` record to the audit log. If the operation signs
+ * successfully, also writes a `command-signed` record.
+ */
 export async function withCommandGate<Made extends Outcome>(
   log: KeyLog,
   { operation, parties, key, items }: Command,

@@ -1,10 +1,11 @@
 /**
- * The only place that erases shares (docs/security/protocol.md §9). Each erasure is in the audit log, on the disk, before it happens: what
- * is erased, why, and on whose word. A party's last share of a key goes only
+ * The only code that erases shares (docs/security/protocol.md §9). Before each erasure, an audit record is
+ * synced to the disk that says what is erased, why, and on whose authority. A party's last share of a key is
+ * erased only
  *
- * - for a resharing that the party has approved and noted,
- * - for a deletion that it has approved, when the days are over for its peers, too, or
- * - on the command of its operator.
+ * - after a resharing that the party has approved and noted,
+ * - after a deletion that it has approved, once its peers agree that the waiting period is over, or
+ * - on a command of its operator.
  */
 import { invariant, type PartyName } from '../core/errors.js';
 import type { Confirmation } from '../protocol/key-share.js';
@@ -14,7 +15,7 @@ import type { ConfirmedSharing, Keystore, SharingInfo } from '../storage/keystor
 import { lossesOf } from './backups/losses.js';
 import type { KeyLog } from './key-log.js';
 
-/** Why shares are erased, and on whose word. */
+/** The reason for an erasure, and on whose authority it happens. */
 type Cause = Pick<AuditEventOf<'share-erased'>, 'why' | 'successor' | 'parties' | 'by'>;
 
 export class ShareEraser {
@@ -26,24 +27,36 @@ export class ShareEraser {
     this.#log = log;
   }
 
-  /** All parties of `sharing` have proved their shares: erases what it replaces. This party has a share of it, or has noted it. */
+  /**
+   * Erases the shares that `sharing` replaces, after all of its parties have proved that they hold their
+   * shares. This party must hold a share of `sharing`, or have noted it.
+   */
   replaced(sharing: Sharing, confirmation: Confirmation | undefined): void {
     const why = sharing.parties.includes(this.#store.party) ? 'replaced' : 'left';
     this.#confirm(sharing, confirmation, { why, by: 'parties' });
   }
 
-  /** The operators of a recovered quorum trust each other, and only this later sharing serves them: erases what it replaces. */
+  /**
+   * Erases the shares that `sharing` replaces, without a confirmation. Used if the operators of a recovered
+   * quorum trust each other, and this later sharing is the only one that they can all use.
+   */
   overruled(sharing: Sharing): void {
     this.#confirm(sharing, undefined, { why: 'replaced', by: 'operator' });
   }
 
-  /** The operator gives up a key that is proved to have other holders. */
+  /**
+   * Erases this party's shares on its operator's command, given the proof that the key has moved to other
+   * holders.
+   */
   forgotten({ sharing, confirmation }: ConfirmedSharing): void {
     this.#store.addSuccessor(sharing);
     this.#confirm(sharing, confirmation, { why: 'left', by: 'operator' });
   }
 
-  /** The days of a deleted key are over, as these peers say, or the operator, who may also give up a recovered key. */
+  /**
+   * Erases a deleted key after its waiting period. `by` lists the peers that agree that the period is over,
+   * or is `operator`. The operator may also erase a key that is still being recovered.
+   */
   deleted(keyId: Uint8Array, by: readonly PartyName[] | 'operator'): void {
     const key = this.#store.key(keyId);
     invariant(
@@ -68,7 +81,9 @@ export class ShareEraser {
     );
   }
 
-  /** `isAll`: the party keeps no share of the key. */
+  /**
+   * Writes and syncs one audit record for each share. `isAll` means that the party keeps no share of the key.
+   */
   #record(erased: readonly SharingInfo[], isAll: boolean, cause: Cause): void {
     for (const [at, { sharing }] of erased.entries())
       this.#log.record({

@@ -1,6 +1,7 @@
 /**
- * What a party tells its user while it works. `--json` prints these objects one a line; the human lines and the
- * demo are drawn from them, so nothing is shown that is not an event. No event ever holds a secret.
+ * The events with which a party reports its progress to the user. `--json` prints one event per line. The
+ * text output and the demo are rendered from the same events, so they show nothing else. No event ever
+ * contains a secret.
  */
 import type { ErrorCode, ErrorDescription, PartyName } from '../core/errors.js';
 import type { LotKeyEvent } from './lots/lot-key.js';
@@ -21,19 +22,28 @@ export const STEPS = [
 
 export type StepName = (typeof STEPS)[number];
 
-/** Wall time of each step that this party took part in, milliseconds, and of the whole run from the last link up. */
+/**
+ * The wall-clock time, in milliseconds, of each step in which this party took part. `total` is the whole run,
+ * counted from when the last peer connected.
+ */
 export type StepMillis = Partial<Record<StepName | 'connect' | 'total', number>>;
 
 export type PartyEvent =
   | LotKeyEvent
-  /** `backup setup` has chosen another recovery key than a recovery had `noted`. Both are fingerprints. */
+  /**
+   * `backup setup` has chosen a recovery key (`recipient`) other than the one that a recovery had recorded
+   * (`noted`). Both are fingerprints.
+   */
   | {
       readonly event: 'recovery-key-overruled';
       readonly party: PartyName;
       readonly noted: string;
       readonly recipient: string;
     }
-  /** First event: what this party was started with. `policy` is the signing policy, and `quorum` the parties that will sign. */
+  /**
+   * The first event of a ceremony, with this party's parameters. `policy` is the signing policy, and `quorum`
+   * lists the parties that will sign.
+   */
   | {
       readonly event: 'start';
       readonly party: PartyName;
@@ -49,11 +59,11 @@ export type PartyEvent =
       /** SHA-256 of the message, hex. */
       readonly messageHash: string;
     }
-  /** First event of an operation on stored keys: what this party was asked for. */
+  /** The first event of an operation on stored keys. It describes what this party was asked to do. */
   | {
       readonly event: 'command';
       readonly party: PartyName;
-      /** The operation, and one line that says what it is to do. */
+      /** The name of the operation. `summary` describes it in one line. */
       readonly command: string;
       readonly summary: string;
       /** Set when the command runs without a daemon, which applies no approval rules. */
@@ -65,20 +75,20 @@ export type PartyEvent =
       readonly security: number;
       readonly multiplication: string;
       readonly policy: string;
-      /** For a stored key; the epoch is the latest that this party knows. */
+      /** Set for an operation on a stored key. `epoch` is the latest one that this party knows. */
       readonly keyId?: string | undefined;
       readonly epoch?: number | undefined;
       /** The name that this party has stored for the key. */
       readonly keyName?: string | undefined;
-      /** For a signature. */
+      /** The next three fields are set for signing. */
       readonly quorum?: readonly PartyName[] | undefined;
       readonly receivers?: readonly PartyName[] | undefined;
       readonly items?: readonly string[] | undefined;
-      /** For a single plain message: its SHA-256, hex. */
+      /** The SHA-256 of the message, in hex. Set only for a single plain message. */
       readonly messageHash?: string | undefined;
-      /** Without a daemon: a summary of each decoded message. */
+      /** A summary of each decoded message. Set only if the command runs without a daemon. */
       readonly contents?: readonly string[] | undefined;
-      /** Without a daemon: the risk flags of the messages. */
+      /** The risk flags of the messages. Set only if the command runs without a daemon. */
       readonly grave?: readonly string[] | undefined;
       /** Descriptions of those risk flags. */
       readonly warnings?: readonly string[] | undefined;
@@ -91,10 +101,13 @@ export type PartyEvent =
       readonly party: PartyName;
       readonly peer: PartyName;
       readonly up: boolean;
-      /** From a daemon: the number of events merged into this one, if a connection is flapping. */
+      /** The number of events that a daemon merged into this one, because the connection is flapping. */
       readonly count?: number | undefined;
     }
-  /** Every ten seconds until all peers are connected; `problems` says what is known about each missing one. */
+  /**
+   * Emitted every ten seconds until all peers are connected. `problems` says what is known about each missing
+   * peer.
+   */
   | {
       readonly event: 'waiting';
       readonly party: PartyName;
@@ -133,12 +146,12 @@ export type PartyEvent =
       readonly step: StepName;
       readonly millis: number;
     }
-  /** All parties agree on everything that they must have in common. */
+  /** The parties have checked that they all use the same configuration. */
   | {
       readonly event: 'policy';
       readonly party: PartyName;
       readonly policy: string;
-      /** One sentence: who can sign. */
+      /** One sentence that says who can sign. */
       readonly meaning: string;
     }
   /** A key was generated, or imported. */
@@ -150,9 +163,9 @@ export type PartyEvent =
       readonly curve: string;
       /** SEC1 uncompressed, hex. */
       readonly publicKey: string;
-      /** `keygen` only: an interrupted key generation was completed instead of creating a new key. */
+      /** Set if `keygen` completed an interrupted key generation instead of creating a new key. */
       readonly completed?: true | undefined;
-      /** `import` only: the private key had existed in one piece before. */
+      /** Set by `import`: the private key has existed in one piece. */
       readonly imported?: true | undefined;
     }
   /** The participants have found the newest sharing of the stored key that all of them hold. */
@@ -178,7 +191,7 @@ export type PartyEvent =
       readonly epoch: number;
       readonly quorum: readonly PartyName[];
       readonly receivers: readonly PartyName[];
-      /** Hex DER, on receivers only. It has been verified under the public key. */
+      /** The signature as DER in hex, verified under the public key. Set only at receivers. */
       readonly der?: string | undefined;
     }
   /** This party's share was backed up. */
@@ -189,7 +202,7 @@ export type PartyEvent =
       readonly label: string;
       readonly scheme: string;
       readonly bytes: number;
-      /** Whether the recovery key was made in this run; false when `--backup-key` named one. */
+      /** Whether the recovery key was generated in this run. False if `--backup-key` named one. */
       readonly ownKey: boolean;
     }
   /** The proof in the backup was verified. */
@@ -199,7 +212,10 @@ export type PartyEvent =
       readonly epoch: number;
       readonly label: string;
     }
-  /** The recovered share equals the original; `skipped` when this party does not have the private recovery key. */
+  /**
+   * The share that was recovered from the backup equals the original. `skipped` is true if this party does
+   * not have the private recovery key, and so could not check.
+   */
   | {
       readonly event: 'recovered';
       readonly party: PartyName;
@@ -212,7 +228,7 @@ export type PartyEvent =
       readonly party: PartyName;
       readonly epoch: number;
       readonly publicKey: string;
-      /** For a stored key: whether this party has a backup of its new share. */
+      /** Whether this party has a backup of its new share. Set only for a stored key. */
       readonly backedUp?: boolean | undefined;
     }
   /** A key was reshared. The public key is the same. */
@@ -223,11 +239,14 @@ export type PartyEvent =
       readonly epoch: number;
       readonly publicKey: string;
       readonly parties: readonly PartyName[];
-      /** Whether this party is one of them. Otherwise it has erased its share. */
+      /** Whether this party is one of the new holders. If not, it has erased its share. */
       readonly holds: boolean;
       readonly backedUp: boolean;
     }
-  /** SAVE_BACKUP=1: what was written. `recoveryKey` only when the key was made in this run. */
+  /**
+   * The files that were written because of SAVE_BACKUP=1. `recoveryKey` is set only if the key was generated
+   * in this run.
+   */
   | {
       readonly event: 'saved';
       readonly party: PartyName;
@@ -239,7 +258,7 @@ export type PartyEvent =
   | DaemonEvent
   | ErrorEvent;
 
-/** What `serve` tells of its work, and in part those who ask its daemon for something. */
+/** The events that `serve` reports. Some of them are also sent to the callers of the daemon. */
 export type DaemonEvent =
   /** The daemon is ready for requests. */
   | {
@@ -250,11 +269,11 @@ export type DaemonEvent =
       readonly control: string;
       /** The approval mode: `manual`, `auto`, `command` or `policy`. */
       readonly approval: string;
-      /** Where `/healthz` and `/metrics` are served, if they are. */
+      /** The address of `/healthz` and `/metrics`, if monitoring is enabled. */
       readonly monitor?: string | undefined;
-      /** Address where applications are served, if there is one. */
+      /** The address of the API for applications, if there is one. */
       readonly api?: string | undefined;
-      /** Where browsers find the console, if there is one. */
+      /** The URL of the console, if there is one. */
       readonly console?: string | undefined;
     }
   /** A request was submitted by `from`, which is this party or a peer. */
@@ -273,14 +292,17 @@ export type DaemonEvent =
       readonly lot?: string | undefined;
       /** Id of a stored key. */
       readonly key?: string | undefined;
-      /** For a signature. */
+      /** `quorum` and `receivers` are set for signing. */
       readonly quorum?: readonly PartyName[] | undefined;
       readonly receivers?: readonly PartyName[] | undefined;
-      /** Set when any quorum may sign: one party, or `all`. Then `quorum` is the first proposal. */
+      /**
+       * Set if any quorum may sign. Names the party that receives the signatures, or is `all`. `quorum` is
+       * then only the first proposal.
+       */
       readonly receiver?: string | undefined;
       /** For each message: its type, SHA-256 in hex, length in bytes, and the path of a derived key. */
       readonly items?: readonly string[] | undefined;
-      /** For a single plain message: its SHA-256 in hex, and its length. */
+      /** The SHA-256 (hex) and the length of the message. Set only for a single plain message. */
       readonly messageHash?: string | undefined;
       readonly messageBytes?: number | undefined;
     }
@@ -291,15 +313,15 @@ export type DaemonEvent =
       readonly id: string;
       readonly peer?: PartyName | undefined;
       readonly decision: 'approved' | 'rejected';
-      /** Who has decided here. */
+      /** The kind of decider at this party. */
       readonly by?: 'user' | 'rule' | 'command' | 'policy' | undefined;
       /** The client that decided on behalf of the operator. */
       readonly client?: string | undefined;
-      /** The rule of the approval policy that allows it. */
+      /** The rule of the approval policy that allows the request. */
       readonly rule?: string | undefined;
-      /** All rules that allow it together, if there are several. */
+      /** All rules, if several rules together allow the request. */
       readonly rules?: readonly string[] | undefined;
-      /** The names that the key takes or gives up, where that policy allows it. */
+      /** The names that the key gains or loses. Set if the approval policy allows the request. */
       readonly names?: readonly string[] | undefined;
       readonly reason?: string | undefined;
     }
@@ -309,7 +331,7 @@ export type DaemonEvent =
       readonly party: PartyName;
       readonly id: string;
       readonly person: string;
-      /** The party at whose console it was given. */
+      /** The party at whose console the approver decided. */
       readonly console: PartyName;
       readonly decision: 'approved' | 'rejected';
     }
@@ -317,16 +339,19 @@ export type DaemonEvent =
   | {
       readonly event: 'approval-policy';
       readonly party: PartyName;
-      /** Its hash, hex. */
+      /** The hash of the approval policy, in hex. */
       readonly hash: string;
-      /** The request that has changed it; missing: it was installed by hand. */
+      /**
+       * The id of the request that changed the approval policy. Missing if the operator installed the policy
+       * manually.
+       */
       readonly request?: string | undefined;
     }
   /** The approval policy in force has a test that fails, or an address with a wrong checksum. It stays in force. */
   | {
       readonly event: 'approval-policy-warning';
       readonly party: PartyName;
-      /** Its hash, hex. */
+      /** The hash of the approval policy, in hex. */
       readonly hash: string;
       readonly reason: string;
     }
@@ -360,7 +385,10 @@ export type DaemonEvent =
       readonly keyId: string;
       readonly name?: string | undefined;
     }
-  /** A key is frozen at this party, or a freeze is lifted: that of its operator, or the freeze `id` of `person`. */
+  /**
+   * A key was frozen at this party, or a freeze was lifted. For an approver's freeze, `person` and `id`
+   * identify it. Otherwise it is the operator's freeze.
+   */
   | {
       readonly event: 'freeze';
       readonly party: PartyName;
@@ -375,14 +403,14 @@ export type DaemonEvent =
       readonly party: PartyName;
       readonly keyId: string;
       readonly peer: PartyName;
-      /** False if it could not be erased from the disk. */
+      /** False if the pairwise setup could not be erased from the disk. */
       readonly erased: boolean;
     }
   /** The settings and cluster file were reloaded, or the reload failed and nothing changed. */
   | {
       readonly event: 'reloaded';
       readonly party: PartyName;
-      /** As with `serving`. */
+      /** The approval mode, as in the event `serving`. */
       readonly approval: string;
       readonly reason?: string | undefined;
     }
@@ -391,7 +419,7 @@ export type DaemonEvent =
   /** The daemon accepts no more requests, and is waiting for running operations to finish. */
   | { readonly event: 'stopping'; readonly party: PartyName; readonly operations: number };
 
-/** What the ceremony has come to, as the last event `done` tells it. */
+/** The result of the ceremony, which its last event, `done`, reports. */
 export interface CeremonyDone {
   readonly keyId: string;
   readonly epoch: number;
@@ -401,7 +429,7 @@ export interface CeremonyDone {
   readonly publicKey: string;
   readonly message: string;
   readonly messageHash: string;
-  /** Hex DER of the first signature, on receivers. */
+  /** The first signature, as DER in hex. Set only at receivers. */
   readonly signature?: string | undefined;
   readonly signatures: readonly { readonly epoch: number; readonly der: string }[];
   readonly backup: {

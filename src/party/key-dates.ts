@@ -1,6 +1,7 @@
 /**
- * When this party got its keys. A manifest holds no date, and a refresh replaces the file of a share. The audit log tells the
- * date of a key that was made here. For any other key, the date is its oldest trace: in the log, or as a file.
+ * Determines when this party got each of its keys. The manifest has no such date, and a refresh replaces the
+ * share's file. For a key that was generated here, the audit log has the date. For any other key, the date is
+ * that of the oldest evidence: an audit record, a backup or a share file.
  */
 import { basename, join } from 'node:path';
 import { toHex } from '../core/bytes.js';
@@ -12,19 +13,25 @@ import { shareFile } from '../storage/keystore/manifest.js';
 /** The first record that names a key. */
 interface Mention {
   readonly time: number;
-  /** A request for a new key names none, so the key first stands in the record of its holders, or of the result. */
+  /**
+   * Whether the record marks the creation of the key. The request for a new key has no key id, so the id
+   * first appears in the `holders` record or in the record of the result.
+   */
   readonly isMaking: boolean;
 }
 
-/** The fields of a record have a fixed order, and quotes within their texts are escaped. */
+/**
+ * Extracts the time, the event and the key id from a record. A regular expression is safe here, because a
+ * record's fields have a fixed order, and quotes inside their values are escaped.
+ */
 const MENTION = /^\{"n":\d+,"time":"([^"]+)","event":"([a-z-]+)".*?,"key":"([0-9a-f]{32})"/;
 
 export class KeyDates {
   readonly #folder: string;
-  /** Both by key id, hex. */
+  /** Both maps are indexed by key id in hex. */
   readonly #dates = new Map<string, Date>();
   readonly #mentions = new Map<string, Mention>();
-  /** The full files of the log that have been read. */
+  /** The archived log files that have been read completely. */
   readonly #read = new Set<string>();
   #looking: Promise<unknown> = Promise.resolve();
 
@@ -33,7 +40,7 @@ export class KeyDates {
     this.#folder = folder;
   }
 
-  /** The date of each key. Only the first question about a key reads the log. */
+  /** Returns the date of each key. Only the first call for a key reads the audit log. */
   async of(keys: readonly ListedKey[]): Promise<Date[]> {
     if (!keys.every((key) => this.#knows(key))) {
       const looking = this.#looking.then(() => this.#lookFor(keys));

@@ -1,4 +1,7 @@
-/** Where a party records what happens to its secrets: in the audit log, whether a daemon runs or a command. */
+/**
+ * The interface through which a party records what happens to its secrets. The records go to the audit log,
+ * both in a daemon and in a command without one.
+ */
 import { join } from 'node:path';
 import type { PartyName } from '../core/errors.js';
 import { AUDIT_FILE, AuditLog } from '../storage/audit/log.js';
@@ -9,23 +12,26 @@ import type { EventSink } from './events.js';
 export interface KeyLog {
   readonly audit: Pick<AuditLog, 'isVoid'>;
   readonly record: (event: AuditEvent) => void;
-  /** Puts all records on the disk. Throws when it cannot. */
+  /** Syncs all records to the disk. Throws on failure. */
   readonly sync: () => void;
-  /** Tells the user of this party. */
+  /** Reports an event to this party's user. */
   readonly emit: EventSink;
 }
 
-/** For keys that never reach a disk. */
+/** A log that records nothing, for keys that are never stored. */
 export const NO_LOG: KeyLog = { audit: { isVoid: () => false }, record() {}, sync() {}, emit() {} };
 
-/** The audit log of a state folder, for a command that holds the folder. The file is opened only when it is needed. */
+/**
+ * The audit log of a state folder, for a command that holds the folder's lock. The file is opened only when
+ * it is first needed.
+ */
 export class CommandLog implements KeyLog, Disposable {
   readonly #store: { readonly folder: string; readonly party: PartyName };
   readonly #version: string;
   #log: AuditLog | undefined;
   #hasRecords = false;
 
-  /** `version` is that of this program. */
+  /** `version` is the version of ecdsa-mpc. */
   constructor(
     store: { readonly folder: string; readonly party: PartyName },
     version: string,
@@ -59,7 +65,8 @@ export class CommandLog implements KeyLog, Disposable {
       log?.append({ event: 'closed' });
       log?.sync();
     } catch {
-      // All that matters was synced before it happened. A log without this end is that of a process that was killed.
+      // Ignore the error. Every important record was synced before the action that it describes, and a log
+      // without `closed` merely looks as if the process had been killed.
     }
   }
 

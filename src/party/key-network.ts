@@ -1,4 +1,7 @@
-/** The Bitcoin network of a key. It stands in each of its sharings, so that shids, backups and resharings carry it along. */
+/**
+ * The Bitcoin network of a key. It is stored in each of the key's sharings, so that sharing ids, backups and
+ * resharings all preserve it.
+ */
 import { MAIN_NETWORK, type NetworkName, type OnNetwork } from '../core/bitcoin-networks.js';
 import { MpcError } from '../core/errors.js';
 import type { CurveName } from '../crypto/curve/curve.js';
@@ -18,11 +21,14 @@ export function checkNetwork({ network }: OnNetwork, curve: CurveName): void {
   });
 }
 
-/** The words for a new key's network in the summary of a request. */
+/** Describes the network of a new key, for the summary of a request. */
 export const networkText = ({ network }: OnNetwork): string =>
   network === undefined ? '' : `, for test coins on Bitcoin's ${network}`;
 
-/** The network under which a party holds the key of `sharing`, if that is another one: the same key can be imported twice. */
+/**
+ * If the `stored` key belongs to a different network than `sharing`, returns that network. This can happen
+ * because the same key can be imported twice.
+ */
 export const otherNetwork = (stored: StoredKey | undefined, sharing: Sharing): NetworkName | undefined =>
   stored?.sharings
     .filter((info) => !isPending(info))

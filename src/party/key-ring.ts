@@ -1,9 +1,10 @@
 /**
- * The stored keys of one party in use (docs/security/protocol.md §5, §9): participants agree on a sharing and a set-up, which
- * are loaded, made where they are missing, and shared by all operations of the process.
+ * Gives operations access to one party's stored keys (docs/security/protocol.md §5, §9). The participants of
+ * an operation first agree on a sharing and a pairwise setup. These are then loaded, and shared by all
+ * operations of the process. A missing pairwise setup is created.
  *
- * A party tells its peers nothing before it has stored it, and erases nothing before all have confirmed what replaces
- * it. So this party, or any other, may end at any moment and go on later.
+ * A party reports nothing to its peers before it has stored it, and erases nothing before all parties have
+ * confirmed the replacement. Any party can therefore exit at any moment and continue later.
  */
 
 import { equalBytes } from '../core/bytes.js';
@@ -41,38 +42,50 @@ import { LoadedSetups } from './loaded-setups.js';
 import { openSession, type SessionContext } from './session.js';
 import { isPending, usableOf } from './sharings.js';
 
-/** What belongs to one operation. Nothing here outlives it: other operations may use what it has loaded. */
+/**
+ * The state of one operation. Loaded secrets must not keep a reference to it, because other operations may
+ * still use them after this one has ended.
+ */
 export interface OperationContext {
   readonly session: SessionContext;
-  /** The prefix of the names of the operation's sessions. New in the process each time, and the same at all participants. */
+  /**
+   * The prefix for the names of the operation's sessions. It is unique within the process, and the same at
+   * all participants.
+   */
   readonly name: string;
   readonly emit: EventSink;
   readonly clock: Clock;
 }
 
-/** What the participants are going to do with a key. */
+/** A description of what the participants are going to do with a key. */
 export interface KeyUse {
   readonly operation: string;
   readonly parties: readonly PartyName[];
-  /** What the participants must agree on besides. */
+  /** Further parameters on which the participants must agree. */
   readonly terms?: Descriptor | undefined;
   /**
-   * Whether other operations may be using the key at the same time. Then nothing is done that would disturb them: if
-   * a set-up or a confirmation is missing, all participants end with `NOT_ALONE`, and have changed nothing. They
-   * agree beforehand on whether it is so.
+   * Whether other operations may be using the key at the same time. The participants must agree on this
+   * value. If it is true, nothing is done that could disturb those operations: if a pairwise setup or a
+   * confirmation is missing, all participants fail with `NOT_ALONE` and change nothing.
    */
   readonly shared?: boolean | undefined;
 }
 
-/** A set-up that is kept loaded, so that what is made ahead for it is there when it is used. */
+/**
+ * A pairwise setup that is kept loaded, so that values precomputed for it are still in memory when it is
+ * used.
+ */
 export interface WorkAhead extends Disposable {
-  /** Whether the set-up is still stored. */
+  /** Whether the pairwise setup is still stored. */
   readonly isOfUse: () => boolean;
-  /** Makes ahead what `count` uses with each of the parties need. */
+  /** Precomputes the values for `count` uses with each peer. */
   readonly prepare: (work: IdleWork, count: number) => Promise<void>;
 }
 
-/** A process has one key ring for a key store, and several operations may use it at once. */
+/**
+ * Manages the stored keys that are in use. A process has one key ring for each key store, and several
+ * operations may use it at the same time.
+ */
 export class KeyRing {
   readonly store: Keystore;
   readonly freezer: Freezer;
@@ -80,10 +93,10 @@ export class KeyRing {
   readonly #eraser: ShareEraser;
   readonly #setups: LoadedSetups;
   readonly #changed: (keyId: Uint8Array) => void;
-  /** Keys of which this party may be confirming a sharing at this moment. */
+  /** The keys for which this party may currently be confirming a sharing. */
   readonly #confirming = new Set<string>();
 
-  /** `changed` is told of a key whose sharings, terms or freezes may have become others. */
+  /** `changed` is called with the id of a key whose sharings, attributes or freezes may have changed. */
   constructor(store: Keystore, log: KeyLog, changed: (keyId: Uint8Array) => void = () => {}) {
     this.store = store;
     this.freezer = new Freezer(store, log, changed);
@@ -100,27 +113,36 @@ export class KeyRing {
     return this.store.party;
   }
 
-  /** Throws `BUG` when this party does not have the key. */
+  /** Returns a stored key. Throws `BUG` if this party does not have it. */
   stored(keyId: Uint8Array): StoredKey {
     const key = this.store.key(keyId);
     invariant(key !== undefined, `there is no key ${printId(keyId)} here`);
     return key;
   }
 
-  /** All parties have confirmed this sharing, which this party has stored or noted: what it replaces is erased. */
+  /**
+   * Records that all parties have confirmed `sharing`, and erases the shares that it replaces. This party
+   * must have stored or noted the sharing.
+   */
   confirm(sharing: Sharing, confirmation?: Confirmation): void {
     this.#recordHolders(sharing);
     this.#outdateTerms(sharing);
     this.#erasing(sharing.keyId, () => this.#eraser.replaced(sharing, confirmation));
   }
 
-  /** The attributes in a recovered manifest count only as long as its sharing does: a thief may have an old share. */
+  /**
+   * Marks recovered attributes as outdated if another sharing comes into force. They count only while the
+   * sharing of their manifest does, because a thief with an old share could have signed that manifest.
+   */
   #outdateTerms({ keyId, shid }: Sharing): void {
     const present = this.store.key(keyId)?.sharings.find(({ confirmed }) => confirmed);
     if (present && !equalBytes(present.sharing.shid, shid)) lossesOf(this.store).outdate(printId(keyId));
   }
 
-  /** Runs what may erase this party's last share of a key. */
+  /**
+   * Runs `erase`, which may erase this party's last share of a key. If it does, also ends any recovery of
+   * that key.
+   */
   #erasing(keyId: Uint8Array, erase: () => void): void {
     erase();
     if (this.store.key(keyId) === undefined) lossesOf(this.store).setStage(printId(keyId), undefined);
@@ -149,7 +171,10 @@ export class KeyRing {
     this.#log.sync();
   }
 
-  /** Puts a recovered sharing in force of which no confirmation has survived. Only an earlier confirmed sharing is erased for it. */
+  /**
+   * Puts a recovered sharing in force although no confirmation of it has survived. Shares are erased only if
+   * an earlier sharing is confirmed.
+   */
   useUnconfirmed(sharing: Sharing): void {
     const hasConfirmed = this.stored(sharing.keyId).sharings.some(({ confirmed }) => confirmed);
     this.#outdateTerms(sharing);
@@ -158,14 +183,17 @@ export class KeyRing {
     this.#changed(sharing.keyId);
   }
 
-  /** Stores terms that this party has approved. */
+  /** Stores attributes that this party has approved. */
   changeTerms(keyId: Uint8Array, terms: KeyTerms): void {
     this.#storeTerms(keyId, terms);
     lossesOf(this.store).agreed(printId(keyId));
     this.#changed(keyId);
   }
 
-  /** Stores the terms of a recovered key, from its manifest or on the word of `parties`. The key is held until they are verified. */
+  /**
+   * Stores the attributes of a recovered key, which come from its manifest or were reported by `parties`. The
+   * key is on hold until they are verified.
+   */
   recoverTerms(keyId: Uint8Array, terms: KeyTerms, parties?: readonly PartyName[]): void {
     this.#storeTerms(keyId, terms, parties);
     lossesOf(this.store).setStage(printId(keyId), 'unverified');
@@ -179,10 +207,14 @@ export class KeyRing {
     this.#changed(keyId);
   }
 
-  /** Changes some terms, but neither name nor kinds. A recovered key that lacks these goes on waiting for them. */
+  /**
+   * Changes attributes other than the name and the message types. A recovered key that lacks those two keeps
+   * waiting for them.
+   */
   changeState(keyId: Uint8Array, changed: Partial<Omit<KeyTerms, 'name' | 'kinds'>>): void {
     const { terms } = this.stored(keyId);
-    // With the new number, the name and kinds of an old manifest would pass for current ones.
+    // Keep the old revision number while the attributes are unverified. With a new number, the name and
+    // message types from an old manifest would look current.
     const isUnverified = lossesOf(this.store).stageOf(printId(keyId)) === 'unverified';
     const { number = terms.number } = isUnverified ? terms : changed;
     this.#storeTerms(keyId, { ...terms, ...changed, number });
@@ -206,17 +238,23 @@ export class KeyRing {
     this.store.changeTerms(keyId, terms);
   }
 
-  /** Erases this party's shares of a key that has other holders, on the command of its operator. */
+  /** Erases this party's shares of a key that has moved to other holders, on its operator's command. */
   forget(proved: ConfirmedSharing): void {
     this.#erasing(proved.sharing.keyId, () => this.#eraser.forgotten(proved));
   }
 
-  /** Erases this party's shares of a deleted key, which nothing may be using. `by`: who says that its days are over. */
+  /**
+   * Erases this party's shares of a deleted key. No operation may be using the key. `by` says who confirms
+   * that the waiting period is over.
+   */
   erase(keyId: Uint8Array, by: readonly PartyName[] | 'operator'): void {
     this.#erasing(keyId, () => this.#eraser.deleted(keyId, by));
   }
 
-  /** The participants of `use` agree on what they do, and with which sharing and set-up of the key. */
+  /**
+   * Runs the session in which the participants of `use` agree on the operation, and on the sharing and the
+   * pairwise setup to use.
+   */
   async agree(
     { session, name }: Pick<OperationContext, 'session' | 'name'>,
     keyId: Uint8Array,
@@ -254,7 +292,10 @@ export class KeyRing {
     return { ...agreed, sharing };
   }
 
-  /** This party's share and set-up of the sharing that the participants agree on. The caller disposes them. */
+  /**
+   * Agrees on a sharing with the participants, and returns this party's share and pairwise setup for it. The
+   * caller must dispose of the result.
+   */
   async open(context: OperationContext, keyId: Uint8Array, use: KeyUse): Promise<SharingState> {
     const agree = () => this.agree(context, keyId, use);
     const mayConfirm = !use.shared && mayConfirmOneOf(this.stored(keyId), use.parties);
@@ -271,7 +312,10 @@ export class KeyRing {
     }
   }
 
-  /** Makes a set-up of the sharing among `parties`, which replaces those that it covers. The caller disposes it. */
+  /**
+   * Creates a pairwise setup of the sharing among `parties`, and erases the older setups that it replaces.
+   * The caller must dispose of the result.
+   */
   async setUp(
     { session, name, emit }: OperationContext,
     sharing: Sharing,
@@ -291,7 +335,8 @@ export class KeyRing {
       sharings: [sharing],
       rounds: confirmedSetupRounds(multiplication),
     };
-    // Its users share it as it is stored: another operation may have begun to use it already.
+    // Do not return the setup that the session creates. Return the stored one, which all operations share,
+    // because another operation may already have started to use it.
     using share = this.store.loadShare(keyId, shid);
     using made = await openSession(session, plan, (run) => confirmedSetup(run, multiplication, share, store));
     this.store.keepSetup(keyId, shid, made.sid);
@@ -300,8 +345,9 @@ export class KeyRing {
   }
 
   /**
-   * Runs what may confirm one of several sharings of a key. Throws `USAGE` while another such operation runs: the two
-   * could confirm different sharings, in another order at each party, and each party would erase what others keep.
+   * Runs `act`, which may confirm one of several sharings of a key. Throws `USAGE` if another such operation
+   * is running. Two of them could confirm different sharings in a different order at each party, and each
+   * party would then erase a share that the others keep.
    */
   async confirming<T>(keyId: Uint8Array, act: () => Promise<T>): Promise<T> {
     const key = printId(keyId);
@@ -318,8 +364,8 @@ export class KeyRing {
   }
 
   /**
-   * The set-up that `parties` will use next, as far as this party knows, kept loaded for work ahead of its use.
-   * Undefined where there is no set-up, or nothing to gain.
+   * Loads the pairwise setup that `parties` are expected to use next, and keeps it loaded for precomputation.
+   * Returns undefined if there is no such setup, or if the multiplication has nothing to precompute.
    */
   ahead(
     session: Omit<SessionContext, 'progress'>,
@@ -345,7 +391,7 @@ export class KeyRing {
   }
 }
 
-/** Tells that the participants have agreed on a sharing. */
+/** Returns the event that reports that the participants have agreed on a sharing. */
 export const agreedEvent = (party: PartyName, { keyId, epoch }: Sharing): PartyEvent => ({
   event: 'settled',
   party,
@@ -353,7 +399,7 @@ export const agreedEvent = (party: PartyName, { keyId, epoch }: Sharing): PartyE
   epoch,
 });
 
-/** A set-up in the form in which it is stored. */
+/** Converts a pairwise setup to the form in which it is stored. */
 export function toStore(
   { multiplication: { name }, cluster: { security } }: SessionContext,
   { sid, parties, seeds, multiplication }: PairwiseSetup,
@@ -367,7 +413,10 @@ export function toStore(
   };
 }
 
-/** Whether agreement among `parties` may confirm one of several sharings: all parties of the key take part. */
+/**
+ * Whether an agreement among `parties` may confirm one of several sharings. That requires all parties of a
+ * usable sharing to take part.
+ */
 const mayConfirmOneOf = (key: StoredKey, parties: readonly PartyName[]): boolean =>
   key.sharings.length > 1 &&
   usableOf(key).some(({ sharing }) => sharing.parties.every((party) => parties.includes(party)));

@@ -6,13 +6,16 @@ import type { Keystore, SetupInfo, SharingInfo } from '../storage/keystore/keyst
 import type { KeyLog } from './key-log.js';
 import type { SessionContext } from './session.js';
 
-/** The loaded set-ups of one key ring, which all its operations share. */
+/** The loaded pairwise setups of one key ring, which all its operations share. */
 export class LoadedSetups {
   readonly #store: Keystore;
   readonly #log: KeyLog;
-  /** Set-ups in use, by identifier. */
+  /** The pairwise setups in use, by id, each with a reference count. */
   readonly #loaded = new Map<string, { readonly setup: PairwiseSetup; users: number }>();
-  /** Void set-ups that could not be erased, by identifier. The audit log tells later processes. */
+  /**
+   * The ids of invalidated pairwise setups that could not be erased. Later processes learn of them from the
+   * audit log.
+   */
   readonly #void = new Set<string>();
 
   constructor(store: Keystore, log: KeyLog) {
@@ -21,8 +24,9 @@ export class LoadedSetups {
   }
 
   /**
-   * The stored set-up `id` for one more user, who disposes it. All users in the process share it, so a check that fails
-   * for one voids it for all before any of them sends another message.
+   * Returns a reference to the stored pairwise setup `id`, which the caller must dispose of. All operations
+   * in the process share one instance. If a check fails in one of them, the setup is therefore invalid for
+   * all before any of them sends another message.
    */
   use(session: Pick<SessionContext, 'multiplication'>, sharing: Sharing, id: Uint8Array): PairwiseSetup {
     const key = printId(id);
@@ -46,20 +50,23 @@ export class LoadedSetups {
     { keyId, shid }: Sharing,
     id: Uint8Array,
   ): PairwiseSetup {
-    // Another operation may have voided it since the participants chose it.
+    // Another operation may have invalidated the setup since the participants chose it.
     if (this.#void.has(printId(id)))
       throw new MpcError('NOT_ALONE', `the pairwise setup of the key ${printId(keyId)} is no longer valid`, {
         hint: 'try again: the next use of the key runs a new pairwise setup',
       });
     using stored = this.#store.loadSetup(keyId, shid, id);
     const state = multiplication.restore(stored.state);
-    // A failed check voids the set-up. It is erased from the store before the failure has any other effect.
+    // A failed check invalidates the setup. Erase it from the store before the failure has any other effect.
     state.beforeVoid = (peer) => this.#retire(keyId, shid, id, peer);
     const seeds = new Map([...stored.seeds].map(([peer, seed]) => [peer, seed.clone()]));
     return pairwiseSetup({ sid: id, parties: stored.info.parties, seeds, multiplication: state });
   }
 
-  /** A check of `peer` has failed, which tells it something of the set-up. Throws when the set-up cannot be erased. */
+  /**
+   * Erases a pairwise setup after a check of `peer` has failed, because the failure leaks information about
+   * the setup to that peer. Throws if the setup cannot be erased.
+   */
   #retire(keyId: Uint8Array, shid: Uint8Array, id: Uint8Array, peer: PartyName): void {
     const [key, setup] = [printId(keyId), printId(id)];
     this.#void.add(setup);
@@ -74,7 +81,7 @@ export class LoadedSetups {
     }
   }
 
-  /** The set-ups that `parties` can use under the present configuration, newest first. */
+  /** Returns the pairwise setups that `parties` can use under the current configuration, newest first. */
   usable(
     { multiplication: { name }, cluster: { security } }: Pick<SessionContext, 'multiplication' | 'cluster'>,
     { setups }: SharingInfo,
@@ -88,7 +95,10 @@ export class LoadedSetups {
   }
 }
 
-/** Whether a set-up is of the wanted kind, and among the wanted parties or more. */
+/**
+ * Whether a pairwise setup has the wanted multiplication and security level, and includes all the wanted
+ * parties.
+ */
 export const serves = (
   setup: SetupInfo,
   wanted: { readonly multiplication: keyof typeof SETUP_FORMS } & Pick<SetupInfo, 'security' | 'parties'>,

@@ -1,4 +1,4 @@
-/** The two-party multiplication that a cluster asks for. */
+/** Selects the two-party multiplication protocol that the cluster file configures. */
 import type { ClusterConfig } from '../config/cluster.js';
 import type { Curve } from '../crypto/curve/curve.js';
 import { isEcdsa } from '../crypto/curve/names.js';
@@ -10,7 +10,7 @@ import { type PrimeSource, paillierMultiplication } from '../protocol/multiplica
 
 type Asked = Pick<ClusterConfig, 'multiplication' | 'security'>;
 
-/** For a key of `curve`; `primes` are asked only where it needs any. */
+/** Returns the multiplication protocol for a key on `curve`. `primes` is used only for Paillier. */
 export const multiplicationOf = (
   { multiplication, security }: Asked,
   curve: Curve,

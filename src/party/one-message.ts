@@ -1,9 +1,11 @@
 /**
- * The short fields for programs that know one message in a request: `message`, `text`, `messageHash`, `messageBytes`, and
- * the event `signature`. Programs for version 0.1.0 have no others.
+ * The convenience fields for approval hooks and applications that expect one message per request: `message`,
+ * `text`, `messageHash`, `messageBytes`, and the event `signature`. Those written for version 0.1.0 know no
+ * other fields.
  *
- * Such a program takes the fields for one message, whose SHA-256 the key itself signs. Only a plain request is that. Any other
- * request has no `message` and no hash, so that a list of allowed messages does not let more pass than it names.
+ * Such a consumer assumes a single message, whose SHA-256 is signed by the key itself and not by a derived
+ * key. A request of that form is called plain. Any other request gets no `message` and no hash, so that an
+ * allowlist of messages cannot let more through than it names.
  */
 import { isUtf8 } from 'node:buffer';
 import { toHex } from '../core/bytes.js';
@@ -24,9 +26,11 @@ export interface MessageFields {
 }
 
 /**
- * The fields for the messages of a request to sign. The `text` of a request that is not plain has every message, whatever its
- * bytes are, so that a search for forbidden words finds them. The lines around the messages keep that text from matching what
- * a program allows by its whole text, its beginning or its end.
+ * Returns these fields for the messages of a signing request.
+ *
+ * If the request is not plain, `text` contains all messages, even binary ones, so that a search for forbidden
+ * words finds them. The marker lines around the messages ensure that this text cannot match an allowlist that
+ * checks the whole text, its beginning or its end.
  */
 export function messageFields(messages: readonly Message[]): MessageFields {
   const [first, second] = messages;
@@ -41,7 +45,7 @@ export function messageFields(messages: readonly Message[]): MessageFields {
   };
 }
 
-/** U+FFFD stands for bytes that are not UTF-8. */
+/** Decodes a message as UTF-8. Invalid bytes become U+FFFD. */
 const textOf = (message: Uint8Array): string => Buffer.from(message).toString('utf8');
 
 export interface HashFields {
@@ -49,7 +53,7 @@ export interface HashFields {
   readonly messageBytes?: number | undefined;
 }
 
-/** The hash and the length of the message of a plain request, taken from the `items` of its facts. */
+/** Returns the hash and the length of a plain request's message, taken from the request's `items`. */
 export function hashFields(items: readonly string[] | undefined): HashFields {
   if (items?.length !== 1) return {};
   const [kind = '', messageHash, bytes, path] = items[0]!.split(' ');
@@ -63,31 +67,39 @@ interface Signed {
   readonly signatures?: readonly { readonly der?: string | undefined }[] | undefined;
 }
 
-/** Hears the events of the signing of one message, and makes the event `signature` of its result. */
+/**
+ * Watches the events of a request that signs one message, and builds the event `signature` from its result.
+ */
 export class SignatureTeller {
   #quorum: readonly PartyName[] = [];
 
-  /** The signers. Empty for a repeated call, whose quorum no event has named. */
+  /** The signers. Empty for a repeated call, because no event then names the quorum. */
   get quorum(): readonly PartyName[] {
     return this.#quorum;
   }
 
-  /** A sink that passes all events on to `emit`. */
+  /** Returns a sink that watches all events and passes them on to `emit`. */
   before(emit: EventSink): EventSink {
     return (event) => {
-      // The last request counts: if a party fails, a daemon asks another quorum.
+      // Keep the latest quorum, because a daemon proposes another one if a party fails.
       if (event.event === 'command' || event.event === 'request') this.#quorum = event.quorum ?? [];
       emit(event);
     };
   }
 
-  /** Undefined also for a repeated order, whose quorum no event has named. */
+  /**
+   * Like {@link signatureEvent}, but also returns undefined for a repeated call, because no event then names
+   * the quorum.
+   */
   eventOf(signed: Signed): PartyEvent | undefined {
     return this.#quorum.length === 0 ? undefined : signatureEvent(signed, this.#quorum);
   }
 }
 
-/** The event `signature` of a result. Undefined where this party took no part, there are several signatures, or the one has no DER. */
+/**
+ * Builds the event `signature` from a result. Returns undefined if this party did not take part, if there are
+ * several signatures, or if the signature has no DER form.
+ */
 export function signatureEvent(
   { party, epoch, receivers, signatures = [] }: Signed,
   quorum: readonly PartyName[],

@@ -1,6 +1,6 @@
 /**
- * One-shot commands: a party comes up, finds the others, who run the same command, takes part in one operation on its
- * stored keys, and goes down.
+ * Runs a one-shot command, which needs no daemon. The party starts, connects to the other parties that are
+ * running the same command, takes part in one operation on its stored keys, and shuts down.
  */
 
 import { clusterParty } from '../config/cluster.js';
@@ -24,22 +24,23 @@ import { type PartyOptions, withParty } from './party.js';
 import { withOtherQuorum } from './quorum.js';
 
 export interface OneShotOptions extends PartyOptions {
-  /** Of this party. It stays open, and the caller's. */
+  /** This party's key store. The caller keeps ownership of it, and it stays open. */
   readonly store: Keystore;
-  /** Of this program. */
+  /** The version of ecdsa-mpc. */
   readonly version: string;
   readonly autoBackup?: AutoBackup | undefined;
 }
 
 /**
- * The sessions of every command have the same name at all parties, whatever they do: so parties that run different
- * commands find out at once. Each process runs one command.
+ * The session name that every one-shot command uses. Because it is always the same, parties that run
+ * different commands meet in one session and notice the mismatch at once. One name is enough, because each
+ * process runs only one command.
  */
 export const ONE_SHOT = 'command';
 
 /**
- * Carries out an order. A party that is not needed for it, such as one outside of the quorum, takes no part, and gets
- * an outcome without a result.
+ * Runs a command. If this party is not needed, for example because it is not in the quorum, it does not take
+ * part, and the outcome contains only the sharing.
  */
 export async function runOneShot<N extends OperationName>(
   name: N,
@@ -105,7 +106,7 @@ export async function runOneShot<N extends OperationName>(
   });
 }
 
-/** Tells the user of `self` what is about to be done. */
+/** Returns the event that shows the user of `self` what is about to be done. */
 export function commandEvent(
   { cluster, self, store }: Pick<OneShotOptions, 'cluster' | 'self' | 'store'>,
   command: OperationName,

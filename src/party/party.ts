@@ -1,6 +1,11 @@
 /**
- * Brings one party up, with its TLS links, session router, worker threads and safe primes, for one command or for the
- * life of a daemon, and takes it down afterwards.
+ * This folder holds what one party does with its keys, both in a daemon and in a one-shot command.
+ * operations/ defines the operations, and signing/ the signature schemes. key-ring.ts gives operations access
+ * to the stored keys, erasure.ts erases shares, session.ts opens protocol sessions, and one-shot.ts runs a
+ * command without a daemon. Backups, freezes and batch operations have their own subfolders.
+ *
+ * This file starts a party, with its TLS connections, session router, worker threads and safe primes, and
+ * shuts it down afterwards. A party runs for one command, or for the lifetime of a daemon.
  */
 
 import { type Identity, loadIdentity } from '../certificates/identity.js';
@@ -28,46 +33,47 @@ import type { KeyKind, SessionContext } from './session.js';
 export interface PartyOptions {
   readonly cluster: ClusterConfig;
   readonly self: PartyName;
-  /** Time limit of an operation that has none of its own, from the last link up. */
+  /** The default time limit of an operation, counted from when the last peer has connected. */
   readonly timeoutMillis: number;
-  /** Time limit from the start to the last link up. */
+  /** The time limit for connecting to all peers. */
   readonly connectTimeoutMillis: number;
-  /** Aborted with `INTERRUPTED` when the user gives up. */
+  /** Aborted with `INTERRUPTED` if the user cancels. */
   readonly signal: AbortSignal;
   readonly emit: EventSink;
   readonly logger: TransportLogger;
-  /** How many worker threads the party may start; default one for each core. */
+  /** The maximum number of worker threads. The default is one for each core. */
   readonly threads?: number | undefined;
 }
 
-/** Called with what peers do outside of sessions. */
+/** Callbacks for peer events that happen outside of sessions. */
 export type PeerHandler = Required<Pick<SessionRouterOptions, 'control' | 'lost' | 'refuse'>> & {
-  /** The link to `peer` has gone up or down. */
+  /** Called when the connection to `peer` is established or lost. */
   readonly link: (peer: PartyName, up: boolean) => void;
 };
 
 /** Limits of one operation. */
 export interface OperationLimits {
   readonly signal?: AbortSignal;
-  /** From its start. */
+  /** The time limit, counted from the start of the operation. */
   readonly timeoutMillis?: number;
 }
 
-/** A party that is up, as a command or a daemon uses it. */
+/** A running party, as used by a command or a daemon. */
 export interface Party {
   readonly compute: Compute;
-  /** Aborted when the party goes down: ends what runs in the background. */
+  /** Aborted when the party shuts down, to stop its background work. */
   readonly background: AbortSignal;
-  /** Starts the search for the safe primes of so many set-ups, if the multiplication needs any. */
+  /** Starts searching for the safe primes of `count` pairwise setups, if the multiplication needs any. */
   prepareSetups(count: number): void;
   /**
-   * Waits until the links to all `peers` are up. Returns how many milliseconds it took. Throws `UNREACHABLE` naming the
-   * missing peers. Returns early if a peer has aborted the command: the first session then shows why.
+   * Waits until all `peers` are connected, and returns how many milliseconds that took. Throws `UNREACHABLE`,
+   * naming the missing peers. Returns early if a peer has aborted the command; the first session then reports
+   * the reason.
    */
   connect(peers: readonly PartyName[]): Promise<number>;
   /**
-   * Runs sessions for a key of this curve and policy, within `limits`. Many may run at once. Links may be down: messages
-   * wait for them.
+   * Runs `body` with a session context for a key of this curve and signing policy, within `limits`. Many
+   * calls may run concurrently. If a peer is disconnected, messages to it wait until it reconnects.
    */
   during<T>(
     key: KeyKind,
@@ -75,11 +81,11 @@ export interface Party {
     limits?: OperationLimits,
   ): Promise<T>;
   /**
-   * Sends events of peers to `handler` from now on. Earlier ones are lost, so call it before the first `await`. A caller
-   * of {@link connect} needs no handler.
+   * Sends all further peer events to `handler`. Earlier events are lost, so call it before the first `await`.
+   * A caller that uses {@link connect} needs no handler.
    */
   hear(handler: PeerHandler): void;
-  /** The link to `peer`, as it is now. */
+  /** Returns the current state of the connection to `peer`. */
   peerFacts(peer: PartyName): PeerFacts;
   /** The shortest round trip to `peer` on its last connection, in milliseconds. */
   roundTripTo(peer: PartyName): number | undefined;
@@ -87,27 +93,31 @@ export interface Party {
   readonly certificateExpires: Date;
   readonly caExpires: Date;
   /**
-   * SHA-256 of the certificate (DER) that a party uses, 64 lower-case hex digits: this one, or a peer on the present connection.
+   * Returns the SHA-256 of a party's certificate (DER), as 64 lower-case hex digits. For a peer, this is the
+   * certificate of the current connection.
    */
   fingerprintOf(party: PartyName): string | undefined;
   readonly identity: PartyIdentity;
   /** The cluster file in force. */
   readonly cluster: ClusterConfig;
   /**
-   * Reads this party's certificate again. If it has changed, all links are made again with it; operations go on. Also puts
-   * `cluster` in force, which must have all parties of the present one. Returns whether the certificate has changed. Throws
-   * `CERTIFICATE`, and changes nothing, if it cannot be used or the CA has changed.
+   * Reloads this party's certificate, and returns whether it has changed. If it has, all connections are
+   * re-established with it, while operations continue. Also puts `cluster` in force, which must contain all
+   * parties of the current cluster.
+   *
+   * Throws `CERTIFICATE` and changes nothing if the certificate cannot be used, or if the CA has changed.
    */
   renew(cluster?: ClusterConfig): Promise<boolean>;
-  /** As {@link SessionRouter.sendControlMessage}. */
+  /** See {@link SessionRouter.sendControlMessage}. */
   sendControlMessage(to: PartyName, subject: string, body: Uint8Array): Promise<void>;
 }
 
 const WAITING_EVERY_MILLIS = 10_000;
 const ANNOUNCE_EVERY_MILLIS = 2_000;
 /**
- * How long the links may take to deliver their last messages. After a success a peer may still need them, and its link
- * may be down at that moment. After a failure or an interruption the user does not want to wait.
+ * How long the connections get to deliver their last messages at shutdown. After a success the wait is
+ * longer, because a peer may still need these messages and may be briefly disconnected. After a failure or an
+ * interruption it is short, because the user does not want to wait.
  */
 const CLOSE_AFTER_SUCCESS_MILLIS = 3_000;
 const CLOSE_AFTER_FAILURE_MILLIS = 500;
@@ -115,8 +125,8 @@ const CLOSE_AFTER_FAILURE_MILLIS = 500;
 const loadMultiplication = onDemand('always', () => import('./multiplication.js'));
 
 /**
- * Brings the party up, runs `body`, and takes the party down. Throws {@link MpcError}. The protocols are loaded while it
- * waits for its peers, so that peers can connect early.
+ * Starts the party, runs `body`, and shuts the party down. Throws {@link MpcError}. The protocol code is
+ * loaded only while the party is already waiting for its peers, so that they can connect early.
  */
 export async function withParty<T>(options: PartyOptions, body: (party: Party) => Promise<T>): Promise<T> {
   const { self, emit, logger } = options;
@@ -131,7 +141,7 @@ export async function withParty<T>(options: PartyOptions, body: (party: Party) =
     logger.warn({ reason }, 'exponentiation falls back to BigInt');
   }
 
-  // Ends what runs in the background.
+  // Aborted at shutdown, to stop the background work.
   const over = new AbortController();
   const background = AbortSignal.any([options.signal, over.signal]);
   const pool = new WorkerPool(options.threads);
@@ -225,12 +235,16 @@ export async function withParty<T>(options: PartyOptions, body: (party: Party) =
   }
 }
 
-/** The part of an identity that is kept. The private key behind `sign` stays inside OpenSSL. */
+/**
+ * The part of the TLS identity that is kept in memory. The private key that `sign` uses exists only inside
+ * OpenSSL.
+ */
 type Certificate = Omit<Identity, 'ca' | 'cert' | 'key'>;
 
 /**
- * The transport of this party, and the certificate that it uses. The private key is a variable of this function and not of
- * {@link withParty}, which runs as long as the party: after the return only OpenSSL has the key.
+ * Starts this party's transport, and returns it with the certificate that it uses. This is separate from
+ * {@link withParty}, which runs for the party's whole lifetime, so that the private key is a short-lived
+ * variable. After this function returns, only OpenSSL has the key.
  */
 async function startTransport({ cluster, self, logger }: PartyOptions) {
   const { ca, cert, key, ...certificate } = loadIdentity(cluster, self);
@@ -240,8 +254,8 @@ async function startTransport({ cluster, self, logger }: PartyOptions) {
 }
 
 /**
- * Has the transport use the certificate in the files that `cluster` names, unless it uses that one. All sessions are bound to
- * the CA.
+ * Switches the transport to the certificate in the files that `cluster` names, unless it already uses that
+ * one. Refuses a different CA, because all sessions are bound to the CA.
  */
 async function renewCertificate(
   transport: TlsTransport,
@@ -313,7 +327,10 @@ function unreachable(
   );
 }
 
-/** Aborted by the user, by the operation's own signal, or when its time is over. */
+/**
+ * Returns a signal that is aborted by the user, by the operation's own signal, or when the time limit
+ * expires.
+ */
 function deadline(options: PartyOptions, limits: OperationLimits): CombinedSignal {
   const ending = anyOf(options.signal, limits.signal);
   const { timeoutMillis = options.timeoutMillis } = limits;

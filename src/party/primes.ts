@@ -1,4 +1,4 @@
-/** Looks for safe primes ahead of their use, on worker threads, while the party waits for peers. */
+/** Searches for safe primes in advance, on worker threads, while the party waits for its peers. */
 import type { ClusterConfig } from '../config/cluster.js';
 import { whenAborted } from '../core/abort-signal.js';
 import { equalBytes, Secret } from '../core/bytes.js';
@@ -7,12 +7,13 @@ import type { PrimeSource } from '../protocol/multiplication/paillier.js';
 import { safePrime } from '../protocol/multiplication/prime-jobs.js';
 import type { Compute } from '../protocol/session/run.js';
 
-/** How many safe primes one set-up takes. */
+/** Returns the number of safe primes that one pairwise setup needs. */
 export const primesPerSetup = ({ multiplication }: Pick<ClusterConfig, 'multiplication'>): number =>
   multiplication === 'ot' ? 0 : 2;
 
 /**
- * Primes found ahead. The searches end with `signal`. Primes that nobody has taken are wiped when the stock is disposed.
+ * A stock of safe primes that are searched for in advance. Aborting `signal` stops the searches. Disposing of
+ * the stock wipes the primes that were not taken.
  */
 export class PrimeStock implements Disposable {
   readonly #find: () => Promise<Secret>;
@@ -29,15 +30,15 @@ export class PrimeStock implements Disposable {
   prepare(count: number): void {
     for (let k = 0; k < count; k += 1) {
       const search = this.#find();
-      // A failed search is reported only to the taker of its prime.
+      // Avoid an unhandled rejection. A failed search is reported only to the caller that takes its prime.
       search.catch(() => {});
       this.#searches.push(search);
     }
   }
 
   /**
-   * Two different primes, those first that have been searched for longest. Rejects as soon as `signal` is aborted, and
-   * wipes what it had taken.
+   * Returns two different primes, from the searches that were started first. If `signal` is aborted, rejects
+   * at once and wipes any prime that it has already taken.
    */
   readonly take: PrimeSource = async (signal) => {
     const first = await this.#next(signal);

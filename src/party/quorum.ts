@@ -1,4 +1,4 @@
-/** Chooses who signs and who gets the signature, as the policy of the key allows. */
+/** Chooses which parties sign and which get the signature, within the key's signing policy. */
 
 import { MpcError, type PartyName } from '../core/errors.js';
 import { didYouMean } from '../core/similar.js';
@@ -19,10 +19,11 @@ export interface Quorum {
 }
 
 /**
- * The quorum chosen from `wanted` (default: all parties), reduced to the parties that are needed, and its receivers:
- * one name, `all` of the quorum, or its first (default).
- * Throws `USAGE` for a name that is not a party, a set that the policy does not let sign, or a receiver outside of
- * the quorum.
+ * Reduces `wanted` (by default all parties) to a minimal quorum, and determines its receivers. `receiver` is
+ * a name, or `all` for the whole quorum. It defaults to the first member of the quorum.
+ *
+ * Throws `USAGE` if a name is not a party, if the parties do not satisfy the signing policy, or if the
+ * receiver is not in the quorum.
  */
 export function resolveQuorum(
   parties: readonly PartyName[],
@@ -57,21 +58,27 @@ interface Wanted {
   readonly receiver?: string | undefined;
 }
 
-/** More than the failures of all parties together. */
+/**
+ * A rank offset that exceeds the failure counts of all parties together, so that a preferred party is always
+ * chosen first.
+ */
 const BEFORE_ALL = 2 ** 40;
 
-/** How reliable the peers of a daemon are. */
+/** The availability and recent failures of a daemon's peers. */
 export interface PeerState {
   readonly isUp: (peer: PartyName) => boolean;
   /** How many requests in a row have failed because of `peer`. */
   readonly failuresOf?: ((peer: PartyName) => number) | undefined;
-  /** A peer that is to be chosen if it can be. */
+  /** A peer to prefer, if possible. */
   readonly first?: PartyName | undefined;
 }
 
 /**
- * The quorum for a daemon's user: the reachable parties that sign with `self` and the receiver. Parties that have failed
- * lately are chosen last. The receiver is `self` by default. Throws `USAGE` for a quorum that cannot sign or is without `self`, `UNREACHABLE` when too few can be reached.
+ * Chooses the quorum for a request at a daemon: reachable parties that can sign together with `self` and the
+ * receiver. Parties that have failed recently are chosen last. The receiver defaults to `self`.
+ *
+ * Throws `USAGE` if the wanted quorum cannot sign or does not include `self`. Throws `UNREACHABLE` if too few
+ * parties are reachable.
  */
 export function chooseQuorum(
   { parties, policy }: Pick<Sharing, 'parties' | 'policy'>,
@@ -106,8 +113,9 @@ export function chooseQuorum(
 }
 
 /**
- * The parties that satisfy `node`: at each gate the child that contains `self`, if there is one, and then the first
- * satisfied children, those with the fewest failures first. Undefined when too few parties are present.
+ * Returns a set of `present` parties that satisfies `node`, or undefined if there is none. At each node of
+ * the signing policy, it first takes the child that contains `self`, and then the satisfied children with the
+ * fewest failures.
  */
 function around(
   self: PartyName,
@@ -127,7 +135,10 @@ function around(
   return first.length < node.threshold ? undefined : first.slice(0, node.threshold).flat();
 }
 
-/** `error` of a signing, whose hint also names a quorum of `present` without the parties that the error names. */
+/**
+ * Extends the hint of a signing error with another quorum to try. That quorum is chosen from `present`,
+ * without the parties that the error blames.
+ */
 export function withOtherQuorum(
   error: MpcError,
   { policy }: Pick<Sharing, 'policy'>,
@@ -137,7 +148,8 @@ export function withOtherQuorum(
   const { code, message, culprits, hint, cause } = error;
   const others = present.filter((name) => !culprits.includes(name));
   const quorum = around(self, policy, new Set(others));
-  // If a receiver may have the signature, another quorum could make a second one.
+  // Suggest nothing if the outcome is unknown. A receiver may already have the signature, and another quorum
+  // could create a second one.
   if (code === 'UNDECIDED' || culprits.length === 0 || !quorum?.includes(self)) return error;
   const other = `sign without ${culprits.join(', ')}: --quorum ${quorum.toSorted().join(',')}`;
   return new MpcError(code, message, { culprits, cause, hint: hint ? `${hint}, or ${other}` : other });

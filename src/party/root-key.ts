@@ -1,4 +1,4 @@
-/** The key of a sharing from which others are derived. */
+/** The extended public key of a sharing, from which child keys are derived. */
 import { MpcError } from '../core/errors.js';
 import type { ExtendedKey } from '../crypto/curve/derivation.js';
 import { printId, type Sharing } from '../protocol/key-share.js';

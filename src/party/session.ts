@@ -1,4 +1,7 @@
-/** Opens the sessions of this party's operations, with all that their participants must agree on (docs/security/protocol.md §1). */
+/**
+ * Opens the protocol sessions of this party's operations. Each session gets a descriptor with all parameters
+ * on which its participants must agree (docs/security/protocol.md §1).
+ */
 import type { ClusterConfig } from '../config/cluster.js';
 import { anyOf } from '../core/abort-signal.js';
 import type { Random } from '../core/bytes.js';
@@ -11,19 +14,22 @@ import type { AnyRound, Compute, HeldSharing, Progress, Run } from '../protocol/
 import type { Descriptor, SessionOptions } from '../protocol/session/session.js';
 import type { PairwiseSetup } from '../protocol/setup.js';
 
-/** The curve and the policy of a key: a stored key may differ from what the cluster file says now. */
+/**
+ * The curve and the signing policy of a key. Those of a stored key may differ from the current defaults in
+ * the cluster file.
+ */
 export interface KeyKind {
   readonly curve: Curve;
   readonly policy: Policy;
 }
 
-/** What the sessions of one operation work with. */
+/** The resources and parameters that all sessions of one operation share. */
 export interface SessionContext extends KeyKind {
   readonly cluster: ClusterConfig;
   /** SHA-256 of the certificate authority's certificate, hex. */
   readonly authority: string;
   readonly multiplication: Multiplication;
-  /** `withSession` of protocol/session/session.ts, over the links of this party. */
+  /** The function `withSession` of protocol/session/session.ts, bound to this party's peer connections. */
   readonly withSession: <T>(options: SessionOptions, body: (run: Run) => Promise<T>) => Promise<T>;
   readonly compute: Compute;
   readonly random: Random;
@@ -32,22 +38,24 @@ export interface SessionContext extends KeyKind {
 }
 
 export interface SessionPlan {
-  /** Unique in the life of the process, and the same at all participants. */
+  /**
+   * The session's name. It must be unique for the lifetime of the process, and the same at all participants.
+   */
   readonly id: string;
-  /** What is done: participants that do different things name the difference. */
+  /** The name of the operation. If participants run different operations, the error names the difference. */
   readonly operation: string;
   readonly parties: readonly PartyName[];
   readonly rounds: readonly AnyRound[];
   readonly keyId?: Uint8Array | undefined;
   /** The sharings of that key that this party holds, newest first. */
   readonly sharings?: readonly HeldSharing[] | undefined;
-  /** The set-up that is used: the session ends when a failed check voids it. */
+  /** The pairwise setup that the session uses. The session is aborted if a failed check invalidates it. */
   readonly setup?: PairwiseSetup | undefined;
-  /** What the participants must agree on besides. */
+  /** Further parameters on which the participants must agree. */
   readonly terms?: Descriptor | undefined;
 }
 
-/** Runs `body` in a session. Throws what ends it. */
+/** Runs `body` in a session. If the session fails, throws its error. */
 export async function openSession<T>(
   context: SessionContext,
   { id, operation, parties, rounds, keyId, sharings = [], setup, terms }: SessionPlan,
@@ -73,11 +81,12 @@ export async function openSession<T>(
   try {
     return await context.withSession(options, body);
   } catch (error) {
-    // A failed check is reported even if the session failed for another reason first: the cheater may have caused that.
+    // Report a failed check even if the session first failed for another reason, because the cheating peer
+    // may have caused that other failure to hide it.
     throwIfAborted(voided);
     throw error;
   }
 }
 
-/** How a list of parties stands in a descriptor. */
+/** Formats a list of parties for a descriptor. */
 export const listOf = (parties: readonly PartyName[]): string => parties.toSorted().join(',');

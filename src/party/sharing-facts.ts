@@ -1,4 +1,4 @@
-/** The public facts of a sharing, in hex and as text. */
+/** Formats the public data of a sharing for results and events. */
 import { toHex } from '../core/bytes.js';
 import { formatPolicy } from '../crypto/access/policy.js';
 import { printId, type Sharing } from '../protocol/key-share.js';

@@ -1,17 +1,23 @@
-/** Which of the stored sharings of a key are usable, and which is in force. */
+/** Determines which of a key's stored sharings are usable, and which one is in force. */
 import { invariant } from '../core/errors.js';
 import type { ListedSharing } from '../storage/keystore/keystore.js';
 
-/** A key as it is stored, or as it is listed. */
+/** A stored key, or its summary. */
 interface WithSharings<S extends ListedSharing> {
   readonly sharings: readonly S[];
 }
 
-/** Whether a sharing gave the key to parties that had none, and this party has not seen all of them confirm it. */
+/**
+ * Whether a sharing is pending: it comes from a key generation, import or resharing, and this party has not
+ * yet seen all holders confirm it.
+ */
 export const isPending = ({ origin, confirmed }: ListedSharing): boolean =>
   !confirmed && origin !== 'refresh' && origin !== 'backup';
 
-/** The sharings that the parties may use, newest first: no pending one, unless the key has no other. */
+/**
+ * Returns the sharings that the parties may use, newest first. Pending sharings are included only if the key
+ * has no others.
+ */
 export const usableOf = <S extends ListedSharing>({ sharings }: WithSharings<S>): readonly S[] => {
   const usable = sharings.filter((info) => !isPending(info));
   return usable.length > 0 ? usable : sharings;
@@ -25,8 +31,10 @@ export const newestOf = <S extends ListedSharing>(key: WithSharings<S>): S => {
 };
 
 /**
- * The sharing that all parties have confirmed, or the newest where there is none. Take the chain code from this one: a
- * refresh that was cut off may be given up, and with it the first chain code of a key of version 0.1.0.
+ * Returns the sharing that all parties have confirmed, or the newest one if none is confirmed.
+ *
+ * Always take the chain code from this sharing. A key of version 0.1.0 gets its first chain code in a
+ * refresh, and if that refresh is interrupted, its sharing and chain code may be discarded.
  */
 export const inForce = <S extends ListedSharing>(key: WithSharings<S>): S =>
   key.sharings.find(({ confirmed }) => confirmed) ?? newestOf(key);

@@ -1,4 +1,11 @@
-/** The setting `backup`: each stored share gets a backup in one folder, encrypted to one recovery key. */
+/**
+ * This folder backs up shares and restores them. This file implements the setting `backup`: each stored share
+ * gets a backup in one folder, encrypted to one recovery key.
+ *
+ * stored-backup.ts and recovery.ts create and verify a backup. manifests.ts keeps the backup manifests
+ * current, and manifest-file.ts defines their format. restore.ts stores recovered shares, and losses.ts
+ * tracks what a recovered party still lacks.
+ */
 import { dirname, join, resolve } from 'node:path';
 import type { ClusterConfig } from '../../config/cluster.js';
 import type { BackupPlace } from '../../config/settings.js';
@@ -24,7 +31,10 @@ export const defaultBackupFolder = (cluster: Pick<ClusterConfig, 'path'>, self: 
 export const backupStem = (self: PartyName, { keyId, epoch, shid }: Sharing): string =>
   [self, printId(keyId).slice(0, 8), `epoch-${epoch}`, printId(shid).slice(0, 8)].join('-');
 
-/** A path that does not exist yet. No backup is ever replaced: the file may be for an earlier recovery key. */
+/**
+ * Returns a path that does not exist yet. A backup is never overwritten, because the existing file may be for
+ * an earlier recovery key.
+ */
 export function freeBackupFile(folder: string, stem: string): string {
   for (let count = 1; ; count++) {
     const file = join(folder, `${stem}${count === 1 ? '' : `-${count}`}.backup`);
@@ -36,7 +46,7 @@ export class AutoBackup {
   readonly folder: string;
   /** The fingerprint of the recovery key. */
   readonly fingerprint: string;
-  /** By key id in hex: why its last backup failed. */
+  /** The error of each key whose last backup failed, by key id in hex. */
   readonly failures = new Map<string, MpcError>();
   /** Called after each failure. */
   failed: () => void = () => {};
@@ -44,7 +54,7 @@ export class AutoBackup {
   readonly #isDefault: boolean;
   readonly #turn = new Semaphore(1);
 
-  /** Throws `FILE` or `BACKUP` if there is no such recovery key. The folder may be missing. */
+  /** Throws `FILE` or `BACKUP` if the recovery key cannot be loaded. The folder need not exist. */
   constructor({ to, folder }: BackupPlace, cluster: Pick<ClusterConfig, 'path'>, self: PartyName) {
     this.#recipient = recipientFromText(readRecipientText(to));
     this.fingerprint = fingerprint(this.#recipient);
@@ -52,13 +62,19 @@ export class AutoBackup {
     this.#isDefault = folder === undefined;
   }
 
-  /** Throws `FILE` unless backups can be written. A configured folder is never created: it may be a missing mount. */
+  /**
+   * Throws `FILE` unless backups can be written. Only the default folder is created. A configured folder that
+   * is missing may be a disk that is not mounted.
+   */
   prepareFolder(): void {
     if (this.#isDefault) makeFolder(this.folder);
     checkWritable(this.folder);
   }
 
-  /** Throws `FILE` or `CONFIG`, and notes that among the {@link failures}, unless a backup of the key can be made now. */
+  /**
+   * Checks that a backup of the key can be created. If not, adds the error to {@link failures}, and throws
+   * `FILE` or `CONFIG`.
+   */
   checkFolder(store: Keystore, keyId: Uint8Array): void {
     try {
       checkNotReplaced(store, this.fingerprint);
@@ -71,7 +87,7 @@ export class AutoBackup {
     }
   }
 
-  /** The backup of `share` in the folder, which is created unless it is there. */
+  /** Returns the backup of `share` in the folder, and creates it if it does not exist. */
   async backUp(share: KeyShare, context: BackupContext): Promise<MadeBackupFile> {
     using _turn = await this.#turn.enter(context.signal);
     this.checkFolder(context.store, share.sharing.keyId);
@@ -87,7 +103,10 @@ export class AutoBackup {
     }
   }
 
-  /** The same for an operation that goes on without the backup. {@link failures} has the reason. */
+  /**
+   * Like {@link backUp}, but returns undefined on failure, for operations that continue without the backup.
+   * The error is in {@link failures}.
+   */
   async tryBackUp(share: KeyShare, context: BackupContext): Promise<MadeBackupFile | undefined> {
     try {
       return await this.backUp(share, context);
@@ -97,14 +116,18 @@ export class AutoBackup {
     }
   }
 
-  /** Creates the missing backups of a key, and updates its manifests. Returns the new files, and notes any of the {@link failures}. */
+  /**
+   * Creates the missing backups of a key, and updates its manifests. Returns the new files. A failed backup
+   * is added to {@link failures}, and is not thrown.
+   */
   async backUpKey(keyId: Uint8Array, context: BackupContext): Promise<MadeBackupFile[]> {
     const { store } = context;
     const made: MadeBackupFile[] = [];
     try {
       checkNotReplaced(store, this.fingerprint);
       for (const { sharing, origin, confirmed } of store.key(keyId)?.sharings.toReversed() ?? []) {
-        // A recovered share has a backup, and may turn out to be superseded.
+        // Skip a recovered share until it is confirmed: it already has a backup, and may turn out to be
+        // superseded.
         if ((origin === 'backup' && !confirmed) || this.find(store, sharing)) continue;
         if (!store.key(keyId)?.sharings.some((each) => equalBytes(each.sharing.shid, sharing.shid))) continue;
         using share = store.loadShare(keyId, sharing.shid);
@@ -119,7 +142,9 @@ export class AutoBackup {
     return made;
   }
 
-  /** A readable backup of this party's share in the folder, to this recovery key. */
+  /**
+   * Looks in the folder for a readable backup of this party's share that is encrypted to this recovery key.
+   */
   find(store: Keystore, { keyId, shid }: Sharing): MadeBackupFile | undefined {
     for (const { file, label, ...record } of store.key(keyId)?.backups.toReversed() ?? []) {
       if (!equalBytes(record.shid, shid) || dirname(file) !== this.folder || !isPlainFile(file)) continue;
@@ -140,6 +165,9 @@ export class AutoBackup {
   }
 }
 
-/** `CONFIG`: the recovery key was replaced, by a reload in the meantime or before a recovery. */
+/**
+ * Whether the error means that a backup failed. `CONFIG` means that the recovery key was replaced, either by
+ * a reload in the meantime or before a recovery.
+ */
 const isBackupFailure = (error: unknown): error is MpcError =>
   error instanceof MpcError && ['FILE', 'BACKUP', 'CONFIG'].includes(error.code);

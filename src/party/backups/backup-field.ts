@@ -1,7 +1,13 @@
-/** The place of a backup, as orders name it. The schema stands apart, so that clients can load it without the backup code. */
+/**
+ * The schema of the backup target in an API call. It has its own file, so that clients can load it without
+ * the backup code.
+ */
 import { z } from 'zod';
 
-/** In orders: the recipient, as `readRecipientText` gives it, and the absolute path of a new file. */
+/**
+ * `to` is the recovery key or the trustees, as `readRecipientText` returns them. `file` is the absolute path
+ * of a new file.
+ */
 export const backupField = z.strictObject({
   to: z.string().max(16_384),
   file: z.string().startsWith('/').max(4_096),

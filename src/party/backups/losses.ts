@@ -1,6 +1,6 @@
 /**
- * How far the recovery of a party has come: the sealed file `losses` in its state folder. `backup recover` notes what is missing, and the
- * daemon asks its peers for it (daemon/keys/recovery.ts).
+ * Tracks the progress of a party's recovery, in the encrypted file `losses` in its state folder. `backup
+ * recover` records what is missing, and the daemon asks its peers for it (daemon/keys/recovery.ts).
  */
 import { z } from 'zod';
 import { entrySchema } from '../../approvals/spend-entries.js';
@@ -10,31 +10,46 @@ import { memoized } from '../../core/memoized.js';
 import { displayPath, jsonIn } from '../../storage/files/files.js';
 import type { PublicStore } from '../../storage/keystore/keystore.js';
 
-/** The stages of a recovered key. A daemon does not sign with a key that `isHeld`. */
+/**
+ * The stages of a recovered key. `lacksTerms` means that the key has no trustworthy attributes. `isHeld`
+ * means that the key is on hold, so a daemon does not sign with it.
+ */
 const STAGES = {
-  /** From a folder without a manifest. */
+  /** The key was recovered from a folder without a manifest. */
   unknown: { lacksTerms: true, isHeld: true },
-  /** From a single backup without a manifest. The key becomes `usable` if the other holders allow its default attributes. */
+  /**
+   * The key was recovered from a single backup file without a manifest. It becomes `usable` if the other
+   * holders allow its default attributes.
+   */
   single: { lacksTerms: true, isHeld: true },
   usable: { lacksTerms: true, isHeld: false },
-  /** The attributes were not signed with the share in force, so their number binds nobody. */
+  /**
+   * The attributes were signed with a share that is not the one in force, so their revision number is not
+   * binding.
+   */
   outdated: { lacksTerms: true, isHeld: true },
-  /** The attributes may have changed since their manifest was written. */
+  /** The attributes come from a manifest, and may have changed since it was written. */
   unverified: { lacksTerms: false, isHeld: true },
-  /** This party has approved the attributes since. The freezes and suspensions of its peers are still to come. */
+  /**
+   * This party has approved new attributes since the recovery, but is still waiting for its peers' freezes
+   * and suspensions.
+   */
   agreed: { lacksTerms: false, isHeld: true },
-  /** The key is to be deleted, and only a manifest or peers say so. */
+  /** The key is pending deletion, but only according to a manifest or to peers. */
   deleted: { lacksTerms: false, isHeld: false },
 } as const;
 export type Stage = keyof typeof STAGES;
 
 export const lacksTermsAt = (stage: Stage): boolean => STAGES[stage].lacksTerms;
 
-/** Half of a sealed file. A peer whose answer does not fit counts as silent. */
+/**
+ * The size limit for the peers' answers: half of the maximum size of an encrypted file. A peer whose answer
+ * does not fit counts as not having answered.
+ */
 const MAX_FOLDER_BYTES = 8 * 2 ** 20;
 
 const folderFields = {
-  /** When the state folder was found empty, milliseconds since 1970. */
+  /** The time at which the state folder was found empty, in milliseconds since 1970. */
   at: z.int(),
   /** Whether daily limits count as used up while too few peers have answered. False only in a file of version 1. */
   isHeld: z.boolean(),
@@ -44,13 +59,19 @@ const folderFields = {
 
 export const lossesSchema = z.strictObject({
   version: z.literal(3),
-  /** By key id in hex. */
+  /** The stage of each recovered key, by key id in hex. */
   keys: z.record(z.string(), z.enum(Object.keys(STAGES) as Stage[])),
-  /** The peers whose common word is enough, as the operator has said for the last recovery. */
+  /**
+   * The peers that the operator chose to trust in the last recovery. If they all report the same, that is
+   * enough.
+   */
   trusted: z.array(z.string()),
   /** Set for a new state folder, which may replace a lost one. */
   folder: z.strictObject(folderFields).nullable(),
-  /** The recovery keys of the newest backups of recovered shares, until the settings are known to be current. */
+  /**
+   * The fingerprints of the recovery keys that the newest backups of recovered shares use. Kept until the
+   * settings are known to be current.
+   */
   recoveryKeys: z.array(z.string().regex(/^[0-9a-f]{64}$/)),
 });
 type LossesFile = Readonly<z.output<typeof lossesSchema>>;
@@ -79,8 +100,12 @@ const version1 = z
     }),
   );
 
+/** Reads and updates the file `losses`. All methods identify a key by its id in hex. */
 export class Losses {
-  /** Whether `peer` reports no share of the key that fits this party's. Only a daemon knows. */
+  /**
+   * Whether `peer` reports that it has no share of the key that matches this party's. Only a daemon knows
+   * this, and sets the function.
+   */
   lacksShare: (peer: PartyName, key: string) => boolean = () => false;
   readonly #store: PublicStore;
   #file: LossesFile;
@@ -101,7 +126,7 @@ export class Losses {
     this.#file = read?.data ?? { version: 3, keys: {}, trusted: [], folder: null, recoveryKeys: [] };
   }
 
-  /** The keys that {@link isRecovering}. All keys here are ids in hex. */
+  /** The ids of the keys for which {@link isRecovering} is true. */
   get keys(): readonly string[] {
     return Object.keys(this.#file.keys).filter((key) => this.isRecovering(key));
   }
@@ -114,7 +139,7 @@ export class Losses {
     return this.#file.folder;
   }
 
-  /** Fingerprints: see replaced-key.ts. */
+  /** The fingerprints of the recovery keys of the newest recovered backups. See replaced-key.ts. */
   get recoveryKeys(): readonly string[] {
     return this.#file.recoveryKeys;
   }
@@ -141,35 +166,44 @@ export class Losses {
     return this.lacksTerms(key) || this.stageOf(key) === 'unverified';
   }
 
-  /** Whether `peer` has still to tell what it knows of an earlier state folder of this party. */
+  /** Whether `peer` has yet to report what it knows about an earlier state folder of this party. */
   isUnheard(peer: PartyName): boolean {
     const { folder } = this.#file;
     return folder !== null && !Object.hasOwn(folder.sums, peer);
   }
 
-  /** `undefined` ends the recovery of the key. */
+  /** Sets the stage of a key. Passing undefined ends the key's recovery. */
   setStage(key: string, stage: Stage | undefined): void {
     const { [key]: present, ...keys } = this.#file.keys;
     if (stage !== present) this.#change({ keys: stage === undefined ? keys : { ...keys, [key]: stage } });
   }
 
-  /** Another sharing is about to come into force than the one whose share has signed the attributes. */
+  /**
+   * Marks unverified attributes as outdated. Call it before a sharing comes into force that is not the one
+   * whose share signed these attributes.
+   */
   outdate(key: string): void {
     if (this.stageOf(key) === 'unverified') this.setStage(key, 'outdated');
   }
 
-  /** This party has approved all attributes of the key. */
+  /** Records that this party has approved all attributes of the key. */
   agreed(key: string): void {
     this.setStage(key, this.isHeld(key) ? 'agreed' : undefined);
   }
 
-  /** A state folder without keys may be that of a known party on a new machine. */
+  /**
+   * Marks the state folder as new if it has no keys. Such a folder may belong to an existing party on a new
+   * machine, which must ask its peers for what it has lost.
+   */
   noteIfEmpty(now: Date): void {
     if (this.#file.folder === null && this.#store.list().length + this.#store.faults.length === 0)
       this.#change({ folder: { at: now.getTime(), isHeld: true, sums: {} } });
   }
 
-  /** The state folder was created no later than `at`. */
+  /**
+   * Corrects the time at which the state folder was found empty, for the case that the clock was ahead during
+   * the recovery.
+   */
   correctTime(at: number): void {
     const { folder } = this.#file;
     if (folder !== null) this.#change({ folder: { ...folder, at } });
@@ -184,12 +218,12 @@ export class Losses {
       this.#change({ recoveryKeys: [...this.recoveryKeys, recipient] });
   }
 
-  /** The settings name the recovery key that the operator wants. */
+  /** Records that the settings name the recovery key that the operator wants. */
   acceptRecoveryKey(): void {
     if (this.recoveryKeys.length > 0) this.#change({ recoveryKeys: [] });
   }
 
-  /** `peer` has told what it knows of the earlier state folder. */
+  /** Stores the spend totals that `peer` has reported for the earlier state folder. */
   heard(peer: PartyName, entries: readonly z.output<typeof entrySchema>[]): void {
     const { folder } = this.#file;
     if (folder === null) return;
@@ -206,10 +240,10 @@ export class Losses {
   }
 }
 
-/** The losses of the party whose store this is. */
+/** Returns the single {@link Losses} instance of a key store. */
 export const lossesOf = memoized((store: PublicStore) => new Losses(store));
 
-/** Throws `DISAGREEMENT` if the key was recovered, and must not be used yet. `key` is the id in hex. */
+/** Throws `DISAGREEMENT` if the key was recovered and is still on hold. `key` is the id in hex. */
 export function checkReleased(store: PublicStore, key: string): void {
   if (!lossesOf(store).isHeld(key)) return;
   throw new MpcError(

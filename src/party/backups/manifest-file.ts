@@ -1,6 +1,7 @@
 /**
- * The backup manifest (docs/security/protocol.md §10): which sharing of a key is in force, and the key's attributes. The party signs it with its
- * share, so anybody can check it against the public share, before any backup is opened.
+ * The format of a backup manifest (docs/security/protocol.md §10). It records which sharing of a key is in
+ * force, and the key's attributes. The party signs it with its share, so anyone can verify it against the
+ * public share without decrypting a backup.
  */
 import { z } from 'zod';
 import { bytesToBigint, concatBytes, fromHex, randomBytes, toHex } from '../../core/bytes.js';
@@ -40,17 +41,26 @@ type Fields = z.output<typeof backupManifestSchema>;
 
 export interface BackupManifest {
   readonly party: PartyName;
-  /** ISO 8601. */
+  /** The time at which the manifest was written (ISO 8601). */
   readonly written: string;
-  /** The sharing in force. If `party` is none of its holders, the party has left the key. */
+  /** The sharing in force. If `party` is not one of its holders, the party has left the key. */
   readonly sharing: Sharing;
-  /** Always null in a manifest that was read, if its shid cannot be recomputed. */
+  /**
+   * The confirmation of the sharing. {@link readManifest} sets it to null if the sharing's id (`shid`) cannot
+   * be recomputed.
+   */
   readonly confirmation: Confirmation | null;
-  /** Null if the party has left the key, or has not got them back after a recovery. */
+  /**
+   * The key's attributes. Null if the party has left the key, or has not yet got its attributes back after a
+   * recovery.
+   */
   readonly attributes: KeyTerms | null;
   /** The unfinished operation that gave the party its first share. */
   readonly pending: Fields['pending'];
-  /** The shids of later attempts with the same epoch. All other sharings of that epoch are superseded. */
+  /**
+   * The ids (`shid`) of sharings from later attempts with the same epoch. All other sharings of that epoch
+   * are superseded.
+   */
   readonly siblings: readonly string[];
 }
 
@@ -62,17 +72,22 @@ export const isManifestName = (name: string): boolean => /\.manifest$/i.test(nam
 export const hasLeft = ({ party, sharing }: BackupManifest): boolean => !sharing.parties.includes(party);
 
 /**
- * Whether the manifest proves that its sharing is a real one. Proofs are bound to the shid alone, and a record
- * without a history can have any shid. Published proofs would then fit made-up shares, holders and epochs.
+ * Whether the manifest proves that its sharing is genuine. That needs both a confirmation and the sharing's
+ * `history`, from which its id (`shid`) is recomputed. The proofs of a confirmation are bound only to that
+ * id. A record without `history` can claim any id, so published proofs would also match invented shares,
+ * holders and epochs.
  */
 export const isConfirmed = ({ sharing, confirmation }: BackupManifest): boolean =>
   confirmation !== null && sharing.history !== undefined;
 
-/** The epoch that the manifest proves to be confirmed, or -1. */
+/** Returns the epoch that the manifest proves to be confirmed, or -1 if it is unconfirmed. */
 export const confirmedEpoch = (manifest: BackupManifest): number =>
   isConfirmed(manifest) ? manifest.sharing.epoch : -1;
 
-/** The text of the file. A party that has left has no `share`: the confirmation alone proves its manifest. */
+/**
+ * Serializes a manifest, and signs it with `share`. A party that has left the key passes no `share`, and its
+ * manifest is authenticated by the confirmation alone.
+ */
 export function manifestText(manifest: BackupManifest, share?: KeyShare): string {
   const { party, written, sharing, confirmation, attributes, pending, siblings } = manifest;
   const fields = backupManifestSchema.parse({
@@ -112,7 +127,8 @@ export function readManifest(file: string): BackupManifest {
   if (confirmation !== null && !verifyConfirmation(sharing, confirmation))
     throw invalid('its confirmation is wrong');
   const manifest = { party, written, sharing, confirmation, attributes, pending, siblings };
-  // Anybody can write the manifest of a party that has left, so it may say nothing but what its proofs show.
+  // The manifest of a party that has left is unsigned, so anyone could write it. It must therefore contain
+  // nothing except what the confirmation proves.
   const isProved = hasLeft(manifest)
     ? isConfirmed(manifest) && attributes === null && pending === null && siblings.length === 0
     : isSigned(fields, sharing);

@@ -1,6 +1,6 @@
 /**
- * Keeps a current manifest in each folder that holds a backup of a share in force. A manifest that cannot be written stops
- * nothing, and is reported until it can.
+ * Keeps an up-to-date manifest in each folder that holds a backup of a share in force. If a manifest cannot
+ * be written, no operation fails, but the problem is reported until a write succeeds.
  */
 
 import { dirname, join } from 'node:path';
@@ -31,14 +31,17 @@ import {
   readManifest,
 } from './manifest-file.js';
 
-/** A text that changes when the key may need another backup or manifest. Comparing it spares each signature a look at the disk. */
+/**
+ * Returns a string that changes whenever the key may need a new backup or manifest. Comparing it avoids a
+ * disk access for every signature.
+ */
 export const revisionOf = ({ terms, sharings }: ListedKey): string =>
   JSON.stringify([terms, sharings.map(({ sharing, confirmed }) => [printId(sharing.shid), confirmed])]);
 
 export class Manifests {
-  /** By key id in hex: why a manifest is not current. */
+  /** The reason why a key's manifest is out of date, by key id in hex. */
   readonly problems = new Map<string, string>();
-  /** A folder whose file system does not answer. Touching it would block the process. */
+  /** A folder whose file system is not responding. Accessing it would block the process. */
   hanging: string | undefined;
   readonly #store: Keystore;
   readonly #revisions = new Map<string, string>();
@@ -61,7 +64,8 @@ export class Manifests {
     const key = this.#store.key(keyId);
     this.problems.delete(id);
     if (key === undefined) {
-      // No recovery may bring back the old share of a party that has left.
+      // If this party has left the key, write a manifest that says so. Otherwise a recovery could bring back
+      // its old share.
       for (const left of this.#store.departed([keyId]))
         this.#write(left, {
           ...this.#store.lastConfirmed(keyId)!,
@@ -83,7 +87,10 @@ export class Manifests {
     this.#write({ ...key, backups }, { sharing, confirmation, attributes, pending, siblings });
   }
 
-  /** A recovered key can get back the very attributes that it has stored, and its manifest has lacked. */
+  /**
+   * Extends `revisionOf` with whether the attributes are missing. A recovered key can get back exactly the
+   * attributes that it has stored, and its manifest, which lacked them, must then still be updated.
+   */
   #revisionOf(key: ListedKey): string {
     return `${revisionOf(key)} ${lossesOf(this.#store).lacksTerms(printId(key.keyId))}`;
   }
@@ -112,7 +119,10 @@ export class Manifests {
     }
   }
 
-  /** Whether `file` is to be written. Throws `BACKUP` if it knows more than this party, whose state may come from an old copy. */
+  /**
+   * Whether `manifest` should overwrite `file`. Throws `BACKUP` if the file is newer than this party's state,
+   * which may have been restored from an old copy.
+   */
   #replaces(manifest: BackupManifest, file: string): boolean {
     const { keyId } = manifest.sharing;
     const key = this.#store.key(keyId);
@@ -126,12 +136,14 @@ export class Manifests {
         hint: 'refresh or reshare the key',
       });
     }
-    // A key that was deleted and imported again starts with low numbers.
+    // Overwrite a manifest that is older than this party's sharing, whatever its numbers are. A key that was
+    // deleted and imported again restarts with low numbers.
     const { origin, madeAt = '' } = own ?? {};
     if (origin !== 'backup' && Date.parse(present.written) < Date.parse(madeAt)) return true;
     const changesOf = ({ attributes }: BackupManifest): number =>
       attributes === null ? -1 : numberOf(attributes, this.#store.clock);
-    // The maker of another sharing's manifest can have chosen any number.
+    // Compare revision numbers only within one sharing, because the author of another sharing's manifest
+    // could have chosen any number.
     const changes = isSameSharing(present.sharing, manifest.sharing)
       ? changesOf(present) - changesOf(manifest)
       : 0;
@@ -148,7 +160,7 @@ const contentOf = (manifest: BackupManifest): unknown[] => {
   return [toHex(recordOf(sharing)), confirmedEpoch(manifest), attributes, pending, siblings];
 };
 
-/** Undefined if the file is missing or invalid. Throws transient errors. */
+/** Reads a manifest. Returns undefined if the file is missing or invalid. Transient errors are thrown. */
 export function validManifest(file: string): BackupManifest | undefined {
   try {
     return exists(file) && isPlainFile(file) ? readManifest(file) : undefined;
@@ -158,5 +170,5 @@ export function validManifest(file: string): BackupManifest | undefined {
   }
 }
 
-/** The manifests of the party whose store this is. */
+/** Returns the single {@link Manifests} instance of a key store. */
 export const manifestsOf = memoized((store: Keystore) => new Manifests(store));

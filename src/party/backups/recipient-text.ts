@@ -1,9 +1,15 @@
-/** The recovery key or the trustees in a file, as one text without other files: so a daemon needs none of its user. */
+/**
+ * Reads a recovery key or a trustees file into one self-contained text. A daemon that receives the text needs
+ * no access to the user's files.
+ */
 import { dirname, resolve } from 'node:path';
 import { isTrusteesText, parseTrusteesFile } from '../../protocol/backup/trustees-file.js';
 import { displayPath, readText } from '../../storage/files/files.js';
 
-/** The PEM in `path`, or its JSON with the PEM of each trustee in place of the file's name. Throws `FILE`. */
+/**
+ * Returns the PEM in `path`. For a trustees file, returns its JSON with each file name replaced by that
+ * trustee's PEM. Throws `FILE` if a file cannot be read.
+ */
 export function readRecipientText(path: string): string {
   const text = readText(path);
   if (!isTrusteesText(text)) return text;

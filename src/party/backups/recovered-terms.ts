@@ -1,4 +1,7 @@
-/** What a recovered key signs until its terms have come back. A backup holds no terms. */
+/**
+ * Limits what a recovered key signs until its attributes are restored. A backup does not contain the
+ * attributes.
+ */
 import { defaultKindsOn } from '../../content/content.js';
 import { MpcError } from '../../core/errors.js';
 import { deriveKey, type Path } from '../../crypto/curve/derivation.js';
@@ -21,8 +24,12 @@ interface Item {
 }
 
 /**
- * A key on Ed25519 may have signed `solana` before it was lost, and `bytes` would then pay past all readers and rules. Every
- * transaction names its signers. So this throws `DISAGREEMENT` for bytes that contain the key, until the key has terms again.
+ * Throws `DISAGREEMENT` if a `bytes` message could be a Solana transaction for a recovered key that still
+ * lacks its attributes.
+ *
+ * An Ed25519 key may have been limited to `solana` before it was lost. With the default message type `bytes`,
+ * it could sign a payment that bypasses all decoders and rules. Every Solana transaction contains the public
+ * keys of its signers, so any message that contains the signing key is refused.
  */
 export function checkNoPayment(store: Keystore, sharing: Sharing, items: readonly Item[]): void {
   const key = printId(sharing.keyId);

@@ -1,12 +1,16 @@
-/** What runs in the process that recovery-key.ts starts: makes a key, sends it, and waits for its end. */
+/**
+ * The child process that recovery-key.ts starts. It generates a key, sends it to the parent, and waits to be
+ * killed.
+ */
 import { generateRecipientKey, RECIPIENT_KEY_TYPES } from '../../protocol/backup/recipient.js';
 import type { MadeKey } from './recovery-key.js';
 
-// Ctrl-C reaches every process of the terminal's group. The parent process decides when this one ends.
+// Ignore Ctrl-C, which reaches every process in the terminal's process group. The parent decides when this
+// process exits.
 process.on('SIGINT', () => {});
-// Otherwise Node.js starts its debugger: see cli/main.ts.
+// Ignore SIGUSR1, which would otherwise start the Node.js debugger. See cli/main.ts.
 process.on('SIGUSR1', () => {});
-// The parent process has ended.
+// Exit at once if the parent process has exited.
 process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));
 
 const type = RECIPIENT_KEY_TYPES.find((known) => known === process.argv[2])!;

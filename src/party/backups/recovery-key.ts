@@ -1,6 +1,7 @@
 /**
- * Makes a recovery key in a process of its own. OpenSSL sometimes needs seconds for an RSA key and cannot be interrupted,
- * and a process does not end before its threads. Another process can be killed.
+ * Generates a recovery key in a child process. OpenSSL sometimes needs seconds for an RSA key and cannot be
+ * interrupted. On a thread, that work would delay the exit of the whole process, whereas a child process can
+ * be killed.
  */
 import { fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
@@ -8,7 +9,7 @@ import { Secret } from '../../core/bytes.js';
 import { asMpcError, MpcError, throwIfAborted } from '../../core/errors.js';
 import type { RecipientKeyPair, RecipientKeyType } from '../../protocol/backup/recipient.js';
 
-/** What the process sends, once. */
+/** The single message that the child process sends. */
 export interface MadeKey {
   readonly publicPem: string;
   /** The bytes of the private key's file. */
@@ -17,7 +18,10 @@ export interface MadeKey {
 
 const MAKER = fileURLToPath(new URL('./recovery-key-process.js', import.meta.url));
 
-/** A new key pair. Rejects with the reason of `signal` as soon as that is aborted, and leaves nothing running. */
+/**
+ * Generates a key pair. If `signal` is aborted, kills the child process and rejects at once with the signal's
+ * reason.
+ */
 export async function makeKeyPair(type: RecipientKeyType, signal: AbortSignal): Promise<RecipientKeyPair> {
   throwIfAborted(signal);
   const maker = fork(MAKER, [type], {
@@ -41,7 +45,7 @@ export async function makeKeyPair(type: RecipientKeyType, signal: AbortSignal): 
 }
 
 function received({ publicPem, privatePem }: MadeKey): RecipientKeyPair {
-  // A copy, because the received bytes may lie in a buffer that Node.js shares.
+  // Copy the bytes, because the received ones may be in a buffer that Node.js shares with other data.
   const copy = Uint8Array.from(privatePem);
   privatePem.fill(0);
   return { publicPem, privatePem: Secret.own(copy) };

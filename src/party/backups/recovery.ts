@@ -1,4 +1,4 @@
-/** Makes, verifies and opens backups of one party's shares, encrypted to one recovery key. */
+/** Creates, verifies and decrypts backups of one party's shares, encrypted to one recovery key. */
 import { equalBytes, type Secret } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import { createBackup, recoverShare, verifyBackup } from '../../protocol/backup/backup.js';
@@ -12,31 +12,39 @@ import { makeKeyPair } from './recovery-key.js';
 export interface MadeBackup {
   readonly label: string;
   readonly scheme: string;
-  /** Binary form of the file. */
+  /** The binary form of the backup file. */
   readonly bytes: Uint8Array;
-  /** Whether the key that opens it was made in this run. */
+  /** Whether the recovery key was generated in this run. */
   readonly ownKey: boolean;
 }
 
-/** Whose key backups are encrypted to. With `privatePem` it was made for this run. */
+/**
+ * The recovery key to which backups are encrypted. `privatePem` is set if the key was generated for this run.
+ */
 export interface RecoveryKey {
   readonly recipient: Recipient;
   readonly privatePem?: Secret;
 }
 
-/** Makes an RSA recovery key, unless `signal` is aborted first. The caller disposes its private half. */
+/**
+ * Generates an RSA recovery key, unless `signal` is aborted first. The caller must dispose of the private
+ * key.
+ */
 export async function makeRecoveryKey(signal: AbortSignal): Promise<RecoveryKey> {
   const { publicPem, privatePem } = await makeKeyPair('rsa-3072', signal);
   return { recipient: recipientFromPem(publicPem), privatePem };
 }
 
 export interface BackupMakerOptions {
-  /** May still be in the making. If that fails, the error is thrown where the key is first needed. */
+  /**
+   * The recovery key, which may still be being generated. If that fails, the error is thrown when the key is
+   * first needed.
+   */
   readonly key: Promise<RecoveryKey>;
   readonly compute: Compute;
   /** The label of the next backup. */
   readonly label: () => string;
-  /** Ends the making and verifying of backups. */
+  /** Aborts the creation and verification of backups. */
   readonly signal: AbortSignal;
 }
 
@@ -53,7 +61,7 @@ export class BackupMaker {
     this.#signal = signal;
   }
 
-  /** A backup of the real share x_i. */
+  /** Creates a backup of the party's share x_i. */
   async create({ sharing, self, x }: KeyShare): Promise<MadeBackup> {
     const label = this.#label();
     const { recipient, privatePem } = await this.#key;
@@ -62,7 +70,7 @@ export class BackupMaker {
     return { label, scheme: recipient.scheme, bytes, ownKey: privatePem !== undefined };
   }
 
-  /** Throws `BACKUP` unless the backup is one of `self`'s share of `sharing`, which anybody can verify. */
+  /** Throws `BACKUP` unless the backup holds the share of `self` in `sharing`. This check needs no secret. */
   async verify({ bytes }: MadeBackup, self: string, sharing: Sharing): Promise<void> {
     const expected = {
       publicKey: sharing.publicKey,
@@ -74,8 +82,8 @@ export class BackupMaker {
   }
 
   /**
-   * Opens the backup with the recovery key. Throws `BACKUP` unless it gives the share that it was made of. Returns
-   * `false` if this party does not have the recovery key.
+   * Decrypts the backup with the private recovery key, and throws `BACKUP` unless the result equals the
+   * original share. Returns false if this party does not have the private key.
    */
   async recoverAndCompare({ bytes }: MadeBackup, { x }: KeyShare): Promise<boolean> {
     const { privatePem } = await this.#key;
@@ -88,5 +96,5 @@ export class BackupMaker {
   }
 }
 
-/** The form of a backup on disk. */
+/** Returns the text that is stored in a backup file. */
 export const backupText = ({ bytes }: MadeBackup): string => backupToText(bytes);

@@ -1,7 +1,7 @@
 /**
- * Keeps a recovered party from going back to a replaced recovery key. Its settings may come from an old copy.
- * So a recovery notes the key of the newest backups, and settings that name another key get no share until the
- * operator has run `backup setup`.
+ * Prevents a recovered party from going back to a recovery key that was replaced. The party's settings may
+ * come from an old copy, so a recovery records which recovery key the newest backups use. If the settings
+ * name another key, no share is encrypted to it until the operator has run `backup setup`.
  */
 import { equalBytes, randomBytes } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
@@ -18,10 +18,10 @@ import { lossesOf } from './losses.js';
 import { type BackupFile, recordFound } from './restore.js';
 import { dateInLabel } from './stored-backup.js';
 
-/** A backup was made to the recovery key with this fingerprint. */
+/** The use of a recovery key for one backup. `recipient` is the key's fingerprint. */
 export interface KeyUse {
   readonly recipient: string;
-  /** ISO 8601, or empty if the label has no date. */
+  /** The time of the backup (ISO 8601), or an empty string if its label has no date. */
   readonly madeAt: string;
 }
 
@@ -32,7 +32,7 @@ export const useOf = memoized(
   }),
 );
 
-/** Labels give the time in whole seconds. */
+/** Whether `a` is later than `b`. Compares whole seconds, because labels have no finer resolution. */
 const isLater = (a: KeyUse, b: KeyUse): boolean => a.madeAt.slice(0, 19) > b.madeAt.slice(0, 19);
 
 /** The backups of a sharing that were made after `since`, the newest first. */
@@ -42,10 +42,16 @@ const laterBackups = (sharing: Sharing, files: readonly BackupFile[], since?: Ke
     .filter(({ backup }) => isSameSharing(backup.subject, sharing))
     .toSorted((a, b) => useOf(b.backup).madeAt.localeCompare(useOf(a.backup).madeAt));
 
-/** Verifying is slow, and each backup of a share is compared with all later ones. */
+/**
+ * Caches whether each backup is valid. Verifying is slow, and each backup of a share is compared with all
+ * later ones.
+ */
 const verdicts = new WeakMap<Backup, boolean>();
 
-/** A backup that is not opened counts only with a valid proof, which nobody can make without the share. */
+/**
+ * Returns the first of `files` that has a valid proof. A backup that is not decrypted counts only with such a
+ * proof, which nobody can create without the share.
+ */
 async function firstProved(
   files: readonly BackupFile[],
   compute: Compute = inlineCompute(randomBytes),
@@ -65,7 +71,10 @@ async function firstProved(
   return undefined;
 }
 
-/** The newest backup of the share in `opened`, if it is among `others` and for another recovery key. */
+/**
+ * Returns the newest valid backup in `others` of the same share as `opened`, if it is later than `opened` and
+ * uses another recovery key.
+ */
 export async function newerBackupOf(
   opened: Backup,
   others: readonly BackupFile[],
@@ -78,9 +87,11 @@ export async function newerBackupOf(
 }
 
 /**
- * Notes the recovery key that has followed the first one of a stored share, if the store does not know of it.
- * `files` are backups of one key. Later backups to the first recovery key show nothing: the store may come
- * from an old copy, and its daemon may have made them with old settings.
+ * For each stored share of a key, checks whether a later backup uses a recovery key that the store does not
+ * know, and records that recovery key. `files` must be backups of one key.
+ *
+ * Later backups to the share's first recovery key are ignored, because they prove nothing: the store may come
+ * from an old copy, and its daemon may have created them with old settings.
  */
 export async function noteLaterKeys(
   store: Keystore,
@@ -100,12 +111,15 @@ export async function noteLaterKeys(
     const newest = later.some(isNew) ? await firstProved(later, compute) : undefined;
     if (newest === undefined || !isNew(newest)) continue;
     lossesOf(store).noteRecoveryKey(useOf(newest.backup).recipient);
-    // With the record, a repetition does not undo the operator's `backup setup`.
+    // Also record the backup, so that repeating the recovery does not undo the operator's `backup setup`.
     recordFound(store, newest);
   }
 }
 
-/** The reason to encrypt nothing to `configured`, the recovery key of the settings. Undefined if there is none. */
+/**
+ * Returns the error that forbids encrypting to `configured`, the recovery key in the settings. Returns
+ * undefined if that key may be used.
+ */
 export function replacedKeyError(store: PublicStore, configured: string): MpcError | undefined {
   const other = lossesOf(store).recoveryKeys.find((each) => each !== configured);
   if (other === undefined) return undefined;
@@ -122,6 +136,7 @@ export function replacedKeyError(store: PublicStore, configured: string): MpcErr
 export function checkNotReplaced(store: PublicStore, configured: string): void {
   const error = replacedKeyError(store, configured);
   if (error !== undefined) throw error;
-  // The settings are current, so a later change of them is the operator's choice.
+  // The settings are up to date, so any later change to them is the operator's own choice, and needs no
+  // check.
   lossesOf(store).acceptRecoveryKey();
 }

@@ -1,4 +1,7 @@
-/** Puts recovered shares, and what their manifest says, into the key store. Each step may be repeated after a crash. */
+/**
+ * Stores recovered shares, and the data from their manifests, in the key store. Each step can safely be
+ * repeated after a crash.
+ */
 import { resolve } from 'node:path';
 import type { ClusterConfig } from '../../config/cluster.js';
 import type { Secret } from '../../core/bytes.js';
@@ -22,9 +25,9 @@ export interface BackupFile {
 export interface Opened extends BackupFile {
   readonly share: Secret;
   readonly manifest: BackupManifest | undefined;
-  /** Whether the user has named this file, and not its folder. */
+  /** Whether the user named this file itself, rather than its folder. */
   readonly isSingle?: boolean;
-  /** A later backup of the share, to another recovery key: see replaced-key.ts. */
+  /** A later backup of the same share that uses another recovery key. See replaced-key.ts. */
   readonly newer: BackupFile | undefined;
 }
 
@@ -49,8 +52,8 @@ export function recordFound(store: Keystore, { file, backup }: BackupFile): void
 }
 
 /**
- * Takes confirmation and attributes from the manifest of a stored key, unless the store has newer ones. Returns
- * why the manifest does not count, if it does not.
+ * Applies the confirmation and the attributes from a manifest to a stored key, unless the store has newer
+ * ones. If the manifest does not count, returns the reason.
  */
 export function restoreManifest(keys: KeyRing, manifest: BackupManifest): string | undefined {
   const { store } = keys;
@@ -60,13 +63,13 @@ export function restoreManifest(keys: KeyRing, manifest: BackupManifest): string
   const overruled = whyOverruled(manifest, key);
   if (key === undefined || overruled !== undefined) return overruled;
   const isStored = key.sharings.some((info) => isSameSharing(info.sharing, sharing));
-  // The confirmation comes first, because it outdates the attributes from the manifest of an earlier sharing.
+  // Confirm first, because that marks any attributes from the manifest of an earlier sharing as outdated.
   if (isStored && isConfirmed(manifest)) keys.confirm(sharing, confirmation!);
   const lacksTerms = lossesOf(store).lacksTerms(printId(keyId));
   if (attributes === null) return undefined;
   const isLater = isStored && numberOf(attributes, store.clock) > numberOf(key.terms, store.clock);
   if (!lacksTerms && !isLater) return undefined;
-  // A deleted key may have passed its name on.
+  // Drop the name if another key has it. That can happen if this key was deleted and its name was reused.
   const { name } = attributes;
   const isTaken =
     name !== null && name !== key.terms.name && store.find(name).some(({ terms }) => terms.name === name);

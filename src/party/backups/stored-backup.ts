@@ -23,14 +23,17 @@ import { manifestsOf } from './manifests.js';
 import { recoveredTerms } from './recovered-terms.js';
 import { BackupMaker, backupText } from './recovery.js';
 
-/** Where a backup goes. */
+/** The recovery key and the file for a new backup. */
 export interface BackupTarget {
   readonly recipient: Recipient;
   /** A file that does not exist yet. */
   readonly file: string;
 }
 
-/** Throws `FILE` unless `to` is a recipient and `file` can be made. */
+/**
+ * Validates a backup target. Throws unless `to` is a valid recovery key or list of trustees, and `file` can
+ * be created.
+ */
 export function newTarget({ to, file }: z.output<typeof backupField>): BackupTarget {
   checkNewFile(file);
   return { recipient: recipientFromText(to), file };
@@ -42,7 +45,7 @@ export interface BackupContext {
   readonly compute: Compute;
   readonly signal: AbortSignal;
   readonly emit: EventSink;
-  /** Called before a share is backed up to `recipient`. If it throws, there is no backup. */
+  /** Called before a share is backed up to `recipient`. If it throws, no backup is created. */
   readonly beforeBackup?: ((sharing: Sharing, recipient: Recipient, store: Keystore) => void) | undefined;
 }
 
@@ -53,7 +56,7 @@ export interface MadeBackupFile {
   readonly bytes: number;
 }
 
-/** Makes and verifies a backup of the share, writes it to its file, and records it in the store. */
+/** Creates and verifies a backup of the share, writes it to its file, and records it in the key store. */
 export async function backUpStored(
   share: KeyShare,
   { recipient, file }: BackupTarget,
@@ -77,7 +80,10 @@ export async function backUpStored(
   return { label, file, bytes };
 }
 
-/** The newest sharing of the key that all parties are known to hold: the one to back up. Throws `USAGE` for none. */
+/**
+ * Returns the sharing to back up: the newest one that all parties are known to hold. Throws `USAGE` if there
+ * is none.
+ */
 export function confirmedOf(key: StoredKey): Sharing {
   const confirmed = key.sharings.find((info) => info.confirmed);
   if (confirmed !== undefined) return confirmed.sharing;
@@ -88,9 +94,12 @@ export function confirmedOf(key: StoredKey): Sharing {
 }
 
 /**
- * Stores the share `x` that the backup of `subject` was opened to, for use with the parties of the cluster.
- * With `needsTerms` a daemon never signs under the default terms. `lastKey`: see replaced-key.ts.
- * Throws `BACKUP` when the backup is another party's or of no use any more, `CONFIG` when it is of other parties.
+ * Stores the share `x`, which was decrypted from the backup that `subject` describes. If `needsTerms` is set,
+ * a daemon never signs with the key under its default attributes. `lastKey` is the fingerprint of the
+ * recovery key of the share's newest backup (see replaced-key.ts).
+ *
+ * Throws `BACKUP` if the backup belongs to another party, or if its share is already stored or superseded.
+ * Throws `CONFIG` if the key's parties are not all in the cluster.
  */
 export function storeRecovered(
   keystore: Keystore,
@@ -116,22 +125,23 @@ export function storeRecovered(
   losses.trust([]);
   if (lastKey !== undefined) losses.noteRecoveryKey(lastKey);
   losses.setStage(id, hasTerms ? 'unverified' : withoutTerms);
-  // An unconfirmed manifest counts only as long as its sharing is the only one.
+  // Attributes from an unconfirmed manifest count only while its sharing is the only one, so adding a second
+  // sharing outdates them.
   if (stage === 'unverified' && !keystore.key(keyId)?.sharings.some(({ confirmed }) => confirmed))
     losses.outdate(id);
   keystore.addSharing(share, origin, undefined, recoveredTerms(curve.name));
-  // The share is no younger than its backup.
+  // The share is at least as old as its backup.
   const madeAt = dateInLabel(subject.label);
   if (madeAt !== undefined) keystore.backdateSharing(keyId, shid, madeAt);
 }
 
-/** When the backup with this label was made, ISO 8601. */
+/** Returns the creation time (ISO 8601) in a backup's label, if the label has one. */
 export function dateInLabel(label: string): string | undefined {
   const seconds = /^backup-.+-(\d{10})$/.exec(label)?.[1];
   return seconds === undefined ? undefined : new Date(1000 * Number(seconds)).toISOString();
 }
 
-/** Throws `BACKUP` when the backup is of the share of somebody else. */
+/** Throws `BACKUP` if the backup holds another party's share. */
 export function checkOwner({ party }: BackupSubject, self: PartyName): void {
   if (party === self) return;
   throw new MpcError('BACKUP', `the backup is of the share of ${party}, not ${self}`, {
@@ -150,11 +160,14 @@ function sharingOf(subject: BackupSubject, cluster: ClusterConfig): Sharing {
   });
 }
 
-/** Whether a `confirmed` sharing is later than another. A record without a history can claim any epoch. */
+/**
+ * Whether the `confirmed` sharing supersedes another one. A sharing without `history` can claim any epoch, so
+ * any confirmed sharing with `history` supersedes it.
+ */
 export const replaces = (confirmed: Sharing, { epoch, history }: Sharing): boolean =>
   confirmed.epoch >= epoch || (confirmed.history !== undefined && history === undefined);
 
-/** Throws `BACKUP` when the share is stored already, or all parties have gone on to a newer one. */
+/** Throws `BACKUP` if the share is already stored, or if a confirmed sharing has superseded it. */
 function checkUseful(keystore: Keystore, recovered: Sharing): void {
   const { keyId, epoch, shid } = recovered;
   const sharings = keystore.key(keyId)?.sharings ?? [];

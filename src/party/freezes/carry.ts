@@ -1,6 +1,7 @@
 /**
- * Carries the freezes of people along in a resharing (docs/security/protocol.md §9). A session before the resharing tells the parties that
- * bring no share which freezes stand, and which were lifted. So no new holder has a share before it has the freezes.
+ * Passes the freezes of approvers on to new holders in a resharing (docs/security/protocol.md §9). In a
+ * separate session before the resharing, the holders send the active and the lifted freezes to the parties
+ * that have no share yet. A new holder therefore always has the freezes before it has a share.
  */
 import { z } from 'zod';
 import { freezeNameSchema, personalFreezeSchema, textOfName } from '../../approvals/freeze.js';
@@ -12,7 +13,7 @@ import type { KeyContext } from '../operations/operation.js';
 import { openSession } from '../session.js';
 import { freezesOf, MAX_TOLD, MOST } from './freezes.js';
 
-/** The most lifted freezes of a key that are carried along: the latest. */
+/** The maximum number of a key's lifted freezes that are passed on. The latest ones are sent. */
 const MAX_LIFTED = 512;
 
 const carried = z.strictObject({
@@ -26,12 +27,15 @@ export const round = directRound({ step: 'reshare', name: 'freezes', direct: car
 interface Handover {
   /** The sharing in force. */
   readonly sharing: Sharing;
-  /** The parties that bring their shares, and those that get one and bring none. */
+  /**
+   * `holders` lists the parties that bring their shares. `newcomers` lists those that bring no share and get
+   * one.
+   */
   readonly holders: readonly PartyName[];
   readonly newcomers: readonly PartyName[];
 }
 
-/** Runs the session, if there are newcomers. Throws what ends it. */
+/** Runs the session that passes on the freezes, if there are newcomers. Throws if the session fails. */
 export async function carryFreezes(context: KeyContext, handover: Handover): Promise<void> {
   const { keys, session, name } = context;
   const { sharing, holders, newcomers } = handover;
@@ -55,7 +59,10 @@ export async function carryFreezes(context: KeyContext, handover: Handover): Pro
   });
 }
 
-/** A freeze stands on the word of any holder. It is lifted only on the word of holders that could sign together. */
+/**
+ * Stores the freezes that the holders sent. One holder's report is enough to accept a freeze. A lifting is
+ * accepted only if the holders that report it form a quorum.
+ */
 function inherit({ keys, clock }: KeyContext, { keyId, policy }: Sharing, told: PeerMap<Carried>): void {
   const lifted = tellersOf(told, (each) => each.lifted)
     .filter(({ parties }) => isSatisfied(policy, new Set(parties)))
@@ -68,7 +75,7 @@ function inherit({ keys, clock }: KeyContext, { keyId, policy }: Sharing, told: 
   keys.freezer.inherit(printId(keyId), standing, lifted, clock.now());
 }
 
-/** Each freeze in the lists of the holders once, with the holders that have it. */
+/** Returns each distinct freeze in the holders' lists, together with the holders that reported it. */
 function tellersOf<F extends z.output<typeof freezeNameSchema>>(
   told: PeerMap<Carried>,
   listOf: (carried: Carried) => readonly F[],

@@ -1,4 +1,4 @@
-/** The checks by which a freeze stops this party's share. */
+/** The checks that stop this party from using its share of a frozen key. */
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { formatPolicy, isSatisfied, leaves, type Policy } from '../../crypto/access/policy.js';
 import { printId, type Sharing } from '../../protocol/key-share.js';
@@ -6,7 +6,10 @@ import type { PublicStore } from '../../storage/keystore/keystore.js';
 import { nameOf } from '../../storage/keystore/terms.js';
 import { freezesOf } from './freezes.js';
 
-/** Throws an error with this code if the key is frozen here. Peers are told the message of `DISAGREEMENT`, and no hint. */
+/**
+ * Throws an error with `code` if the key is frozen at this party. Peers receive the message of a
+ * `DISAGREEMENT` error, but not its hint.
+ */
 export function checkUnfrozen(
   store: PublicStore,
   keyId: Uint8Array,
@@ -25,19 +28,20 @@ export function checkUnfrozen(
   throw new MpcError(code, `the key ${name} is frozen at ${store.party} by ${who}`, { hint });
 }
 
-/** A frozen peer counts as one that has failed so often. */
+/** The number of failures that is added for a peer at which the key is frozen, so that it ranks last. */
 const FROZEN = 2 ** 32;
 
 /**
- * `failuresOf`, with the peers last that have frozen the key. Such a peer is still asked where no other quorum is left: it may have
- * just lifted its freeze, and else its refusal says who has frozen the key.
+ * Wraps `failuresOf` so that peers at which the key is frozen rank last. Such a peer is still asked if no
+ * other quorum is left. It may have just lifted its freeze, and if it has not, its refusal says who froze the
+ * key.
  */
 export const frozenLast =
   (store: PublicStore, keyId: Uint8Array, failuresOf: (peer: PartyName) => number = () => 0) =>
   (peer: PartyName): number =>
     failuresOf(peer) + (freezesOf(store).isFrozenAt(peer, printId(keyId)) ? FROZEN : 0);
 
-/** A resharing, as far as freezes concern it. */
+/** The properties of a resharing that matter for freezes. */
 interface Resharing {
   readonly sharing: Sharing;
   readonly policy: Policy;
@@ -46,8 +50,12 @@ interface Resharing {
 }
 
 /**
- * Throws `DISAGREEMENT` if a resharing would be a way around the freeze of this party's operator. The frozen share may serve a
- * resharing after which every quorum needs this party, one that changes no holder, and one that the other holders could make alone.
+ * Throws `DISAGREEMENT` if a resharing would bypass a freeze by this party's operator. The frozen share may
+ * take part in a resharing only if
+ *
+ * - every new quorum needs this party,
+ * - the holders and the signing policy stay the same, or
+ * - the other holders could reshare without this party anyway.
  */
 export function checkResharing(store: PublicStore, { sharing, policy, holders }: Resharing): void {
   const freezes = freezesOf(store);
@@ -57,7 +65,7 @@ export function checkResharing(store: PublicStore, { sharing, policy, holders }:
   if (!isSatisfied(policy, new Set(others))) return;
   const isSame = formatPolicy(policy) === formatPolicy(sharing.policy);
   if (isSame && others.every((name) => holders.includes(name))) return;
-  // A peer that has told nothing yet may have frozen the key, too.
+  // Count only peers that have sent all their statements, because any other peer may have frozen the key too.
   const free = holders.filter((name) => freezes.reconciled.has(name) && !freezes.isByPeer(name, key));
   if (isSatisfied(sharing.policy, new Set(free))) return;
   throw new MpcError(

@@ -1,6 +1,7 @@
 /**
- * Freezes keys and lifts freezes, each with its record in the audit log. A freeze holds before it is recorded, and a lifting is
- * recorded before it holds: a failing disk or a crash leaves a key frozen rather than free.
+ * Freezes keys and lifts freezes, and records each change in the audit log. A freeze takes effect before it
+ * is recorded, but a lifting is recorded before it takes effect. A disk failure or a crash therefore leaves a
+ * key frozen rather than unfrozen.
  */
 import {
   type FreezeName,
@@ -21,7 +22,7 @@ export class Freezer {
   readonly #log: KeyLog;
   readonly #changed: (keyId: Uint8Array) => void;
 
-  /** `changed` is told of a key whose freezes have become others. */
+  /** `changed` is called with the id of a key whose freezes have changed. */
   constructor(store: Keystore, log: KeyLog, changed: (keyId: Uint8Array) => void) {
     this.#store = store;
     this.#log = log;
@@ -29,8 +30,9 @@ export class Freezer {
   }
 
   /**
-   * This party's operator freezes the key. A repetition only writes the file again. `parties`: the peers that
-   * have told of a freeze in a lost state folder.
+   * Freezes the key for this party's operator. If that freeze already exists, only writes the file again.
+   * `parties` is set if the freeze is restored after the state folder was lost, and lists the peers that
+   * reported it.
    */
   freeze(key: string, now: Date, parties?: readonly PartyName[]): void {
     const freezes = freezesOf(this.#store);
@@ -42,7 +44,7 @@ export class Freezer {
     );
   }
 
-  /** This party's operator lifts their own freeze. Returns whether there was one. */
+  /** Lifts the freeze of this party's operator. Returns false if there was none. */
   unfreeze(key: string): boolean {
     const freezes = freezesOf(this.#store);
     const since = freezes.byOperator(key);
@@ -60,13 +62,19 @@ export class Freezer {
     return true;
   }
 
-  /** Puts a freeze of a person in force that was found to count. `parties`: on whose word, if it cannot be checked here. */
+  /**
+   * Applies an approver's freeze that the caller has accepted. If this party could not verify the freeze,
+   * `parties` lists the holders that reported it.
+   */
   take(freeze: PersonalFreeze, now: Date, parties?: readonly PartyName[]): void {
     freezesOf(this.#store).add({ freeze, since: now.toISOString() });
     this.#frozen(freeze.key, [freezeRecord(freeze, parties)]);
   }
 
-  /** Lifts a freeze by a request that was found to be approved. `parties`: who has told of it, if this party took no part. */
+  /**
+   * Lifts an approver's freeze, after the caller has checked that the request to lift it was approved. If
+   * this party did not take part in that request, `parties` lists the parties that reported it.
+   */
   lift(lifting: Lifting, parties?: readonly PartyName[]): void {
     const freezes = freezesOf(this.#store);
     if (freezes.isLifted(lifting)) return;
@@ -77,7 +85,10 @@ export class Freezer {
     this.#changed(fromHex(lifting.key)!);
   }
 
-  /** Takes the freezes of a key that this party is about to get a share of, with the holders that have told of each. */
+  /**
+   * Stores the freezes of a key of which this party is about to get a share. Each active freeze comes with
+   * the holders that reported it.
+   */
   inherit(
     key: string,
     standing: readonly { readonly freeze: PersonalFreeze; readonly parties: readonly PartyName[] }[],
@@ -85,7 +96,7 @@ export class Freezer {
     now: Date,
   ): void {
     const freezes = freezesOf(this.#store);
-    // A freeze that stands here is lifted only with a proof.
+    // Ignore reported liftings of freezes that are active here, because lifting those needs a proof.
     const unknown = lifted.filter((name) => !freezes.stands(name) && !freezes.isLifted(name));
     if (unknown.length > 0 && freezes.liftedCount + unknown.length > MAX_INHERITED_LIFTED)
       throw new MpcError(
@@ -102,7 +113,10 @@ export class Freezer {
     );
   }
 
-  /** The key is frozen in memory. Stores and tells that. */
+  /**
+   * Writes a freeze that is already active in memory to the disk. Records and reports it even if the write
+   * fails.
+   */
   #frozen(key: string, records: readonly AuditEventOf<'freeze'>[]): void {
     try {
       freezesOf(this.#store).write();

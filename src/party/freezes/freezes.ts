@@ -1,6 +1,8 @@
 /**
- * Which keys are frozen at this party (docs/operate/incidents.md): the sealed file `freezes` of its state folder, and what its peers have
- * told. Daemons and one-shot commands read the same file. freezer.ts makes the changes, and records them.
+ * This folder implements key freezes at one party (docs/operate/incidents.md). This file holds the state: the
+ * encrypted file `freezes` in the state folder, and the freezes that peers have reported. Daemons and
+ * commands without a daemon read the same file. freezer.ts changes the state and records each change,
+ * check.ts enforces freezes, and carry.ts passes them on in a resharing.
  */
 import { z } from 'zod';
 import {
@@ -19,16 +21,25 @@ import { displayPath } from '../../storage/files/files.js';
 import type { PublicStore } from '../../storage/keystore/keystore.js';
 import { CONTENT_MAX_BYTES } from '../../storage/keystore/sealed.js';
 
-/** The most freezes that stand: of one person on one key, of one person, and of all people. */
+/**
+ * The limits on active freezes: by one approver on one key, by one approver on all keys, and by all
+ * approvers.
+ */
 export const MOST = { onKey: 4, ofPerson: 256, inAll: 2_048 } as const;
 
 /** A resharing may bring the number of stored lifted freezes up to this. The rest of the file is reserved for new freezes. */
 export const MAX_INHERITED_LIFTED = 20_000;
 
-/** The proofs of the latest liftings are kept for parties that were away, with so many approvals in all. */
+/**
+ * The proofs of the latest liftings are kept for parties that were offline. This is the limit on the total
+ * number of approvals in these proofs.
+ */
 export const MAX_KEPT_APPROVALS = 512;
 
-/** The most freezes of people on one key that a message tells of. The key is frozen by any one of them. */
+/**
+ * The maximum number of approvers' freezes of one key that a message reports. One freeze is enough to freeze
+ * the key.
+ */
 export const MAX_TOLD = 32;
 
 const since = z.iso.datetime();
@@ -38,11 +49,11 @@ export const freezesSchema = z.strictObject({
   version: z.literal(2),
   /** The freezes of this party's operator. */
   operator: z.array(z.strictObject({ key: freezeNameSchema.shape.key, since })),
-  /** The freezes of people that stand. `since`: when this party has heard of one. */
+  /** The active freezes by approvers. `since` is when this party learned of the freeze. */
   standing: z.array(z.strictObject({ freeze: personalFreezeSchema, since })),
-  /** The freezes that were lifted, for ever. */
+  /** The freezes that were lifted. They are kept forever. */
   lifted: z.array(freezeNameSchema),
-  /** The oldest first. */
+  /** The proofs of the latest liftings, oldest first. */
   proofs: z.array(liftingSchema),
 });
 type FreezesFile = z.output<typeof freezesSchema>;
@@ -52,20 +63,23 @@ const NOTHING: FreezesFile = { version: 2, operator: [], standing: [], lifted: [
 
 type Store = Pick<PublicStore, 'folder' | 'readOwn' | 'writeOwn'>;
 
-/** Keys are named by their ids in hex. A change holds in this process even if {@link write} fails. */
+/**
+ * The freezes of one party. Keys are identified by their ids in hex. A change takes effect in this process
+ * even if {@link write} fails.
+ */
 export class Freezes {
-  /** The peers that have sent all their statements. Only daemons hear of their peers. */
+  /** The peers that have sent all their statements. Always empty without a daemon. */
   readonly reconciled = new Set<PartyName>();
-  /** Peer and key of each freeze by the operator of a peer. */
+  /** The freezes by the operators of peers, each as the peer's name and the key id. */
   readonly #byPeers = new Set<string>();
-  /** By peer and key: the names of the approvers' freezes that the peer has sent, and not lifted. */
+  /** The names of the approvers' freezes that a peer has sent and not lifted, by peer and then by key. */
   readonly #heldBy = new Map<PartyName, Map<string, Set<string>>>();
   readonly #store: Store;
-  /** Since when, by key. */
+  /** The time at which this party's operator froze a key, by key. */
   readonly #operator: Map<string, string>;
-  /** By key. No list is empty. */
+  /** The active freezes by approvers, by key. No list is empty. */
   readonly #standing = new Map<string, readonly StandingFreeze[]>();
-  /** By the text of the name. */
+  /** The lifted freezes, indexed by `textOfName`. */
   readonly #lifted: Map<string, FreezeName>;
   #proofs: readonly Lifting[];
 
@@ -79,7 +93,7 @@ export class Freezes {
     this.#proofs = proofs;
   }
 
-  /** Whether this party gives out no partial signature with the key. */
+  /** Whether the key is frozen here, so that this party releases no partial signature with it. */
   isFrozen(key: string): boolean {
     return this.#operator.has(key) || this.#standing.has(key);
   }
@@ -89,19 +103,22 @@ export class Freezes {
     return [...new Set([...this.#operator.keys(), ...this.#standing.keys()])];
   }
 
-  /** Since when this party's operator has frozen the key. */
+  /**
+   * Returns the time at which this party's operator froze the key, or undefined if there is no such freeze.
+   */
   byOperator(key: string): string | undefined {
     return this.#operator.get(key);
   }
 
-  /** The freezes of people that stand on the key, the oldest first. */
+  /** Returns the active freezes of the key by approvers, oldest first. */
   byPeople(key: string): readonly StandingFreeze[] {
     return this.#standing.get(key) ?? [];
   }
 
-  /** Whether `peer` has told that the key is frozen there. */
+  /** Whether `peer` has reported that the key is frozen there. */
   isFrozenAt(peer: PartyName, key: string): boolean {
-    // A peer that is away takes a lifting as soon as it is back.
+    // Ignore freezes that have been lifted here. A peer that is offline applies the lifting as soon as it is
+    // back.
     const held = [...(this.#heldBy.get(peer)?.get(key) ?? [])];
     return this.isByPeer(peer, key) || held.some((name) => !this.#lifted.has(name));
   }
@@ -148,7 +165,7 @@ export class Freezes {
     return this.#proofs;
   }
 
-  /** How many freezes of people stand. */
+  /** The number of active freezes by approvers. */
   get size(): number {
     return this.#all.length;
   }
@@ -157,7 +174,10 @@ export class Freezes {
     return this.#lifted.size;
   }
 
-  /** Why no further freeze of this person can be stored. */
+  /**
+   * Returns the reason why no more freezes by this approver can be stored, or undefined if no limit is
+   * reached.
+   */
   whyFull({ key, person }: FreezeName): string | undefined {
     const all = this.#all;
     const own = all.filter(({ freeze }) => freeze.person === person);
@@ -178,7 +198,7 @@ export class Freezes {
     this.#standing.set(key, [...this.byPeople(key), standing]);
   }
 
-  /** Lifts a freeze for ever, also one of which this party has not heard. */
+  /** Lifts a freeze permanently, even if this party has not yet received that freeze. */
   lift({ key, person, id }: FreezeName, proof?: Lifting): void {
     const name = { key, person, id };
     const rest = this.byPeople(key).filter(({ freeze }) => textOfName(freeze) !== textOfName(name));
@@ -206,10 +226,16 @@ export class Freezes {
   }
 }
 
-/** The freezes of an open store, which are read at their first use. Throws `FILE` when the file cannot be read. */
+/**
+ * Returns the freezes of an open key store. The file is read on first use. Throws `FILE` if it cannot be
+ * read.
+ */
 export const freezesOf = memoized((store: Store) => new Freezes(store));
 
-/** The last of `liftings` that have at most {@link MAX_KEPT_APPROVALS} approvals, and as many gate records, together. */
+/**
+ * Returns the latest `liftings` that together have at most {@link MAX_KEPT_APPROVALS} approvals, and at most
+ * as many gate records.
+ */
 export function latestOf(liftings: readonly Lifting[]): readonly Lifting[] {
   let approvals = 0;
   const tooOld = liftings.findLastIndex((each) => {

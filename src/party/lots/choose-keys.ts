@@ -1,4 +1,4 @@
-/** Finds the keys that an order for all keys is about, and the place of their backups. */
+/** Selects the keys for a batch operation, and the destination of their backups. */
 import { join } from 'node:path';
 import { partiesOf } from '../../config/cluster.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -19,17 +19,23 @@ import { lotKeyOf, type Tally } from './tally.js';
 import { UnfinishedLot } from './unfinished.js';
 
 export interface ChosenKeys {
-  /** In the order of their ids. */
+  /** The selected keys, sorted by id. */
   readonly keys: readonly StoredKey[];
-  /** The ids of the keys that the order leaves out. */
+  /** The ids of the keys that the command excludes. */
   readonly omitted: readonly string[];
-  /** Set where the holders stay, and the order names no keys. */
+  /**
+   * Tracks the progress, so that an interrupted run can be resumed. Set only if the command changes no
+   * holders and names no keys.
+   */
   readonly unfinished: UnfinishedLot | undefined;
 }
 
 /**
- * Tells the tally of the keys that are left out or damaged. Throws `USAGE` or `CONFIG` for an order that fits no key. A deletion can be
- * cancelled, so a key that is to be deleted is chosen if it `needsRemoval` of a party.
+ * Selects the keys that the command applies to, and reports skipped and damaged keys to `tally`. Throws
+ * `USAGE` or `CONFIG` if the command cannot apply to any key.
+ *
+ * A key that is pending deletion is skipped, unless `needsRemoval` says that a party must be removed from it.
+ * That removal is still needed, because the deletion can be cancelled.
  */
 export function chooseKeys(
   order: LotOrder,
@@ -85,14 +91,20 @@ const leaversOf = ({ lost = [], replace = [], remove = [] }: LotOrder): readonly
 export const changesHolders = (order: LotOrder): boolean =>
   order.policy !== undefined || leaversOf(order).length + (order.add?.length ?? 0) > 0;
 
-/** The lost parties of the order that have had a share of this key. Only a peer may know that of those that are `removed`. */
+/**
+ * Returns the parties that the command names as lost and that have had a share of this key. `removed` adds
+ * parties whose shares only a peer may know about.
+ */
 export function lostOf(order: LotOrder, key: StoredKey, removed: readonly PartyName[] = []): PartyName[] {
   const { parties } = inForce(key).sharing;
   const owners = [...parties, ...outsidersOf(key, parties), ...removed];
   return lostBy(order).filter((name) => owners.includes(name));
 }
 
-/** Why the key needs no other holders. `hasShare` tells whether a party says that it has a share in force. Throws as `policyAfter`. */
+/**
+ * Returns the reason why the key needs no resharing, or undefined if it needs one. `hasShare` says whether a
+ * party reports a share of the sharing in force. Throws the errors of `policyAfter`.
+ */
 export function whyUnchanged(
   order: LotOrder,
   key: StoredKey,
@@ -103,14 +115,18 @@ export function whyUnchanged(
   if (formatPolicy(policyAfter(policy, order, cluster)) !== formatPolicy(policy)) return undefined;
   const lost = lostOf(order, key);
   if (lost.length === 0) return 'held as wanted already';
-  // After an attempt that was cut off, a party may have a share that is not in force.
+  // Trust the reports only if all known sharings are confirmed. After an interrupted attempt, a party may
+  // have a share that is not in force.
   const isSettled = knownOf(key).every(({ confirmed }) => confirmed);
   return !order.again && isSettled && lost.every(hasShare)
     ? `${lost.join(', ')} already reports a share; --again includes such keys`
     : undefined;
 }
 
-/** Where the user wants the backups of the new shares. Throws `FILE` for an unfit folder. */
+/**
+ * Returns the destination that the user gave for the backups of the new shares. Throws `FILE` if the folder
+ * cannot be used.
+ */
 export function backupsOf(
   { backups }: LotOrder,
   self: PartyName,

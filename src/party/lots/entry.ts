@@ -1,6 +1,11 @@
 /**
- * What a lot says of each of its keys, and how approvers read that. An entry has no public key and no chain code: some parties of
- * a lot do not hold the key.
+ * This folder holds the parts of batch operations (`refresh --all`, `reshare --all`) that do not need a
+ * daemon. choose-keys.ts selects the keys, tally.ts reports the result for each key, unfinished.ts lets an
+ * interrupted run resume, and one-shot.ts runs a batch operation without daemons.
+ *
+ * This file defines the entry that a batch operation has for each key, and describes the entries for
+ * approvers. An entry contains no public key and no chain code, because some parties of a batch operation do
+ * not hold that key.
  */
 import { z } from 'zod';
 import { countOf, type Field } from '../../content/kind.js';
@@ -15,12 +20,14 @@ import type { Keystore, StoredKey } from '../../storage/keystore/keystore.js';
 import { keyIdField, keyNameField, partiesField } from '../operations/fields.js';
 import { holderRows, outsidersOf, resharingFields } from '../operations/reshare.js';
 
-/** Most keys in one lot, and most bytes of their entries. */
+/** The maximum number of keys in one batch operation, and the maximum total size of their entries. */
 export const MAX_LOT_KEYS = 1_000;
 export const MAX_LOT_BYTES = 1_000_000;
 
 const entrySchema = z.strictObject({
-  /** The id of the request for this key. It fixes all of that request, the sharing included. */
+  /**
+   * The id of the request for this key. As a hash, it commits to the whole request, including the sharing.
+   */
   id: bytesField(32),
   key: keyIdField,
   name: keyNameField.nullable(),
@@ -28,20 +35,25 @@ const entrySchema = z.strictObject({
   before: policyField,
   /** All participants of that request. */
   parties: partiesField,
-  /** Null for a refresh. */
+  /** The parameters of the resharing. Null for a refresh. */
   resharing: z.strictObject(resharingFields).nullable(),
 });
 export type LotEntry = z.output<typeof entrySchema>;
 
 export const entryBytes = (entry: LotEntry): Uint8Array => encodeAs(entrySchema, entry);
 
-/** An entry has an encoding of its own, since a message may have only so many values. */
+/**
+ * Each entry is encoded separately as a byte string, because the number of values in one message is limited.
+ */
 export const entryField = decodedField((bytes) => decodeAs(entrySchema, bytes, 32_768), entryBytes);
 
 export const isSameEntry = (one: LotEntry, other: LotEntry): boolean =>
   equalBytes(entryBytes(one), entryBytes(other));
 
-/** The stored key, if it can be read. A damaged key must not stop the others. */
+/**
+ * Returns a list with the stored key, or an empty list if the key is missing or damaged. Damage is reported
+ * to `damaged` and not thrown, so that one key cannot stop the others.
+ */
 export function unlessDamaged(
   store: Keystore,
   keyId: Uint8Array,
@@ -58,10 +70,10 @@ export function unlessDamaged(
 
 const nameIn = ({ name, key }: LotEntry): string => name ?? printId(key);
 
-/** Such as `2 of alice, bob, charlie`. */
+/** Describes a signing policy in words, such as `2 of alice, bob, charlie`. */
 const wordsOf = (policy: Policy): string => policyWords(formatPolicy(policy));
 
-/** Keys to which the same happens. */
+/** A group of keys that all undergo the same change. */
 interface Group {
   readonly rows: readonly Field[];
   readonly entries: LotEntry[];
@@ -100,7 +112,10 @@ const keyRow = ({ key, name, epoch }: LotEntry): Field => ({
   value: `${printId(key)}, epoch ${epoch}`,
 });
 
-/** What approvers read. The summary has all changes before any name, since lists cut it. */
+/**
+ * Describes the entries for approvers. The summary puts all changes before the key names, because listings
+ * truncate it.
+ */
 export function readEntries(
   entries: readonly LotEntry[],
   store: Keystore,

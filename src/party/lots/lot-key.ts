@@ -1,19 +1,29 @@
-/** The event that tells of one key of a lot. */
+/** The event that reports on one key of a batch operation. */
 import type { ErrorCode, PartyName } from '../../core/errors.js';
 
-/** What has become of one key. A key that is `waiting` gets one more event. In a removal, a `skipped` key can still be `left`. */
+/**
+ * The state of one key. `left` means that the key was not processed because of an error. A `waiting` event is
+ * always followed by another event for that key. When a party is being removed, a `skipped` key can later be
+ * reported as `left`.
+ */
 export interface LotKeyEvent {
   readonly event: 'lot-key';
   readonly party: PartyName;
-  /** Missing for a damaged key. Only the first 16 digits for a key that only peers hold. */
+  /**
+   * The key id. It is missing for a damaged key, and has only the first 16 digits for a key that only peers
+   * hold.
+   */
   readonly keyId?: string | undefined;
   readonly name?: string | undefined;
   readonly state: 'waiting' | 'done' | 'skipped' | 'left';
-  /** Of a key that is done: its new epoch, its holders, and the file of this party's backup. */
+  /**
+   * The next three fields are set for a key that is done: its new epoch, its holders, and the file of this
+   * party's backup.
+   */
   readonly epoch?: number | undefined;
   readonly parties?: readonly PartyName[] | undefined;
   readonly backup?: string | undefined;
-  /** Why the key is skipped or left. */
+  /** The reason for the state `skipped` or `left`. */
   readonly reason?: string | undefined;
   readonly code?: ErrorCode | undefined;
   readonly hint?: string | undefined;

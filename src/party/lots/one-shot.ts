@@ -1,6 +1,7 @@
 /**
- * `refresh --all` without daemons: all parties run the command. Each pair of parties first compares its keys. Then all go through
- * their keys in the order of the ids, so that nobody waits for a party that waits in turn.
+ * Runs `refresh --all` without daemons, where every party runs the command. Each pair of parties first
+ * compares its keys. Then all parties process their keys in the order of the key ids, so that they cannot
+ * deadlock by waiting for each other.
  */
 import { z } from 'zod';
 import { fromHex, randomBytes } from '../../core/bytes.js';
@@ -26,18 +27,27 @@ interface Planned {
   readonly key: LotKey & { readonly keyId: string };
   readonly request: ReturnType<typeof refresh.requestOf>;
   readonly participants: Participants;
-  /** Why this party does not need a refresh of the key. It takes part if another holder needs one. */
+  /**
+   * The reason why this party needs no refresh of the key, if it needs none. It still takes part if another
+   * holder needs one.
+   */
   readonly whyDone: string | undefined;
 }
 
-/** The keys that a party shares with a peer, by id: whether the party needs a refresh, and the place among all its keys. */
+/**
+ * The keys that a party has in common with a peer, by id. For each key: whether the party needs a refresh,
+ * and the key's index among all keys that the party will process.
+ */
 type Offer = ReadonlyMap<string, { readonly isNeeded: boolean; readonly place: number }>;
 
-/** An offer has 19 bytes for each key: the id, 1 if a refresh is needed, and the place. */
+/**
+ * The size of one key in an offer: the id (16 bytes), a flag that is 1 if a refresh is needed (1 byte), and
+ * the index (2 bytes).
+ */
 const OFFER_BYTES = 19;
 const MAX_OFFERED = 50_000;
 
-/** The longest time of a timer. */
+/** The longest delay that a timer supports. */
 const MAX_MILLIS = 2 ** 31 - 1;
 
 export const round = directRound({
@@ -74,7 +84,8 @@ export async function refreshAllOnce(order: LotOrder, options: OneShotOptions): 
       const agreed = planned.filter((each) => isAgreed(each, offers, tally));
       const reached = new Map<PartyName, number>();
       for (const { key, request, participants } of agreed) {
-        // A peer may have keys to do before this one that this party does not hold.
+        // Scale the timeout, because a peer may first have to refresh other keys that this party does not
+        // hold.
         const turns = participants.parties.map((peer) => {
           const offer = offers.get(peer);
           const place = offer instanceof MpcError ? 0 : (offer?.get(key.keyId)?.place ?? 0);
@@ -118,7 +129,10 @@ export async function refreshAllOnce(order: LotOrder, options: OneShotOptions): 
   return outcome;
 }
 
-/** What each peer offers, or why nothing is known of it. Throws `UNREACHABLE` when no peer comes. */
+/**
+ * Exchanges offers with all peers. Returns each peer's offer, or the error that prevented the exchange.
+ * Throws `UNREACHABLE` if no peer connects.
+ */
 async function compareKeys(
   party: Party,
   options: OneShotOptions,
@@ -159,7 +173,7 @@ async function exchange(
   const told = await party.during(
     { curve: curveByName('P-256'), policy: allOf(parties) },
     (session) => openSession({ ...session, progress() {} }, plan, (run) => run.exchange(round, sent, [peer])),
-    // The peer may still be waiting for a third party.
+    // Add the connection timeout, because the peer may still be waiting for a third party to connect.
     { timeoutMillis: Math.min(timeoutMillis + connectTimeoutMillis, MAX_MILLIS) },
   );
   const bytes = Buffer.from(told.get(peer)!);
@@ -171,7 +185,10 @@ async function exchange(
   );
 }
 
-/** Whether all holders offer the key, and one needs its refresh. Tells the tally either way. */
+/**
+ * Whether all holders offer the key, and at least one needs a refresh. Reports the result to `tally` in
+ * either case.
+ */
 function isAgreed(
   { key, participants, whyDone }: Planned,
   offers: ReadonlyMap<PartyName, Offer | MpcError>,

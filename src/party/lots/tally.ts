@@ -1,4 +1,4 @@
-/** The tally of a lot tells what becomes of each key, and how the lot has ended. */
+/** Reports the result for each key of a batch operation, and computes the overall result. */
 import { countOf } from '../../content/kind.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { printId } from '../../protocol/key-share.js';
@@ -17,7 +17,7 @@ export const lotKeyOf = ({ keyId, terms }: Pick<ListedKey, 'keyId' | 'terms'>): 
   name: terms.name ?? undefined,
 });
 
-/** The most keys that the error names. Each has an event of its own. */
+/** The maximum number of keys that the final error names. Every key is also reported in its own event. */
 const MAX_NAMED = 20;
 
 export class Tally {
@@ -34,7 +34,7 @@ export class Tally {
     this.#emit = emit;
   }
 
-  /** The ids of the keys that wait, are done or are left. */
+  /** The ids of the keys that are waiting, are done, or have failed. */
   get handled(): ReadonlySet<string> {
     return this.#handled;
   }
@@ -59,19 +59,22 @@ export class Tally {
     this.#tell(key, { state: 'left', reason: error.message, code: error.code, hint: error.hint });
   }
 
-  /** Leaves the keys that still wait, since the whole lot has ended with `error`. */
+  /** Marks all waiting keys as failed, because the whole batch operation has ended with `error`. */
   giveUp(error: MpcError): void {
     for (const key of this.#waiting) this.leave(key, error);
   }
 
-  /** Throws {@link failure} if keys are left. */
+  /** Returns the counts. Throws the error of {@link failure} if any key has failed. */
   outcome(): LotOutcome {
     const error = this.failure();
     if (error !== undefined) throw error;
     return { done: this.#done, skipped: this.#skipped };
   }
 
-  /** The error that names the keys that are left, with the code of the first one. */
+  /**
+   * Returns an error that names the failed keys, with the code of the first failure. Returns undefined if no
+   * key has failed.
+   */
   failure(): MpcError | undefined {
     const [first] = this.#left;
     if (first === undefined) return undefined;

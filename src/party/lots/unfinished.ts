@@ -1,6 +1,7 @@
 /**
- * Notes the epochs with which a renewal of all keys has begun, until no key is left. No key shows whether its shares are new enough,
- * so the next run learns from this note which keys are done. A lost or damaged note costs only time.
+ * Stores the epoch that each key had when a refresh of all keys began, until all keys are done. A key by
+ * itself does not show whether its shares are new enough, so the next run uses this file to skip the keys
+ * that are done. If the file is lost or damaged, keys are merely refreshed again.
  */
 
 import { z } from 'zod';
@@ -14,7 +15,10 @@ import { inForce } from '../sharings.js';
 const FILE = 'unfinished-lot.json';
 const MAX_BYTES = 16 * 1024 * 1024;
 
-/** A later run is a new one: one key that always fails must not keep the others from being renewed. */
+/**
+ * After this time the file is ignored, and a run starts afresh. Otherwise one key that always fails would
+ * prevent all the others from being refreshed again.
+ */
 const VALID_MILLIS = 24 * 3_600_000;
 
 export const noteSchema = z.strictObject({
@@ -29,7 +33,7 @@ export class UnfinishedLot {
   readonly #note: Note;
   readonly #isNew: boolean;
 
-  /** Goes on with the note of an earlier run, unless the user wants all keys `again`. */
+  /** Resumes from the file of an earlier run, unless the user wants to process all keys `again`. */
   constructor(store: Keystore, now: Date, again: boolean) {
     this.#folder = folderOnDisk(store.folder);
     const found = again ? undefined : this.#read(now);
@@ -38,7 +42,7 @@ export class UnfinishedLot {
     this.#note = found ?? { version: 1, since: now.toISOString(), epochs: Object.fromEntries(epochs) };
   }
 
-  /** Why the key needs no work, if it has got new shares since the earlier run began. */
+  /** If the key has got new shares since the earlier run began, returns the reason for skipping it. */
   whyDone(key: ListedKey): string | undefined {
     const { since, epochs } = this.#note;
     const isDone = inForce(key).sharing.epoch > (epochs[printId(key.keyId)] ?? Number.POSITIVE_INFINITY);

@@ -1,6 +1,7 @@
 /**
- * Replaces the approval policy: docs/approvals/approvers.md. Each participant judges the change by the rules in force.
- * The approvals and the gate records prove the change to parties that take no part, or are cut off.
+ * The operation that replaces the approval policy (docs/approvals/approvers.md). Each participant evaluates
+ * the change under the rules in force. The approvals and the gate records later prove the change to parties
+ * that did not take part or were disconnected.
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
@@ -22,14 +23,17 @@ import { resultOf } from './results.js';
 const textField = z.string().max(128 * 1024);
 
 const order = z.strictObject({
-  /** The new file. */
+  /** The text of the new approval policy. */
   text: textField,
 });
 
 const request = z.strictObject({
   operation: z.literal('approvals'),
   ...askedFields,
-  /** The participants are more than half of all parties, so that no two changes can be made of the same file. */
+  /**
+   * The participants. They must be more than half of all parties, so that two conflicting changes of the same
+   * policy cannot both succeed.
+   */
   parties: partiesField,
   text: textField,
 });
@@ -60,7 +64,7 @@ export const approvals: OrderedOperation<
   participants({ parties, text }, party) {
     checkMajority(parties, party);
     policyOf(party).checkNext(text);
-    // No key is used: any curve and policy will do that all participants know.
+    // This operation uses no key, so any curve and signing policy that all participants agree on will do.
     return { parties, curve: curveByName('P-256'), policy: allOf(parties), hasSetup: false };
   },
 

@@ -1,6 +1,6 @@
 /**
- * Deletes a key. From then on it signs nothing. When the days of waiting are over, each party erases its share by itself;
- * until then a change of terms that enables the key cancels the deletion.
+ * The operation that deletes a key. The key stops signing at once, and each party erases its own share after
+ * a waiting period. Until then, enabling the key through an attribute change cancels the deletion.
  */
 
 import { z } from 'zod';
@@ -20,7 +20,10 @@ import { BEFORE_STORING, changeFields, changeTerms, holdersOf } from './terms.js
 const DAY_MILLIS = 24 * 3_600_000;
 const DEFAULT_DAYS = 30;
 
-/** Every party counts the days by its own clock. Fewer days would leave no time to notice a mistake. */
+/**
+ * The waiting period in days, which each party measures with its own clock. A shorter period would leave no
+ * time to notice a mistake.
+ */
 const daysField = z.int().min(7, 'must be 7 or more').max(365, 'must be 365 or fewer');
 
 const order = z.strictObject({

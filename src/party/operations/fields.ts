@@ -1,4 +1,4 @@
-/** Fields that the requests and orders of several operations have. */
+/** Fields and errors that the requests and API calls of several operations share. */
 
 import { z } from 'zod';
 import { isKindName } from '../../content/kind-names.js';
@@ -20,16 +20,17 @@ import { isKeyName } from '../../storage/keystore/terms.js';
 import type { Requester } from './operation.js';
 
 /**
- * A nonce makes two requests of the same content two requests. It begins with the time, milliseconds since 1970 in 6 bytes, so
- * that participants need not remember for ever which requests have begun. 10 random bytes follow.
+ * Returns a new nonce, which distinguishes two requests with the same content. It consists of the time
+ * (milliseconds since 1970, 6 bytes) and 10 random bytes. The time lets participants refuse old requests, so
+ * they need not remember forever which requests have begun.
  */
 export const newNonce = ({ clock, random }: Pick<Requester, 'clock' | 'random'>): Uint8Array =>
   concatBytes(bigintToBytes(BigInt(clock.now().getTime()), 6), random(10));
 
-/** When the request with this nonce was made, as its initiator says: milliseconds since 1970. */
+/** Returns the creation time that the initiator put into a request's nonce, in milliseconds since 1970. */
 export const timeOf = (nonce: Uint8Array): number => Number(bytesToBigint(nonce.subarray(0, 6)));
 
-/** The name of a client, a program that has a daemon ask in its place. */
+/** The name of a client: an application on whose behalf a daemon makes requests. */
 export const clientNameField = z
   .string()
   .regex(
@@ -37,21 +38,23 @@ export const clientNameField = z
     'cannot be used: take up to 40 lower-case letters, digits and hyphens, a letter first',
   );
 
-/** The asker's own word on a request. Nobody has checked what it says. */
+/** The requester's note on a request. Its content is not verified. */
 export const noteField = z
   .string()
   .max(500, 'has more than 500 characters')
   .refine((text) => !/\p{Surrogate}/u.test(text), 'has half of a character');
 
-/** What every request has. */
+/** The fields that every request has. */
 export const askedFields = {
   nonce: bytesField(16),
-  /** The client that asks, as its own party tells; null: a user of that party. */
+  /**
+   * The client that made the request, as reported by the initiator. Null if the initiator's own user made it.
+   */
   client: clientNameField.nullable(),
   note: noteField.min(1).exactOptional(),
 };
 
-/** The values of {@link askedFields} in a new request. */
+/** Returns the values of {@link askedFields} for a new request. */
 export const askedBy = (asker: Pick<Requester, 'clock' | 'random' | 'client' | 'note'>) => ({
   nonce: newNonce(asker),
   client: asker.client ?? null,
@@ -61,26 +64,29 @@ export const askedBy = (asker: Pick<Requester, 'clock' | 'random' | 'client' | '
 export const keyIdField = bytesField(16);
 
 export const partyField = z.string().refine(isPartyName, 'is not the name of a party');
-/** No party, or several, each once. */
+/** A list of distinct parties, which may be empty. */
 export const anyPartiesField = z
   .array(partyField)
   .max(MAX_PARTIES)
   .refine((list) => new Set(list).size === list.length, 'names a party twice');
-/** Parties in the order of their names, each once. */
+/** A non-empty list of distinct parties. Requests list them in the order of their names. */
 export const partiesField = anyPartiesField.min(1);
 
-/** A kind of content. */
+/** A message type. */
 export const kindField = z.string().refine(isKindName, 'is not a message type');
 
 export const kindsField = z.array(kindField).min(1).max(16);
 
-/** In orders: a Bitcoin network, by any of its usual names. Default: the main network. */
+/** The Bitcoin network in an API call, by any of its usual names. The default is mainnet. */
 export const networkField = z.string().max(40).optional();
 
-/** In requests: missing for the main network. */
+/** The Bitcoin network in a request. It is omitted for mainnet. */
 export const testNetworkField = z.enum(TEST_NETWORKS).exactOptional();
 
-/** The field of a request for that of an order. Throws `USAGE` for an unknown name, which must not pass for the main network. */
+/**
+ * Converts the network of an API call to the field of a request. Throws `USAGE` for an unknown name, so that
+ * it is not mistaken for mainnet.
+ */
 export function orderedNetwork(text: string = MAIN_NETWORK): OnNetwork {
   const network = networkNamed(text);
   if (network !== undefined) return onNetwork(network);
@@ -96,7 +102,9 @@ export const keyNameField = z
     'cannot be used: take up to 40 lower-case letters, digits and hyphens, a letter first, and not only a to f',
   );
 
-/** In orders: the name of a key, or the first digits of its id. May be left out where there is one key. */
+/**
+ * The key in an API call: its name, or the first digits of its id. May be omitted if there is only one key.
+ */
 export const keyField = z.string().max(80).optional();
 
 /** Bytes, in JSON as base64. */
@@ -105,22 +113,25 @@ export const base64Field = z.codec(z.base64(), z.custom<Uint8Array>(), {
   encode: (bytes) => Buffer.from(bytes).toString('base64'),
 });
 
-/** A request that does not fit the cluster file or the keys of this party. */
+/** Returns the error for a request that does not match this party's cluster file or keys. */
 export const refused = (message: string): MpcError =>
   new MpcError('DISAGREEMENT', message, { hint: 'start every party with the same configuration and keys' });
 
-/** This party does not know the key of a request, or its initiator as a holder of that key. */
+/**
+ * Thrown if this party does not know the key of a request, or does not know the initiator as a holder of that
+ * key.
+ */
 export class NotHolderError extends MpcError {
   constructor(message: string) {
     super('DISAGREEMENT', message, refused(message));
   }
 }
 
-/** A request for a name that another key has. */
+/** Returns the error for a request that wants a name which another key already has. */
 export const nameTaken = (message: string): MpcError =>
   new MpcError('DISAGREEMENT', message, { hint: 'choose another name' });
 
-/** A one-shot command was asked for what only daemons can do. */
+/** Returns the error for a one-shot command that is asked to do something that needs a daemon. */
 export const needsDaemon = (party: PartyName, what: string): MpcError =>
   new MpcError('USAGE', `${party} runs no daemon, and only daemons can ${what}`, {
     hint: 'start a daemon: ecdsa-mpc serve',

@@ -1,34 +1,45 @@
 /**
- * The gate, as operations see it. Each operation has a commit point: the last moment before this party sends or stores what lets
- * others complete it, or else before it uses the result. The gate runs there. Daemons and commands each supply their own.
+ * The gate, from the point of view of an operation. Each operation has a commit point, where it calls the
+ * gate. That is the last moment before this party sends or stores anything that lets others complete the
+ * operation or, if there is no such moment, before it uses the result. Daemons and one-shot commands each
+ * supply their own gate.
  */
 
 import type { PartyName } from '../../core/errors.js';
 import { invariant } from '../../core/errors.js';
 
-/** The partial signatures that this party is about to give out. */
+/** Describes the partial signatures that this party is about to release. */
 export interface SigningFacts {
   readonly keyId: Uint8Array;
   readonly epoch: number;
   readonly quorum: readonly PartyName[];
   readonly receivers: readonly PartyName[];
   readonly digests: readonly Uint8Array[];
-  /** The names of the presignatures: the sids that they were made with. Of Schnorr signatures: the names of their nonces. */
+  /**
+   * The names of the presignatures, which are the ids (`sid`) of the sessions that created them. For Schnorr
+   * signatures, the names of their nonces.
+   */
   readonly presignatures: readonly Uint8Array[];
 }
 
-/** Resolves when this party may go on, and the record of that is on the disk. A signing names its partial signatures. */
+/**
+ * Resolves once this party may continue and the audit record of that is on the disk. A signing operation
+ * passes a description of its partial signatures.
+ */
 export type Gate = (signing?: SigningFacts) => Promise<void>;
 
-/** The gate for keys that never reach a disk. They have neither rules nor an audit log. */
+/** The gate for keys that are never stored. No rules apply to them, and they have no audit log. */
 export const EPHEMERAL_GATE: Gate = () => Promise.resolve();
 
-/** The run of an operation. Only {@link gated} creates one. */
+/** The `run` function of an operation. Only {@link gated} can create one. */
 export type GatedRun<Context, Request, Made> = ((context: Context, request: Request) => Promise<Made>) & {
   readonly commitPoint: string;
 };
 
-/** Declares the commit point of `run`, which must await `context.gate` there. Without that, `run` has no result. */
+/**
+ * Wraps `run`, and declares its commit point. `run` must await `context.gate` at that point. If it finishes
+ * without having passed the gate, the wrapper throws `BUG` instead of returning the result.
+ */
 export function gated<Context extends { readonly gate: Gate }, Request, Made>(
   commitPoint: string,
   run: (context: Context, request: Request) => Promise<Made>,

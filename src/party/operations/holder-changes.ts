@@ -1,4 +1,4 @@
-/** Changes of holders that fit keys of any policy: one party in the place of another, one more, or one fewer. */
+/** Changes of holders that apply to keys with any signing policy: replacing, adding or removing a party. */
 import { z } from 'zod';
 import { type ClusterConfig, partiesOf } from '../../config/cluster.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -12,13 +12,16 @@ import {
 } from '../../crypto/access/policy.js';
 import { anyPartiesField, partyField } from './fields.js';
 
-/** The fields of an order that say who is to hold a key. */
+/** The fields of an API call that specify the new holders of a key. */
 export const holderFields = {
-  /** The new policy, written as in the cluster file. Default: the policy in force. */
+  /** The new signing policy, written as in the cluster file. The default is the signing policy in force. */
   policy: z.unknown().optional(),
-  /** Parties whose shares are gone for good. They may get new ones. */
+  /** The parties whose shares are permanently lost. They may get new ones. */
   lost: anyPartiesField.optional(),
-  /** Pairs of a holder and the party that takes its place. The same name twice stands for a new machine. */
+  /**
+   * Pairs of a holder and the party that replaces it. The same name twice means that the party has a new
+   * machine.
+   */
   replace: z
     .array(z.tuple([partyField, partyField]))
     .max(MAX_PARTIES)
@@ -28,12 +31,14 @@ export const holderFields = {
 };
 export type HolderChanges = z.output<z.ZodObject<typeof holderFields>>;
 
-/** The parties whose shares are gone. */
+/** Returns the parties whose shares are lost. */
 export const lostBy = ({ lost = [], replace = [] }: HolderChanges): PartyName[] => [
   ...new Set([...lost, ...replace.flatMap(([old, next]) => (old === next ? [old] : []))]),
 ];
 
-/** The parties that are to hold no share afterwards. Throws as {@link checkChanges}. */
+/**
+ * Returns the parties that must hold no share after the changes. Throws the errors of {@link checkChanges}.
+ */
 export function removedBy(changes: HolderChanges, cluster: ClusterConfig): PartyName[] {
   checkChanges(changes, cluster);
   const { policy, replace = [], remove = [] } = changes;
@@ -49,7 +54,7 @@ export function removedBy(changes: HolderChanges, cluster: ClusterConfig): Party
   return removed;
 }
 
-/** Throws `USAGE` or `CONFIG` for changes that fit no key. */
+/** Throws `USAGE` or `CONFIG` if the changes are invalid for every key. */
 export function checkChanges(changes: HolderChanges, cluster: ClusterConfig): void {
   const { policy, replace = [], add = [], remove = [] } = changes;
   const named = [...replace.flatMap((pair) => [...new Set(pair)]), ...add, ...remove];
@@ -74,7 +79,10 @@ export function checkChanges(changes: HolderChanges, cluster: ClusterConfig): vo
     });
 }
 
-/** The policy of a key after the changes. Each threshold stays; `and` still needs all. Throws `USAGE` or `CONFIG` if there is none. */
+/**
+ * Returns the signing policy of a key after the changes. Every threshold stays the same, and an `and` still
+ * needs all its members. Throws `USAGE` or `CONFIG` if the changes give no valid policy.
+ */
 export function policyAfter(before: Policy, changes: HolderChanges, cluster: ClusterConfig): Policy {
   const { policy, replace = [], add = [], remove = [] } = changes;
   if (policy !== undefined) return parsePolicy(policy, partiesOf(cluster), true);
@@ -102,7 +110,7 @@ export function policyAfter(before: Policy, changes: HolderChanges, cluster: Clu
   return parsePolicy(jsonOf(before)[0], partiesOf(cluster), true);
 }
 
-/** The changes without the parties that are to leave and are none of `holders`. */
+/** Returns the changes without the removals and replacements of parties that are not in `holders`. */
 export const changesAmong = (changes: HolderChanges, holders: readonly PartyName[]): HolderChanges => ({
   policy: changes.policy,
   replace: changes.replace?.filter(([old]) => holders.includes(old)),
@@ -110,7 +118,10 @@ export const changesAmong = (changes: HolderChanges, holders: readonly PartyName
   remove: changes.remove?.filter((name) => holders.includes(name)),
 });
 
-/** Throws `USAGE` if a party is to leave a key that it does not hold. A `possible` holder can be removed, but has no place to hand over. */
+/**
+ * Throws `USAGE` if the changes remove or replace a party that does not hold the key. A party that is only a
+ * `possible` holder can be removed, but cannot be replaced, because it is not in the signing policy.
+ */
 export function checkHeld(
   { replace = [], remove = [] }: HolderChanges,
   holders: readonly PartyName[],

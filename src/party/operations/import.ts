@@ -1,6 +1,7 @@
 /**
- * Makes a private key from elsewhere a key of all parties of a policy (docs/security/protocol.md §5). It is for daemons: the initiator has the
- * private key, and the other parties learn of the public key by the request.
+ * The operation that imports an existing private key, and shares it among all parties of a signing policy
+ * (docs/security/protocol.md §5). It needs daemons: only the initiator has the private key, and the other
+ * parties learn the public key from the request.
  */
 
 import { z } from 'zod';
@@ -49,12 +50,15 @@ const privateKeyField = z.codec(
 );
 
 const order = z.strictObject({
-  /** The private key goes to the daemon of the importer, and no further. */
+  /** The private key. It is sent only to the importer's own daemon. */
   privateKey: privateKeyField,
   curve: z.enum(CURVE_NAMES),
-  /** Must be true on Ed25519, where other programs take the private key for a seed. Here it is the scalar, big-endian. */
+  /**
+   * Must be true for Ed25519, to confirm that `privateKey` is the big-endian scalar. Other tools use the seed
+   * as the private key.
+   */
   isScalar: z.boolean().optional(),
-  /** Name, policy, kinds and network are as for a new key. */
+  /** `name`, `policy`, `kinds` and `network` have the same meaning as for `keygen`. */
   name: keyNameField.optional(),
   policy: z.unknown().optional(),
   kinds: kindsField.optional(),
@@ -145,7 +149,8 @@ export const importKey: OrderedOperation<
       throw refused(`${importer} imports the key, and would get no share of it`);
     const stored = store.key(keyId);
     const held = stored && inForce(stored);
-    // An import that was cut off is completed, or done again.
+    // Refuse a key that is already held, unless it may come from an interrupted import. Such an import is
+    // completed or repeated.
     if (
       held &&
       !isPending(held) &&
@@ -199,7 +204,8 @@ export const importKey: OrderedOperation<
             isWanted: isAsked,
           })) ?? (await share(context, asked, terms)),
       );
-      // Here all parties tell that they have seen all confirmations. Before that, nobody may destroy the original.
+      // In this step all parties report that they have seen all confirmations. The original key must not be
+      // destroyed before that.
       await setUpKey(context, sharing);
       emit({ event: 'key', party: keys.self, ...factsOf(sharing), imported: true });
       return { sharing };
@@ -212,7 +218,10 @@ const TWINS: Readonly<Partial<Record<CurveName, CurveName>>> = {
   'BIP-340': 'secp256k1',
 };
 
-/** Throws `USAGE` for a chain code on Ed25519, and for a private key that this party uses in the other scheme, also negated. */
+/**
+ * Throws `USAGE` if an Ed25519 key comes with a chain code. Also throws if this party already uses the
+ * private key, or its negation, with the other signature scheme on secp256k1 (ECDSA or Schnorr).
+ */
 function checkScheme({ curve: name, publicKey, chainCode }: ImportRequest, store: KeyHolder['store']): void {
   if (name === 'Ed25519' && chainCode !== null)
     throw new MpcError(
@@ -239,7 +248,7 @@ function checkScheme({ curve: name, publicKey, chainCode }: ImportRequest, store
     );
 }
 
-/** Whether an imported key is what the request asks for. */
+/** Whether an already imported key matches the request. */
 const isAskedFor = (asked: ImportRequest, { policy, history }: Sharing, terms: KeyTerms): boolean =>
   formatPolicy(policy) === formatPolicy(asked.policy) &&
   termsText(terms) === termsText(asked) &&
@@ -262,7 +271,7 @@ function keyOf({ curve: name, publicKey: bytes }: Pick<ImportRequest, 'curve' | 
 
 const TEST_COINS = 'all that the key spends is shown as tBTC, also real coins. Import no key that has any';
 
-/** The facts that an approver must know, in whole words. */
+/** Describes the import for approvers. */
 function explain(asked: ImportRequest): readonly Field[] {
   const { curve, publicKey, keyId } = keyOf(asked);
   return [
@@ -280,7 +289,7 @@ function explain(asked: ImportRequest): readonly Field[] {
   ];
 }
 
-/** The importer shares the key among all parties. */
+/** Runs the session in which the importer shares the private key among all parties. */
 async function share(
   context: KeyContext & ImportInputs,
   asked: ImportRequest,
@@ -292,7 +301,8 @@ async function share(
   const { curve, publicKey, keyId } = keyOf(asked);
   const params = { curve, policy, importer, publicKey, chainCode, network };
   const stored = store.key(keyId);
-  // A peer that denies its share must not get the key another chain code, or other terms.
+  // Never share a complete key again. Otherwise a peer that denies having its share could give the key
+  // another chain code or other attributes.
   if (stored !== undefined && !isPending(inForce(stored))) throw isHeld(self, keyId);
   const epoch = Math.max(0, ...(stored?.sharings ?? []).map(({ sharing }) => sharing.epoch));
   const plan = {
@@ -312,7 +322,7 @@ async function share(
     if (importer === self && privateKey === undefined) throw notAsked(self);
     await context.gate();
     return await importSession(run, params, { privateKey, epoch }, async (pending) => {
-      // An earlier attempt may have been made under other terms.
+      // An earlier attempt may have stored other attributes.
       if (stored !== undefined) store.changeTerms(keyId, terms);
       store.addSharing(pending, 'import', undefined, terms);
       await backUpNewShare(context, pending);

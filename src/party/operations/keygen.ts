@@ -1,4 +1,7 @@
-/** Makes a key of all parties, or completes one whose making was cut off (docs/security/protocol.md §5). */
+/**
+ * The operation that generates a key among all parties of a signing policy, or completes a key whose
+ * generation was interrupted (docs/security/protocol.md §5).
+ */
 
 import { z } from 'zod';
 import { partiesOf } from '../../config/cluster.js';
@@ -36,12 +39,12 @@ import type { KeyContext, KeygenInputs, OrderedOperation } from './operation.js'
 import { keyResult } from './results.js';
 
 const order = z.strictObject({
-  /** Default: the key has only its id. */
+  /** The name of the key. If omitted, the key has only its id. */
   name: keyNameField.optional(),
-  /** By default, curve and policy are those of the cluster file. */
+  /** `curve` and `policy` default to those of the cluster file. */
   curve: z.enum(CURVE_NAMES).optional(),
   policy: z.unknown().optional(),
-  /** The kinds that the key signs. Default: `bytes`, and `bitcoin` on BIP-340. */
+  /** The message types that the key signs. The default is `bytes`, or `bitcoin` for BIP-340. */
   kinds: kindsField.optional(),
   network: networkField,
 });
@@ -95,7 +98,7 @@ export const keygen: OrderedOperation<
     checkNetwork(asked, curve);
     const strangers = leaves(policy).filter((party) => !partiesOf(cluster).includes(party));
     if (strangers.length > 0) throw refused(`the policy names ${strangers.join(', ')}, not a party here`);
-    // A pending key of that name is completed.
+    // A pending key with this name is no conflict, because this operation completes it.
     const isOther = (key: ListedKey) => key.terms.name === name && !isPending(newestOf(key));
     if (name !== null && store.find(name).some(isOther))
       throw nameTaken(`${store.party} has a key named ${name} already`);
@@ -113,17 +116,21 @@ export const keygen: OrderedOperation<
     try {
       await setUpKey(context, sharing);
     } catch (error) {
-      // The key is made, and its next use makes the set-up. If this failed, another attempt would make another key.
+      // Succeed even if a peer left during the pairwise setup. The key already exists, and its next use
+      // creates the setup. If the operation failed here, a retry would generate a second key.
       if (asMpcError(error).code !== 'PEER_LEFT') throw error;
     }
     return { sharing };
   }),
 };
 
-/** The parties of a policy, in the order of their names. */
+/** Returns the parties of a signing policy, sorted by name. */
 export const partiesUnder = (policy: Policy): readonly PartyName[] => leaves(policy).toSorted();
 
-/** A new key under the session's policy, stored and confirmed; or the pending one that all parties have stored. */
+/**
+ * Generates, stores and confirms a new key under the session's signing policy. If all parties have stored a
+ * matching pending key, completes that key instead.
+ */
 export async function makeKey(
   context: KeyContext & KeygenInputs,
   terms: KeyTerms = DEFAULT_TERMS,
@@ -142,7 +149,7 @@ export async function makeKey(
   return sharing;
 }
 
-/** Makes a set-up among all parties, unless a completed key has one already. */
+/** Creates a pairwise setup among all parties, unless the key already has one. */
 export async function setUpKey(context: KeyContext, sharing: Sharing): Promise<void> {
   const { keys, session, name } = context;
   const { keyId, parties } = sharing;
@@ -151,29 +158,35 @@ export async function setUpKey(context: KeyContext, sharing: Sharing): Promise<v
   if (setup === undefined) (await keys.setUp(context, sharing, parties))[Symbol.dispose]();
 }
 
-/** Which keys can be completed. */
+/** The criteria for a key that can be completed. */
 export interface Completable {
   readonly operation: 'keygen' | 'import';
-  /** The id of the key, if it is known beforehand. That key is confirmed once more even if this party has seen it confirmed. */
+  /**
+   * The id of the key, if it is known in advance. That key is confirmed again even if this party has already
+   * seen it confirmed.
+   */
   readonly keyId?: Uint8Array;
-  /** Default: the main network. */
+  /** The key's Bitcoin test network. Omitted for mainnet. */
   readonly network?: TestNetwork | undefined;
   readonly isWanted: (sharing: Sharing) => boolean;
 }
 
-/** Has all parties confirm a key that all of them have stored already, under these terms. `undefined`: there is none. */
+/**
+ * Confirms a key with these attributes that all parties have already stored. Returns undefined if there is no
+ * such key.
+ */
 export async function complete(
   { keys, session, name, gate }: KeyContext,
   terms: KeyTerms,
   { operation, keyId, network, ...wanted }: Completable,
 ): Promise<Sharing | undefined> {
-  // Refreshed sharings, and those of other parties, are never confirmed here, whatever a peer names.
+  // Whatever a peer names, never confirm a sharing here that comes from a refresh or has other parties.
   const isWanted = ({ sharing, origin }: SharingInfo) =>
     origin === operation &&
     sharing.history?.network === network &&
     wanted.isWanted(sharing) &&
     fits(session, sharing);
-  /** The sharings, of all keys, for which `is` holds. */
+  /** Returns the wanted sharings, of any key, that satisfy the predicate `is`. */
   const made = (is: (info: ListedSharing) => boolean): SharingInfo[] =>
     keys.store
       .list(keyId && [keyId])
@@ -230,12 +243,12 @@ async function generate(
   return share.sharing;
 }
 
-/** Whether a stored sharing is of a key that the session would make. */
+/** Whether a stored sharing has the curve, signing policy and parties of this session. */
 const fits = ({ curve, policy }: SessionContext, sharing: Sharing): boolean =>
   sharing.curve === curve &&
   equalBytes(policyBytes(sharing.policy), policyBytes(policy)) &&
   listOf(sharing.parties) === listOf(leaves(policy));
 
-/** Name and kinds of a key, as participants compare them. */
+/** Formats the name and message types of a key, for comparison between participants. */
 export const termsText = ({ name, kinds }: Pick<KeyTerms, 'name' | 'kinds'>): string =>
   `${name ?? 'no name'}, signs ${kinds.join(' ')}`;

@@ -1,6 +1,7 @@
 /**
- * A lot has the parties approve the refresh, or the resharing, of many keys at once (docs/security/protocol.md §12). The lot names an ordinary
- * request for each key, and has no session of its own: see daemon/lots.
+ * A batch operation lets the parties approve the refresh or resharing of many keys at once
+ * (docs/security/protocol.md §12). It lists an ordinary request for each key, and has no session of its own.
+ * daemon/lots runs it.
  */
 import { z } from 'zod';
 import { partiesOf } from '../../config/cluster.js';
@@ -21,12 +22,12 @@ import { resultOf } from './results.js';
 const keysField = z.array(keyField.unwrap()).max(MAX_LOT_KEYS).optional();
 
 const refreshOrder = z.strictObject({
-  /** Only these keys. Default: all keys of this party. */
+  /** The keys to process. The default is all keys of this party. */
   keys: keysField,
   except: keysField,
-  /** Also the keys that an earlier run has done. */
+  /** Whether to include the keys that an earlier run has already processed. */
   again: z.boolean().optional(),
-  /** A public recovery key, PEM, and the absolute path of a folder. */
+  /** The destination of the backups: a public recovery key (PEM), and the absolute path of a folder. */
   backups: z.strictObject({ to: backupField.shape.to, folder: backupField.shape.file }).optional(),
 });
 const reshareOrder = refreshOrder.extend(holderFields);
@@ -75,7 +76,7 @@ const shared = {
     const strangers = parties.filter((name) => !partiesOf(cluster).includes(name));
     if (strangers.length > 0)
       throw refused(`${strangers.join(', ')} are not in ${store.party}'s cluster file`);
-    // No key is used: any curve and policy will do that all participants know.
+    // This operation uses no key, so any curve and signing policy that all participants agree on will do.
     return { parties, curve: curveByName('P-256'), policy: allOf(parties), hasSetup: false };
   },
 

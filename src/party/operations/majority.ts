@@ -1,4 +1,4 @@
-/** For operations that any majority of all parties can carry out. */
+/** Helpers for operations that any majority of all parties can perform. */
 
 import { z } from 'zod';
 import { gateRecordsSchema } from '../../approvals/gate-records.js';
@@ -13,7 +13,7 @@ import type { Choice, KeyContext, KeyHolder, PolicyInputs } from './operation.js
 const isMajority = (parties: readonly PartyName[], all: readonly PartyName[]): boolean =>
   2 * parties.length > all.length;
 
-/** This party and all peers that are up. Throws `UNREACHABLE` unless they are a majority. */
+/** Returns this party and all connected peers. Throws `UNREACHABLE` unless they are a majority. */
 export function reachableMajority(
   { cluster, store }: KeyHolder,
   isUp: (peer: PartyName) => boolean,
@@ -26,7 +26,7 @@ export function reachableMajority(
   });
 }
 
-/** Throws `DISAGREEMENT` unless these are more than half of all parties. */
+/** Throws `DISAGREEMENT` unless `parties` are in the cluster, and are more than half of it. */
 export function checkMajority(parties: readonly PartyName[], { cluster }: KeyHolder): void {
   const all = partiesOf(cluster);
   const strangers = parties.filter((name) => !all.includes(name));
@@ -34,7 +34,7 @@ export function checkMajority(parties: readonly PartyName[], { cluster }: KeyHol
   if (!isMajority(parties, all)) throw refused(`${parties.join(', ')} are not a majority of the parties`);
 }
 
-/** The choice of a request whose field `parties` may be any majority. */
+/** Returns the {@link Choice} for a request whose field `parties` may be any majority. */
 export const anyMajority = <Request extends { readonly parties: PartyName[] }>(): Choice<Request> => ({
   holders: (_participants, { cluster }) => partiesOf(cluster),
   choose: (_request, party, { isUp }) => reachableMajority(party, isUp),
@@ -49,8 +49,9 @@ const appliedRound = directRound({ step, name: 'applied', direct: z.literal(true
 export const BEFORE_GATE_RECORD = 'before this party signs its gate record';
 
 /**
- * Collects the gate records of all participants, and applies the request. The initiator passes its gate last, so a rejection or
- * cancellation that it accepts leaves nobody with a proof.
+ * Collects the gate records of all participants, and applies the request. The initiator passes its gate last.
+ * If it accepts a rejection or cancellation before that, no party has a complete set of gate records with
+ * which to prove the request.
  */
 export async function commitByMajority(
   { session, name, gate, majority }: KeyContext & PolicyInputs,
@@ -71,7 +72,8 @@ export async function commitByMajority(
         apply(all);
         isApplied = true;
         await run.exchange(recordsRound, toEach(run.peers, all), []);
-        // The caller's next command may go to a peer.
+        // Wait until the peers have applied the request, because the caller's next command may go to one of
+        // them.
         await run.exchange(appliedRound, nothing);
       } else {
         const { record, apply } = await commit(gate);
@@ -86,7 +88,8 @@ export async function commitByMajority(
       }
     });
   } catch (error) {
-    // Parties that were cut off get the proof from any party that has it.
+    // Once the request is applied here, a failure does not matter. Parties that were disconnected get the
+    // proof later from any party that has it.
     if (!isApplied) throw error;
   }
 }

@@ -1,9 +1,16 @@
-/** The backup of a new share. It is made before the party proves the share, and so before the sharing can come into force. */
+/**
+ * Backs up a new share. This happens before the party proves that it holds the share, and so before the
+ * sharing can come into force.
+ */
 import type { KeyShare } from '../../protocol/key-share.js';
 import { backUpStored, type MadeBackupFile } from '../backups/stored-backup.js';
 import type { BackupInputs, KeyContext } from './operation.js';
 
-/** A failed automatic backup ends the operation only if it `isRequired`. A backup that the user has asked for always is. */
+/**
+ * Creates the backup that the user requested, and the automatic backup. A failure of the requested backup
+ * always aborts the operation. Without a requested backup, a failure of the automatic one aborts it only if
+ * `isRequired` is set.
+ */
 export async function backUpNewShare(
   { keys, session, emit, clock, autoBackup, backupTarget, beforeBackup }: KeyContext & BackupInputs,
   share: KeyShare,
@@ -13,7 +20,8 @@ export async function backUpNewShare(
   if (backupTarget === undefined)
     return await (isRequired ? autoBackup?.backUp(share, context) : autoBackup?.tryBackUp(share, context));
   const made = await backUpStored(share, backupTarget(share), context);
-  // The configured folder must stay current, too. The events are about the backup that the user has asked for.
+  // Also keep the configured backup folder up to date. Emit no events for it, because the events describe the
+  // backup that the user requested.
   await autoBackup?.tryBackUp(share, { ...context, emit() {} });
   return made;
 }

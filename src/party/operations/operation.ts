@@ -1,9 +1,11 @@
 /**
- * The interface of an operation on keys. One-shot commands, daemons and the ceremony run the same operations.
+ * This folder holds the operations on keys, such as keygen.ts, sign.ts, refresh.ts and reshare.ts. This file
+ * defines their common interface, table.ts lists them, and gate.ts defines the gate that each one must pass.
+ * One-shot commands, daemons and the ceremony all run the same operations.
  *
- * An operation has a file in this folder, a line in table.ts, and a row in config/operations.ts for settings and approval rules.
- * The compiler names what is missing in any of the three. Clients may not ask for an operation until service/clients/rights.ts
- * lists it.
+ * A new operation needs a file in this folder, a line in table.ts, and a row in config/operations.ts for
+ * settings and approval rules. The compiler reports what is missing in any of the three. Clients cannot
+ * request an operation until service/clients/rights.ts lists it.
  */
 import type { z } from 'zod';
 import type { ClusterConfig } from '../../config/cluster.js';
@@ -27,12 +29,12 @@ import type { PeerState } from '../quorum.js';
 import type { KeyKind } from '../session.js';
 import type { Gate, GatedRun, SigningFacts } from './gate.js';
 
-/** A request is what all participants get from the initiator, and approve. */
+/** The base type of a request, which the initiator sends to all participants for approval. */
 interface NamedRequest {
   readonly operation: OperationName;
 }
 
-/** The name of a key after a request, for each `keyName` of config/operations.ts. */
+/** The return type of `nameAfter`, for each value of `keyName` in config/operations.ts. */
 interface NameAfter {
   readonly kept: undefined;
   readonly set: string | null;
@@ -42,7 +44,10 @@ interface NameAfter {
 
 type Not<B extends boolean> = B extends true ? false : true;
 
-/** An operation, as all participants know it. `Inputs` is what its runs need beside the {@link KeyContext}. */
+/**
+ * The part of an operation that all participants use. `Inputs` is what a run needs in addition to the
+ * {@link KeyContext}.
+ */
 export interface Operation<
   Request extends NamedRequest,
   Made extends Outcome = KeyOutcome,
@@ -51,56 +56,95 @@ export interface Operation<
   readonly name: Request['operation'];
   /** The words that follow "alice asked to" in the console. */
   readonly words: string;
-  /** Whether `"auto"` and programs may approve a request although `approveAlso` does not name the operation. */
+  /**
+   * Whether `"auto"` and the approval hook may approve a request even if `approveAlso` does not list the
+   * operation.
+   */
   readonly autoMayApprove: Not<RowOf<Request['operation']>['needsPerson']>;
-  /** Whether a run makes new shares, and which event tells of them. Every daemon shows that event, whoever has asked. */
+  /**
+   * Whether a run creates new shares and, if so, which event reports them. Every daemon shows that event,
+   * regardless of the initiator.
+   */
   readonly makesShares: false | { readonly event: PartyEvent['event'] };
   readonly request: z.ZodType<Request> & z.core.$ZodTypeDiscriminable<'operation'>;
-  /** Whether the operation always needs the key for itself. If not, it may run beside others on the same key. */
+  /**
+   * Whether the operation always needs exclusive use of the key. If not, it may run concurrently with others
+   * on the same key.
+   */
   readonly exclusive: boolean;
-  /** Throws `DISAGREEMENT` or `CONFIG` for a request that does not fit this party's cluster file and keys. */
+  /**
+   * Returns the participants of a request. Throws `DISAGREEMENT` or `CONFIG` if the request does not match
+   * this party's cluster file and keys.
+   */
   participants(request: Request, party: KeyHolder): Participants;
   facts(request: Request): RequestFacts;
-  /** Whether `facts` tell all of a request's own fields. Otherwise its id has a hash of the whole request, too. */
+  /**
+   * Set if `facts` returns all of the request's own fields. Otherwise the request id also covers a hash of
+   * the whole request.
+   */
   readonly isToldByFacts?: true;
-  /** Present where any of several sets of parties can carry out a request. */
+  /** Set if several different sets of parties can perform a request. */
   readonly choice?: Choice<Request>;
-  /** The name that the request gives its key. `null`: no name. `undefined`: the request leaves names as they are. */
+  /**
+   * Returns the name that the request gives its key. Returns null if the key then has no name, and undefined
+   * if the request changes no name.
+   */
   nameAfter(request: Request): NameAfter[RowOf<Request['operation']>['keyName']];
-  /** Reads the messages of the request, for the approver. Throws `CONTENT` unless every part of them is understood. */
+  /**
+   * Decodes the messages of the request for the approver. Throws `CONTENT` unless every part of them can be
+   * decoded.
+   */
   read?(request: Request, party: KeyHolder): Promise<readonly ReadMessage[]>;
-  /** The presignatures that can serve the request, if there are such. */
+  /** Returns the key and quorum whose presignatures the request can use, or undefined if it uses none. */
   presignatures?(request: Request, participants: KeyKind): PresignatureKind | undefined;
-  /** Merges requests that have key, quorum and receivers in common. Without this member each request runs alone. */
+  /**
+   * Merges requests that have the same key, quorum and receivers. If this method is missing, each request
+   * runs alone.
+   */
   together?(requests: readonly Request[]): Request;
   /** Runs the operation, together with all other participants. */
   readonly run: GatedRun<KeyContext & Inputs, Request, Made>;
 }
 
-/** How the parties of a request are chosen. They are outside its id, so `facts` must tell everything else. */
+/**
+ * Chooses the parties of a request. The request id does not cover these parties, so `facts` must return all
+ * other fields of the request.
+ */
 export interface Choice<Request> {
-  /** All parties that could take part, were the choice free. */
+  /** Returns all parties that could take part if the request named none. */
   holders(participants: Participants, party: KeyHolder): readonly PartyName[];
-  /** Parties that are up and can carry out the request with this one. Undefined when the request names its own. Throws when there are none. */
+  /**
+   * Returns connected parties that can perform the request together with this party. Returns undefined if the
+   * request names its own parties. Throws if there are no suitable parties.
+   */
   choose(request: Request, party: KeyHolder, peers: PeerState): readonly PartyName[] | undefined;
-  /** The same request for these parties, which `participants` has still to check. Undefined when the request names its own. */
+  /**
+   * Returns a copy of the request for these parties, which the caller must still check with `participants`.
+   * Returns undefined if the request names its own parties.
+   */
   with(request: Request, parties: readonly PartyName[]): Request | undefined;
 }
 
-/** An operation, as its initiator knows it. `Order` is what a user of this party asks for, with defaults left out. */
+/**
+ * An operation, with the additional members that its initiator uses. `Order` is the API call or command of
+ * this party's user, before defaults are applied.
+ */
 export interface OrderedOperation<Order, Request extends NamedRequest, R extends Result, Inputs = unknown>
   extends Operation<Request, OutcomeOf<R>, Inputs> {
   readonly order: z.ZodType<Order, unknown>;
   readonly result: R;
-  /** Throws `USAGE` or `CONFIG` for an order that cannot be carried out. */
+  /** Builds the request for an API call. Throws `USAGE` or `CONFIG` if the call cannot be performed. */
   requestOf(order: Order, party: Requester): Request;
-  /** Where the user wants a backup of the new share, if the order says so. Throws `FILE` for an unfit place. */
+  /**
+   * Returns the destination for a backup of the new share, if the call gives one. Throws `FILE` if it cannot
+   * be used.
+   */
   backupTarget?(order: Order): BackupTarget | undefined;
-  /** The private key that the order brings, which no request contains. The caller disposes it. */
+  /** Returns the private key in the call, which is never part of a request. The caller must dispose of it. */
   privateKey?(order: Order): Secret;
 }
 
-/** A message to sign, and what this party has read in it. */
+/** A message to sign, together with the result of decoding it at this party. */
 export interface ReadMessage extends Reading {
   readonly kind: string;
   /** The path of a derived key. An empty path means the key itself. */
@@ -108,69 +152,92 @@ export interface ReadMessage extends Reading {
   readonly message: Uint8Array;
 }
 
-/** What a party needs to judge a request. */
+/** The state that a party needs in order to evaluate a request. */
 export interface KeyHolder {
   readonly cluster: ClusterConfig;
   readonly store: Keystore;
   readonly clock?: Pick<Clock, 'now'> | undefined;
-  /** Whether the request is open already. A freeze ends no such request before its attempt begins. */
+  /** Whether the request is already open. A freeze does not end an open request until its attempt begins. */
   readonly isOpen?: boolean | undefined;
   /** Only a daemon has an approval policy. */
   readonly policyApprovals?: ChangeablePolicy | undefined;
-  /** SHA-256 of the certificate of a party, if its link is up. Only a daemon has this function. */
+  /**
+   * Returns the SHA-256 of a party's certificate, if that party is connected. Only a daemon has this
+   * function.
+   */
   readonly fingerprintOf?: ((party: PartyName) => string | undefined) | undefined;
 }
 
 /** The approval policy in force. */
 export interface ChangeablePolicy {
-  /** The hash of the policy, if it has a part in decoding requests for this operation. */
+  /**
+   * Returns the hash of the approval policy, if the policy affects how requests for this operation are
+   * decoded.
+   */
   hashFor(operation: OperationName): string | undefined;
-  /** Throws `CONFIG` or `DISAGREEMENT` unless `text` is a sound file that can follow the one in force. */
+  /**
+   * Throws `CONFIG` or `DISAGREEMENT` unless `text` is a valid approval policy that can follow the one in
+   * force.
+   */
   checkNext(text: string): void;
-  /** The changes that a file with this text would make, in words, and the warnings about them. */
+  /**
+   * Describes the changes that an approval policy with this text would make, with any warnings about them.
+   */
   readChange(text: string): Pick<Reading, 'summary' | 'fields' | 'marks'>;
 }
 
-/** A daemon knows its peers. A one-shot command does not yet. */
+/**
+ * The state that an initiator needs in order to build a request. The state of the peers is optional: a daemon
+ * knows it, but a one-shot command has not connected yet.
+ */
 export interface Requester extends KeyHolder, Partial<PeerState> {
   readonly clock: Pick<Clock, 'now'>;
   readonly random: Random;
-  /** The client for which this party asks. */
+  /** The client on whose behalf this party makes the request. */
   readonly client?: string | undefined;
-  /** The asker's own word on the request. */
+  /** The requester's note, which is not verified. */
   readonly note?: string | undefined;
-  /** The requests whose place this one takes. */
+  /** The ids of the earlier requests that this request replaces. */
   readonly predecessors?: string[] | undefined;
 }
 
 export interface Participants extends KeyKind {
-  /** The parties, in the order of their names. */
+  /** The parties, sorted by name. */
   readonly parties: readonly PartyName[];
-  /** The newest sharing of the key; undefined where the key is still to be made. */
+  /** The newest sharing of the key. Undefined if the key does not exist yet. */
   readonly sharing?: Sharing | undefined;
-  /** Whether a set-up that the parties can use is stored. */
+  /** Whether a pairwise setup that these parties can use is stored. */
   readonly hasSetup: boolean;
 }
 
-/** What logs, lists and approvers are told of a request. */
+/** The description of a request for logs, listings and approvers. */
 export interface RequestFacts {
-  /** One line that says what is asked for. */
+  /** A one-line description of the request. */
   readonly summary: string;
-  /** The client that asks, as its own party tells. */
+  /** The client that made the request, as reported by the initiator. */
   readonly client?: string | undefined;
-  /** The asker's own word on the request. */
+  /** The requester's note, which is not verified. */
   readonly note?: string | undefined;
-  /** The requests whose place this one takes. */
+  /** The ids of the earlier requests that this request replaces. */
   readonly predecessors?: string[] | undefined;
-  /** The id of the lot whose approval serves the request. It is outside the request's id. */
+  /**
+   * The id of the batch operation whose approval covers the request. The request id does not cover this
+   * field.
+   */
   readonly lot?: string | undefined;
   /** Id of the stored key, hex. */
   readonly key?: string | undefined;
   readonly quorum?: PartyName[] | undefined;
   readonly receivers?: PartyName[] | undefined;
-  /** Set when any quorum may sign: the party that gets the signature, or `all`. Then `quorum` is a proposal. */
+  /**
+   * Set if any quorum may sign. Names the party that receives the signatures, or is `all`. `quorum` is then
+   * only a proposal.
+   */
   readonly receiver?: string | undefined;
-  /** One line for each message to sign: kind, SHA-256 in hex, length in bytes, and the path of a derived key. */
+  /**
+   * One line for each message to sign: its message type, SHA-256 in hex and length in bytes, and the path if
+   * a derived key signs.
+   */
   readonly items?: string[] | undefined;
 }
 
@@ -189,22 +256,25 @@ export interface KeyContext extends OperationContext {
 }
 
 export interface SignInputs {
-  /** The messages, if this party has read them already. Otherwise the operation reads them. */
+  /** The decoded messages, if this party has already decoded them. Otherwise the operation decodes them. */
   readonly messages?: readonly ReadMessage[] | undefined;
-  /** Presignatures to use up, one for each digest. The operation disposes them. */
+  /** The presignatures to consume, one for each digest. The operation disposes of them. */
   readonly presignatures?: readonly Presignature[] | undefined;
-  /** Called when the presignatures have been made that a signing needs. */
+  /** Called once the presignatures that the signing needs have been created. */
   readonly presigned?: (() => void) | undefined;
-  /** Gives the store for the partial signatures with these facts. Only daemons have this function. */
+  /** Returns the store for the partial signatures that `facts` describes. Only daemons have this function. */
   readonly keeperOf?: ((facts: SigningFacts) => PartialKeeper<PartialSignature>) | undefined;
-  /** The partial signatures of an earlier attempt. The run finishes that attempt, and makes no partial signature. */
+  /**
+   * The partial signatures of an earlier attempt. If set, the run finishes that attempt, and creates no new
+   * partial signature.
+   */
   readonly stored?: StoredSigning | undefined;
 }
 
 export interface BackupInputs {
   /** Backs up each new share, unless there is a `backupTarget`. */
   readonly autoBackup?: AutoBackup | undefined;
-  /** The place that the user has chosen for the backup of a new share. */
+  /** Returns the destination that the user has chosen for the backup of a new share. */
   readonly backupTarget?: ((share: KeyShare) => BackupTarget) | undefined;
   readonly beforeBackup?: BackupContext['beforeBackup'];
 }
@@ -215,12 +285,12 @@ export interface ImportInputs extends BackupInputs {
 }
 
 export interface KeygenInputs extends BackupInputs {
-  /** The maker is told of the key that this party's user asks for. */
+  /** Notified about the new key, if this party's own user requested it. */
   readonly maker?: KeyMaker | undefined;
 }
 
 export interface PolicyInputs {
-  /** Only daemons have this function. */
+  /** Returns the functions for committing by majority. Only daemons have this function. */
   readonly majority?: (() => MajorityInputs) | undefined;
 }
 
@@ -228,13 +298,19 @@ export interface MajorityInputs {
   readonly initiator: PartyName;
   /** Whether `record` is the gate record of `party` for this request. */
   readonly isRecordOf: (party: PartyName, record: PartySignature | undefined) => boolean;
-  /** Passes the gate. Returns this party's gate record, and the function that applies the request without judging it again. */
+  /**
+   * Passes the gate. Returns this party's gate record, and a function that applies the request without
+   * evaluating it again.
+   */
   readonly commit: (
     gate: Gate,
   ) => Promise<{ readonly record: PartySignature; readonly apply: (records: PartySignature[]) => void }>;
 }
 
-/** The context that code for any operation passes. Each operation sees only its own inputs. */
+/**
+ * The context for all operations, which generic code passes to `run`. Each operation sees only its own
+ * inputs.
+ */
 export interface RunContext
   extends KeyContext,
     SignInputs,
@@ -248,11 +324,17 @@ export interface StoredSigning extends SigningFacts {
   readonly partials: readonly PartialSignature[];
 }
 
-/** What a run returns, as far as the audit log records it. An operation may return more, for its result. */
+/**
+ * The part of a run's return value that the audit log records. An operation may return further fields for its
+ * result.
+ */
 export interface Outcome {
   /** The sharing that was made or used. */
   readonly sharing?: Sharing | undefined;
-  /** Only receivers get signatures. Each is verified under the key or its derived key. A message may need several. */
+  /**
+   * The signatures, which only receivers get. Each has been verified under the key or its derived key. One
+   * message may need several.
+   */
   readonly signatures?: readonly Signature[] | undefined;
 }
 
@@ -266,7 +348,7 @@ export interface BackupOutcome extends KeyOutcome {
   readonly backup?: MadeBackupFile | undefined;
 }
 
-/** The JSON fields that a caller gets for the outcome `Made`. See `resultOf` in results.ts. */
+/** The JSON fields that a caller gets for an outcome. See `resultOf` in results.ts. */
 export interface Result<Made extends Outcome = Outcome, Fields extends object = object> {
   /** The schema of each field. */
   readonly shape: z.ZodRawShape;
@@ -275,10 +357,13 @@ export interface Result<Made extends Outcome = Outcome, Fields extends object = 
 
 type OutcomeOf<R> = R extends Result<infer Made extends Outcome> ? Made : never;
 
-/** The caller who has asked for a new key, and is to get it. */
+/** Callbacks that tie a new key to the caller who requested it, so that this caller gets the key. */
 export interface KeyMaker {
-  /** The new key is about to be stored. If this throws, no key is made. */
+  /** Called just before the new key is stored. If it throws, no key is created. */
   begins(keyId: Uint8Array): void;
-  /** The key is confirmed. An earlier request may have begun it, also that of somebody else. */
+  /**
+   * Called once the key is confirmed. Its generation may have been started by an earlier request, even by
+   * another caller's.
+   */
   completed(keyId: Uint8Array): void;
 }

@@ -1,4 +1,7 @@
-/** Makes presignatures (docs/security/protocol.md §8): for a signature at once, or for a daemon's pool. */
+/**
+ * Creates presignatures (docs/security/protocol.md §8), either for an immediate signature or for a daemon's
+ * pool.
+ */
 
 import { reduceQuorum } from '../../crypto/access/policy.js';
 import { isEcdsa } from '../../crypto/curve/names.js';
@@ -13,7 +16,10 @@ import { isPending, newestOf } from '../sharings.js';
 import { NotHolderError, refused } from './fields.js';
 import type { KeyContext, KeyHolder, Participants, PresignatureKind } from './operation.js';
 
-/** Throws `DISAGREEMENT` or `CONFIG` unless the quorum is one of the key's policy, and can use the key at this party. */
+/**
+ * Returns the participants of a signing or presigning. Throws `DISAGREEMENT` or `CONFIG` unless `quorum` is a
+ * minimal quorum of the key's signing policy, and the key is usable at this party.
+ */
 export function signersOf({ keyId, quorum }: PresignatureKind, { cluster, store }: KeyHolder): Participants {
   const stored = store.key(keyId);
   if (stored === undefined) throw new NotHolderError(`${store.party} has no key ${printId(keyId)}`);
@@ -32,7 +38,7 @@ export function signersOf({ keyId, quorum }: PresignatureKind, { cluster, store 
   return { parties: quorum, curve, policy, sharing, hasSetup };
 }
 
-/** Makes `count` presignatures, 1 to 64, which the caller disposes. */
+/** Creates `count` presignatures (1 to 64). The caller must dispose of them. */
 export async function makePresignatures(
   context: Omit<KeyContext, 'gate'>,
   { keyId, quorum }: PresignatureKind,
@@ -47,7 +53,7 @@ export async function makePresignatures(
   return { presignatures, epoch: state.share.sharing.epoch };
 }
 
-/** Makes `count` presignatures of the quorum in the session `id`. The caller disposes them. */
+/** Creates `count` presignatures for the quorum, in the session `id`. The caller must dispose of them. */
 export function presignBatch(
   session: SessionContext,
   id: string,

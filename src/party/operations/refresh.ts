@@ -1,4 +1,7 @@
-/** Renews the shares of a stored key, under the same public key (docs/security/protocol.md §9). */
+/**
+ * The operation that replaces all shares of a stored key with new ones. The public key stays the same
+ * (docs/security/protocol.md §9).
+ */
 
 import { z } from 'zod';
 import { equalBytes } from '../../core/bytes.js';
@@ -21,7 +24,10 @@ import { madeBackupField, resultOf, sharingFields } from './results.js';
 
 const order = z.strictObject({
   key: keyField,
-  /** A public recovery key, PEM, and the absolute path of a new file. */
+  /**
+   * The destination of a backup of the new share: a public recovery key (PEM), and the absolute path of a new
+   * file.
+   */
   backup: backupField.optional(),
 });
 const request = z.strictObject({
@@ -41,7 +47,7 @@ const result = resultOf(
   {
     ...sharingFields,
     backup: madeBackupField.optional(),
-    /** The files of the recorded backups that the refresh has made void. Clients do not get this field. */
+    /** The files of the recorded backups that the refresh has superseded. Clients do not get this field. */
     voided: z.array(z.string()).optional(),
   },
   ({ sharing, backup, voided }: RefreshOutcome) => ({
@@ -81,7 +87,8 @@ export const refresh: OrderedOperation<
     const { sharing } = newestOf(stored);
     checkParties(cluster, sharing);
     const { parties, curve, policy } = sharing;
-    // A refresh would erase the records of such attempts. Then nobody would have these parties erase their shares.
+    // Refuse if an interrupted resharing may have given shares to other parties. A refresh would erase the
+    // record of that attempt, and nobody would then make those parties erase their shares.
     const outsiders = outsidersOf(stored, parties).join(', ');
     if (outsiders !== '')
       throw refused(`${outsiders} may have a share from an interrupted resharing: run reshare first`);
@@ -113,7 +120,8 @@ async function refreshKey(
   const { sharing } = await keys.agree(context, keyId, { operation: 'refresh', parties });
   emit(agreedEvent(keys.self, sharing));
 
-  // An earlier attempt may have been cut off when all had stored the new shares. Then they have just confirmed them.
+  // An earlier attempt may have been interrupted after all parties had stored the new shares. In that case
+  // the agreement above has just confirmed those shares, and no new ones are needed.
   const isMade = sharing.epoch > before;
   if (isMade) await context.gate();
   const { refreshed, backup } = isMade ? { refreshed: sharing } : await renewShares(context, sharing);
@@ -124,7 +132,10 @@ async function refreshKey(
   return { sharing: refreshed, backup, voided };
 }
 
-/** Each attempt that is cut off leaves a share, which must be kept. A peer could fill the disk with them. */
+/**
+ * The limit on shares from interrupted refreshes. Each interrupted attempt leaves a share that must be kept,
+ * so a peer could otherwise fill the disk.
+ */
 export const MAX_CUT_OFF = 200;
 
 const tooManyCutOff = (party: PartyName): MpcError =>
@@ -133,7 +144,7 @@ const tooManyCutOff = (party: PartyName): MpcError =>
     `${party} keeps the shares of ${MAX_CUT_OFF} interrupted refreshes: run reshare, without the party that interrupts them`,
   );
 
-/** All parties make new shares of the key of `sharing`. */
+/** Runs the session in which all parties create new shares of the key of `sharing`. */
 async function renewShares(
   context: KeyContext & BackupInputs,
   sharing: Sharing,
@@ -144,7 +155,7 @@ async function renewShares(
   using old = keys.store.loadShare(keyId, shid);
   let backup: MadeBackupFile | undefined;
   const store = async ({ share, setup }: SharingState): Promise<void> => {
-    // Once stored, a share may come into force by any later use of the key: its backup must exist before.
+    // Back up the share before storing it, because any later use of the key may put a stored share in force.
     backup = await backUpNewShare(context, share, { isRequired: true });
     await context.gate();
     using stored = toStore(session, setup);
@@ -156,14 +167,15 @@ async function renewShares(
     operation: 'refresh',
     parties,
     keyId,
-    // The new sharing replaces all that a participant knows.
+    // Pass all known sharings, because the new one must supersede every sharing that any participant knows.
     sharings: knownOf(keys.stored(keyId))
       .map((known) => known.sharing)
       .toSorted((a, b) => b.epoch - a.epoch),
     rounds: refreshRounds(sharing, multiplication),
   };
   using state = await openSession(session, plan, (run) => {
-    // Before any party passes its gate, so that a missing folder is a definite failure.
+    // Check the backup folder before any party passes its gate, so that a missing folder causes a definite
+    // failure and not an unknown outcome.
     if (context.backupTarget === undefined) context.autoBackup?.checkFolder(keys.store, keyId);
     return refreshSession(run, old, multiplication, store);
   });

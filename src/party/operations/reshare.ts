@@ -1,6 +1,7 @@
 /**
- * Gives a key other holders, under the same public key: other parties, another policy, or a new machine in the place of one that
- * is lost (docs/security/protocol.md §9). It is for daemons: parties that do not hold the key yet learn of it by the request.
+ * The operation that reshares a key: it moves the key to other parties, to another signing policy, or to a
+ * new machine that replaces a lost one. The public key stays the same (docs/security/protocol.md §9). It
+ * needs daemons, because parties that do not yet hold the key learn about it from the request.
  */
 
 import { z } from 'zod';
@@ -50,7 +51,10 @@ import { keptState, stateField, textOf } from './terms.js';
 const order = z.strictObject({
   key: keyField,
   ...holderFields,
-  /** A public recovery key, PEM, and the absolute path of a new file. */
+  /**
+   * The destination of a backup of the new share: a public recovery key (PEM), and the absolute path of a new
+   * file.
+   */
   backup: backupField.optional(),
 });
 
@@ -59,20 +63,27 @@ const request = z.strictObject({
   ...askedFields,
   /** The sharing in force. */
   sharing: recordField,
-  /** The terms for parties that get a share and bring none. The holders keep their own. No initiator can have anybody erase a share by them. */
+  /**
+   * The key attributes for the parties that bring no share and get one. The current holders keep their own.
+   * The schema excludes a pending deletion, so an initiator cannot use this field to make a party erase its
+   * share.
+   */
   terms: termsSchema.extend({ state: stateField, deletedAt: z.null() }),
   policy: policyField,
-  /** The parties that bring their present shares. */
+  /** The parties that bring their current shares. */
   holders: partiesField,
   lost: anyPartiesField,
   /** All participants. */
   parties: partiesField,
-  /** SHA-256 of the certificates of those who get a share and bring none, in the order of the policy. */
+  /**
+   * The parties that bring no share and get one, in the order of the signing policy. Each comes with the
+   * SHA-256 of its certificate.
+   */
   newcomers: z.array(z.strictObject({ party: z.string(), fingerprint: z.string().regex(/^[0-9a-f]{64}$/) })),
 });
 type ReshareRequest = z.output<typeof request>;
 
-/** The fields of a request that a lot shows. */
+/** The fields of a request that an entry of a batch operation shows. */
 export const resharingFields = request.pick({ terms: true, policy: true, lost: true, newcomers: true }).shape;
 
 const result = resultOf(
@@ -121,10 +132,11 @@ export const reshare: OrderedOperation<
       throw new MpcError('UNREACHABLE', `${missing.join(', ')} cannot be reached, and would get a share`, {
         hint: 'see why: ecdsa-mpc status',
       });
-    // Cancelling a deletion needs all parties. So a party that stands in the way can be removed.
+    // Allow a party to be removed even from a key that is pending deletion. Cancelling the deletion needs all
+    // parties, so the user must be able to remove one that blocks it.
     const isRemoval = added.length === 0 && possible.some((name) => !leaves(policy).includes(name));
     const state = isRemoval && stored.terms.state === 'pending-deletion' ? 'disabled' : keptState(stored);
-    // Earlier changes that were cut off may have left shares with others.
+    // Also include the parties of earlier interrupted resharings, because they may have shares.
     const tried = knownOf(stored).flatMap((each) => each.sharing.parties.filter(brings));
     return {
       operation: 'reshare',
@@ -207,14 +219,17 @@ export const reshare: OrderedOperation<
   ),
 };
 
-/** Whether the terms for new holders allow nothing that a holder's own terms do not. After a change that was cut off they differ. */
+/**
+ * Whether the attributes for new holders allow nothing that this holder's own attributes forbid. They need
+ * not be equal, because holders can have different attributes after an interrupted change.
+ */
 const isWithin = ({ name, kinds, state }: KeyTerms, own: KeyTerms): boolean =>
   name === own.name &&
   kinds.every((kind) => own.kinds.includes(kind)) &&
   own.state !== 'pending-deletion' &&
   (state !== 'enabled' || own.state === 'enabled');
 
-/** The facts that an approver must know, in whole words. */
+/** Describes the resharing for approvers. */
 function explain(asked: ReshareRequest, stored: StoredKey | undefined): readonly Field[] {
   const { sharing, terms, newcomers } = asked;
   const { publicKey, epoch, history } = sharing;
@@ -236,7 +251,10 @@ function explain(asked: ReshareRequest, stored: StoredKey | undefined): readonly
   ];
 }
 
-/** Who holds a key before and after. `tried` are the parties of attempts that were cut off. */
+/**
+ * Describes for approvers who holds a key before and after a resharing. `tried` lists the parties of
+ * interrupted attempts.
+ */
 export function holderRows(
   before: Policy,
   {
@@ -271,9 +289,9 @@ export function holderRows(
 const fieldsOf = (rows: readonly (readonly [string, readonly string[]])[]): readonly Field[] =>
   rows.flatMap(([name, values]) => values.map((value) => ({ name, value })));
 
-/** The sharings of a key that its party knows of. */
+/** Returns all sharings of a key that this party has stored or noted. */
 export const knownOf = ({ sharings, successors }: StoredKey): readonly KnownSharing[] => [
-  // Until a recovered key has a confirmation, its usable sharings stand in for the confirmed one.
+  // Until a recovered key has a confirmation, treat its recovered sharings as confirmed.
   ...sharings.map(({ sharing, confirmed, origin }) => ({
     sharing,
     confirmed: confirmed || (origin === 'backup' && !inForce({ sharings }).confirmed),
@@ -290,7 +308,10 @@ export const possibleHolders = ({ sharings, successors }: ListedKey): readonly P
   ),
 ];
 
-/** Parties beside `parties` that may have got a share of the key, in a resharing that was cut off. */
+/**
+ * Returns the parties outside `parties` that may have received a share of the key in an interrupted
+ * resharing.
+ */
 export function outsidersOf(key: StoredKey | undefined, parties: readonly PartyName[]): readonly PartyName[] {
   const attempts = key === undefined ? [] : knownOf(key).filter(({ confirmed }) => !confirmed);
   return [...new Set(attempts.flatMap(({ sharing }) => sharing.parties))].filter(
@@ -298,7 +319,10 @@ export function outsidersOf(key: StoredKey | undefined, parties: readonly PartyN
   );
 }
 
-/** What a party tells the others of a key's sharings. If it has left the key, it knows the one that has replaced its own. */
+/**
+ * Returns the sharings of a key that this party reports to the other participants. If the party has left the
+ * key, it reports the sharing that replaced its own.
+ */
 export function toldOfKey(
   store: Pick<Keystore, 'key' | 'lastConfirmed'>,
   keyId: Uint8Array,
@@ -310,8 +334,9 @@ export function toldOfKey(
 }
 
 /**
- * This party's own record of a sharing of which a peer tells, if the party gives up earlier shares for it without being asked: it
- * has a share of it, or it has approved and noted that others get the key by it.
+ * Returns this party's own record of the sharing `told`, which a peer has reported, if the party may erase
+ * its earlier shares for it without a further approval. That is the case if the party holds a share of that
+ * sharing, or has approved and noted it as a resharing to other holders.
  */
 export const expectedAs = (
   { sharings, successors }: StoredKey,
@@ -354,7 +379,8 @@ async function change(context: KeyContext & BackupInputs, asked: ReshareRequest)
       },
       store: async (share) => {
         const number = Math.min(terms.number, highestNumber(clock.now()));
-        // A party that comes back has missed the changes of the terms since it left.
+        // A party that rejoins the key takes the attributes from the request, because it has missed all
+        // changes since it left.
         if (stored !== undefined && held === undefined) keys.changeTerms(keyId, { ...terms, number });
         store.addSharing(share, 'reshare', undefined, { ...terms, number });
         backup = await backUpNewShare(context, share);
@@ -380,7 +406,10 @@ async function change(context: KeyContext & BackupInputs, asked: ReshareRequest)
   return { sharing, backup };
 }
 
-/** The next use of the key makes the set-up if a party ends before. */
+/**
+ * Creates the pairwise setup for the new sharing. If a peer leaves first, that is not an error, because the
+ * next use of the key creates the setup.
+ */
 async function makeSetup(context: KeyContext, sharing: Sharing): Promise<void> {
   try {
     await setUpKey(context, sharing);

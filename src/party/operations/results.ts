@@ -1,18 +1,23 @@
-/** Parts of the results of operations: the JSON fields that callers get for the outcome of a run. */
+/**
+ * Building blocks for the results of operations: the JSON fields that callers get for the outcome of a run.
+ */
 import { z } from 'zod';
 import { factsOf } from '../sharing-facts.js';
 import type { KeyOutcome, Outcome, Result } from './operation.js';
 
-/** A result has every field of its shape. An optional field may be undefined, and JSON leaves it out then. */
+/**
+ * The fields of a result. Every field of the shape must be present. An optional one may be undefined, and is
+ * then omitted from the JSON.
+ */
 type Fields<Shape extends z.ZodRawShape> = { [K in keyof Shape]: z.output<Shape[K]> };
 
-/** Declares a result: the schemas of its fields, and how an outcome fills them. */
+/** Declares a result: the schemas of its fields, and the function that computes them from an outcome. */
 export const resultOf = <Shape extends z.ZodRawShape, Made extends Outcome>(
   shape: Shape,
   describe: (outcome: Made) => NoInfer<Fields<Shape>>,
 ): Result<Made, Fields<Shape>> => ({ shape, describe });
 
-/** A sharing of a key. The public key is SEC 1 uncompressed, hex. */
+/** The fields that describe a sharing of a key. The public key is in uncompressed SEC 1 form, in hex. */
 export const sharingFields = {
   keyId: z.string(),
   epoch: z.int(),
@@ -21,7 +26,7 @@ export const sharingFields = {
   publicKey: z.string(),
 };
 
-/** A backup that was made, verified and written. */
+/** A backup that was created, verified and written. */
 export const madeBackupField = z.strictObject({ label: z.string(), file: z.string(), bytes: z.int() });
 
 /** The result of an operation that reports only its key. */

@@ -1,12 +1,15 @@
-/** The arguments and the result of `sign`. Clients of a daemon load these without the protocols. */
+/**
+ * The schemas of the arguments and the result of `sign`. They have their own file, so that clients of a
+ * daemon can load them without the protocol code.
+ */
 import { z } from 'zod';
 import { MAX_ITEMS, signatureField } from '../../crypto/signatures/fields.js';
 import { base64Field, keyField, kindField } from './fields.js';
 import { resultHead, sharingFields } from './results.js';
 
-/** A message to sign, as orders have it. */
+/** A message to sign, as it appears in an API call. */
 export const itemOrder = z.strictObject({
-  /** Default: the one kind that the key signs, or `bytes`. */
+  /** The message type. The default is the key's type if it signs only one, and otherwise `bytes`. */
   kind: kindField.optional(),
   message: base64Field,
   /** The path of a derived key, such as `0/5`. */
@@ -16,9 +19,9 @@ export const itemOrder = z.strictObject({
 export const signOrder = z.strictObject({
   key: keyField,
   items: z.array(itemOrder).min(1).max(MAX_ITEMS),
-  /** Default: as many parties as the policy needs. */
+  /** The parties that sign. By default, as many are chosen as the signing policy needs. */
   quorum: z.array(z.string()).max(64).optional(),
-  /** A member of the quorum, or `all` of it. */
+  /** The party that gets the signatures: a member of the quorum, or `all` for every member. */
   receiver: z.string().max(80).optional(),
 });
 
@@ -26,7 +29,10 @@ export const signedFields = {
   ...sharingFields,
   /** The parties that got the signatures. Undefined at a party outside the quorum. */
   receivers: z.array(z.string()).optional(),
-  /** One signature for each digest. Undefined at a party that is no receiver: released programs refuse an empty list. */
+  /**
+   * One signature for each digest. At a party that is not a receiver this is undefined and not empty, because
+   * released versions of the SDK refuse an empty list.
+   */
   signatures: z.array(signatureField).optional(),
 };
 

@@ -1,4 +1,7 @@
-/** Signs messages with a stored key (docs/security/protocol.md §8). Every signer reads each message and makes its digest itself. */
+/**
+ * The operation that signs messages with a stored key (docs/security/protocol.md §8). Every signer decodes
+ * each message and computes its digest itself.
+ */
 
 import { z } from 'zod';
 import type { ClusterConfig } from '../../config/cluster.js';
@@ -44,7 +47,10 @@ const request = z.strictObject({
   /** Exactly the parties that sign, in the order of their names. */
   quorum: partiesField,
   receivers: partiesField,
-  /** Set when any quorum may sign: a party that each quorum must contain, or `all`. Then `quorum` and `receivers` are a proposal. */
+  /**
+   * Set if any quorum may sign. Names the receiver, which every quorum must contain, or is `all`. `quorum`
+   * and `receivers` are then only a proposal.
+   */
   receiver: partyField.exactOptional(),
   items: z.array(itemField).min(1).max(MAX_ITEMS),
   predecessors: predecessorsField.exactOptional(),
@@ -94,7 +100,7 @@ export const sign: OrderedOperation<z.output<typeof order>, SignRequest, typeof 
       key: keyId,
       quorum: [...quorum],
       receivers: [...receivers],
-      // One-shot commands have no initiator who could choose.
+      // Leave the quorum open only in a daemon. A one-shot command has no initiator that could choose one.
       ...(isUp !== undefined && wanted === undefined && { receiver: receiver ?? store.party }),
       ...(predecessors && { predecessors }),
       items: items.map((item) => orderedItem(item, kindOf(item, kinds, sharing.curve.name))),
@@ -160,11 +166,14 @@ export const sign: OrderedOperation<z.output<typeof order>, SignRequest, typeof 
 const receiversOf = (quorum: readonly PartyName[], receiver: string): PartyName[] =>
   receiver === 'all' ? [...quorum] : [receiver];
 
-/** The kind of an item that names none, for a key that signs `kinds`. */
+/** Returns the default message type for a key that signs `kinds`. */
 export const defaultKind = (kinds: readonly string[]): KindName =>
   kinds.length === 1 ? (kinds[0] as KindName) : 'bytes';
 
-/** The kind of an item for a key that signs `kinds`. Throws `USAGE` unless the key signs it. */
+/**
+ * Returns the message type of an item, for a key that signs `kinds`. Throws `USAGE` if the key does not sign
+ * that type.
+ */
 export function kindOf(
   { kind, message }: z.output<typeof itemOrder>,
   kinds: readonly string[],
@@ -175,7 +184,10 @@ export function kindOf(
   throw kind === undefined ? unnamedKind(kinds, kindByLooks(message)) : otherKinds(kind, kinds, curve);
 }
 
-/** The orders of all endpoints pass here, so that peers, approvers and logs get a message in its plain bytes only. */
+/**
+ * Converts an item of an API call to an item of a request. The calls of all endpoints pass through here, so
+ * peers, approvers and logs only ever see a message as its plain bytes.
+ */
 const orderedItem = ({ message, path }: z.output<typeof itemOrder>, kind: KindName): Item => ({
   kind,
   message: plainMessage(kind, message),
@@ -196,13 +208,16 @@ function otherKinds(kind: KindName, kinds: readonly string[], curve: string): Mp
   });
 }
 
-/** Kind, SHA-256 and length of the message, and the path of a derived key. */
+/**
+ * Returns the line that describes an item: its message type, SHA-256 and length, and the path if a derived
+ * key signs.
+ */
 const describeItem = ({ kind, path, message }: Item): string =>
   [kind, toHex(messageDigest(message)), message.length, ...(path.length === 0 ? [] : [path.join('/')])].join(
     ' ',
   );
 
-/** What this party reads in an item of an order. Throws what makes the key refuse it. */
+/** Decodes an item of an API call for this key. Throws if the message cannot be decoded. */
 export async function readOrdered(
   item: z.output<typeof itemOrder>,
   key: StoredKey,

@@ -31,18 +31,18 @@ const TABLE = {
 
 export type { OperationName };
 
-/** What a user asks for in an order of the operation `N`. */
+/** The arguments of an API call for the operation `N`. */
 export type OrderOf<N extends OperationName> = z.output<(typeof TABLE)[N]['order']>;
 
-/** The own fields of the result of the operation `N`. */
+/** The result fields that are specific to the operation `N`. */
 export type FieldsOf<N extends OperationName> = ReturnType<(typeof TABLE)[N]['result']['describe']>;
 
 type RequestSchema = (typeof TABLE)[OperationName]['request'];
 
-/** A request, as all participants get it. */
+/** A request for any operation, in the form that all participants receive. */
 export type Request = z.output<RequestSchema>;
 
-/** Every request names its operation. */
+/** The schema of all requests, which are distinguished by their field `operation`. */
 export const requestSchema: z.ZodType<Request> = z.discriminatedUnion(
   'operation',
   Object.values(TABLE).map(({ request }) => request) as [RequestSchema, ...RequestSchema[]],
@@ -52,7 +52,7 @@ const SHARE_EVENTS = new Set(
   Object.values(TABLE).flatMap(({ makesShares }) => (makesShares ? [makesShares.event] : [])),
 );
 
-/** Whether the event tells that an operation has made new shares. */
+/** Whether the event reports that an operation has created new shares. */
 export const tellsOfShares = ({ event }: PartyEvent): boolean => SHARE_EVENTS.has(event);
 
 export const isOperation = (name: string): name is OperationName => Object.hasOwn(TABLE, name);
@@ -65,6 +65,5 @@ type NamedOperation<N extends OperationName> = OrderedOperation<
   RunContext
 >;
 
-/** The operation `name`. */
 export const operationOf = <N extends OperationName>(name: N): NamedOperation<N> =>
   TABLE[name] as NamedOperation<N>;

@@ -1,4 +1,7 @@
-/** Changes the terms of a key: its name, the kinds of content that it signs, and whether it signs at all. */
+/**
+ * The operation that changes the attributes of a key: its name, the message types that it signs, and whether
+ * it is enabled.
+ */
 
 import { z } from 'zod';
 import { checkKinds } from '../../content/content.js';
@@ -29,22 +32,25 @@ import { termsText } from './keygen.js';
 import type { KeyContext, KeyHolder, KeyOutcome, OrderedOperation, Participants } from './operation.js';
 import { keyResult } from './results.js';
 
-/** Deletion is an operation of its own: an approval of other changes does not cover it. */
+/**
+ * The states that this operation can set. Deletion is a separate operation, so that an approval of other
+ * changes does not cover it.
+ */
 export const stateField = z.enum(['enabled', 'disabled', 'archived']);
 
 const order = z.strictObject({
   key: keyField,
-  /** Default: unchanged. */
+  /** Each of the next three attributes stays unchanged if it is omitted. */
   name: keyNameField.optional(),
   kinds: kindsField.optional(),
   state: stateField.optional(),
 });
 
-/** The fields of every request for a change of terms. */
+/** The fields of every request that changes a key's attributes. */
 export const changeFields = {
   ...askedFields,
   key: keyIdField,
-  /** The number of the terms in force, plus one. */
+  /** The revision number of the current attributes, plus one. */
   number: z.int().min(1).max(0xffffffff),
 };
 type Change = z.output<z.ZodObject<typeof changeFields>>;
@@ -59,8 +65,9 @@ const request = z.strictObject({
 type TermsRequest = z.output<typeof request>;
 
 /**
- * Without daemons each party proposes a number of its own. A change that was cut off, or a recovery, lets them differ. It
- * is a broadcast, so that a peer cannot have others store different numbers.
+ * The round in which each party proposes a revision number. Without daemons each party computes its own
+ * proposal, and these can differ after an interrupted change or a recovery. The round is a broadcast, so that
+ * a peer cannot make the others store different numbers.
  */
 export const numberRound = broadcastRound({
   step: 'terms',
@@ -69,12 +76,14 @@ export const numberRound = broadcastRound({
   maxBytes: 16,
 });
 
-/** The sender has stored the new terms. */
+/** The round in which each party confirms that it has stored the new attributes. */
 export const storedRound = confirmRound('terms', 'stored');
 
-/** The highest number that a participant proposes. None may be above `limit`. */
+/**
+ * Returns the highest revision number that any participant proposes. Throws if a proposal is above `limit`.
+ */
 export async function agreeOnNumber(run: Run, proposed: number, limit: number): Promise<number> {
-  // With daemons, the proposed number is the initiator's.
+  // Check this party's own proposal too, because with daemons it comes from the initiator.
   if (proposed > limit)
     throw new MpcError(
       'DISAGREEMENT',
@@ -106,7 +115,9 @@ export const terms: OrderedOperation<z.output<typeof order>, TermsRequest, typeo
 
   requestOf({ key, name, kinds, state }, { cluster, store, clock, random, client, note, fingerprintOf }) {
     const stored = chooseKey(store, key);
-    // Daemons take what the initiator fills in. Without daemons each party fills in its own terms, and the parties compare them.
+    // With daemons, all parties adopt the values that the initiator fills in for omitted attributes, so the
+    // initiator must know them. Without daemons, each party fills in its own values, and the parties compare
+    // them.
     if (fingerprintOf !== undefined && (name === undefined || kinds === undefined))
       checkTermsKnown(store, stored);
     const { sharing } = newestOf(stored);
@@ -146,7 +157,10 @@ export const terms: OrderedOperation<z.output<typeof order>, TermsRequest, typeo
   ),
 };
 
-/** Throws `USAGE` for a recovered key that waits for its terms: the default terms would replace those of all holders. */
+/**
+ * Throws `USAGE` for a recovered key that is still waiting for its attributes. Otherwise its default
+ * attributes would replace the real ones at all holders.
+ */
 function checkTermsKnown(store: KeyHolder['store'], { keyId }: StoredKey): void {
   const stage = lossesOf(store).stageOf(printId(keyId));
   if (stage !== 'unknown' && stage !== 'outdated') return;
@@ -159,7 +173,11 @@ function checkTermsKnown(store: KeyHolder['store'], { keyId }: StoredKey): void 
   );
 }
 
-/** The parties that set the terms: all holders, or a recovered quorum that trusts each other, if it lacks them or nobody else has a share. */
+/**
+ * Returns the parties that take part in setting the attributes. Normally these are all holders. A recovered
+ * quorum whose members trust each other acts alone if it lacks the attributes, or if no other party has a
+ * share.
+ */
 function settersOf(store: KeyHolder['store'], { keyId, parties, policy }: Sharing): readonly PartyName[] {
   const losses = lossesOf(store);
   const quorum = parties.filter((name) => name === store.party || losses.trusted.includes(name));
@@ -170,7 +188,10 @@ function settersOf(store: KeyHolder['store'], { keyId, parties, policy }: Sharin
   return (losses.lacksTerms(id) || isAlone) && isSatisfied(policy, new Set(quorum)) ? quorum : parties;
 }
 
-/** The state of a key whose name or kinds change. Throws `USAGE` for one that is to be deleted. */
+/**
+ * Returns the key's current state, for a change that leaves the state as it is. Throws `USAGE` if the key is
+ * pending deletion.
+ */
 export function keptState(key: StoredKey): TermsRequest['state'] {
   const { state } = key.terms;
   if (state !== 'pending-deletion') return state;
@@ -181,8 +202,11 @@ export function keptState(key: StoredKey): TermsRequest['state'] {
 }
 
 /**
- * All parties of the key: each takes part in a change of its terms. A party that has made the change already (`isMade`), when
- * others were cut off, makes it again. Throws `DISAGREEMENT` for a change that does not follow the terms of this party.
+ * Returns the participants of an attribute change: all holders of the key. Throws `DISAGREEMENT` if the
+ * change is not newer than this party's attributes.
+ *
+ * If an earlier attempt was interrupted, this party may already have applied the change (`isMade`). It then
+ * takes part again, so that the others can finish.
  */
 export function holdersOf(
   { key, number }: Pick<Change, 'key' | 'number'>,
@@ -201,8 +225,8 @@ export function holdersOf(
 }
 
 /**
- * All parties agree on the change that `text` describes. Then this party stores `changed` in place of what it had. Succeeds only when
- * all have stored it.
+ * Agrees with all participants on the change that `text` describes, and then stores the attributes in
+ * `changed`. Succeeds only once all participants have stored them.
  */
 export async function changeTerms(
   { keys, session, name: id, clock, gate }: Pick<KeyContext, 'gate' | 'keys' | 'session' | 'name' | 'clock'>,
@@ -220,7 +244,7 @@ export async function changeTerms(
         ? newestOf(stored).sharing.parties
         : settersOf(keys.store, newestOf(stored).sharing),
     keyId: key,
-    // After a refresh that was cut off, not all participants hold the newest one.
+    // Offer all sharings, because after an interrupted refresh some participants may not hold the newest one.
     sharings,
     rounds: [numberRound, storedRound],
     terms: { terms: text },

@@ -1,6 +1,7 @@
 /**
- * Lifts a person's freeze of a key: docs/operate/incidents.md. People decide by the rules for `approvals`, whatever the approval mode of a
- * party is. Their approvals and the gate records prove the lifting to parties that take no part, or are cut off.
+ * The operation that lifts an approver's freeze of a key (docs/operate/incidents.md). Approvers decide on it
+ * under the rules for `approvals`, in every approval mode. Their approvals and the gate records later prove
+ * the lifting to parties that did not take part or were disconnected.
  */
 
 import { z } from 'zod';
@@ -27,14 +28,17 @@ import { resultOf } from './results.js';
 
 const order = z.strictObject({
   key: keyField,
-  /** The id of the freeze, or its first digits. May be left out where one freeze of a person stands. */
+  /**
+   * The id of the freeze, or its first digits. May be omitted if the key has only one active freeze by an
+   * approver.
+   */
   id: z.string().min(1).max(32).optional(),
 });
 
 const request = z.strictObject({
   operation: z.literal('unfreeze'),
   ...askedFields,
-  /** More than half of all parties. */
+  /** The participants, which must be more than half of all parties. */
   parties: partiesField,
   key: keyIdField,
   person: freezeNameSchema.shape.person,
@@ -77,7 +81,8 @@ export const unfreeze: OrderedOperation<
 
   participants({ parties }, party) {
     checkMajority(parties, party);
-    // No share is used, and some participants may hold none.
+    // This operation uses no share, and some participants may have none, so any curve and signing policy will
+    // do.
     return { parties, curve: curveByName('P-256'), policy: allOf(parties), hasSetup: false };
   },
 
@@ -119,7 +124,10 @@ export const unfreeze: OrderedOperation<
   }),
 };
 
-/** The freeze on the key whose id begins with `digits`. Throws `USAGE`, listing the freezes, unless exactly one fits. */
+/**
+ * Returns the key's freeze whose id begins with `digits`. Unless exactly one id matches, throws `USAGE` with
+ * a list of the freezes.
+ */
 function chooseFreeze(store: Keystore, stored: StoredKey, digits = ''): FreezeName {
   const name = nameOf(stored);
   const all = freezesOf(store)
@@ -130,7 +138,8 @@ function chooseFreeze(store: Keystore, stored: StoredKey, digits = ''): FreezeNa
       hint: 'see who has frozen the key, and ask at a party where the freeze is active: ecdsa-mpc keys',
     });
   const [first, ...more] = all.filter(({ id }) => id.startsWith(digits.toLowerCase()));
-  // Two people have the same id only if one has copied it. Their freezes are lifted one after the other.
+  // Freezes by two approvers have the same id only if one approver copied it from the other. Such freezes are
+  // lifted one at a time.
   if (first !== undefined && more.every(({ id }) => id === first.id)) return first;
   const what =
     first === undefined ? 'no freeze with that id is active' : 'several freezes by approvers are active';

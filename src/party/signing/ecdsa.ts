@@ -1,4 +1,7 @@
-/** Signs by ECDSA, with presignatures that are ready or are made now (docs/security/protocol.md §8). */
+/**
+ * Signs with ECDSA, using presignatures that are either ready or created on demand (docs/security/protocol.md
+ * §8).
+ */
 import { equalBytes } from '../../core/bytes.js';
 import { invariant, MpcError } from '../../core/errors.js';
 import type { Signature } from '../../crypto/curve/ecdsa.js';
@@ -46,7 +49,7 @@ export const ecdsa: Scheme = {
   },
 };
 
-/** Makes presignatures and signs with them. */
+/** Creates presignatures and signs with them. */
 async function signAtOnce(context: KeyContext & SignInputs, asked: Asked): Promise<SignOutcome> {
   const { keys, session, name, shared } = context;
   const { key, quorum, items } = asked;
@@ -61,8 +64,8 @@ async function signAtOnce(context: KeyContext & SignInputs, asked: Asked): Promi
 }
 
 /**
- * Signs with presignatures made before, in one session and without reading a secret from the store. Throws `USAGE` when
- * their sharing is gone.
+ * Signs with existing presignatures. This takes one session, and reads no secret from the key store. Throws
+ * `USAGE` if their sharing has been erased.
  */
 async function signPrepared(
   context: KeyContext & SignInputs,
@@ -80,8 +83,8 @@ async function signPrepared(
 }
 
 /**
- * Signs with `presignatures`, one for each digest, which are used up however the session ends. Receivers get the
- * signatures, in the order of the messages.
+ * Signs with `presignatures`, one for each digest. They are consumed whether or not the session succeeds.
+ * Receivers get the signatures, in the order of the messages.
  */
 export async function signWith(
   {
@@ -109,7 +112,8 @@ export async function signWith(
       digest,
       ...keyAt(sharing, path),
     }));
-    // The presignatures are reserved before the hello names them: no other request can take them any more.
+    // Reserve the presignatures before the session's hello message names them, so that no other request can
+    // use them.
     using reserved = reserveItems(items);
     const facts = {
       keyId,

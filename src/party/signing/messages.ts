@@ -1,4 +1,4 @@
-/** Reads the messages of a signing. Every signer does that for itself. */
+/** Decodes the messages of a signing request. Every signer does this independently. */
 
 import type { ClusterConfig } from '../../config/cluster.js';
 import { catalogOf } from '../../content/catalog.js';
@@ -14,19 +14,23 @@ import type { ReadMessage } from '../operations/operation.js';
 import { rootKeyOf } from '../root-key.js';
 import { countRefusal } from './refusals.js';
 
-/** A message to sign, as requests have it. */
+/** A message to sign, as it appears in a request. */
 export interface Item {
   readonly kind: KindName;
   readonly path: number[];
   readonly message: Uint8Array;
 }
 
-/** The most inner calls of one request. Each rule judges each call. */
+/**
+ * The maximum number of inner calls in one request. This bounds the work, because every rule is evaluated for
+ * every call.
+ */
 const MAX_CALLS = 1000;
 
 /**
- * Reads all messages for the key of `sharing`. Throws `CONTENT` for one that cannot be read completely or whose digest
- * anybody can sign, `USAGE` for a derived key that does not exist, and when they need too many signatures.
+ * Decodes all messages for the key of `sharing`. Throws `CONTENT` if a message cannot be decoded completely,
+ * or if anyone could sign its digest without the key. Throws `USAGE` if a derived key does not exist, or if
+ * the messages have too many inner calls or need too many signatures.
  */
 export async function readItems(
   items: readonly Item[],
@@ -36,7 +40,8 @@ export async function readItems(
   const readings: ReadMessage[] = [];
   let calls = 0;
   for (const item of items) {
-    // Some messages take a second to read. Let other requests be served in between.
+    // Some messages take a second to decode, so yield to the event loop between them, to let other requests
+    // proceed.
     if (readings.length > 0) await new Promise((resolve) => setImmediate(resolve));
     readings.push(await readItem(item, sharing, cluster).catch((error) => countRefusal(error, item.kind)));
     calls += readings.at(-1)!.calls?.length ?? 0;

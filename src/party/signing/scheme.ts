@@ -1,6 +1,9 @@
 /**
- * The place where a signature scheme plugs in. A scheme has a file in this folder, a line in schemes.ts, and its curves in
- * crypto/curve/names.ts. Key generation, refresh, resharing, backups and requests are the same for all schemes.
+ * This folder holds the signature schemes, ecdsa.ts and schnorr.ts. This file defines their interface.
+ * messages.ts decodes the messages to sign, and stored.ts finishes a signing with stored partial signatures.
+ *
+ * A new scheme needs a file in this folder, a line in schemes.ts, and its curves in crypto/curve/names.ts.
+ * Key generation, refresh, resharing, backups and requests are the same for all schemes.
  */
 import { concatBytes, toHex } from '../../core/bytes.js';
 import type { PartyName } from '../../core/errors.js';
@@ -23,7 +26,7 @@ import { rootKeyOf } from '../root-key.js';
 import { listOf } from '../session.js';
 import type { Item } from './messages.js';
 
-/** What a scheme needs of a request to sign. */
+/** The fields of a signing request that a scheme needs. */
 export interface Asked {
   readonly key: Uint8Array;
   readonly quorum: readonly PartyName[];
@@ -36,26 +39,31 @@ export interface SignOutcome extends KeyOutcome {
 }
 
 export interface Scheme {
-  /** Whether a daemon can do most of the work before there is a message. */
+  /**
+   * Whether the scheme has presignatures, with which a daemon can do most of the work before the message is
+   * known.
+   */
   readonly hasPresignatures: boolean;
-  /** Makes new partial signatures. Receivers get the signatures, in the order of the messages. */
+  /** Signs with new partial signatures. Receivers get the signatures, in the order of the messages. */
   sign(context: KeyContext & SignInputs, asked: Asked): Promise<SignOutcome>;
-  /** The session that sends the `stored` partial signatures of these messages again. */
+  /** Returns the session that resends the `stored` partial signatures of these messages. */
   again(sharing: Sharing, messages: readonly ReadMessage[], stored: StoredSigning): SessionAgain;
 }
 
 export interface SessionAgain {
   readonly rounds: readonly AnyRound[];
-  /** What the signers must agree on, so that their partial signatures fit. */
+  /** The parameters on which the signers must agree, so that their partial signatures can be combined. */
   readonly terms: Descriptor;
   run(run: Run, delivery: Delivery<PartialSignature>): Promise<readonly Signature[] | undefined>;
 }
 
-/** The stored key for the empty path, and else a derived one. */
+/**
+ * Returns the key that signs for `path`: the stored key if the path is empty, and otherwise a derived key.
+ */
 export const keyAt = (sharing: Sharing, path: Path): Pick<DerivedKey, 'publicKey' | 'offset'> =>
   path.length === 0 ? { publicKey: sharing.publicKey, offset: 0n } : deriveKey(rootKeyOf(sharing), path);
 
-/** The terms that signers and receivers must agree on in every session. */
+/** Returns the parameters on which the participants must agree in every signing session. */
 export const signingTerms = ({ quorum, receivers, items }: Asked): Record<string, string> => ({
   quorum: listOf(quorum),
   receiver: listOf(receivers),
@@ -63,7 +71,10 @@ export const signingTerms = ({ quorum, receivers, items }: Asked): Record<string
   path: items.map(({ path }) => path.join('/')).join(','),
 });
 
-/** The terms of a request, before there are digests. */
+/**
+ * Returns the parameters on which the participants must agree before the digests are computed. These include
+ * a hash of the messages.
+ */
 export const termsOf = (asked: Asked): Descriptor => ({
   ...signingTerms(asked),
   message: toHex(

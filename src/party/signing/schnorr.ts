@@ -1,4 +1,4 @@
-/** Signs by FROST, on Ed25519 and BIP-340 (docs/security/protocol.md §8, Schnorr signatures). */
+/** Signs with FROST, for Ed25519 and BIP-340 (docs/security/protocol.md §8, Schnorr signatures). */
 import { equalBytes } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
 import { messageDigest } from '../../crypto/curve/digest.js';
@@ -69,8 +69,10 @@ export const schnorr: Scheme = {
 };
 
 /**
- * The sharings among which the hellos choose, newest first. A signing beside others may confirm nothing, and FROST needs no set-up: so
- * only a signing that has the key alone settles first (docs/security/protocol.md §9).
+ * Returns the sharings to offer in the session's hello message, newest first. Only a signing with exclusive
+ * use of the key first runs the session that agrees on a sharing (docs/security/protocol.md §9, Settling). A
+ * concurrent signing would gain nothing from that session: it must not confirm a sharing, and FROST needs no
+ * pairwise setup.
  */
 async function sharingsOffered(context: KeyContext, asked: Asked): Promise<readonly Sharing[]> {
   const { keys, shared } = context;
@@ -84,7 +86,8 @@ function itemsOf(sharing: Sharing, messages: readonly ReadMessage[]): SchnorrIte
   const { signsWhole } = suiteOf(sharing.curve);
   return messages.flatMap(({ message, digests }) =>
     digests.map(({ digest, path, part = message }) => {
-      // Signers and logs name the digest, so it must stand for what is signed.
+      // Signers and logs identify the message by its digest, so check that the digest matches the bytes that
+      // are signed.
       invariant(
         !signsWhole || equalBytes(digest, messageDigest(part)),
         'a digest is not that of its message',

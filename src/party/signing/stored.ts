@@ -7,9 +7,9 @@ import { inForce } from '../sharings.js';
 import { type Asked, type Scheme, type SignOutcome, signingTerms } from './scheme.js';
 
 /**
- * Finishes an earlier attempt with the partial signatures that this party has stored in it. Throws `DISAGREEMENT` unless that attempt had
- * the quorum, the receivers and the digests of the request.
- * The partial signatures need no share of the key, so they outlast a refresh.
+ * Finishes an earlier attempt with the partial signatures that this party stored during it. Throws
+ * `DISAGREEMENT` unless that attempt had the same quorum, receivers and digests as the request. Resending
+ * partial signatures needs no share of the key, so it also works after a refresh.
  */
 export async function signStored(
   { keys, session, name, gate, keeperOf, messages = [] }: KeyContext & SignInputs,

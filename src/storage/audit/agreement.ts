@@ -1,9 +1,11 @@
 /**
- * Compares the logs of several parties. They must tell the same of each request, and each must know the requests that its
- * party took part in. A log that was cut, lost or copied too early lacks some: they are missing, which is not a fault.
+ * Compares the audit logs of several parties. All logs must describe each request in the same way, and each
+ * log must contain the requests in which its party took part. A log that was truncated, lost or copied too
+ * early lacks some requests. These are reported as missing, not as errors.
  *
- * A request that names no quorum may have attempts with several. Each holder may be proposed another one. The signers of one
- * attempt must agree, no party gives out shares in two attempts, and at most one attempt makes a signature.
+ * A request that names no quorum may have several attempts with different quorums, and each holder may have
+ * received a different proposal. For such a request, the signers of one attempt must agree with each other,
+ * no party may release partial signatures in two attempts, and at most one attempt may produce a signature.
  */
 import type { PartyName } from '../../core/errors.js';
 import { asciiJson } from '../../core/untrusted.js';
@@ -11,82 +13,92 @@ import { unpackCalls } from './facts.js';
 import type { AuditEventOf, AuditRecord } from './record.js';
 import { difference, type Facts, factsOf, presignaturesOf } from './request-tracker.js';
 
-/** What is wrong, and where. Without `file` it concerns all logs. */
+/** An error in a log, and its location. If `file` is missing, the error concerns all logs. */
 export interface Fault {
   readonly file?: string | undefined;
   readonly line?: number;
   readonly fault: string;
 }
 
-/** What the log of a party should have, and was not given. */
+/** Records that a party's log should contain, but that are not in the supplied files. */
 export interface Missing {
   readonly party: PartyName;
-  /** In words. */
+  /** A description of the missing records. */
   readonly what: string;
   /** Time of the last missing record, ISO 8601. */
   readonly until: string;
 }
 
-/** Signatures that the logs tell of. */
+/** Counts of the signatures that the logs record. */
 export interface SignatureCounts {
   readonly made: number;
-  /** Those that the logs of all their signers know. */
+  /** The number of signatures that appear in the logs of all their signers. */
   readonly confirmed: number;
-  /** Requests for which shares were given out, while no log tells of a signature. */
+  /** The ids of the requests for which partial signatures were released, but no log records a signature. */
   readonly undecided: readonly string[];
 }
 
-/** Where a record stands. */
+/** The location of a record. */
 export interface Place {
   readonly file: string;
   readonly line: number;
 }
 
-/** What became of a request at a party, as its log tells: it ended before the party gave out its share, or after that. */
+/**
+ * The progress of a request at one party, according to that party's log. `ended` means that the request ended
+ * before the party released its partial signature. `shared` and `shared, and failed` mean that the party
+ * released it.
+ */
 type Part = 'open' | 'ended' | 'shared' | 'shared, and failed';
 
-/** What the signers tell of one quorum's attempt. */
+/** One quorum's attempt to sign a request, as the logs of its signers describe it. */
 interface Attempt {
   facts: Facts;
-  /** The parties that have given out their shares in it. */
+  /** The parties that released their partial signatures in this attempt. */
   readonly signers: Set<PartyName>;
 }
 
 interface ToldRequest {
   facts: Facts;
-  /** Whom the messages pay or name, as far as logs record facts. */
+  /** The recipients, contracts and names in the messages, if the logs record decoded fields. */
   payees?: Map<string, string>;
-  /** Where it is told first. */
+  /** The location of the first record that mentions the request. */
   readonly first: Place;
-  /** When it is told last. */
+  /** The time of the latest record that mentions the request. */
   time: string;
   readonly parts: Map<PartyName, Part>;
-  /** Of a request that any quorum may sign. Otherwise `facts` tell of the only attempt. */
+  /** Set only if any quorum may sign the request. Otherwise there is one attempt, which `facts` describes. */
   attempts?: Attempt[];
-  /** Where the log of a signer says that there is a signature, and of which attempt. */
+  /** The record in which a signer reports the signature. `signed` is the attempt that produced it. */
   done?: Place;
   signed?: Attempt | undefined;
-  /** Whether a holder was told that others have signed. */
+  /** Whether a holder was notified that other parties signed without it. */
   isSignedByOthers?: boolean;
 }
 
+/** Collects the records of all logs, and finds contradictions and gaps between the logs. */
 export class Agreement {
-  /** The counts of the settled requests. */
+  /** The counts for the requests that {@link settle} has evaluated. */
   readonly signatures = { made: 0, confirmed: 0, undecided: [] as string[] };
-  /** Settled signatures of parties whose logs say that they have not signed. */
+  /**
+   * Errors found by {@link settle}: a log records a signature, but the log of a signer denies taking part.
+   */
   readonly faults: Fault[] = [];
   readonly #gaps = new Map<PartyName, { count: number; id: string; since: string; until: string }>();
   readonly #requests = new Map<string, ToldRequest>();
-  /** By presignature, the id of the request that used it. */
+  /** Maps each presignature to the id of the request that used it. */
   readonly #users = new Map<string, string>();
 
-  /** Notes a record in the log of `party`. Returns in words what it does not agree with. */
+  /**
+   * Adds a record from the log of `party`. If it contradicts an earlier record, returns a description of the
+   * contradiction.
+   */
   take(record: AuditRecord, party: PartyName, place: Place): string | undefined {
     if (record.event === 'command' || record.event === 'command-signed') {
       const signing = asRequestRecord(record);
       return signing && this.take(signing, party, place);
     }
-    // Whoever rejects can name a request that nobody has made.
+    // Skip `rejection` records, because an approver can reject a request that nobody has made.
     if (!('id' in record) || record.event === 'rejection') return undefined;
     const { id, time } = record;
     const told: ToldRequest = this.#requests.get(id) ?? { facts: {}, first: place, time, parts: new Map() };
@@ -120,7 +132,11 @@ export class Agreement {
       : `uses for ${id} the presignature ${presignature}, which ${user} has used`;
   }
 
-  /** Judges and forgets the requests and presignatures, except those that later records may name. `parties` are those with logs. */
+  /**
+   * Evaluates the requests collected so far, and then drops them and the presignatures from memory. Keeps
+   * those that later records may still mention, according to `comesLater`. `parties` lists the parties whose
+   * logs were supplied.
+   */
   settle(
     parties: readonly PartyName[],
     lost: ReadonlyMap<PartyName, string>,
@@ -162,7 +178,9 @@ export class Agreement {
     if (time > gap.until) gap.until = time;
   }
 
-  /** The settled requests that the logs of these parties lack, although the parties took part. */
+  /**
+   * Returns, for each of `parties`, the evaluated requests that its log lacks although the party took part.
+   */
   missing(parties: readonly PartyName[]): Missing[] {
     return parties.flatMap((party) => {
       const gap = this.#gaps.get(party);
@@ -174,7 +192,10 @@ export class Agreement {
   }
 }
 
-/** A signing without daemons has no request. Its first presignature, which all signers record, serves as the id. */
+/**
+ * Converts a record of a command without a daemon into the equivalent record of a request. Such a command has
+ * no request id, so its first presignature, which all signers record, is used as the id.
+ */
 function asRequestRecord(
   record: AuditRecord & { event: 'command' | 'command-signed' },
 ): AuditRecord | undefined {
@@ -184,8 +205,11 @@ function asRequestRecord(
 }
 
 /**
- * What all logs must tell alike. Apart from signing, an epoch is that in which a party finished. A party that ended before
- * it could tell the others finishes again with them, and another refresh may have come in between.
+ * Returns the fields of a record that must be equal in all logs.
+ *
+ * The epoch is compared only in `signing` records. Other records hold the epoch in which the party finished,
+ * and that can differ: a party that exited before it could notify the others finishes again with them, and
+ * another refresh may have happened in between.
  */
 function comparableFacts(record: AuditRecord, { attempts }: ToldRequest): Facts {
   const facts = factsOf(record);
@@ -195,12 +219,21 @@ function comparableFacts(record: AuditRecord, { attempts }: ToldRequest): Facts 
   return common;
 }
 
-/** The facts that every party reads alike. Assets, amounts and hosts depend on each party's lists. */
+/**
+ * The decoded fields that are equal at every party. Assets, amounts and hosts are not compared, because they
+ * depend on each party's own lists.
+ */
 const PAYEES = ['to', 'contract', 'names'];
-/** With these readings, lists also say who is paid: which argument of a call, and which output is no change. */
+/**
+ * With these risk flags, the recipient also depends on a party's own lists, so it is not compared. The lists
+ * determine which argument of a call is the recipient, and which output is not change.
+ */
 const BY_LISTS = ['calls', 'other-scripts'];
 
-/** The messages of a record and their inner calls, each with its title. Other lists may find another number of calls. */
+/**
+ * Returns the messages of a record and their inner calls, each with a title. A call's title includes the
+ * number of calls, because a party with other lists may decode a different number.
+ */
 const partsOf = ({ facts, readings }: AuditRecord & { event: 'facts' }) =>
   facts.flatMap((each, at) => {
     const title = `message ${at + 1}`;
@@ -211,7 +244,10 @@ const partsOf = ({ facts, readings }: AuditRecord & { event: 'facts' }) =>
     ];
   });
 
-/** Notes the payees in a record of facts. Returns the first that another log tells otherwise. */
+/**
+ * Stores the recipients from a `facts` record. Describes the first recipient that differs from an earlier
+ * record, if there is one.
+ */
 function takePayees(record: AuditRecord, told: ToldRequest): string | undefined {
   if (record.event !== 'facts' || (record.omitted !== undefined && !record.onlyArguments)) return undefined;
   told.payees ??= new Map();
@@ -227,7 +263,10 @@ function takePayees(record: AuditRecord, told: ToldRequest): string | undefined 
   return undefined;
 }
 
-/** Notes in which attempt `party` gives out its share. Returns the first fact that is told otherwise of that attempt. */
+/**
+ * Stores the attempt in which `party` releases its partial signature. Describes the first field that differs
+ * from the other records of that attempt, if there is one.
+ */
 function takeAttempt(record: AuditRecord, party: PartyName, { attempts }: ToldRequest): string | undefined {
   if (attempts === undefined || !isSharing(record)) return undefined;
   const facts = factsOf(record);
@@ -243,7 +282,10 @@ function takeAttempt(record: AuditRecord, party: PartyName, { attempts }: ToldRe
   return differs ?? (record.quorum?.includes(party) ? undefined : `quorum ${facts.quorum} without ${party}`);
 }
 
-/** Notes that the attempt of `party` has made a signature. Returns in words which other attempt has, too. */
+/**
+ * Stores that the attempt of `party` produced a signature. If another attempt also produced one, returns a
+ * description of both.
+ */
 function takeSignature(told: ToldRequest, party: PartyName, place: Place): string | undefined {
   const { done, signed } = told;
   const attempt = told.attempts?.find(({ signers }) => signers.has(party));
@@ -274,33 +316,42 @@ const isShared = ({ parts }: ToldRequest): boolean => [...parts.values()].some(h
 
 const namesIn = (list: string | undefined): readonly PartyName[] => list?.split(',') ?? [];
 
-/** The facts of each attempt. */
+/** Returns the recorded fields of each attempt. */
 const attemptsOf = (told: ToldRequest): readonly Facts[] =>
   (told.attempts ?? [told]).map(({ facts }) => facts);
 
-/** The quorum that has made the signature. */
+/** Returns the quorum that produced the signature. */
 const signersOf = (told: ToldRequest): readonly PartyName[] => namesIn((told.signed ?? told).facts.quorum);
 
-/** Whether the log of `party` says that its share is in the signature. */
+/** Whether the log of `party` says that the party contributed its partial signature to the signature. */
 const hasSigned = ({ parts, signed }: ToldRequest, party: PartyName): boolean =>
   signed?.signers.has(party) ?? hasShared(parts.get(party));
 
-/** How the log of a party in the quorum contradicts the signature. */
+/**
+ * Describes how the log of `party`, a member of the quorum, contradicts the signature. Returns undefined if
+ * it does not.
+ */
 function denialOf(told: ToldRequest, party: PartyName): string | undefined {
   const part = told.parts.get(party);
   if (part === 'ended') return `which ended before ${party} signed`;
   return hasShared(part) && !hasSigned(told, party) ? `for which ${party} signed with others` : undefined;
 }
 
-/** Whether a receiver may have a signature: not if all their logs say that they have none. */
+/**
+ * Whether a receiver may have a signature. False only if the logs of all receivers say that signing failed.
+ */
 const mayBeSigned = (told: ToldRequest): boolean =>
   attemptsOf(told).some(
     ({ receivers }) => !receivers?.split(',').every((name) => told.parts.get(name) === 'shared, and failed'),
   );
 
 /**
- * Whether the log of `party` lacks what it must know of a request. An initiator records its request before others hear of it, and its
- * share before it tells holders that they were not needed. No share leaves before all signers have recorded their approval.
+ * Whether the log of `party` lacks records that it must have for a request. This follows from the order of
+ * writes:
+ *
+ * - An initiator records its request before it sends the request to other parties.
+ * - An initiator records its partial signature before it notifies holders that they were not needed.
+ * - No partial signature is released before all signers have recorded their approval.
  */
 function lacks(told: ToldRequest, party: PartyName): boolean {
   const part = told.parts.get(party);

@@ -1,47 +1,59 @@
 /**
- * Remembers which requests of one initiator must not begin again: their signing has begun, or their end is final. It
- * knows the newest of them by their ids. Of all others it keeps one time: each request that was made until then counts as
- * begun. So it stays small, however many there are, and forgets nothing when a clock jumps.
+ * Remembers which requests of one initiator must never start again, because signing has begun or because they
+ * have reached a final state.
+ *
+ * The newest requests are stored by id. For all older ones there is a single cutoff time: every request that
+ * was created up to that time counts as begun. Memory use therefore stays small however many requests there
+ * are, and a jump of the clock cannot make a request usable again.
  */
 import { type AuditEventOf, FAILED_STATES, MAX_REJECTIONS } from './record.js';
 
-/** What a person has signed to reject a request. */
+/** An approver's signed rejection of a request. */
 export type Rejection = Omit<AuditEventOf<'approval'>, 'event' | 'id'>;
 
-/** Why a request must not begin again. `signing`: a share may have left, and no more is known. `refused`: by this party's operator. */
+/**
+ * The reasons why a request must not start again. `signing` means that a partial signature may have been
+ * released and the outcome is unknown. `refused` means that this party's operator rejected the request.
+ */
 export const FINAL_ENDS = ['done', 'signing', 'refused', ...FAILED_STATES] as const;
 export type FinalEnd = (typeof FINAL_ENDS)[number];
 
-/** So many are known by their ids: some 5 MB of memory. */
+/** The maximum number of requests that are stored by id. They take about 5 MB of memory. */
 export const MAX_BEGUN = 50_000;
-/** When there are more, so many of the latest stay. */
+/** When {@link MAX_BEGUN} is exceeded, this many of the newest requests are kept. */
 const KEPT = 45_000;
 
-/** Half of an id is enough: two requests that share it count as one. */
+/**
+ * Returns the first half of an id, which is enough to identify a request. Two requests with the same first
+ * half count as one.
+ */
 const nameOf = (id: string): string => id.slice(0, 32);
 
 const ENTRIES_PER_RECORD = 500;
 
 export class BegunRequests {
-  /** When each was made, milliseconds since 1970; by half of its id. */
+  /** Maps the first half of each id to the request's creation time, in milliseconds since 1970. */
   #made = new Map<string, number>();
-  /** The ends of those that are not `done`. */
+  /** The final states of the requests. `done` is the default, and is not stored. */
   readonly #ends = new Map<string, FinalEnd>();
   #forgotten = 0;
   readonly #rejections = new Map<string, Rejection>();
 
-  /** All that were made until then count as begun, milliseconds since 1970. */
+  /** The cutoff time, in milliseconds since 1970. All requests created up to this time count as begun. */
   get forgotten(): number {
     return this.#forgotten;
   }
 
-  /** The latest rejections of people, by the id of the request. They are the proof for an initiator that has missed them. */
+  /**
+   * The latest rejections by approvers, by request id. They are sent as proof to an initiator that missed
+   * them.
+   */
   get rejections(): ReadonlyMap<string, Rejection> {
     return this.#rejections;
   }
 
   addRejection({ id, ...signed }: Rejection & { readonly id: string }): void {
-    // A record has further fields.
+    // Copy only the fields of the rejection, because the caller may pass a whole record.
     const { person, decision, until, policy, credential, authenticatorData, clientData, signature } = signed;
     this.#rejections.set(id, {
       person,
@@ -67,7 +79,8 @@ export class BegunRequests {
   }
 
   /**
-   * Notes a request. Only a signing changes an end that is noted. Requests of format 1 name no time; nobody can make them any more.
+   * Adds a request. If it is already stored, only `signing` and `done` overwrite its final state. `made`
+   * defaults to 0 for requests of format 1, which have no creation time and can no longer be created.
    */
   add(id: string, made = 0, end: FinalEnd = 'done'): void {
     const name = nameOf(id);
@@ -75,7 +88,9 @@ export class BegunRequests {
     else if (end === 'signing' || !this.#made.has(name)) this.#ends.set(name, end);
     this.#made.set(name, made);
     if (this.#made.size <= MAX_BEGUN) return;
-    // Not in the order in which they began: of one whose clock was ahead, the time would refuse all others until then.
+    // Drop requests by creation time, not in the order in which they began. Otherwise a request that was
+    // created while the initiator's clock was ahead could move the cutoff into the future, and all new
+    // requests would be refused until then.
     const latest = [...this.#made].toSorted(([, one], [, other]) => other - one);
     this.forget(latest[KEPT]![1]);
     this.#made = new Map(latest.slice(0, KEPT).reverse());
@@ -86,7 +101,7 @@ export class BegunRequests {
     this.#forgotten = Math.max(this.#forgotten, until);
   }
 
-  /** All that are known by their ids, as `begun` records list them. */
+  /** Returns all requests that are stored by id, as one list for each `begun` record. */
   lists(): string[][] {
     const entries = Array.from(this.#made, ([name, made]) => {
       const end = this.#ends.get(name);

@@ -1,6 +1,6 @@
 /**
- * Reads a file of a log and checks its chain: each record follows the one before. The first is the start of a daemon, or
- * follows the last record of an earlier file.
+ * Reads one file of an audit log and checks its hash chain: each record must follow the previous one. The
+ * first record either marks the start of a daemon, or follows the last record of an earlier file.
  */
 import { type PartyName, throwIfAborted } from '../../core/errors.js';
 import { trimmedLine } from '../../core/saved-text.js';
@@ -8,20 +8,29 @@ import { type Line, readLines } from '../files/append.js';
 import { newerVersion } from '../files/files.js';
 import { type AuditRecord, type Head, MAX_RECORD_BYTES, NEWER, readRecord, startOf } from './record.js';
 
-/** What a line holds: a record, a record in the wrong place (with `fault`), or none (only `fault`). */
+/**
+ * The result of reading a line: a valid record, a record that breaks the chain (both fields are set), or no
+ * record (only `fault` is set).
+ */
 export interface ReadLine {
   readonly record?: AuditRecord | undefined;
   readonly fault?: string | undefined;
 }
 
-/** Checks one log, line by line. After a fault it trusts what the faulty line says, so that one change is one fault. */
+/**
+ * Checks the hash chain of one file, line by line. After an error it continues from the number and hash in
+ * the invalid line, so that one modification is reported as one error.
+ */
 export class Chain {
   #party: PartyName | undefined;
-  /** The next record must follow it. `undefined`: unknown, because the last line was no record. */
+  /**
+   * The record that the next record must follow. Undefined if it is unknown, because the last line was not a
+   * record.
+   */
   #head: Head | undefined;
   #isFirst = true;
 
-  /** Without `party` the first record tells whose log it is. */
+  /** If `party` is omitted, the first record determines which party the log belongs to. */
   constructor(party?: PartyName) {
     this.#party = party;
     this.#head = party === undefined ? undefined : startOf(party);
@@ -74,13 +83,16 @@ export class Chain {
 }
 
 export interface LogLine extends ReadLine {
-  /** From 1. */
+  /** The line number, starting at 1. */
   readonly number: number;
-  /** Bytes of a last line without end: it is being written, or its writer was killed. Neither a record nor a fault. */
+  /**
+   * The length of an incomplete last line, which is still being written or whose writer was killed. Such a
+   * line counts neither as a record nor as an error.
+   */
   readonly unfinishedBytes?: number;
 }
 
-/** After so many lines the event loop runs, so that a signal can interrupt. */
+/** The reader yields to the event loop after this many lines, so that an abort signal can interrupt it. */
 const LINES_AT_ONCE = 1000;
 
 const BRACE = 0x7b;
@@ -88,9 +100,11 @@ const WRAPPED =
   'is no record, but may be the rest of a wrapped line: use a copy with one line for each record';
 
 /**
- * The lines of the log at `path`, read by `chain`; a daemon may go on writing it. A copy may have another
- * encoding, empty lines, and spaces around its records. Throws `FILE` when the log cannot be
- * read or a newer version has written it, and the reason of `signal`.
+ * Yields the lines of the log at `path`, checked by `chain`. A daemon may be appending to the file meanwhile.
+ * A copy of a log may have another encoding, empty lines, and spaces around its records.
+ *
+ * Throws `FILE` if the log cannot be read or was written by a newer version. Throws the reason of `signal` if
+ * it is aborted.
  */
 export async function* readLog(path: string, chain: Chain, signal?: AbortSignal): AsyncGenerator<LogLine> {
   let isCut = false;

@@ -1,19 +1,25 @@
 /**
- * The facts of a request as the audit log records them: at most 4 KiB, and then a count and a hash. Beside the facts of each
- * message stands its reading, which has all else that rules judge.
+ * Fits the decoded fields of a request into an audit record. A record holds at most 4 KiB of them. If there
+ * are more, it also holds the number of omitted values and a hash of all values.
+ *
+ * Each message has an entry in `facts` (its decoded fields) and one in `readings` (everything else that rules
+ * evaluate).
  */
 import { asciiJson } from '../../core/untrusted.js';
 import type { AuditEventOf } from './record.js';
 import { hashOfContent } from './request-id.js';
 
-/** The most bytes of `facts` and `readings` in a record, together. */
+/** The maximum combined size of `facts` and `readings` in a record, in bytes. */
 export const MAX_FACT_BYTES = 4096;
 
 type Recorded = Pick<AuditEventOf<'facts'>, 'facts' | 'readings' | 'omitted' | 'onlyArguments' | 'factsHash'>;
 export type MessageFacts = Recorded['facts'][number];
 export type RecordedReading = NonNullable<Recorded['readings']>[number];
 
-/** Inner calls for a reading. A batch has the same chain, account and token in most calls, so what all share stands once. */
+/**
+ * Packs the inner calls of a message for its entry in `readings`. The calls of a batch usually have the same
+ * chain, account and token, so fields that are equal in all calls are stored once, in `shared`.
+ */
 export function packCalls(calls: readonly MessageFacts[]): Pick<RecordedReading, 'shared' | 'calls'> {
   const [first = {}] = calls;
   const isShared = (name: string): boolean => {
@@ -33,7 +39,7 @@ export interface RecordedCall {
   readonly purse?: number | undefined;
 }
 
-/** The inner calls of a reading, each with all its facts. */
+/** Reverses {@link packCalls}: returns the inner calls, each with all its decoded fields. */
 export const unpackCalls = ({ shared, calls }: RecordedReading = {}): RecordedCall[] | undefined =>
   calls?.map((call) => {
     const { grave, purse, ...facts } = { ...shared, ...call };
@@ -49,17 +55,17 @@ const pick = (facts: MessageFacts, isWanted: (name: string) => boolean): Message
 
 const withoutArguments = (facts: MessageFacts): MessageFacts => pick(facts, (name) => name !== 'arguments');
 
-/** How many values `json` has: each entry of a list counts. */
+/** Counts the primitive values in `json`. Each entry of a list counts separately. */
 const countOf = (json: unknown): number =>
   typeof json === 'object' && json !== null
     ? Object.values(json).reduce((sum: number, each) => sum + countOf(each), 0)
     : Number(json !== undefined);
 
-/** The bytes of a record that are still free. */
+/** Tracks how many bytes of a record are still free. */
 class Quota {
   constructor(private bytes: number) {}
 
-  /** Takes the room for one value, given as the JSON that it adds. */
+  /** Reserves space for a value, given as the JSON that it adds. Returns false if the value does not fit. */
   takes(json: unknown): boolean {
     const bytes = asciiJson(json).length + 1;
     if (bytes > this.bytes) return false;
@@ -68,12 +74,19 @@ class Quota {
   }
 }
 
-/** Facts as they were read, and the part of them that is recorded. */
+/** All decoded fields of a message or call, and the subset of them that is recorded. */
 type Pair = readonly [whole: MessageFacts, kept: MessageFacts];
 
 /**
- * The facts and readings of all messages, as far as they have room. No value is cut. They get room in this order: what is grave,
- * the amounts and change paths of PSBTs, the facts of the messages, their inner calls, the rest of the readings, and last the arguments.
+ * Returns as much of `facts` and `readings` as fits into a record. A value is either recorded in full or
+ * omitted. Space is assigned in this order:
+ *
+ * - risk flags
+ * - the amounts and change paths of PSBTs
+ * - the decoded fields of the messages
+ * - their inner calls
+ * - the rest of `readings`
+ * - call arguments
  */
 export function boundedFacts(all: readonly MessageFacts[], read: readonly RecordedReading[] = []): Recorded {
   const whole = countOf(read) === 0 ? undefined : [...read];
@@ -84,7 +97,8 @@ export function boundedFacts(all: readonly MessageFacts[], read: readonly Record
   const readings = whole?.map(
     ({ grave }): RecordedReading => (grave && quota.takes({ grave }) ? { grave } : {}),
   );
-  // The chain shows the payees of a transaction, but not the paths of its change.
+  // Amounts and change paths come before recipients, because the blockchain shows the recipients of a
+  // transaction, but not the paths of its change.
   const first = all.map((message, at) =>
     read[at]?.change
       ? keepFacts(
@@ -115,12 +129,15 @@ export function boundedFacts(all: readonly MessageFacts[], read: readonly Record
   const onlyArguments = lacking() === countOf(pairs.map(([each]) => each.arguments)) || undefined;
   for (const pair of pairs) keepArguments(pair, quota);
   const omitted = lacking();
-  // Only empty lists may have gone.
+  // The count can be 0 although something was dropped, because empty lists contain no values.
   if (omitted === 0) return { facts, readings };
   return { facts, readings, omitted, onlyArguments, factsHash: hashOfContent(text) };
 }
 
-/** The single values of a message come before its lists, so that a thousand payees do not hide the amount. */
+/**
+ * Returns the decoded fields that fit into the quota. Single values come before lists, so that a thousand
+ * recipients cannot displace the amount.
+ */
 function keepFacts(message: MessageFacts, quota: Quota): MessageFacts {
   const kept: MessageFacts = {};
   const entries = Object.entries(message);
@@ -136,7 +153,10 @@ function keepFacts(message: MessageFacts, quota: Quota): MessageFacts {
   return kept;
 }
 
-/** Keeps the first calls, so that each has its own number. Only the last of them may lack facts. */
+/**
+ * Keeps the inner calls from the first one on, without gaps, so that each call keeps its position. Only the
+ * last call that is kept may lack decoded fields.
+ */
 function keepCalls({ shared, calls }: RecordedReading, kept: RecordedReading, quota: Quota): Pair[] {
   const common = shared && withoutArguments(shared);
   if (calls === undefined || !quota.takes({ shared: common, calls: [] })) return [];

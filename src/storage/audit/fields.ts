@@ -1,4 +1,4 @@
-/** The fields that the records of an audit log are made of (record.ts). */
+/** The schemas of the fields in audit records. The records themselves are defined in record.ts. */
 
 import { z } from 'zod';
 import { isDisplayText } from '../../core/display-name.js';
@@ -6,14 +6,15 @@ import { TRANSACTION_STATES } from '../../core/sent-transaction.js';
 import { MAX_TIME } from '../../core/time-fields.js';
 import { isPartyName, MAX_PARTIES } from '../../crypto/access/policy.js';
 
-/** Most signatures and approvals of one request. */
+/** The maximum number of signatures, and of approvals, of one request. */
 export const MAX_ITEMS = 64;
 
 const MAX_REASON = 500;
 
 /**
- * Characters that move the cursor, or hide or reverse text, and halves of surrogate pairs. They are listed by number:
- * Unicode's classes differ between versions of Node.js, and every version must accept the same logs.
+ * Matches characters that move the cursor or hide or reverse text, and unpaired surrogates. They are listed
+ * by code point, because Unicode character classes differ between versions of Node.js, and every version must
+ * accept the same logs.
  */
 const UNPRINTABLE =
   // biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what this is about
@@ -33,30 +34,36 @@ export const keyName = z.string().regex(/^[a-z][a-z0-9-]{0,39}$/, 'not the name 
 export const rule = z.string().refine((text) => isDisplayText(text, 80), 'not the name of a rule');
 /** Several rules that allow a request together. */
 export const rules = z.array(rule).min(2).max(100);
-/** Kinds of content, grave readings, or rights of a client. */
+/** A list of message types, risk flags or client permissions. */
 export const words = z.array(z.string().regex(/^[a-z][a-z-]{0,31}$/, 'not a word'));
-/** Of a request. Its initiator has chosen it. */
+/** The id of a request, which its initiator chose. */
 export const id = z.string().regex(/^(?:[0-9a-f]{2}){4,32}$/, 'not an id');
 export const key = hex(16);
 export const epoch = z.int().min(0).max(0xffffffff);
 export const digest = hex(32);
-/** DER, hex. Only receivers have it. */
+/** A DER or Schnorr signature, in hex. Only the logs of receivers contain it. */
 export const signature = z.string().regex(/^(?:[0-9a-f]{2}){8,72}$/, 'not a signature');
 export const count = z.int().min(1);
 export const time = z.iso.datetime({ precision: 3 });
 export const moment = z.int().min(0);
-/** A recorded moment as a date. A peer may have chosen one after the year 9999, which becomes the end of that year. */
+/**
+ * Formats a recorded timestamp as an ISO 8601 date. A peer may have chosen a time after the year 9999, which
+ * is clamped to the end of that year.
+ */
 export const clampedDate = (millis: number): string => new Date(Math.min(millis, MAX_TIME)).toISOString();
 export const reason = z
   .string()
   .max(MAX_REASON)
   .refine((text) => text === recordable(text), 'not printable');
 
-/** At most so many bytes. */
+/** A base64url string that encodes at most `bytes` bytes. */
 const base64url = (bytes: number) =>
   z.string().regex(new RegExp(`^[\\w-]{1,${Math.ceil((bytes * 4) / 3)}}$`), 'not base64url');
 
-/** A signature with a party's TLS key, and its certificate (DER). The CA issues these directly, so there is no longer chain. */
+/**
+ * A signature made with a party's TLS key, and the party's certificate (DER). The CA issues these
+ * certificates directly, so no intermediate certificates are needed.
+ */
 export const partySignature = z.strictObject({
   party,
   certificate: base64url(12 * 1024),
@@ -64,7 +71,10 @@ export const partySignature = z.strictObject({
 });
 export const gateRecords = z.array(partySignature).max(MAX_PARTIES);
 
-/** The approval or rejection of a person, with all that it takes to check it again: daemon/approvals/assertion.ts. */
+/**
+ * An approver's approval or rejection, with everything needed to verify it again. See
+ * daemon/approvals/assertion.ts.
+ */
 export const personalApproval = {
   person: z.string().regex(/^[a-z][a-z0-9-]{0,39}$/, 'not the name of an approver'),
   decision: z.enum(['approved', 'rejected']),
@@ -77,13 +87,19 @@ export const personalApproval = {
 };
 
 const { decision: _decision, until: _until, ...assertion } = personalApproval;
-/** What a person's passkey has signed with, and under which approval policy: approvals/freeze.ts. */
+/**
+ * A passkey's signature, with the approver and the hash of the approval policy under which it was made. See
+ * approvals/freeze.ts.
+ */
 export const personalAssertion = assertion;
 
 /** 16 bytes: the id of a freeze, or a nonce. */
 export const shortId = hex(16);
 
-/** A rejection may have a reason, which the passkey has signed, too. */
+/**
+ * An approval or rejection with an optional reason. The passkey's signature also covers the reason of a
+ * rejection.
+ */
 export const personalDecision = { ...personalApproval, reason: reason.min(1).max(200).optional() };
 
 export { FAILED_STATES } from '../../core/request-states.js';
@@ -103,72 +119,90 @@ export const transactionField = recordedTransaction.extend({
 });
 
 export const MAX_PREDECESSORS = 64;
-/** The ids of the requests that have asked for the same payment with other nonces, the oldest first. */
+/** The ids of earlier requests for the same payment with other transaction nonces, oldest first. */
 export const predecessorsField = z.array(digest).min(1).max(MAX_PREDECESSORS);
 
-/** What a request asks for. From format 4 on, request-id.ts computes the id from these fields. */
+/** The fields that describe a request. From format 4 on, request-id.ts computes the id from these fields. */
 export const request = {
   id,
   from: party,
-  /** The client in whose name its party asks. */
+  /** The client on whose behalf the initiator makes the request. */
   client: client.optional(),
   operation: z.string().regex(/^[a-z][a-z-]{0,31}$/, 'not the name of an operation'),
-  /** When its initiator made it, milliseconds since 1970. In format 1 requests named no time. */
+  /** The time at which the initiator created the request, in milliseconds since 1970. Missing in format 1. */
   made: moment.optional(),
   key: key.optional(),
   quorum: parties.optional(),
   receivers: parties.optional(),
-  /** Of each message to sign: kind, SHA-256, length, and the path of a derived key. */
+  /**
+   * One line for each message to sign: its message type, SHA-256 and length, and the path if a derived key
+   * signs.
+   */
   items: z
     .array(z.string().regex(/^[a-z-]{1,32} [0-9a-f]{64} \d{1,10}( [0-9/]{1,120})?$/, 'not a message'))
     .max(MAX_ITEMS)
     .optional(),
   nonce: hex(16).optional(),
-  /** Set when any quorum may sign: one party, or `all`. Then `quorum` and `receivers` are the first proposal. */
+  /**
+   * Set if any quorum may sign. Names the party that receives the signatures, or is `all`. `quorum` and
+   * `receivers` are then only the first proposal.
+   */
   receiver: party.optional(),
   noteHash: digest.optional(),
   details: digest.optional(),
-  /** `details` is their hash. */
+  /** If this field is set, `details` is the hash of these ids. */
   predecessors: predecessorsField.optional(),
-  /** The name of the key at this party, or the name of a new key. Both names are outside the id. */
+  /**
+   * The name of the key at this party, or the name of a new key. The id covers neither this field nor
+   * `newName`.
+   */
   keyName: keyName.optional(),
-  /** The name that the request gives a stored key. */
+  /** The new name, if the request renames a stored key. */
   newName: keyName.optional(),
-  /** The lot whose approval serves the request, and the hashes that lead from the id to that lot: lot-tree.ts. */
+  /**
+   * The id of the batch operation whose approval covers the request. `lotProof` is the Merkle proof that the
+   * request belongs to it. See lot-tree.ts.
+   */
   lot: digest.optional(),
   lotProof: z.array(digest).max(16).optional(),
-  // In format 1 there was one message.
+  // Format 1 only, where a request had exactly one message.
   messageHash: digest.optional(),
   messageBytes: z.int().min(0).optional(),
 };
 
-/** A share that this party is about to erase. */
+/** The fields that describe a share that this party is about to erase. */
 export const erasure = {
   key,
   epoch,
-  /** The shid of its sharing. */
+  /** The id (`shid`) of the sharing that the share belongs to. */
   sharing: digest,
-  /** This party has a share of a newer sharing; others hold the key; or the key is deleted. */
+  /**
+   * The reason for the erasure. `replaced`: this party has a share of a newer sharing. `left`: only other
+   * parties hold the key. `deleted`: the key is deleted.
+   */
   why: z.enum(['replaced', 'left', 'deleted']),
-  /** The shid of the newer sharing. */
+  /** The id (`shid`) of the newer sharing. */
   successor: digest.optional(),
-  /** On whose word. */
+  /** Whether the erasure relies on other parties or on the operator. */
   by: z.enum(['parties', 'operator']),
-  /** Who has proved a share of the newer sharing, or agrees that the days of a deleted key are over. */
+  /**
+   * The parties that proved that they hold a share of the newer sharing, or that agree that the waiting
+   * period of a deleted key is over.
+   */
   parties: parties.optional(),
 };
 
 export const decider = z.enum(['asker', 'user', 'rule', 'command', 'policy']);
 
-/** The settings that say what a log must hold. */
+/** The settings that determine which records a log must contain. */
 export const settings = {
   /** The approval mode. */
   approval: z.enum(['manual', 'auto', 'command', 'policy']),
-  /** Whether notes and facts are recorded. */
+  /** Whether notes and decoded fields are recorded. */
   facts: z.boolean(),
 };
 
-/** The facts of one message by their names, exactly as rules judge them: content/kind.ts. */
+/** The decoded fields of one message by name, exactly as rules evaluate them. See content/kind.ts. */
 export const messageFacts = z.record(
   z.string().regex(/^[a-z][A-Za-z]{0,31}$/, 'not the name of a fact'),
   z.union([
@@ -180,18 +214,27 @@ export const messageFacts = z.record(
   ]),
 );
 
-/** The path of a derived key, or `m` for the key itself. With `*`, a pattern: approvals/paths.ts. */
+/**
+ * A list of derivation paths, in which `m` means the key itself. An entry with `*` is a pattern. See
+ * approvals/paths.ts.
+ */
 export const paths = z.array(z.string().regex(/^(m|[0-9/*]{1,120})$/, 'not a path'));
 
-/** What rules judge of one message beside its facts: `Reading` in content/kind.ts. */
+/**
+ * Everything that rules evaluate about one message, apart from its decoded fields. See `Reading` in
+ * content/kind.ts.
+ */
 export const reading = z.strictObject({
   grave: words.optional(),
   signer: z.string().optional(),
-  /** The keys that sign, unless that is only the key which the item names. */
+  /** The paths of the keys that sign. Omitted if only the key that the item names signs. */
   paths: paths.optional(),
   change: paths.optional(),
   basicFacts: messageFacts.optional(),
-  /** The facts of each inner call, with its `grave` and `purse`. What all calls have alike stands in `shared`. */
+  /**
+   * `calls` holds the decoded fields of each inner call, with its `grave` and `purse`. Fields that are equal
+   * in all calls are stored once, in `shared`.
+   */
   shared: messageFacts.optional(),
   calls: z.array(messageFacts).optional(),
 });

@@ -1,11 +1,19 @@
 /**
- * The audit log that a daemon writes, `audit.log` in the state folder: every request, decision and signature, in records
- * that are chained by their hashes (record.ts). One `sync` makes all records durable that were appended before. So the log
- * knows everything that happens: first it says that this party signs, then the partial signature is sent.
+ * This folder writes and verifies the audit log. This file is the writer. record.ts and fields.ts define the
+ * format, and request-tracker.ts checks the order of a request's records. verify.ts verifies logs, using
+ * chain.ts for the hash chain and agreement.ts for the comparison between parties.
  *
- * Nothing is ever overwritten. A crash can tear only the last write (last-write.ts), and nothing was done because of it. A
- * file that is full is kept as `audit-DATE-N.log`, N being the number of its last record. The next one follows its last record, and begins with all
- * that the daemon has to know of it, so that no daemon reads the earlier files again.
+ * The log is `audit.log` in the state folder. It holds every request, decision and signature in hash-chained
+ * records. One `sync` makes all records durable that were appended before it. The daemon records an action
+ * before it performs it: for example, it syncs the `signing` record first, and only then sends the partial
+ * signature.
+ *
+ * Nothing is ever overwritten. A crash can damage only the last write (see last-write.ts), and the daemon has
+ * not yet acted on that write.
+ *
+ * A full file is renamed to `audit-DATE-N.log`, where N is the number of its last record. The next file
+ * continues the hash chain, and starts with all the state that the daemon needs from the earlier files, so a
+ * daemon never reads those again.
  */
 
 import { dirname, join } from 'node:path';
@@ -39,26 +47,33 @@ export const auditFiles = (folder: string): string[] =>
     .sort()
     .map((name) => join(folder, name));
 
-/** After so many bytes of new records a file is full: some 10,000 signatures, which a start reads in a second or two. */
+/**
+ * A file is full after this many bytes of new records. That is about 10,000 signatures, which a starting
+ * daemon reads in a second or two.
+ */
 const FULL_BYTES = 16 * 1024 * 1024;
 
-/** So many records are kept for people who look at them. */
+/** The number of recent records that are kept in memory for display. */
 const NEWEST = 30;
 
 const NEWLINE = Uint8Array.of(10);
 const CR = 13;
 
-/** Events with which a file begins that continues another. */
+/** The events at the start of a file that carry state over from the previous file. */
 const CARRIED: ReadonlySet<AuditEvent['event']> = new Set(['continued', 'carried', 'begun']);
 
+/** The open audit log of one party. Appends records, and tracks the state of the requests in them. */
 export class AuditLog implements Disposable {
-  /** A daemon sets its own clock: `audit verify` judges each decision by the time of its record. */
+  /**
+   * The source of the records' timestamps. A daemon sets its own clock here, because `audit verify` evaluates
+   * each decision at the time of its record.
+   */
   clock: Pick<Clock, 'now'> = systemClock;
   readonly #file: AppendedFile;
   #requests = new RequestTracker();
   #head: Head;
   readonly #newest: AuditRecord[] = [];
-  /** Length of what the file has taken over from the one before. */
+  /** The length of the records at the start of the file that were carried over from the previous file. */
   #carriedBytes = 0;
   readonly #lastWrite: LastWrite;
   /** The last record that is known to be on the disk. */
@@ -76,9 +91,11 @@ export class AuditLog implements Disposable {
   }
 
   /**
-   * Opens the log of `party` in its state folder and checks the whole chain. The caller holds the lock of the folder. Cuts
-   * off what a crash has left of the last write, and records that. Throws `FILE` when the chain is broken, or the log is of
-   * another party or of a newer version.
+   * Opens the log of `party` in its state folder, and checks the whole hash chain. The caller must hold the
+   * lock of the folder. If a crash left an incomplete last write, removes it and records the repair.
+   *
+   * Throws `FILE` if the chain is broken, if the log belongs to another party, or if a newer version wrote
+   * it.
    */
   static open(folder: string, party: PartyName, fullBytes = FULL_BYTES): AuditLog {
     const file = AppendedFile.open(join(folder, AUDIT_FILE));
@@ -119,25 +136,31 @@ export class AuditLog implements Disposable {
     return 0;
   }
 
-  /** Whether a crash explains the invalid line at the offset `start`. The blocks of a write reach the disk in any order. */
+  /**
+   * Whether a crash can explain the invalid line at offset `start`. The blocks of a write reach the disk in
+   * any order, so an interrupted write can contain zero bytes. These count as a torn write only if the log is
+   * intact up to the start of the last write.
+   */
   #isTorn({ bytes, isWhole }: Line, start: number, hashes: readonly string[]): boolean {
     using file = new BlockFile(this.#file.path);
     const before = (bytes ?? file.read(start, MAX_RECORD_BYTES)).includes(0)
       ? this.#lastWrite.read()
       : undefined;
     if (before !== undefined) return hashes.includes(before);
-    // No crash leaves a line that is longer than any record, or a CR: an editor may have made one line of all records.
+    // A crash never leaves a line that is longer than any record or that contains a CR. Such a line may come
+    // from an editor that joined all records into one line, and must not be removed.
     return !isWhole && bytes !== undefined && !bytes.includes(CR);
   }
 
   #repair(bytes: number): void {
     using file = new BlockFile(this.#file.path);
     const torn = file.read(file.size - bytes, bytes);
-    // Whole lines are kept: if the zeros are damage after all, they may tell of signatures.
+    // Save complete lines in a separate file. If the zero bytes came from damage and not from a crash, these
+    // lines may be the records of real signatures.
     if (torn.includes('\n'))
       putInPlace(join(dirname(file.path), `torn-write-${this.#head.n}-${Date.now()}`), torn, SECRET);
     this.#file.cut(this.#file.length - bytes);
-    // The first record of a log is the start of a daemon, never a repair.
+    // Do not record the repair in an empty log, because the first record must be the start of a daemon.
     if (this.#head.n === 0) return;
     this.append({ event: 'repaired', bytes });
     this.sync();
@@ -149,7 +172,9 @@ export class AuditLog implements Disposable {
     if (this.#newest.length > NEWEST) this.#newest.shift();
   }
 
-  /** The last {@link NEWEST} records, the oldest first, without those that repeat an earlier file. */
+  /**
+   * The last {@link NEWEST} records, oldest first, without those that were carried over from an earlier file.
+   */
   get newest(): readonly AuditRecord[] {
     return this.#newest;
   }
@@ -159,7 +184,10 @@ export class AuditLog implements Disposable {
     return this.#head;
   }
 
-  /** Requests of `from` that must never begin again: this party may have sent its partial signature, or their end is final. */
+  /**
+   * Returns the requests of the initiator `from` that must never start again, because this party may have
+   * released its partial signature or because they have reached a final state.
+   */
   begun(from: PartyName): Pick<BegunRequests, 'has' | 'endOf' | 'forgotten' | 'rejections'> {
     return this.#requests.begun(from);
   }
@@ -173,20 +201,28 @@ export class AuditLog implements Disposable {
     return this.#requests.policyRequest;
   }
 
-  /** Whether a failed check has voided the set-up with this identifier, hex, and it could not be erased. */
+  /**
+   * Whether the pairwise setup with this id (hex) was invalidated by a failed check, but could not be erased.
+   */
   isVoid(setup: string): boolean {
     return this.#requests.isVoid(setup);
   }
 
-  /** Requests that have not ended, by id. After a start they are those that a crash has interrupted. */
+  /**
+   * The requests that have not ended, by id. Just after a start, these are the requests that the previous
+   * process left open.
+   */
   unfinished(): ReadonlyMap<string, UnfinishedRequest> {
     return this.#requests.unfinished;
   }
 
   /**
-   * Appends the record of `event`, which is written by the next {@link sync}. Unprintable characters of a reason become
-   * question marks. The first event is `opened`, also after `closed`. Throws `BUG` and writes nothing for an event that
-   * `audit verify` would report as a fault. A file that is full is written at once, after a call of `beforeWriting`.
+   * Appends the record of `event`. The next {@link sync} writes it to the disk. Unprintable characters in a
+   * reason are replaced by question marks. The first event of a log, and the first one after `closed`, must
+   * be `opened`.
+   *
+   * Throws `BUG` and writes nothing if `audit verify` would report the event as an error. If the file is
+   * full, calls `beforeWriting`, and then immediately writes the pending records and starts the next file.
    */
   append(event: AuditEvent, beforeWriting?: () => void): void {
     const fault = this.#requests.whyNotWritten(event);
@@ -205,28 +241,34 @@ export class AuditLog implements Disposable {
   }
 
   /**
-   * Writes all records, durably. Throws `FILE` when the log cannot be written, and then always until it is opened again, as
-   * {@link append} does, too.
+   * Writes all records to the disk and syncs them. Throws `FILE` if the log cannot be written. After such a
+   * failure, this method and {@link append} keep throwing until the log is opened again.
    */
   sync(): void {
     this.#file.sync();
     this.#durable = this.#head;
   }
 
-  /** The same, while the daemon goes on, for all records so far and after `first`. Call it again only when it has settled. */
+  /**
+   * Like {@link sync}, but does not block the daemon. Covers all records appended so far, and writes them
+   * only after `first` has resolved. Do not call it again until the returned promise has settled.
+   */
   async syncInBackground(first?: Promise<void>): Promise<void> {
     const head = this.#head;
     await this.#file.syncInBackground(first);
     if (head.n > this.#durable.n) this.#durable = head;
   }
 
-  /** With many open requests a file takes more, so that at most half of all that is written is a repetition. */
+  /**
+   * Whether the next file must be started. If many open requests were carried over, the limit grows to their
+   * size, so that at most half of all written bytes are repetitions.
+   */
   #isFull(): boolean {
     const limit = this.#carriedBytes > FULL_BYTES ? this.#carriedBytes : this.fullBytes;
     return this.#file.length - this.#carriedBytes >= limit;
   }
 
-  /** Begins the next file. */
+  /** Archives the current file, and starts the next one. */
   #continue(): void {
     const events = this.#requests.continued(this.party);
     const { bytes, head } = this.#linesOf(events);
@@ -237,7 +279,8 @@ export class AuditLog implements Disposable {
     this.#head = head;
     this.#carriedBytes = bytes.length;
     this.#durable = head;
-    // A mark in the earlier file would explain no torn write in this one.
+    // Move the mark of the last write to the new file. A mark that points into the earlier file would not
+    // explain a torn write in this one.
     this.#lastWrite.note(head.hash, true);
   }
 

@@ -1,15 +1,17 @@
 /**
- * The hash tree over the ids of the requests in a lot (docs/security/protocol.md §12). The id of the lot is computed from its root. The record
- * of each request has the hashes that lead there. So a log grows with the keys that are asked for, not with those that a lot names.
+ * The Merkle tree over the ids of the requests in a batch operation (docs/security/protocol.md §12). The id
+ * of the batch operation is computed from the root, and the record of each request holds its Merkle proof. A
+ * log therefore grows only with the keys that are actually requested, not with all keys that a batch
+ * operation lists.
  */
 import { toHex } from '../../core/bytes.js';
 import { hash } from '../../core/transcript.js';
 
-/** The tag keeps a node from passing for the id of a request. */
+/** Hashes two nodes. The tag ensures that an inner node cannot be mistaken for a request id. */
 const nodeOf = (one: string, other: string): string => toHex(hash('lot', [one, other].toSorted()));
 
 export class LotTree {
-  /** From the ids up to the root. A node without a sibling moves up as it is. */
+  /** The levels of the tree, from the ids up to the root. A node without a sibling moves up unchanged. */
   readonly #levels: (readonly string[])[];
 
   constructor(ids: readonly string[]) {
@@ -20,17 +22,20 @@ export class LotTree {
       );
   }
 
-  /** The one item of the lot's request: its kind, the root, and the number of keys. */
+  /**
+   * The only entry in `items` of the batch operation's request: the word `lot`, the root, and the number of
+   * keys.
+   */
   get item(): string {
     return `lot ${this.#levels.at(-1)![0]} ${this.#levels[0]!.length}`;
   }
 
-  /** The siblings on the way from the id at this place to the root. */
+  /** Returns the Merkle proof for the id at this index: the siblings on the path to the root. */
   proofOf(place: number): string[] {
     return this.#levels.flatMap((level, height) => level[(place >> height) ^ 1] ?? []);
   }
 }
 
-/** Whether `proof` leads from the request `id` to the root in the item of a lot. */
+/** Whether `proof` leads from the request `id` to the root in `item`, the item of a batch operation. */
 export const isInLot = (id: string, proof: readonly string[], item = ''): boolean =>
   item.startsWith(`lot ${proof.reduce((node, sibling) => nodeOf(node, sibling), id)} `);

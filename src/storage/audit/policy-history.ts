@@ -2,7 +2,10 @@
 import type { PartyName } from '../../core/errors.js';
 import type { AuditRecord } from './record.js';
 
-/** The log of `party` ends under a policy that `other` did not have then or later. A missing hash means no policy. */
+/**
+ * A difference between two logs: the log of `party` ends under an approval policy that `other` did not have
+ * at that time or later. A missing hash means that the party had no approval policy.
+ */
 export interface PolicyDifference {
   readonly party: PartyName;
   readonly policy?: string | undefined;
@@ -14,7 +17,10 @@ interface Log {
   readonly begins: string;
   ends: string;
   policy?: string;
-  /** When each earlier policy was replaced by a change on which other parties can catch up. */
+  /**
+   * For each earlier approval policy, the time at which it was replaced. Covers only approved changes, on
+   * which other parties can catch up.
+   */
   readonly until: Map<string | undefined, string>;
 }
 
@@ -33,7 +39,9 @@ export class PolicyHistory {
     log.policy = record.policy;
   }
 
-  /** A log that merely ends before an approved change is no difference. */
+  /**
+   * Returns the differences. A log that merely ends before an approved change does not count as different.
+   */
   differences(): PolicyDifference[] {
     const logs = [...this.#logs].toSorted(([, a], [, b]) => Date.parse(a.ends) - Date.parse(b.ends));
     return logs.flatMap(([party, { policy, ends }], i) =>

@@ -1,7 +1,10 @@
 /**
- * Lets `audit verify` forget what it no longer needs. A quick first pass puts the files of all parties in the order of time, and notes
- * the last file that names each request, presignature and preceding file. The notes are a sketch without the names themselves: a
- * collision can only make the verifier keep something for longer.
+ * Limits the memory use of `audit verify`. A quick first pass sorts the files of all parties by time. It also
+ * finds the last file that mentions each request id, presignature and hash of a preceding file, so that the
+ * verifier can drop that data afterwards.
+ *
+ * The result is stored in a hash table without the names themselves, similar to a Bloom filter. A collision
+ * only makes the verifier keep something for longer.
  */
 import { setImmediate } from 'node:timers/promises';
 import { type PartyName, throwIfAborted } from '../../core/errors.js';
@@ -13,37 +16,46 @@ import { Chain, readLog } from './chain.js';
 import { MAX_RECORD_BYTES, readRecord } from './record.js';
 
 interface PlannedFile {
-  /** Its position among the given paths. */
+  /** The file's position among the given paths. */
   readonly index: number;
-  /** Later lines were appended after the first pass, and must not be read. */
+  /** The number of lines at the time of the first pass. Lines that were appended later must not be read. */
   lines: number;
 }
 
 export interface ReadingPlan {
   readonly files: readonly PlannedFile[];
-  /** Missing without a first pass. */
+  /** The parties that the logs belong to. Missing if there was no first pass. */
   readonly parties?: readonly PartyName[];
-  /** Whether a file after `files[step]` may have this id, presignature or preceding hash. */
+  /**
+   * Whether a file after `files[step]` may mention `name`: a request id, a presignature, or the last hash of
+   * a preceding file.
+   */
   comesAfter(step: number, name: string): boolean;
 }
 
-/** Smaller logs need no first pass. */
+/** Logs that are smaller than this in total need no first pass. */
 const SMALL_BYTES = 16 * 2 ** 20;
-/** This gives about eight slots for each name. */
+/** This ratio gives about eight slots of the table for each name. */
 const LOG_BYTES_PER_SLOT = 160;
 const MAX_STEP = 0xffff;
 
-/** A valid record has only one spelling, so this finds all its names. */
+/**
+ * Matches request ids and presignatures. A valid record has only one serialization, so the pattern finds all
+ * of them.
+ */
 const NAMES = /"(?:id|presignature)":"(\w+)"|"presignatures":\["([\w",]+)"\]/g;
 
-/** Throws `FILE`, and the reason of `signal`. */
+/**
+ * Plans the order in which to read the files. Throws `FILE` if a file cannot be read, and the reason of
+ * `signal` if it is aborted.
+ */
 export async function planReading(
   paths: readonly string[],
   signal?: AbortSignal,
   smallBytes = SMALL_BYTES,
 ): Promise<ReadingPlan> {
   const files = paths.map((_, index) => ({ index, lines: Infinity, time: '', previous: '' }));
-  // A pipe can be read only once.
+  // A first pass needs regular files, because a pipe can be read only once.
   const isPossible = paths.length > 1 && paths.length <= MAX_STEP && paths.every(isPlainFile);
   if (!isPossible || paths.reduce((sum, path) => sum + sizeOf(path), 0) < smallBytes)
     return { files, comesAfter: () => true };
@@ -53,7 +65,7 @@ export async function planReading(
     const [path, chain] = [paths[file.index]!, new Chain()];
     for await (const { record } of readLog(path, chain, signal)) {
       const { time = '', bytes = 0 } = logs.get(chain.party) ?? {};
-      // The files of one party keep their order, whatever its clock did.
+      // Keep the files of one party in the given order, even if its clock went backwards.
       file.time = record !== undefined && record.time > time ? record.time : time;
       file.previous = record?.previous ?? '';
       logs.set(chain.party, { time: file.time, bytes: bytes + sizeOf(path) });
@@ -80,7 +92,10 @@ export async function planReading(
   };
 }
 
-/** Passes all names in the file to `note`. Returns the number of lines, without one that is being written. */
+/**
+ * Passes all request ids and presignatures in the file to `note`. Returns the number of lines, not counting a
+ * last line that is still being written.
+ */
 function scan(path: string, note: (name: string) => void): number {
   const decoder = new TextDecoder();
   let lines = 0;

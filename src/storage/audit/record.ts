@@ -1,11 +1,12 @@
 /**
- * One line of an audit log: a record as JSON, its fields in the order of the schema. It ends with the hash of the record
- * before it and its own hash.
+ * The format of an audit log. Each line is one record in JSON, with its fields in the order of the schema. It
+ * ends with the hash of the previous record and its own hash.
  *
  *     {"n":2,"time":"2026-11-22T10:02:03.456Z","event":"requested", …,"previous":"<64 hex>","hash":"<64 hex>"}
  *
- * `hash` is H("audit"; previous, the text without `hash`). `previous` of the first record is H("audit start"; 1, party).
- * So each record fixes whose log it is in and all records before it, also those of earlier files. Records hold no secret.
+ * `hash` is H("audit"; previous, the text without `hash`). In the first record, `previous` is H("audit
+ * start"; 1, party). Each hash therefore commits to the party that owns the log and to all earlier records,
+ * including those in earlier files. Records contain no secrets.
  */
 
 import { z } from 'zod';
@@ -54,19 +55,28 @@ import {
 export { FAILED_STATES, personalApproval, personalDecision, request } from './fields.js';
 
 /**
- * Format of the records that this program writes. `opened` and `continued` name the format of the records after them.
- * Format 1 is that of version 0.1.0, where `opened` names none. Format 2 added `done`, operations of any name, files
- * that continue an earlier one, and approvals of people. Format 3 added every erasure of a share with its reason, void set-ups,
- * suspensions, and the client that decides. Format 4 added all that the id of a request is computed from, several quorums for one id,
- * lasting requests, final ends, settings, facts, the terms and holders of keys, and clients. Format 5 added a gate record for every
- * operation, with the rule and the approvers that counted, commands without a daemon, predecessors, and sent transactions.
+ * The format of the records that this version writes. An `opened` or `continued` record gives the format of
+ * the records after it.
+ *
+ * - Format 1 was written by version 0.1.0. Its `opened` records give no format.
+ * - Format 2 added `done`, operations with any name, files that continue an earlier file, and approvals by
+ *   approvers.
+ * - Format 3 added every erasure of a share with its reason, invalidated pairwise setups, suspensions, and
+ *   the client that decided.
+ * - Format 4 added all fields from which a request id is computed, several quorums for one id, durable
+ *   requests, final states, settings, decoded fields, the attributes and holders of keys, and clients.
+ * - Format 5 added a gate record for every operation (with the rule and the approvers that counted), commands
+ *   without a daemon, predecessors, and sent transactions.
  */
 export const FORMAT_VERSION = 5;
 
-/** Longest line. The longest record holds an approval policy of 128 KiB, and the approvals of its change. */
+/**
+ * The maximum length of a line. The longest record holds an approval policy of 128 KiB and the approvals of
+ * the change.
+ */
 export const MAX_RECORD_BYTES = 1024 * 1024;
 
-/** So many rejections of people are kept for each initiator: as many as it can have requests open here. */
+/** The number of rejections by approvers that are kept for each initiator. */
 export const MAX_REJECTIONS = 128;
 
 const record = <E extends string, Shape extends z.ZodRawShape>(event: E, shape: Shape) =>
@@ -79,7 +89,7 @@ const record = <E extends string, Shape extends z.ZodRawShape>(event: E, shape: 
     hash: digest,
   });
 
-/** What allowed a request at the gate, if the approval policy decided. */
+/** The rules and approvers that allowed a request at the gate, if the approval policy decided. */
 const verdict = {
   rule: rule.optional(),
   rules: rules.optional(),
@@ -95,51 +105,65 @@ export const recordSchema = z.discriminatedUnion('event', [
     // A command without a daemon has no settings.
     ...z.strictObject(settings).partial().shape,
   }),
-  /** The settings from now on. */
+  /** The settings that apply from this record on. */
   record('settings', settings),
-  /** The daemon has stopped in good order. */
+  /** The daemon has shut down cleanly. */
   record('closed', {}),
   /** The user of this party or a peer has made a request. */
   record('requested', request),
-  /** What this party has read in the request: facts.ts. A later record replaces this one. */
+  /**
+   * The fields that this party decoded from the request's messages (see facts.ts). A later `facts` record for
+   * the same request replaces this one.
+   */
   record('facts', {
     id,
-    /** The asker's own word, exactly. */
+    /** The requester's note, verbatim. */
     note: z.string().min(1).max(1000).optional(),
     /** One entry for each of `items`. */
     facts: z.array(messageFacts).max(MAX_ITEMS),
     readings: z.array(reading).max(MAX_ITEMS).optional(),
-    /** How many values have found no room, whether all those are arguments, and SHA-256 of all facts and readings. */
+    /**
+     * Set if the size limit was exceeded. `omitted` counts the values that did not fit, `onlyArguments` says
+     * that all of them are call arguments, and `factsHash` is the SHA-256 of the complete `facts` and
+     * `readings`.
+     */
     omitted: count.optional(),
     onlyArguments: z.literal(true).optional(),
     factsHash: digest.optional(),
   }),
-  /** The request outlives the daemons. */
+  /** The request has become durable: it survives restarts of the daemons. */
   record('lasting', { id }),
-  /** This party decides on the request again: for another quorum, or after a restart. */
+  /**
+   * This party must decide on the request again, because another quorum was proposed or the daemon restarted.
+   */
   record('proposed', { id, quorum: parties.optional(), receivers: parties.optional() }),
-  /** This party takes part in it, or does not. */
+  /** This party has approved or refused the request. */
   record('decided', {
     id,
     decision: z.enum(['approved', 'rejected']),
     by: decider,
-    /** The client of this party that has decided in the place of the user. */
+    /** The client of this party that decided instead of the operator. */
     client: client.optional(),
-    /** Of the approval policy. */
+    /** The rule of the approval policy that decided. */
     rule: rule.optional(),
-    /** With `rule` as the first. */
+    /** Set if several rules allow the request together. The first one is `rule`. */
     rules: rules.optional(),
-    /** The names that the key takes or gives up, where the approval policy allows the request. */
+    /** The names that the key gains or loses. Set if the approval policy allows the request. */
     names: z.array(keyName).max(2).optional(),
     reason: reason.optional(),
   }),
-  /** A person has decided on the request, and this party has checked it. */
+  /**
+   * An approver has approved or rejected the request, and this party has verified the passkey's signature.
+   */
   record('approval', { id, ...personalDecision }),
-  /** A person has rejected a request that is not open here, and this party has checked it. */
+  /**
+   * An approver has rejected a request that is not open here, and this party has verified the passkey's
+   * signature.
+   */
   record('rejection', { ...request, ...personalDecision }),
   /**
-   * The approval policy that is in force from now on. Without `request` it was installed by hand. Otherwise that request has
-   * changed it, with these approvals.
+   * The approval policy that is in force from this record on. If `request` is missing, the operator installed
+   * it manually. Otherwise that request changed the policy, with the listed approvals.
    */
   record('approval-policy', {
     /** The hash of the file. */
@@ -149,26 +173,30 @@ export const recordSchema = z.discriminatedUnion('event', [
       .max(128 * 1024)
       .regex(/^[\t\n\r -~\xa0-\uffff]*$/, 'not printable'),
     request: digest.optional(),
-    /** Who has asked for it. */
+    /** The initiator of the request. */
     from: party.optional(),
     approvals: z.array(z.strictObject(personalApproval)).max(MAX_ITEMS).optional(),
     gateRecords: gateRecords.optional(),
-    /** The peers that have sent the change, if this party had missed it. */
+    /** The peers that sent the change, if this party had missed it. */
     parties: parties.optional(),
-    // With these, `request` can be computed from the text. A change that version 0.2 has made lacks them.
+    // With these three fields, `request` can be recomputed from `text`. Changes made by version 0.2 lack
+    // them.
     nonce: request.nonce,
     client: request.client,
     noteHash: request.noteHash,
   }),
   /**
-   * The party `by` has suspended a person, or has lifted that. When this party lifts it, the suspensions by all parties end here,
-   * and later ones of those `ignored` do not count.
+   * The party `by` has suspended an approver, or has lifted its suspension. A lifting by this party ends the
+   * suspensions of all parties here, and later suspensions by the parties in `ignored` do not count.
    */
   record('suspension', {
     person: personalApproval.person,
     by: party,
     suspended: z.boolean(),
-    /** The id of the latest lifting by that party. From now on only approvals count that cover it. */
+    /**
+     * The id of the latest lifting by the party `by`. From this record on, an approval counts only if its
+     * signature covers this id.
+     */
     lifting: z
       .string()
       .regex(/^[0-9a-f]{12}$/)
@@ -176,7 +204,9 @@ export const recordSchema = z.discriminatedUnion('event', [
     ignored: parties.optional(),
     reason: reason.optional(),
   }),
-  /** This party is about to send its partial signatures. From here on the request counts as used. */
+  /**
+   * This party is about to release its partial signatures. From this record on, the request counts as used.
+   */
   record('signing', {
     id,
     key,
@@ -186,14 +216,17 @@ export const recordSchema = z.discriminatedUnion('event', [
     digests: z.array(digest).max(MAX_ITEMS).optional(),
     /** The names of the presignatures, one for each digest. */
     presignatures: z.array(digest).max(MAX_ITEMS).optional(),
-    // In format 1 there was one signature.
+    // Format 1 only, where a request had exactly one signature.
     messageHash: digest.optional(),
     presignature: digest.optional(),
     ...verdict,
   }),
-  /** This party has passed the gate of an operation other than signing. From here on the request may take effect. */
+  /**
+   * This party has passed the gate of an operation other than signing. From this record on, the request may
+   * take effect.
+   */
   record('committed', { id, ...verdict }),
-  /** A command without a daemon has passed its gate. The last five fields are those of a signing. */
+  /** A command without a daemon has passed its gate. The last five fields are set if the command signs. */
   record('command', {
     operation: request.operation,
     rulesApplied: z.literal(false),
@@ -205,12 +238,15 @@ export const recordSchema = z.discriminatedUnion('event', [
     digests: z.array(digest).max(MAX_ITEMS).optional(),
     presignatures: z.array(digest).max(MAX_ITEMS).optional(),
   }),
-  /** The signing of the command with this first presignature has succeeded. */
+  /** A command without a daemon has signed successfully. Its first presignature identifies the command. */
   record('command-signed', {
     presignature: digest,
     signatures: z.array(signature).max(MAX_ITEMS).optional(),
   }),
-  /** The request has succeeded: with which key, and in which epoch. `unneeded`: without this party, as its initiator says. */
+  /**
+   * The request has succeeded, with this key and in this epoch. `unneeded` means that, according to the
+   * initiator, it succeeded without this party.
+   */
   record('done', {
     id,
     key: key.optional(),
@@ -218,11 +254,14 @@ export const recordSchema = z.discriminatedUnion('event', [
     signatures: z.array(signature).max(MAX_ITEMS).optional(),
     unneeded: z.literal(true).optional(),
   }),
-  // In format 1 each operation had a record of its own for that.
+  // Format 1 had no `done`, but one record of success for each operation.
   record('signed', { id, signature: signature.optional() }),
   record('refreshed', { id, key, epoch }),
   record('generated', { id, key }),
-  /** The request has ended without a result. With `state` the end is final. Without, the initiator may ask again. */
+  /**
+   * The request has ended without a result. If `state` is set, the request is final. Otherwise the initiator
+   * may send it again.
+   */
   record('failed', {
     id,
     code: z.string().regex(/^[A-Z][A-Z_]{0,31}$/),
@@ -230,51 +269,61 @@ export const recordSchema = z.discriminatedUnion('event', [
     state: z.enum(FAILED_STATES).optional(),
   }),
   /**
-   * This party has passed the gate, and cannot know whether the request has taken effect. A signing counts as signed. `unneeded`:
-   * only other parties have passed theirs, as the initiator says.
+   * The outcome is unknown: this party has passed the gate, and cannot know whether the request took effect.
+   * A signing request then counts as signed. `unneeded` means that, according to the initiator, only other
+   * parties passed their gates.
    */
   record('undecided', { id, reason, unneeded: z.literal(true).optional() }),
   /** The transaction that this party sends for a request has a new state. */
   record('transaction', { request: id, transaction: recordedTransaction }),
-  /** All holders have confirmed their shares of a new key, or of a key that was reshared. This party is one of them. */
+  /** All holders, including this party, have confirmed their shares of a new or reshared key. */
   record('holders', {
     key,
     origin: z.enum(['keygen', 'import', 'reshare']),
     name: keyName.optional(),
     kinds: words,
-    /** The Bitcoin network of the key, unless that is the main one. */
+    /** The Bitcoin test network of the key. Missing for mainnet. */
     network: z.enum(TEST_NETWORKS).optional(),
     epoch,
     holders: parties,
-    /** Which of them can sign together. */
+    /** The signing policy. */
     policy: z.string().regex(/^[ -~]+$/, 'not a policy'),
   }),
-  /** This party is about to store new terms of a key. */
+  /** This party is about to store new attributes of a key. */
   record('terms', {
     key,
     name: keyName.optional(),
-    /** The name that the key gives up. */
+    /** The previous name of the key. */
     formerName: keyName.optional(),
     kinds: words,
     state: words.element,
     deletedAt: z.iso.datetime().optional(),
-    /** This party has recovered the key, and takes the word of these holders. */
+    /** Set if this party has recovered the key: the holders that reported these attributes. */
     parties: parties.optional(),
   }),
-  /** The operator has added a client with these keys and rights, or has removed one. */
+  /**
+   * The operator has added a client with these keys and permissions. The next record type is for a removal.
+   */
   record('client-added', { client, keys: z.array(key), kinds: words, may: words, path: paths.optional() }),
   record('client-removed', { client }),
   /** This party is about to back up its share to the recovery key with this fingerprint. */
   record('backup', { key, epoch, recipient: digest }),
-  /** This party is about to erase a share of a key, and has another one. */
+  /** This party is about to erase a share of a key, and still has another share of that key. */
   record('share-erased', erasure),
-  /** This party is about to erase its last share of a key. In format 2 the key was deleted, and the record has only `key`. */
+  /**
+   * This party is about to erase its last share of a key. In format 2, this record always means that the key
+   * was deleted, and has only the field `key`.
+   */
   record('erased', { ...z.strictObject(erasure).partial().shape, key }),
-  /** A check of the oblivious transfers of `peer` has failed. The set-up is never used again, even if it is not `erased`. */
+  /**
+   * A check of the oblivious transfers of `peer` has failed. The pairwise setup is never used again, even if
+   * it could not be erased (`erased` is false).
+   */
   record('setup-void', { key, setup: digest, peer: party, erased: z.boolean() }),
   /**
-   * The key is frozen here. A person's freeze has its id, and all that it takes to check it again. `parties`: this party cannot
-   * check it, and takes the word of these holders.
+   * The key is frozen at this party. For an approver's freeze, the record has the id of the freeze and
+   * everything needed to verify it again. If `parties` is set, this party could not verify the freeze, and
+   * accepted it because these holders reported it.
    */
   record('freeze', {
     key,
@@ -284,8 +333,8 @@ export const recordSchema = z.discriminatedUnion('event', [
     parties: parties.optional(),
   }),
   /**
-   * The operator has lifted their freeze, or people have lifted that of `person` by a request. `parties`: this party has taken no
-   * part, and these have told of it.
+   * The operator has lifted their own freeze, or approvers have lifted the freeze of `person` through a
+   * request. If `parties` is set, this party did not take part in the request, and these parties reported it.
    */
   record('unfreeze', {
     key,
@@ -301,20 +350,21 @@ export const recordSchema = z.discriminatedUnion('event', [
     gateRecords: gateRecords.optional(),
     parties: parties.optional(),
   }),
-  /** The pool has got presignatures. `by` had asked for them. */
+  /** Presignatures were added to the pool, at the request of the party `by`. */
   record('presigned', { key, epoch, quorum: parties, count, by: party }),
-  /** The rest of a line that a crash had cut off was removed. Nothing was done because of it. */
+  /** An incomplete write was removed after a crash. The daemon had not acted on it. */
   record('repaired', { bytes: count }),
   /**
-   * The first record of a file that continues an earlier one, whose last record it follows. The approval policy, the settings,
-   * void set-ups that are not erased, `carried` requests with their facts and approvals, and `begun` come next: all that the daemon has to
-   * know of the earlier files.
+   * The first record of a file that continues the hash chain of an earlier file. The next records carry over
+   * all the state that the daemon needs from the earlier files: the approval policy, the settings,
+   * invalidated pairwise setups that are not erased, `carried` requests with their decoded fields and
+   * approvals, and `begun`.
    */
   record('continued', {
     party,
     format: z.int().min(2).max(FORMAT_VERSION),
   }),
-  /** A request of an earlier file that had not ended there. */
+  /** A request that was still open at the end of the previous file. */
   record('carried', {
     ...request,
     approved: z.boolean(),
@@ -326,14 +376,15 @@ export const recordSchema = z.discriminatedUnion('event', [
     committed: z.literal(true).optional(),
   }),
   /**
-   * Requests of one initiator in earlier files that must not begin again: half of the id, when it was made, and its end unless
-   * that is `done`. All that were made until `forgotten` count as begun, too. Both times in milliseconds since 1970.
+   * The requests of one initiator in earlier files that must not start again. Each entry has the first half
+   * of the id, the creation time, and the final state unless that is `done`. All requests created up to the
+   * time `forgotten` also count as begun. Times are in milliseconds since 1970.
    */
   record('begun', {
     from: party,
     forgotten: moment,
     requests: z.array(z.string().regex(/^[0-9a-f]{8,32} \d{1,15}( [a-z]{1,12})?$/)).max(500),
-    /** The latest rejections of people, which the initiator may have missed. */
+    /** The latest rejections by approvers, which the initiator may have missed. */
     rejections: z
       .array(z.strictObject({ id, ...personalDecision }))
       .max(MAX_REJECTIONS)
@@ -341,13 +392,16 @@ export const recordSchema = z.discriminatedUnion('event', [
   }),
 ]);
 
-/** For writing: the compiled schema of one event is faster than that of the union. */
+/**
+ * The schema of each event. Writing uses these, because the compiled schema of one event is faster than that
+ * of the union.
+ */
 const SCHEMA_OF_EVENT = new Map(recordSchema.options.map((schema) => [schema.shape.event.value, schema]));
 
 export type AuditRecord = z.output<typeof recordSchema>;
 
 type WithoutChain<R> = R extends unknown ? Omit<R, 'n' | 'time' | 'previous' | 'hash'> : never;
-/** A record before it has a place in a log. */
+/** A record without the fields that it gets when it is appended: number, time and hashes. */
 export type AuditEvent = WithoutChain<AuditRecord>;
 export type AuditEventOf<E extends AuditEvent['event']> = Extract<AuditEvent, { event: E }>;
 
@@ -360,11 +414,14 @@ export interface Head {
 /** The head of an empty log of `party`. */
 export const startOf = (party: PartyName): Head => ({ n: 0, hash: toHex(hash('audit start', [1n, party])) });
 
-/** Facts and notes are exact texts of others. Escapes keep the file safe to show on a terminal. */
+/**
+ * Serializes a record. Decoded fields and notes hold untrusted text verbatim, so a `facts` record is escaped
+ * to ASCII. That keeps the file safe to print on a terminal.
+ */
 const textOf = (record: AuditRecord): string =>
   record.event === 'facts' ? asciiJson(record) : JSON.stringify(record);
 
-/** How the text of a record ends. Without its hash it ends with a brace alone. */
+/** Returns the end of a record's text: the `hash` field and the closing brace. */
 const ending = (digest: string): string => `,"hash":"${digest}"}`;
 const NO_HASH = '0'.repeat(64);
 
@@ -372,7 +429,10 @@ const NO_HASH = '0'.repeat(64);
 const hashOf = (text: string, previous: string): string =>
   toHex(hash('audit', [fromHex(previous)!, `${text.slice(0, -ending(NO_HASH).length)}}`]));
 
-/** The record of `event` that follows `head`, also as a line without its newline, and the new head. Throws `BUG` if no reader would accept it. */
+/**
+ * Creates the record of `event` that follows `head`. Returns the record, its line without the newline, and
+ * the new head. Throws `BUG` if the record would be rejected when it is read.
+ */
 export function recordLine(
   event: AuditEvent,
   head: Head,
@@ -381,7 +441,8 @@ export function recordLine(
   const printed =
     'reason' in event && event.reason !== undefined ? { ...event, reason: recordable(event.reason) } : event;
   const n = head.n + 1;
-  // An event that is carried into the next file may still have its old place.
+  // These fields override those of the event, because an event that is carried over into the next file may
+  // still have its old number, time and hashes.
   const place = { n, time: time.toISOString(), previous: head.hash, hash: NO_HASH };
   const schema: z.ZodType<AuditRecord> = SCHEMA_OF_EVENT.get(event.event) ?? recordSchema;
   const parsed = compiled(schema).safeParse(Object.assign({}, printed, place));
@@ -404,10 +465,15 @@ const problemOf = (error: z.ZodError | undefined): string => {
 
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-/** What {@link readRecord} says of a record that begins a format which this program does not know. */
+/**
+ * The error that {@link readRecord} returns for a record that starts a format newer than this version knows.
+ */
 export const NEWER = 'was written by a newer version of ecdsa-mpc';
 
-/** The record in a line without its newline, or why there is none. Does not check its place in the log. */
+/**
+ * Parses a line without its newline. Returns the record, or a description of why the line is not a valid
+ * record. Does not check that the record follows the previous one.
+ */
 export function readRecord(line: Uint8Array): AuditRecord | string {
   const read = parse(line);
   if (read === undefined) return 'is no record: not JSON of such a shape';
@@ -423,19 +489,23 @@ export function readRecord(line: Uint8Array): AuditRecord | string {
   return hashOf(text, data.previous) === data.hash ? data : 'has another hash than it says: it was changed';
 }
 
-/** The text of a line, its JSON, and what zod says of it. `undefined` when it is not even JSON. */
+/**
+ * Returns the text of a line, its JSON value, and the result of validating it. Returns undefined if the line
+ * is not JSON.
+ */
 function parse(line: Uint8Array) {
   try {
     const text = decoder.decode(line);
     const json: unknown = JSON.parse(text);
     return { text, json, parsed: compiled(recordSchema).safeParse(json) };
   } catch {
-    // zod itself throws at a length that cannot be compared, such as {"length":{"toString":1}} for a list.
+    // This also catches zod, which throws if a list is replaced by an object whose length cannot be compared,
+    // such as {"length":{"toString":1}}.
     return undefined;
   }
 }
 
-/** Whether a line is an unchanged record that begins a later format. */
+/** Whether a line is a record with a correct hash that starts a newer format. */
 function isNewer(text: string, json: unknown): boolean {
   const { event, format, previous, hash } = (json ?? {}) as Readonly<Record<string, unknown>>;
   return (

@@ -1,23 +1,27 @@
 /**
- * Computes the id of each request in a log again (request-id.ts). People have signed that id, so nobody can change initiator, key,
- * messages or note beside their approvals. Requests of the formats 1 to 3 lack the fields for this check.
+ * Recomputes the id of each request in a log (see request-id.ts). Approvers sign the id, so this check
+ * reveals any change to the initiator, key, messages or note that are recorded with their approvals. Requests
+ * in formats 1 to 3 lack the fields for this check.
  */
 import type { AuditEventOf, AuditRecord } from './record.js';
 import { hashOfContent, madeOf, requestId } from './request-id.js';
 
-/** The first format whose records have all that an id is computed from. */
+/** The first format whose records have all the fields from which an id is computed. */
 export const FORMAT_WITH_IDS = 4;
 
 type Asked = AuditEventOf<'requested' | 'carried' | 'rejection'>;
 
-/** Events that tell of an approval or a signature. */
+/** The events that show that a request was signed or has succeeded. */
 const ADVANCING: ReadonlySet<AuditRecord['event']> = new Set(['signing', 'done', 'signed']);
 
-/** What one log has told so far. Its files must come in order. */
+/** Checks the request ids in the log of one party. The files of the log must be passed in order. */
 export class RecordedIds {
   #hasIds = false;
 
-  /** What is wrong with the record, in words. `request` is the open request that the record is about. */
+  /**
+   * Returns a description of what is wrong with the record, if anything. `request` is the open request that
+   * the record refers to.
+   */
   faultOf(record: AuditRecord, request: Asked | undefined): string | undefined {
     switch (record.event) {
       case 'opened':
@@ -30,7 +34,8 @@ export class RecordedIds {
       case 'rejection':
         return faultOfId(record, this.#hasIds);
       case 'carried':
-        // The first start after an upgrade may carry a request of an earlier format. That request can only fail.
+        // No nonce is required, because the first start after an upgrade may carry over a request in an
+        // earlier format. Such a request can only fail.
         return faultOfId(record, false);
       case 'facts':
         return (record.note && hashOfContent(record.note)) === request?.noteHash
@@ -72,7 +77,10 @@ const idOfPolicyChange = ({
 }): string =>
   requestId({ ...asked, operation: 'approvals', items: [`approvals ${hashOfContent(text)} ${text.length}`] });
 
-/** Otherwise the approvals of a payment could stand beside any file. */
+/**
+ * Checks that the id of a policy change matches the recorded text. Without this check, the approvals of a
+ * payment could be presented as approvals of any policy file.
+ */
 function faultOfChange(change: AuditEventOf<'approval-policy'>): string | undefined {
   const { request, from = '', nonce } = change;
   return nonce === undefined || idOfPolicyChange({ ...change, from, nonce }) === request

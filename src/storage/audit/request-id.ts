@@ -1,30 +1,43 @@
 /**
- * The id of a request (docs/security/protocol.md §12). The audit log records everything that the id is computed from, and no message.
- * So whoever reads the log can tie each approval of a person to the hashes of the messages.
+ * Computes the id of a request (docs/security/protocol.md §12). The audit log records every input of the id,
+ * but not the messages themselves. Anyone who reads the log can therefore link each approval to the hashes of
+ * the approved messages.
  */
 import { createHash } from 'node:crypto';
 import { toHex } from '../../core/bytes.js';
 import type { PartyName } from '../../core/errors.js';
 import { hash } from '../../core/transcript.js';
 
-/** What a request is, with a hash in the place of each message, note and policy text. Hashes and the nonce are hex. */
+/**
+ * The fields that identify a request. Messages, notes and policy texts are represented by their hashes.
+ * Hashes and the nonce are in hex.
+ */
 export interface Identity {
   readonly from: PartyName;
   readonly operation: string;
   readonly nonce: string;
   readonly client?: string | undefined;
   readonly key?: string | undefined;
-  /** Set when any quorum may sign: one party, or `all`. Then `quorum` and `receivers` are a proposal, outside the id. */
+  /**
+   * Set if any quorum may sign. Names the party that receives the signatures, or is `all`. `quorum` and
+   * `receivers` are then only a proposal, which the id does not cover.
+   */
   readonly receiver?: string | undefined;
   readonly quorum?: readonly PartyName[] | undefined;
   readonly receivers?: readonly PartyName[] | undefined;
   readonly items?: readonly string[] | undefined;
   readonly noteHash?: string | undefined;
-  /** The hash of the operation's further fields. Some of these hold a chain code, which no log may have. */
+  /**
+   * The hash of the operation's other fields. Only the hash is used, because some of these fields hold a
+   * chain code, which must not appear in a log.
+   */
   readonly details?: string | undefined;
 }
 
-/** 32 bytes, hex. To approve the id is to approve this content, asked for by this party. */
+/**
+ * Returns the id: 32 bytes, in hex. An approval of the id is an approval of exactly this content from this
+ * initiator.
+ */
 export function requestId(identity: Identity): string {
   const { from, operation, nonce, client, key, receiver, items = [], noteHash, details } = identity;
   const { quorum = [], receivers = [] } = receiver === undefined ? identity : {};
@@ -36,5 +49,5 @@ export function requestId(identity: Identity): string {
 export const hashOfContent = (content: string | Uint8Array): string =>
   createHash('sha256').update(content).digest('hex');
 
-/** When the request with this nonce was made, as its initiator says: milliseconds since 1970. */
+/** Returns the creation time that the initiator put into a request's nonce, in milliseconds since 1970. */
 export const madeOf = (nonce: string): number => Number.parseInt(nonce.slice(0, 12), 16);

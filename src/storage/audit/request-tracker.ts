@@ -1,12 +1,16 @@
 /**
- * The state of each request, as one file of a log tells it. A request is made once, decided once for each proposal, and ends once. Its signing
- * begins at most once, with a presignature that no other request has used. The same rules hold for writing and verifying.
+ * Tracks the state of each request through one file of an audit log, and checks the order of its records. A
+ * request is made once, is decided once for each proposal, and ends once. Its signing begins at most once,
+ * with presignatures that no other request has used. The writer and the verifier both apply these rules.
  */
 import type { PartyName } from '../../core/errors.js';
 import { BegunRequests, type FinalEnd } from './begun-requests.js';
 import { type AuditEvent, type AuditEventOf, FORMAT_VERSION } from './record.js';
 
-/** Facts of a request that must be the same wherever they are told, with their names for people. */
+/**
+ * The fields of a request that must be equal in all records that contain them, with their labels for error
+ * messages.
+ */
 const FACTS = {
   from: 'asked for by',
   operation: 'operation',
@@ -27,9 +31,9 @@ const NAMES = Object.keys(FACTS) as Fact[];
 
 export type Facts = Partial<Record<Fact, string>>;
 
-/** What an event tells of its request. */
+/** Returns the fields of {@link FACTS} that an event contains, as strings. */
 export function factsOf(event: AuditEvent): Facts {
-  // The signature in it is that of a person.
+  // Skip these events, because their `signature` is an approver's, not the result of the request.
   if (event.event === 'approval' || event.event === 'rejection') return {};
   const told = event as Partial<Record<Fact, unknown>>;
   const facts: Facts = {};
@@ -37,7 +41,7 @@ export function factsOf(event: AuditEvent): Facts {
   return facts;
 }
 
-/** The first fact that differs, in words. Facts that only one side tells do not differ. */
+/** Describes the first field that differs. A field that only one side has does not count as different. */
 export function difference(told: Facts, before: Facts): string | undefined {
   const name = NAMES.find(
     (each) => told[each] !== undefined && before[each] !== undefined && told[each] !== before[each],
@@ -57,20 +61,20 @@ export interface UnfinishedRequest {
   /** The request, with the latest proposal. */
   readonly request: AuditEventOf<'requested' | 'carried'>;
   readonly isApproved: boolean;
-  /** Who has approved it here. */
+  /** The kind of decider that approved the request at this party. */
   readonly by?: AuditEventOf<'decided'>['by'] | undefined;
-  /** By which rule of the approval policy. */
+  /** The rule of the approval policy that allowed the request. */
   readonly rule?: string | undefined;
   readonly rules?: string[] | undefined;
-  /** What this party has read in it, if facts are recorded. */
+  /** The fields that this party decoded from the messages, if the log records them. */
   readonly read?: AuditEventOf<'facts'> | undefined;
-  /** Whether it outlives the daemons. */
+  /** Whether the request is durable, and so survives restarts of the daemons. */
   readonly lasts: boolean;
-  /** The decisions of people on it. */
+  /** The approvals and rejections by approvers. */
   readonly approvals: readonly AuditEventOf<'approval'>[];
-  /** Whether this party may have sent its partial signature. */
+  /** Whether this party may have released its partial signature. */
   readonly hasBegun: boolean;
-  /** Whether this party has passed the gate, of any operation. */
+  /** Whether this party has passed the gate, for signing or for any other operation. */
   readonly isCommitted: boolean;
 }
 
@@ -88,13 +92,13 @@ interface Open extends UnfinishedRequest {
   readonly approvals: AuditEventOf<'approval'>[];
 }
 
-/** The operation that makes signatures: the only one with rules of its own. */
+/** The operation that creates signatures. It is the only one whose records have additional rules. */
 const SIGN = 'sign';
 
 /** Events that may come in any state of an open request. */
 const AT_ANY_TIME: ReadonlySet<AuditEvent['event']> = new Set(['failed', 'approval', 'lasting', 'facts']);
 
-/** Events of one operation only. */
+/** Maps events that belong to a single operation to that operation. */
 const OPERATIONS: Readonly<Partial<Record<AuditEvent['event'], string>>> = {
   signing: SIGN,
   signed: SIGN,
@@ -105,12 +109,15 @@ const OPERATIONS: Readonly<Partial<Record<AuditEvent['event'], string>>> = {
 
 export class RequestTracker {
   readonly #unfinished = new Map<string, Open>();
-  /** By initiator, so that none can make this party forget requests of others, or refuse them. */
+  /**
+   * Kept separately for each initiator, so that one initiator cannot make this party forget or refuse the
+   * requests of another.
+   */
   readonly #begun = new Map<PartyName, BegunRequests>();
   readonly #presignatures = new Set<string>();
   #approvalPolicy: AuditEventOf<'approval-policy'> | undefined;
   #settings: AuditEventOf<'settings'> | undefined;
-  /** Void set-ups that could not be erased, by identifier. */
+  /** The invalidated pairwise setups that could not be erased, by id. */
   readonly #void = new Map<string, AuditEventOf<'setup-void'>>();
   #isRunning = false;
   #signatures = 0;
@@ -121,12 +128,15 @@ export class RequestTracker {
     return this.#signatures;
   }
 
-  /** How many have ended while another party may have a signature that this log does not know. */
+  /**
+   * The number of signing requests that ended with an unknown outcome: another party may have a signature
+   * that is not in this log.
+   */
   get undecided(): number {
     return this.#undecided;
   }
 
-  /** Requests of `from` that must not begin again. */
+  /** Returns the requests of the initiator `from` that must not start again. */
   begun(from: PartyName): BegunRequests {
     const begun = this.#begun.get(from) ?? new BegunRequests();
     this.#begun.set(from, begun);
@@ -138,22 +148,25 @@ export class RequestTracker {
     return this.#approvalPolicy?.policy;
   }
 
-  /** The request that has brought that policy, if any. */
+  /** The id of the request that introduced the last approval policy, if there was one. */
   get policyRequest(): string | undefined {
     return this.#approvalPolicy?.request;
   }
 
-  /** Whether a failed check has voided this set-up, and it may still be on the disk. */
+  /** Whether this pairwise setup was invalidated by a failed check, and may still be on the disk. */
   isVoid(setup: string): boolean {
     return this.#void.has(setup);
   }
 
-  /** By id, the oldest first. */
+  /** The requests that have not ended, by id, oldest first. */
   get unfinished(): ReadonlyMap<string, UnfinishedRequest> {
     return this.#unfinished;
   }
 
-  /** The records with which the next file of the log begins. A tracker that takes them knows all that is needed of this one. */
+  /**
+   * Returns the records that start the next file of the log. From them alone, a new tracker gets all the
+   * state that it needs from this file.
+   */
   continued(party: PartyName): AuditEvent[] {
     const carried = [...this.#unfinished.values()].flatMap(
       ({
@@ -201,7 +214,10 @@ export class RequestTracker {
     ];
   }
 
-  /** Why this version must not write `event` now. Logs of early versions may have a signing after a rejection. */
+  /**
+   * Returns the reason why `event` must not be written next, if there is one. This is stricter than
+   * {@link faultOf}, which accepts signing after a rejection because logs of early versions may contain that.
+   */
   whyNotWritten(event: AuditEvent): string | undefined {
     const decisions = event.event === 'signing' ? this.#unfinished.get(event.id)?.approvals : undefined;
     return decisions?.some(({ decision }) => decision === 'rejected')
@@ -209,7 +225,7 @@ export class RequestTracker {
       : this.faultOf(event);
   }
 
-  /** Why `event` must not come now, in words. */
+  /** Returns the reason why `event` is invalid as the next record, or undefined if it is valid. */
   faultOf(event: AuditEvent): string | undefined {
     if (['opened', 'repaired', 'continued'].includes(event.event)) return undefined;
     if (!this.#isRunning) return `is ${event.event}, while no daemon runs`;
@@ -237,7 +253,9 @@ export class RequestTracker {
     if (event.event === 'decided') return open.isApproved ? `decides on ${id} a second time` : undefined;
     if ((OPERATIONS[event.event] ?? operation) !== operation)
       return `is ${event.event}, and ${id} asks for ${operation}`;
-    // An initiator whose folder is an old image may learn from a peer that its share has left.
+    // A durable request may have an unknown outcome even without a `signing` record. If the initiator's state
+    // folder was restored from an old image, a peer may report that the initiator already released its
+    // partial signature.
     if (event.event === 'undecided' && (open.lasts || open.isCommitted)) return undefined;
     if (event.event === 'committed' && operation === SIGN) return `is committed, and ${id} asks for ${SIGN}`;
     if (event.event === 'done' && open.isCommitted && operation !== SIGN && event.signatures === undefined)
@@ -258,7 +276,10 @@ export class RequestTracker {
     return again === undefined ? undefined : `uses the presignature ${again} a second time`;
   }
 
-  /** Takes note of `event`, even of a faulty one: what may have been used counts as used. */
+  /**
+   * Updates the state with `event`. This also applies to an invalid event, because a request or presignature
+   * that may have been used must count as used.
+   */
   take(event: AuditEvent): void {
     if (event.event === 'opened' || event.event === 'continued') this.#isRunning = true;
     if (event.event === 'closed') this.#isRunning = false;
@@ -306,14 +327,18 @@ export class RequestTracker {
       open.rules = event.rules;
     } else {
       if (['done', 'signed'].includes(event.event) && open.hasBegun) this.#signatures += 1;
-      // Before format 4 an initiator could ask again after any end.
+      // Requests before format 4, which have no nonce, have no final state: the initiator could always send
+      // them again.
       const end = open.request.nonce === undefined ? undefined : finalEndOf(event);
       if (end !== undefined) this.#neverAgain(open.request, end);
       this.#unfinished.delete(event.id);
     }
   }
 
-  /** A peer could ask again after the rejection of a person, and bring the approvals of others once more. */
+  /**
+   * Makes an approver's rejection final. Otherwise a peer could send the request again, with only the
+   * approvals of the other approvers.
+   */
   #rejected(request: Asked, rejection: AuditEventOf<'approval' | 'rejection'>): void {
     this.#neverAgain(request, 'rejected');
     this.begun(request.from).addRejection(rejection);
@@ -323,7 +348,10 @@ export class RequestTracker {
     this.begun(from).add(id, made, end);
   }
 
-  /** A request that has ended may be made again under the same id, unless it is one of {@link begun}. */
+  /**
+   * Opens a request. A request that has ended may be opened again under the same id, unless {@link begun}
+   * contains it.
+   */
   #open(request: UnfinishedRequest['request']): void {
     if (this.#unfinished.has(request.id) || this.begun(request.from).has(request.id)) return;
     const carried = request.event === 'carried' ? request : undefined;
@@ -351,8 +379,11 @@ const settingsOf = ({
 type Asked = Pick<UnfinishedRequest['request'], 'from' | 'id' | 'made'>;
 
 /**
- * The facts that `event` must repeat. Where any quorum may sign, a proposal may name another one, and so may a signing that
- * people or the asker have approved. An operator or a program approves one quorum only.
+ * Returns the fields that `event` must repeat unchanged.
+ *
+ * If any quorum may sign, a `proposed` record may name another quorum. A `signing` record may do so too, if
+ * the approval policy or the requester approved the request. An approval by an operator, by `"auto"` or by
+ * the approval hook is valid for one quorum only.
  */
 function bindingFacts({ event }: AuditEvent, { request, facts, by }: Open): Facts {
   if (request.receiver === undefined) return facts;
@@ -375,7 +406,10 @@ function takeQuorum({ quorum, receivers }: AuditEventOf<'proposed' | 'signing'>,
   Object.assign(open.facts, { quorum: String(quorum), receivers: String(receivers) });
 }
 
-/** The end that a request's last record tells, if it is final. */
+/**
+ * Returns the final state that the last record of a request implies. Returns undefined if the request may be
+ * sent again.
+ */
 function finalEndOf(event: AuditEvent): FinalEnd | undefined {
   switch (event.event) {
     case 'done':

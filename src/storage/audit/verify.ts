@@ -1,6 +1,6 @@
 /**
- * Verifies audit logs: each file by itself, by its chain and the rules of requests, and those of several files and parties
- * together. Needs no passphrase, and works while the daemons run.
+ * Verifies audit logs. Checks the hash chain and the order of request records in each file, and then compares
+ * files and parties with each other. Needs no passphrase, and works while the daemons are running.
  */
 
 import type { PartyName } from '../../core/errors.js';
@@ -14,73 +14,88 @@ import { RequestTracker } from './request-tracker.js';
 
 export type { Fault, Missing } from './agreement.js';
 
-/** How many requests this party has signed on the word of one decider, or by one rule of the approval policy. */
+/**
+ * The number of requests that this party signed after approval by one kind of decider, or by one rule of the
+ * approval policy.
+ */
 export interface Approved {
-  /** Not known for a request that a file of format 2 or 3 has taken over. */
+  /** The decider. Unknown for a request that was carried over into a file of format 2 or 3. */
   readonly by?: AuditEventOf<'decided'>['by'] | undefined;
   readonly rule?: string | undefined;
-  /** All rules, where several have allowed each request together. */
+  /** All rules, if several rules together allowed each request. */
   readonly rules?: readonly string[] | undefined;
   readonly count: number;
 }
 
-/** What one file holds. */
+/** The summary of one file. */
 export interface LogReport {
   readonly file: string;
-  /** Whose log it is. Unknown when the first line is no record. */
+  /** The party that the log belongs to. Unknown if the first line is not a record. */
   readonly party?: string | undefined;
   readonly records: number;
   readonly requests: number;
   readonly signatures: number;
-  /** Requests that ended while another party may have a signature that this log does not know. */
+  /**
+   * The number of requests with an unknown outcome: another party may have a signature that is not in this
+   * log.
+   */
   readonly undecided: number;
-  // The next three tell what stands on the word of the log alone.
+  // The next three fields report claims that only the log itself supports, and that cannot be verified.
   readonly approved: readonly Approved[];
-  /** Hashes of the approval policies that came into force without approvals that prove it. */
+  /** The hashes of the approval policies that took effect without approvals that prove the change. */
   readonly installed: readonly string[];
-  /** Requests of the formats 1 to 3, whose ids cannot be computed again. */
+  /** The number of requests in formats 1 to 3, whose ids cannot be recomputed. */
   readonly olderRequests: number;
-  /** The last record. `undefined` when it cannot be read, or there is none. */
+  /** The last record. Undefined if it cannot be read, or if the file is empty. */
   readonly head?: Head | undefined;
-  /** Bytes of a last line without end: it is being written, or its writer was killed. */
+  /** The length of an incomplete last line, which is still being written or whose writer was killed. */
   readonly unfinishedBytes: number;
 }
 
 export interface Verdict {
   readonly logs: readonly LogReport[];
-  /** What was changed, or contradicts itself. At most {@link MAX_FAULTS} of one file. */
+  /** The modifications and contradictions that were found, at most {@link MAX_FAULTS} for each file. */
   readonly faults: readonly Fault[];
   readonly missing: readonly Missing[];
-  /** Missing when there are none. They are no faults: operators may install different policies. */
+  /**
+   * The differences between the parties' approval policies, if there are any. They are not errors, because
+   * operators may install different policies.
+   */
   readonly policyDifferences?: readonly PolicyDifference[] | undefined;
-  /** Where there are several files. */
+  /** Set only if several files were verified. */
   readonly signatures?: SignatureCounts | undefined;
 }
 
-/** Checks what the log of one party says of people. Its files come in order. */
+/** Checks the records about approvers in the log of one party. Receives the files of that log in order. */
 export interface PeopleChecker {
-  /** What is wrong with the record, in words. */
+  /** Returns a description of what is wrong with the record, if anything. */
   faultOf(record: AuditRecord): string | undefined;
 }
 
 export interface VerifyOptions {
-  /** Makes the checker for another log. Default: approvals of people are not checked again. */
+  /** Creates a checker for each party's log. If omitted, the approvals of approvers are not verified. */
   readonly peopleChecker?: (() => PeopleChecker) | undefined;
-  /** Hashes of heads that were noted earlier, hex. */
+  /** The hashes (hex) of heads that were saved earlier. The logs must contain each of them. */
   readonly heads?: readonly string[] | undefined;
-  /** By party, until when its records are known to be lost, ISO 8601. They are not missing. */
+  /**
+   * For each party, the time (ISO 8601) up to which its records are known to be lost. These records are not
+   * reported as missing.
+   */
   readonly lost?: ReadonlyMap<PartyName, string> | undefined;
   readonly signal?: AbortSignal | undefined;
-  /** Gets each record as it is read. It may be trusted only if the verdict has no faults. */
+  /** Called with each record as it is read. Trust the records only if the result has no errors. */
   readonly visit?: (record: AuditRecord, party: PartyName, file: string) => void;
   /** Logs below this size are compared in memory as a whole. */
   readonly smallBytes?: number;
 }
 
-/** With so many faults a file is no log, and is not read further. */
+/** After this many errors, a file is assumed not to be a log, and is not read any further. */
 export const MAX_FAULTS = 1000;
 
-/** Verifies the files at `paths`, those of each party from old to new. Throws `FILE` for one that cannot be read. */
+/**
+ * Verifies the files at `paths`, which must list each party's files from oldest to newest. Throws `FILE` if a
+ * file cannot be read.
+ */
 export async function verifyLogs(
   paths: readonly string[],
   { heads = [], lost = new Map(), signal, peopleChecker, smallBytes, visit }: VerifyOptions = {},
@@ -132,7 +147,7 @@ export async function verifyLogs(
   };
 }
 
-/** A request as a file takes it over, and where. */
+/** The state in which a file carries a request over from the previous file, and the line of that record. */
 interface Carried
   extends Pick<AuditEventOf<'carried'>, 'id' | 'approved' | 'signing' | 'by' | 'rule' | 'rules'> {
   readonly line: number;
@@ -141,13 +156,16 @@ interface Carried
 const goesBack = (before: number, format: number): boolean => before >= FORMAT_WITH_IDS && format < before;
 const GOES_BACK = 'goes back to an earlier format, which no daemon does';
 
-/** Reads one of the files. */
+/** Verifies one file, and collects its report. */
 class FileReader {
   readonly faults: Fault[] = [];
   readonly chain = new Chain();
-  /** The last record of the file before, if there is one. */
+  /** The last record of the previous file, if this file continues one. */
   before: (Missing & Head) | undefined;
-  /** The requests that are open at the end, while a file may still take them over. */
+  /**
+   * The requests that are open at the end of this file. Kept only while a later file may still carry them
+   * over.
+   */
   leftOpen: RequestTracker['unfinished'] | undefined;
   #requests = new RequestTracker();
   #atEnd!: Pick<RequestTracker, 'signatures' | 'undecided' | 'approvalPolicy'>;
@@ -157,27 +175,30 @@ class FileReader {
   #unfinishedBytes = 0;
   readonly #approved = new Map<string, Approved>();
   readonly #installed: string[] = [];
-  /** The format of the first record, and that of the latest. */
+  /** The format of the first record. `#format` is that of the latest record. */
   #firstFormat: number | undefined;
   #format = 1;
-  /** Whether an approval policy is in force whose people can prove a change. */
+  /** Whether an approval policy is in force, so that its approvers' signatures can prove a change. */
   #hasPolicy = false;
   /** Whether the approval mode may leave a policy change to the operator. */
   #mayOperatorDecide = false;
-  /** What the file claims to take over from the one before. */
+  /**
+   * The approval policy that this file claims to carry over from the previous file. `#carried` has the
+   * requests.
+   */
   #carriedPolicy: string | undefined;
   readonly #carried: Carried[] = [];
 
   constructor(
     private readonly file: string,
-    /** Heads that no log has contained so far. */
+    /** The expected heads that have not been found in any log so far. */
     private readonly unseen: Set<string>,
     private readonly agreement: Agreement | undefined,
     private readonly policies: PolicyHistory,
     private readonly checkerOf: (party: PartyName) => PeopleChecker | undefined,
   ) {}
 
-  /** Returns whether to go on. */
+  /** Processes one line. Returns false if reading should stop. */
   read({ number, record, fault, unfinishedBytes = 0 }: LogLine): boolean {
     this.#unfinishedBytes = unfinishedBytes;
     this.#add(number, fault);
@@ -204,7 +225,8 @@ class FileReader {
     const fault = this.#requests.faultOf(record);
     if (isInPlace && fault === undefined) this.#note(line, record);
     this.#requests.take(record);
-    // A record in the wrong place is one fault. Its consequences are not reported as well.
+    // A record that breaks the chain has already been reported as one error. Do not report its consequences
+    // as well.
     if (isInPlace) this.#add(line, fault);
     const { party } = this.chain;
     if (party === undefined || fault !== undefined) return;
@@ -213,7 +235,10 @@ class FileReader {
     this.#add(line, this.agreement?.take(record, party, { file: this.file, line }));
   }
 
-  /** Notes what the report or {@link follows} needs of a record that the requests have not taken yet. */
+  /**
+   * Collects the data that the report and {@link follows} need from a record. Must be called before the
+   * request tracker receives that record.
+   */
   #note(line: number, record: AuditRecord): void {
     if (record.event === 'opened' || record.event === 'settings')
       this.#mayOperatorDecide = (record.approval ?? 'policy') !== 'policy';
@@ -257,7 +282,7 @@ class FileReader {
     }
   }
 
-  /** Keeps of the requests only what the report and the next file need. */
+  /** Frees the request tracker, and keeps only the data that the report and the next file need. */
   finish(): void {
     const { signatures, undecided, approvalPolicy, unfinished } = this.#requests;
     this.#atEnd = { signatures, undecided, approvalPolicy };
@@ -265,7 +290,10 @@ class FileReader {
     this.#requests = new RequestTracker();
   }
 
-  /** Checks what this file has taken over from `earlier`, which ends where this one begins. False if that file is missing. */
+  /**
+   * Checks the state that this file carried over against `earlier`, the file that it continues. Returns false
+   * if that file is missing.
+   */
   follows(earlier: FileReader | undefined): boolean {
     if (this.before !== undefined && earlier === undefined) return false;
     if (earlier && goesBack(earlier.#format, this.#firstFormat ?? earlier.#format)) this.#add(1, GOES_BACK);
@@ -278,7 +306,8 @@ class FileReader {
       const isSame = open?.isApproved === approved && open.hasBegun === signing;
       const isSameDecider =
         JSON.stringify([by, rule, rules]) === JSON.stringify([open?.by, open?.rule, open?.rules]);
-      // Formats 2 and 3 do not carry who has decided.
+      // Compare the decider only for requests with a nonce, because formats 2 and 3 do not carry the decider
+      // over.
       if (!isSame || (open.request.nonce !== undefined && !isSameDecider))
         this.#add(line, `takes over ${id} in a state in which no earlier file has left it`);
     }

@@ -1,6 +1,7 @@
 /**
- * Files that only grow. They are read line by line, however long they are. One sync makes all durable that was appended
- * before. After a failure nothing more is appended until the file is opened again and its end is checked.
+ * Append-only files. They are read line by line, so they can be of any size. One sync makes everything
+ * durable that was appended before it. After a failure, nothing more can be appended until the file is opened
+ * again and its end is checked.
  */
 
 import * as fs from 'node:fs';
@@ -21,11 +22,14 @@ import {
 import { checkClosed } from './private.js';
 
 export interface Line {
-  /** From 1. */
+  /** The line number, starting at 1. */
   readonly number: number;
-  /** Without the newline. Valid until the next line is read. `undefined` when the line is too long. */
+  /**
+   * The content without the newline, or undefined if the line is too long. Valid only until the next line is
+   * read.
+   */
   readonly bytes: Uint8Array | undefined;
-  /** Offset of its end in the file. */
+  /** The offset of the line's end in the file. */
   readonly end: number;
   /** Whether the line ends with a newline. Only the last line can lack one. */
   readonly isWhole: boolean;
@@ -34,19 +38,24 @@ export interface Line {
 const CHUNK_BYTES = 256 * 1024;
 const NEWLINE = 10;
 
-/** Fills the start of `target`, which has at least {@link CHUNK_BYTES}. Returns with how many bytes; 0 at the end. */
+/**
+ * Reads into the start of `target`, which must hold at least {@link CHUNK_BYTES}. Returns the number of bytes
+ * read, or 0 at the end of the file.
+ */
 type Source = (target: Uint8Array) => number;
 
-/** The bytes of an open file, from its present position on. */
+/** Reads the raw bytes of an open file, from its current position. */
 const bytesOf =
   (handle: number): Source =>
   (target) =>
     fs.readSync(handle, target, 0, target.length, null);
 
-/** The file's text in UTF-8 with LF, however the file was saved. */
+/**
+ * Reads the file's text as UTF-8 with LF line endings, whatever encoding and line endings it was saved with.
+ */
 function textOf(handle: number): Source {
   const clean = savedPieces();
-  // UTF-8 takes up to three bytes for two of UTF-16.
+  // Read only half a chunk, because two bytes of UTF-16 can become three bytes of UTF-8.
   const piece = Buffer.alloc(CHUNK_BYTES / 2);
   return (target) => {
     for (;;) {
@@ -93,7 +102,10 @@ function* linesOf(source: Source, maxBytes: number): Generator<Line> {
   }
 }
 
-/** The lines of the file at `path`, which may be a copy with another encoding or other line ends. Throws `FILE` when it cannot be read. */
+/**
+ * Yields the lines of the file at `path`, which may be a copy with another encoding or other line endings.
+ * Throws `FILE` if it cannot be read.
+ */
 export function* readLines(path: string, maxBytes: number): Generator<Line> {
   const handle = withFile(path, READ_HINT, () => fs.openSync(path, 'r'));
   try {
@@ -109,12 +121,13 @@ const syncData = promisify(fs.fdatasync);
 
 const HINT = 'free up disk space, check that this user may write there, and start again';
 
-/** Where the next file is written before it takes the place of the one at `path`. */
+/** Returns the temporary path of the file that will replace the one at `path`. */
 const nextOf = (path: string): string => `${path}.next`;
 
 /**
- * Ends what {@link AppendedFile.replace} had begun when its process died. Nothing was appended to the next file yet, so it
- * can go as long as the old one is in its place.
+ * Cleans up after a process that died during {@link AppendedFile.replace}. Nothing has been appended to the
+ * new file yet, so it can be removed if the old file is still in place. Otherwise the new file is moved into
+ * place.
  */
 function settleReplacement(path: string): void {
   const next = nextOf(path);
@@ -123,12 +136,15 @@ function settleReplacement(path: string): void {
   else fs.renameSync(next, path);
 }
 
-/** A plain file of this user, closed to all others. */
+/**
+ * An open append-only file. It must be a regular file that belongs to this user and that no other user can
+ * access.
+ */
 export class AppendedFile implements Disposable {
   #handle: number | undefined;
-  /** What was appended since the last change of the file: one write serves all of it. */
+  /** The data that was appended but not yet written. A single write stores all of it. */
   #waiting: Uint8Array[] = [];
-  /** The length of the file, and of what waits to be written. */
+  /** The length of the file, including the data that is not yet written. */
   #length: number;
   #failed = false;
   /** Called before each write. If it throws, the write has failed. */
@@ -145,12 +161,12 @@ export class AppendedFile implements Disposable {
     this.#length = length;
   }
 
-  /** Opens the file at `path`, and makes it if there is none. Throws `FILE`. */
+  /** Opens the file at `path`, and creates it if it does not exist. Throws `FILE` on failure. */
   static open(path: string): AppendedFile {
     const { O_RDWR, O_APPEND, O_CREAT, O_NOFOLLOW, O_NONBLOCK } = fs.constants;
     return withFile(path, HINT, () => {
       settleReplacement(path);
-      // Follows no symbolic link, and does not wait for the other end of a pipe.
+      // These flags refuse a symbolic link, and avoid blocking if the path is a named pipe.
       const handle = fs.openSync(path, O_RDWR | O_APPEND | O_CREAT | O_NOFOLLOW | O_NONBLOCK, SECRET);
       try {
         const stats = fs.fstatSync(handle);
@@ -159,7 +175,8 @@ export class AppendedFile implements Disposable {
             hint: 'move the file away',
           });
         checkClosed(path, stats);
-        // Even if the file was there: its maker may have been killed before it synced the folder.
+        // Sync the folder even if the file already existed, because the process that created it may have been
+        // killed before it synced the folder.
         syncFolder(dirname(path));
         return new AppendedFile(path, handle, stats.size);
       } catch (error) {
@@ -173,7 +190,7 @@ export class AppendedFile implements Disposable {
     return this.#length;
   }
 
-  /** All lines. Call it once, before anything is appended. */
+  /** Yields all lines. Call it only once, before anything is appended. */
   *lines(maxBytes: number): Generator<Line> {
     try {
       yield* linesOf(bytesOf(this.#open()), maxBytes);
@@ -182,29 +199,34 @@ export class AppendedFile implements Disposable {
     }
   }
 
-  /** Appends `bytes`, which are in the file and durable after the next {@link sync}. */
+  /** Queues `bytes` for appending. The next {@link sync} writes them and makes them durable. */
   append(bytes: Uint8Array): void {
     this.#checkUsable();
     this.#waiting.push(bytes);
     this.#length += bytes.length;
   }
 
-  /** Writes what was appended, durably. Throws `FILE` when it fails, and then always: half of it may be in the file. */
+  /**
+   * Writes the appended data and syncs it. Throws `FILE` on failure. All later calls then throw too, because
+   * part of the data may be in the file.
+   */
   sync(): void {
     this.#checkUsable();
     if (this.#waiting.length > 0 || this.#syncing !== undefined) this.#change(fs.fdatasyncSync);
   }
 
   /**
-   * Syncs what was appended so far while this process goes on. Writes nothing until `first` has resolved. Call it again only
-   * when it has settled. Rejects as {@link sync} throws.
+   * Like {@link sync}, but does not block the process, and rejects instead of throwing. Covers the data
+   * appended so far, and writes nothing until `first` has resolved. Do not call it again until the returned
+   * promise has settled.
    */
   async syncInBackground(first?: Promise<void>): Promise<void> {
     const waiting = this.#waiting;
     const count = waiting.length;
     if (first !== undefined) await first;
     const handle = this.#checkUsable();
-    // Another change has written and synced everything in the meantime.
+    // Stop if there is nothing to write, or if another call wrote and synced everything while this one
+    // waited.
     if (count === 0 || waiting !== this.#waiting) return;
     this.#change(() => {}, count);
     this.#syncing = syncData(handle);
@@ -218,7 +240,7 @@ export class AppendedFile implements Disposable {
     }
   }
 
-  /** Keeps the first `length` bytes, durably. Throws like {@link sync}. */
+  /** Truncates the file to `length` bytes, and syncs it. Throws like {@link sync}. */
   cut(length: number): void {
     this.#change((handle) => {
       fs.ftruncateSync(handle, length);
@@ -228,8 +250,9 @@ export class AppendedFile implements Disposable {
   }
 
   /**
-   * Gives the file the name `kept`, which must be free, and goes on in a new one with those `contents`. Whenever the process
-   * dies, the next {@link open} finds the old file or the whole new one. Throws like {@link sync}.
+   * Renames the file to `kept`, which must not exist, and continues in a new file that starts with
+   * `contents`. If the process dies at any point, the next {@link open} finds either the old file or the
+   * complete new one. Throws like {@link sync}.
    */
   replace(kept: string, contents: Uint8Array): void {
     this.#change((handle) => {
@@ -238,7 +261,7 @@ export class AppendedFile implements Disposable {
       if (exists(kept)) throw new MpcError('FILE', `${displayPath(kept)} exists already`, { hint: HINT });
       putInPlace(next, contents, SECRET);
       fs.renameSync(this.path, kept);
-      // The old name must be gone before the new file can take it, also after a power failure.
+      // Sync between the two renames, so that they stay in this order even after a power failure.
       syncFolder(dirname(this.path));
       fs.renameSync(next, this.path);
       this[Symbol.dispose]();
@@ -248,7 +271,10 @@ export class AppendedFile implements Disposable {
     });
   }
 
-  /** Writes what waits, or its first `count` pieces, and makes a change. */
+  /**
+   * Writes the queued data, or only its first `count` pieces, and then calls `change`. Any error marks the
+   * file as failed.
+   */
   #change(change: (handle: number) => void, count = this.#waiting.length): void {
     const handle = this.#checkUsable();
     this.#failed = true;
@@ -268,13 +294,16 @@ export class AppendedFile implements Disposable {
     this.#failed = false;
   }
 
-  /** The open file. Throws when it is closed, or has failed. */
+  /** Returns the file descriptor. Throws if the file is closed, or if an earlier write failed. */
   #checkUsable(): number {
     if (this.#failed) throw this.#refusal('could not be written before');
     return this.#open();
   }
 
-  /** What is appended to a file that has lost its name is lost, and the lines of two writers would be mixed. */
+  /**
+   * Throws if another process has removed, replaced or changed the file. Data appended to a removed file
+   * would be lost, and the lines of two writers would be mixed.
+   */
   #checkUntouched(handle: number, length: number): void {
     const { ino, dev, size } = fs.fstatSync(handle);
     const named = fs.lstatSync(this.path, { throwIfNoEntry: false });

@@ -1,14 +1,17 @@
-/** Large files of lines, read in blocks from either end while another process may append to them. Nothing here syncs. */
+/**
+ * Reads large text files in blocks, from either end, while another process may be appending to them. No
+ * function in this file syncs.
+ */
 import * as fs from 'node:fs';
 import { MpcError } from '../../core/errors.js';
 import { displayPath, READ_HINT, SECRET, withFile } from './files.js';
 
 const BLOCK_BYTES = 256 * 1024;
-/** A longer line comes in pieces. */
+/** The maximum size of a block. A longer line is split across several blocks. */
 export const MAX_BLOCK_BYTES = 4 * 1024 * 1024;
 const [LF, CR] = [10, 13];
 
-/** Opens a plain file. Does not wait for the other end of a pipe. */
+/** Opens a regular file, and throws `FILE` for anything else. Does not block if the path is a named pipe. */
 function openPlain(path: string, flags: number): { readonly handle: number; readonly size: number } {
   const handle = fs.openSync(path, flags | fs.constants.O_NONBLOCK, SECRET);
   const stats = fs.fstatSync(handle);
@@ -17,20 +20,23 @@ function openPlain(path: string, flags: number): { readonly handle: number; read
   throw new MpcError('FILE', `${displayPath(path)} is not a plain file`, { hint: 'move the file away' });
 }
 
-/** The bytes that a file had when it was opened. A block is valid until the next one is read. */
+/**
+ * Reads a file up to the size that it had when it was opened. A returned block is valid only until the next
+ * read.
+ */
 export class BlockFile implements Disposable {
   readonly size: number;
   readonly #handle: number;
   #buffer = Buffer.alloc(0);
 
-  /** Throws `FILE`, as all methods do. */
+  /** Opens the file. The constructor and all methods throw `FILE` on failure. */
   constructor(readonly path: string) {
     const { handle, size } = withFile(path, READ_HINT, () => openPlain(path, fs.constants.O_RDONLY));
     this.#handle = handle;
     this.size = size;
   }
 
-  /** At most `length` bytes from the offset `start` on. */
+  /** Reads at most `length` bytes, starting at offset `start`. */
   read(start: number, length: number): Buffer {
     const wanted = Math.max(0, Math.min(length, this.size - start));
     if (this.#buffer.length < wanted) this.#buffer = Buffer.allocUnsafe(wanted);
@@ -40,7 +46,7 @@ export class BlockFile implements Disposable {
     return this.#buffer.subarray(0, read);
   }
 
-  /** Blocks of whole lines from the offset `start` on. A last line without LF is left out. */
+  /** Yields blocks of complete lines, starting at offset `start`. Omits a last line that has no LF. */
   *forwards(start: number): Generator<Buffer> {
     for (let [at, length] = [start, BLOCK_BYTES]; at < this.size; ) {
       const block = this.read(at, length);
@@ -53,8 +59,9 @@ export class BlockFile implements Disposable {
   }
 
   /**
-   * Blocks of whole lines, the last block first. Lines end with LF, however they were saved. Zero bytes are left out: a power
-   * failure leaves such bytes, and without them ASCII in UTF-16 is ASCII again.
+   * Yields blocks of complete lines, starting with the last block. Converts each CR to LF. Also removes zero
+   * bytes, for two reasons: a power failure can leave them in a file, and ASCII text that was saved as UTF-16
+   * becomes plain ASCII without them.
    */
   *backwards(): Generator<Buffer> {
     for (let [end, length] = [this.size, BLOCK_BYTES]; end > 0; ) {
@@ -83,13 +90,13 @@ function withoutZeros(block: Buffer): Buffer {
   return block.subarray(0, length);
 }
 
-/** The length of the file at `path`; 0 when there is none. Throws `FILE`. */
+/** Returns the size of the file at `path`, or 0 if it does not exist. Throws `FILE` on failure. */
 export const sizeOf = (path: string): number =>
   withFile(path, READ_HINT, () => fs.statSync(path, { throwIfNoEntry: false })?.size ?? 0);
 
 /**
- * Appends `lines` to the file at `path`, which is made if there is none. A last line without its end gets one first. Returns the
- * new length of the file. Throws `FILE`.
+ * Appends `lines` to the file at `path`, and creates the file if necessary. If the file does not end with a
+ * newline, adds one first. Returns the new size of the file. Throws `FILE` on failure.
  */
 export const appendLines = (path: string, lines: string): number =>
   withFile(path, 'free up disk space, and check that this user may write there', () => {

@@ -3,7 +3,10 @@ import type { z } from 'zod';
 import { compiled } from '../../core/codec.js';
 import { invariant, MpcError } from '../../core/errors.js';
 
-/** The bytes of the file `name`. Throws `BUG` when `value` does not fit the reader's schema, and `FILE` when it is too large. */
+/**
+ * Serializes `value` for the file `name`. Throws `BUG` if `value` does not match the schema with which the
+ * file is read, and `FILE` if the result is too large.
+ */
 export function checkedJson<T>(name: string, schema: z.ZodType<T>, maxBytes: number, value: T): Uint8Array {
   invariant(compiled(schema).safeParse(value).success, `the new content of ${name} is invalid`);
   const bytes = new TextEncoder().encode(`${JSON.stringify(value)}\n`);

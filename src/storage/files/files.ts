@@ -1,6 +1,11 @@
 /**
- * Reads and writes files that users name. A file is written under a temporary name, synced, and then renamed, so that a
- * crash or a full disk never leaves half a file. Other users can never read a secret file.
+ * This folder holds the file system helpers that the stores and commands share. This file reads and writes
+ * whole files. private.ts checks owners and permissions, append.ts handles append-only files, and blocks.ts
+ * reads large files. folder.ts and growing-folder.ts are the folder interfaces of the key store and of the
+ * journal.
+ *
+ * A file is written under a temporary name, synced, and then renamed, so that a crash or a full disk never
+ * leaves half a file. Other users can never read a secret file.
  */
 
 import { randomUUID } from 'node:crypto';
@@ -13,11 +18,11 @@ import { TOO_LARGE_HINT } from '../../core/large-files.js';
 import { savedPem } from '../../core/saved-pem.js';
 import { savedText } from '../../core/saved-text.js';
 
-/** Modes of secret files and of public ones. */
+/** The file modes for secret files and for public files. */
 export const SECRET = 0o600;
 export const PUBLIC = 0o644;
 
-/** `path` as the user reads it: relative when it is below the working directory. */
+/** Formats `path` for messages. The result is relative if the path is inside the working directory. */
 export function displayPath(path: string): string {
   const shown = relative(process.cwd(), path);
   return shown === '' || shown.startsWith('..') || isAbsolute(shown) ? path : shown;
@@ -38,14 +43,17 @@ const REASONS: Readonly<Record<string, string>> = {
 
 const NO_DESCRIPTORS = ['EMFILE', 'ENFILE'];
 
-/** Whether the system has failed, as with EIO or EMFILE. Such an error says nothing about the file, and the next try may succeed. */
+/**
+ * Whether the error is a failure of the system, such as EIO or EMFILE. Such an error says nothing about the
+ * file, and a retry may succeed.
+ */
 export function isTransient(error: unknown): boolean {
   if (error instanceof MpcError) return isTransient(error.cause);
   const code = codeOf(error);
   return /^E[A-Z]+$/.test(code) && code !== 'ENAMETOOLONG' && !Object.hasOwn(REASONS, code);
 }
 
-/** An error of node:fs about `path`, in words. */
+/** Converts an error of node:fs about `path` into an `MpcError` with a readable message. */
 export function fileError(path: string, cause: unknown, code: ErrorCode, hint: string): MpcError {
   const system = codeOf(cause);
   const reason = Object.hasOwn(REASONS, system) ? REASONS[system] : `cannot be used (${system || cause})`;
@@ -55,7 +63,10 @@ export function fileError(path: string, cause: unknown, code: ErrorCode, hint: s
   return new MpcError(code, `${displayPath(path)} ${reason}`, { hint: remedy, cause });
 }
 
-/** Returns what `action` returns. Throws `FILE` about `path` when it fails. */
+/**
+ * Runs `action` and returns its result. Converts a system error into an error about `path`, by default with
+ * the code `FILE`.
+ */
 export function withFile<T>(path: string, hint: string, action: () => T, code: ErrorCode = 'FILE'): T {
   try {
     return action();
@@ -66,13 +77,16 @@ export function withFile<T>(path: string, hint: string, action: () => T, code: E
 
 const codeOf = (error: unknown): string => (error as NodeJS.ErrnoException | undefined)?.code ?? '';
 
-/** The error for a file at `path` in a format that only later versions of this program know. */
+/** Returns the error for a file whose format only newer versions of ecdsa-mpc know. */
 export const newerVersion = (path: string, code: ErrorCode = 'FILE'): MpcError =>
   new MpcError(code, `${displayPath(path)} was written by a newer version of ecdsa-mpc`, {
     hint: 'nothing was changed: update ecdsa-mpc on this machine and run it again',
   });
 
-/** The value of the JSON text in the file at `path`, or `undefined` when it is not JSON. Throws `FILE` when a field stands twice. */
+/**
+ * Parses `text`, the content of the file at `path`. Returns undefined if it is not JSON. Throws `FILE` if it
+ * has a duplicate field.
+ */
 export const jsonIn = (text: string, path: string): unknown => jsonOf(text, displayPath(path), 'FILE');
 
 /** Code and hint of the error when a file cannot be read. */
@@ -81,17 +95,17 @@ export interface ReadFailure {
   readonly hint?: string;
 }
 
-/** Most bytes of a file that this program wrote or is configured with. All are far smaller. */
+/** The maximum size of a file that ecdsa-mpc wrote or is configured with. Real files are far smaller. */
 export const MAX_FILE_BYTES = 1024 * 1024;
 
-/** Most bytes of a file that is to be signed. */
+/** The maximum size of a file to sign. */
 export const MAX_MESSAGE_BYTES = 256 * 1024 * 1024;
 
 export const READ_HINT = 'check the name and the permissions of the file';
 
 /**
- * The bytes of a file of at most {@link MAX_FILE_BYTES}. Throws `FILE`, or the given code, when it cannot be read. No other
- * copy of the bytes stays, so the caller can wipe a secret.
+ * Reads a file of at most `maxBytes`. Throws `FILE`, or the given code, if it cannot be read. Leaves no other
+ * copy of the bytes in memory, so that the caller can wipe a secret.
  */
 export const readBytes = (
   path: string,
@@ -99,7 +113,7 @@ export const readBytes = (
   maxBytes = MAX_FILE_BYTES,
 ): Uint8Array => withFile(path, hint, () => readWithin(path, maxBytes), code);
 
-/** The bytes of a message to sign, at most {@link MAX_MESSAGE_BYTES}. Throws `FILE` when it cannot be read. */
+/** Reads a message to sign, of at most {@link MAX_MESSAGE_BYTES}. Throws `FILE` if it cannot be read. */
 export const readMessage = (path: string, maxBytes = MAX_MESSAGE_BYTES): Uint8Array =>
   withFile(path, `${READ_HINT}; a message has at most 256 MiB: ${TOO_LARGE_HINT}`, () =>
     readWithin(path, maxBytes),
@@ -117,8 +131,9 @@ function readWithin(path: string, maxBytes: number): Uint8Array {
 }
 
 /**
- * All that can be read from `handle`, or `undefined` when that is more than `maxBytes`. Wipes its own copies. A plain file
- * is refused by its size. Pipes and devices have none, and are read up to the limit.
+ * Reads everything from `handle`, and wipes the intermediate buffers. Returns undefined if there is more than
+ * `maxBytes`. For a regular file, the size is checked first. Pipes and devices have no size, so they are read
+ * up to the limit.
  */
 export function readBounded(handle: number, maxBytes: number): Uint8Array | undefined {
   const stats = fs.fstatSync(handle);
@@ -138,7 +153,10 @@ export function readBounded(handle: number, maxBytes: number): Uint8Array | unde
   }
 }
 
-/** The text of a file, however it was saved. Throws `FILE`, or the given code, when it cannot be read. */
+/**
+ * Reads a text file, in any supported encoding and with any line endings. Throws `FILE`, or the given code,
+ * if it cannot be read.
+ */
 export function readText(path: string, failure: ReadFailure = {}): string {
   const bytes = readBytes(path, failure);
   const text = savedText(bytes);
@@ -146,13 +164,13 @@ export function readText(path: string, failure: ReadFailure = {}): string {
   return text;
 }
 
-/** Reads a file in PEM, in the form that OpenSSL reads. */
+/** Reads a PEM file, and normalizes it to the form that OpenSSL accepts. */
 export const readPem = (path: string, failure: ReadFailure = {}): string => savedPem(readText(path, failure));
 
 /** The names in a folder. Throws `FILE` when it cannot be read. */
 export const listFolder = (path: string): string[] => withFile(path, READ_HINT, () => fs.readdirSync(path));
 
-/** Whether something is at `path`. Throws `FILE` when the system cannot tell at present. */
+/** Whether anything exists at `path`. Throws `FILE` if a transient error prevents the check. */
 export function exists(path: string): boolean {
   try {
     return fs.statSync(path, { throwIfNoEntry: false }) !== undefined;
@@ -162,7 +180,7 @@ export function exists(path: string): boolean {
   }
 }
 
-/** Makes changes of names in the folder at `path` durable. */
+/** Syncs the folder at `path`, which makes it durable that files were created, renamed or removed in it. */
 export function syncFolder(path: string): void {
   const handle = fs.openSync(path, 'r');
   try {
@@ -172,14 +190,14 @@ export function syncFolder(path: string): void {
   }
 }
 
-/** A name for a file that is to take the place of the one at `path`. */
+/** Returns a unique temporary name for a file that will replace the one at `path`. */
 export const temporaryName = (path: string): string => `.${basename(path)}.${randomUUID()}.tmp`;
 const TEMPORARY = /^\..+\.[0-9a-f-]{36}\.tmp$/;
 
 /** Whether `name` is a temporary name of {@link writeTemporary}. A killed process can leave such files. */
 export const isTemporary = (name: string): boolean => TEMPORARY.test(name);
 
-/** Temporary files that killed processes have left of the file at `path`. */
+/** Returns the temporary files for `path` that killed processes have left behind. */
 export function leftoversOf(path: string): string[] {
   const length = temporaryName(path).length;
   return listFolder(dirname(path))
@@ -206,24 +224,26 @@ export function writeTemporary(path: string, contents: string | Uint8Array, mode
 }
 
 /**
- * Who shall own a new file at `path`: for root, the owner of the file that it replaces, or of the folder. So a command run
- * with sudo leaves no file that the daemon's user cannot read.
+ * If this process runs as root, returns the stats whose owner a new file at `path` must get: those of the
+ * file that it replaces, or else of the folder. A command run with sudo then leaves no file that the daemon's
+ * user cannot read.
  */
 function ownerFor(path: string): fs.Stats | undefined {
   if (process.getuid?.() !== 0) return undefined;
   return fs.lstatSync(path, { throwIfNoEntry: false }) ?? fs.statSync(dirname(path));
 }
 
-/** What link(2) reports on file systems without hard links, such as FAT, and many that are mounted by SMB or FUSE. */
+/** The errors of link(2) on file systems without hard links, such as FAT and many SMB or FUSE mounts. */
 const NO_HARD_LINKS = ['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS'];
 
-/** Gives the file at `from` the name `to` instead. Unlike a plain rename it fails with `EEXIST` when that is taken. */
+/** Renames `from` to `to`. Unlike a plain rename, fails with `EEXIST` if `to` exists. */
 export function renameToFree(from: string, to: string): void {
   try {
     fs.linkSync(from, to);
   } catch (error) {
     if (!NO_HARD_LINKS.includes(codeOf(error))) throw error;
-    // An empty file reserves the name. A crash before the rename leaves it.
+    // Without hard links, reserve the name with an empty file. A crash before the rename leaves that empty
+    // file behind.
     fs.closeSync(fs.openSync(to, 'wx', SECRET));
     fs.renameSync(from, to);
     return;
@@ -234,7 +254,7 @@ export function renameToFree(from: string, to: string): void {
 export const WRITE_HINT = 'free up disk space, and check that this user may write there';
 const NEW_FILE_HINT = 'move the file away or name another file';
 
-/** Writes a temporary file beside `path`, which `place` renames. */
+/** Writes a temporary file next to `path`, calls `place` to rename it, and syncs the folder. */
 function writeAndPlace(
   path: string,
   contents: string | Uint8Array,
@@ -258,9 +278,10 @@ export const writeNewFile = (path: string, contents: string | Uint8Array, mode: 
   );
 
 /**
- * Writes a file, and replaces the one at `path`. That one stays under the name `kept`, if given. At no moment is there
- * neither. Returns `kept` if a file has that name now. Throws `FILE` when it fails or `kept` is taken; then the old file is
- * still in its place.
+ * Atomically writes the file at `path`, replacing any existing file. If `kept` is given, the old file is
+ * preserved under that name. Returns `kept` if a file was preserved.
+ *
+ * Throws `FILE` if writing fails or if `kept` exists. The old file is then still in place.
  */
 export const putInPlace = (
   path: string,
@@ -274,7 +295,7 @@ export const putInPlace = (
     return old;
   });
 
-/** Works as {@link putInPlace} does, with the file at `from`. */
+/** Like {@link putInPlace}, but moves the existing file at `from` into place. */
 export const moveInPlace = (from: string, path: string, kept?: string): string | undefined =>
   withFile(path, WRITE_HINT, () => {
     const owner = ownerFor(path);
@@ -285,7 +306,10 @@ export const moveInPlace = (from: string, path: string, kept?: string): string |
     return old;
   });
 
-/** Gives the file at `path`, if there is one, the second name `kept`: a hard link, or a copy where there are none. */
+/**
+ * If a file exists at `path`, also makes it available as `kept`. Uses a hard link, or a copy if the file
+ * system has no hard links.
+ */
 function keep(path: string, kept: string | undefined): string | undefined {
   if (kept === undefined || !exists(path)) return undefined;
   if (exists(kept))
@@ -306,7 +330,9 @@ export const removeFile = (path: string): void =>
     syncFolder(dirname(path));
   });
 
-/** Renames the file at `path`, if there is one, to `kept`, which must be free. Returns whether there was one. */
+/**
+ * Renames the file at `path` to `kept`, which must not exist. Returns false if there is no file at `path`.
+ */
 export const setAside = (path: string, kept: string): boolean =>
   exists(path) &&
   withFile(kept, `move ${displayPath(path)} away`, () => {
@@ -314,7 +340,7 @@ export const setAside = (path: string, kept: string): boolean =>
     return true;
   });
 
-/** Whether `path`, or the target of a link there, is a plain file that this user can see. */
+/** Whether `path` is a regular file, or a symbolic link to one, that this user can see. */
 export function isPlainFile(path: string): boolean {
   try {
     return fs.statSync(path).isFile();
@@ -336,16 +362,19 @@ export const checkWritable = (folder: string): void =>
     fs.accessSync(folder, fs.constants.W_OK | fs.constants.X_OK),
   );
 
-/** A text that changes when another folder or disk takes the place of `folder`. Throws `FILE`. */
+/** Returns a string that changes when another folder or disk replaces `folder`. Throws `FILE` on failure. */
 export function folderIdentity(folder: string): string {
   const { dev, ino } = withFile(folder, 'check its mount', () => fs.statSync(folder));
   return `${dev}:${ino}`;
 }
 
-/** Resolves when the file system of `folder` answers, whatever it says. A hanging mount blocks only a worker thread. */
+/**
+ * Resolves when the file system of `folder` responds, even with an error. A hanging mount blocks only a
+ * worker thread.
+ */
 export const reachFolder = (folder: string): Promise<unknown> => fs.promises.statfs(folder).catch(() => {});
 
-/** Resolves when the disk of `folder` has answered a sync, whatever it says. */
+/** Resolves when a sync of `folder` has completed or failed. */
 export const probeDisk = (folder: string): Promise<unknown> =>
   new Promise((resolve) =>
     fs.open(folder, 'r', (error, handle) =>
@@ -353,14 +382,18 @@ export const probeDisk = (folder: string): Promise<unknown> =>
     ),
   );
 
-/** Throws `FILE` unless a new file can be written at `path`. For a check before long work. */
+/**
+ * Throws `FILE` unless a new file can be written at `path`. Call it before long work, in order to fail early.
+ */
 export function checkNewFile(path: string): void {
   if (exists(path))
     throw new MpcError('FILE', `${displayPath(path)} exists already`, { hint: NEW_FILE_HINT });
   checkWritable(dirname(path));
 }
 
-/** Creates a folder that only its owner may enter, and its parents, if there is none. */
+/**
+ * Creates a folder and any missing parents, accessible only to the owner. Does nothing if the folder exists.
+ */
 export const makeFolder = (path: string): void =>
   withFile(path, WRITE_HINT, () => {
     const first = fs.mkdirSync(path, { recursive: true, mode: 0o700 });

@@ -1,23 +1,28 @@
-/** A folder of secret files, as the key store uses it: on disk, or in memory for keys that are never stored. */
+/**
+ * The folder in which the key store keeps its secret files. It is on the disk, or in memory for keys that are
+ * never stored.
+ */
 import { join } from 'node:path';
 import { exists, listFolder, putInPlace, removeFile, SECRET, syncFolder, withFile } from './files.js';
 import { eraseFile, readPrivate } from './private.js';
 
-/** Changes are durable when they return. All methods throw `FILE` when they fail. */
+/**
+ * A folder of secret files. A change is durable when the method returns. All methods throw `FILE` on failure.
+ */
 export interface SecretFolder {
-  /** How messages name the folder. */
+  /** The name of the folder in error messages. */
   readonly path: string;
   /** Names of the files. */
   list(): readonly string[];
   has(name: string): boolean;
-  /** The bytes of a file of at most `maxBytes`, or `undefined` when there is none. */
+  /** Reads a file of at most `maxBytes`. Returns undefined if it does not exist. */
   read(name: string, maxBytes: number, hint: string): Uint8Array | undefined;
-  /** Writes a file as a whole, in place of the one of that name. */
+  /** Writes a file atomically, replacing any file of that name. */
   replace(name: string, contents: Uint8Array): void;
   /** Overwrites a file, if there is one, and removes it. */
   erase(name: string): void;
   remove(name: string): void;
-  /** Makes durable what another process has put in place. */
+  /** Syncs the folder, so that files which another process has renamed into place are durable. */
   sync(): void;
 }
 

@@ -1,4 +1,4 @@
-/** A folder of files that grow at their ends and are read in pieces, as the journal uses it. */
+/** The folder in which the journal keeps its files. These files grow by appending, and are read in pieces. */
 import * as fs from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -19,33 +19,42 @@ import {
 export type GrowingFile = Pick<AppendedFile, 'length' | 'append' | 'sync' | 'syncInBackground' | 'cut'> &
   Disposable;
 
-/** A durable file that has no name yet. Disposing it removes the file, unless it has got its name. */
+/**
+ * A file that is written and synced, but still has a temporary name. Disposing of it removes the file, unless
+ * `place` was called.
+ */
 export interface StagedFile extends Disposable {
-  /** Gives the file its name, in place of the file of that name. */
+  /** Renames the file to its final name, replacing any file of that name. */
   place(): void;
 }
 
-/** Changes are durable when they return. All methods throw `FILE` when they fail. */
+/**
+ * A folder of append-only files. A change is durable when the method returns. All methods throw `FILE` on
+ * failure.
+ */
 export interface GrowingFolder {
-  /** How messages name the folder. */
+  /** The name of the folder in error messages. */
   readonly path: string;
   /** Names of the files. */
   list(): readonly string[];
   lengthOf(name: string): number;
-  /** So many bytes from `offset` on, or fewer where the file ends. */
+  /** Reads `length` bytes starting at `offset`, or fewer if the file ends earlier. */
   read(name: string, offset: number, length: number): Uint8Array;
-  /** Writes a new file as a whole. */
+  /** Writes a new file atomically. */
   create(name: string, contents: Uint8Array): void;
   /** Opens a file to append to it. */
   open(name: string): GrowingFile;
-  /** Writes the next contents of a file while this process goes on. */
+  /** Writes a replacement for a file under a temporary name, without blocking the process. */
   stage(name: string, contents: Uint8Array): Promise<StagedFile>;
   remove(name: string): void;
   /** Closes the files that are kept open for reading. */
   close?(): void;
 }
 
-/** So many files stay open for reading, so that a process without free descriptors can still read them. */
+/**
+ * Up to this many files stay open for reading, so that the process can still read them when it runs out of
+ * file descriptors.
+ */
 const MAX_OPEN_FILES = 64;
 
 export function growingFolderOnDisk(path: string): GrowingFolder {
@@ -58,7 +67,7 @@ export function growingFolderOnDisk(path: string): GrowingFolder {
     withFile(join(path, name), READ_HINT, () => {
       if (!handles.has(name)) {
         if (handles.size === MAX_OPEN_FILES) close(handles.keys().next().value!);
-        // Follows no symbolic link, and does not wait for the other end of a pipe.
+        // These flags refuse a symbolic link, and avoid blocking if the path is a named pipe.
         const { O_RDONLY, O_NOFOLLOW, O_NONBLOCK } = fs.constants;
         handles.set(name, fs.openSync(join(path, name), O_RDONLY | O_NOFOLLOW | O_NONBLOCK));
       }
@@ -95,7 +104,10 @@ function readPiece(handle: number, offset: number, length: number): Uint8Array {
   return bytes.subarray(0, filled);
 }
 
-/** The next opening of the key store erases a temporary file that a killed process has left. */
+/**
+ * Writes and syncs a temporary file. If the process is killed, the file is erased when the key store is next
+ * opened.
+ */
 async function stage(
   folder: string,
   name: string,

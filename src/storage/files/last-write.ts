@@ -1,6 +1,10 @@
 /**
- * The file `last-write` has the hash of the record after which the audit log's last write began. A power failure can leave zeros
- * only after that record. The file is overwritten in place and not synced, so it may name an earlier record, but never a later one.
+ * The file `last-write` marks where the last write to the audit log began. It holds the hash of the record
+ * before that write. A power failure can leave zero bytes only after that record, which distinguishes a torn
+ * write from other damage.
+ *
+ * The file is overwritten in place and is usually not synced. It may therefore name an earlier record, but
+ * never a later one.
  */
 import * as fs from 'node:fs';
 import { join } from 'node:path';
@@ -17,13 +21,16 @@ export class LastWrite implements Disposable {
     this.#path = join(folder, LAST_WRITE_FILE);
   }
 
-  /** Undefined if the file is missing or invalid. Throws `FILE`. */
+  /**
+   * Returns the stored hash, or undefined if the file is missing or invalid. Throws `FILE` if it cannot be
+   * read.
+   */
   read(): string | undefined {
     const text = new TextDecoder().decode(readPrivate(this.#path, 1024, READ_HINT));
     return /^ecdsa-mpc last-write 1\n([0-9a-f]{64})\n/.exec(text)?.[1];
   }
 
-  /** Notes that a write begins after the durable record with that hash. Throws `FILE`. */
+  /** Records that a write begins after the durable record with this hash. Throws `FILE` on failure. */
   note(hash: string, sync = false): void {
     const text = `ecdsa-mpc last-write 1\n${hash}\n`;
     withFile(this.#path, WRITE_HINT, () => {

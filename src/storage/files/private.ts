@@ -1,6 +1,7 @@
 /**
- * Files and folders that hold one user's secrets. They are read only while nobody else can read them, never through a
- * symbolic link, and never beyond the expected size. They are erased as well as a program can.
+ * Protects files and folders that hold a user's secrets. A secret file is read only if no other user can read
+ * it, never through a symbolic link, and never beyond its expected size. Erasing overwrites the file, as far
+ * as software can do that.
  */
 import * as fs from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
@@ -21,24 +22,28 @@ import {
 const ANY = process.platform === 'win32' ? 0 : 0o077;
 const WRITE = process.platform === 'win32' ? 0 : 0o022;
 const GROUP_READ = 0o040;
-/** In such a folder, for example /tmp, each user can rename and remove only their own files. */
+/**
+ * The sticky bit. In a folder that has it, such as /tmp, users can rename and remove only their own files.
+ */
 const STICKY = 0o1000;
 
 /**
- * Whether anybody but the owner may read or write the file at `path` or `handle`. A file of root may be readable by its
- * group: Kubernetes mounts secrets like this for processes without root, which cannot change it.
+ * Whether anyone but the owner may read or write the file, given by path or descriptor. A file owned by root
+ * may be readable by its group, because Kubernetes mounts secrets that way for non-root processes, which
+ * cannot change the mode.
  */
 export function isOpenToOthers(file: string | number): boolean {
   const { mode, uid } = typeof file === 'number' ? fs.fstatSync(file) : fs.statSync(file);
   return (mode & (isGiven(uid) ? ANY & ~GROUP_READ : ANY)) !== 0;
 }
 
-/** Whether the owner `uid` is root, and this process is not. */
+/** Whether a file with the owner `uid` was provided by root for this non-root process. */
 const isGiven = (uid: number): boolean => uid === 0 && process.getuid?.() !== 0;
 
 /**
- * Whether `folder` is a Secret or a ConfigMap of Kubernetes: root's, with root's link `..data`, through which the names of
- * the files lead. The mode of such a folder lets everybody write.
+ * Whether `folder` is a Kubernetes Secret or ConfigMap volume. Such a folder belongs to root, and its files
+ * are reached through the symbolic link `..data`, which also belongs to root. The folder's mode lets everyone
+ * write.
  */
 function isVolume(folder: string): boolean {
   if (fs.statSync(folder).uid !== 0 || !exists(join(folder, '..data'))) return false;
@@ -56,19 +61,25 @@ function isMountedReadOnly(folder: string): boolean {
   }
 }
 
-/** What to do about a secret file that {@link isOpenToOthers}. */
+/** Returns the hint for a secret file that other users can access (see {@link isOpenToOthers}). */
 export const closingHint = (path: string): string =>
   isVolume(dirname(path))
     ? 'give the volume `defaultMode: 0440`, and the pod an `fsGroup` and a user other than root'
     : `run: chmod 600 ${displayPath(path)}`;
 
-/** What to do about a file of another user. Root must not take it over: that user's daemon could not read it any more. */
+/**
+ * Returns the hint for a file that belongs to another user. Root is not advised to take the file over,
+ * because that user's daemon could then not read it.
+ */
 function ownerHint(shown: string, owner: number, user: number): string {
   const asOwner = `run the command as that user: sudo -u '#${owner}' ecdsa-mpc …`;
   return user === 0 ? asOwner : `${asOwner}, or make it yours: sudo chown -R ${user} ${shown}`;
 }
 
-/** Throws `FILE` unless the file or folder with these `stats` belongs to this user and is closed to all others. */
+/**
+ * Throws `FILE` unless the file or folder with these `stats` belongs to this user, and no other user can
+ * access it.
+ */
 export function checkClosed(path: string, stats: fs.Stats): void {
   const user = process.getuid?.();
   const isOthers = user !== undefined && stats.uid !== user;
@@ -83,7 +94,7 @@ export function checkClosed(path: string, stats: fs.Stats): void {
   });
 }
 
-/** Throws `FILE` unless `path` is a folder of this user that is closed to all others. */
+/** Throws `FILE` unless `path` is a folder that belongs to this user, and that no other user can access. */
 export function checkPrivateFolder(path: string): void {
   const stats = withFile(path, READ_HINT, () => fs.statSync(path));
   if (!stats.isDirectory())
@@ -92,8 +103,8 @@ export function checkPrivateFolder(path: string): void {
 }
 
 /**
- * Throws `FILE` unless `path` is a plain file, of this user or given by root, that is closed to all others. Only a volume of
- * Kubernetes may have a link in its place.
+ * Throws `FILE` unless `path` is a regular file that belongs to this user or to root, and that other users
+ * cannot access. A symbolic link is accepted only in a Kubernetes volume.
  */
 export function checkPrivateFile(path: string, hint: string): void {
   const isMounted = withFile(
@@ -110,12 +121,13 @@ export function checkPrivateFile(path: string, hint: string): void {
 }
 
 /**
- * Throws `FILE` if anybody but this user and root can change what stands at `path`: the file itself, or a folder or
- * symbolic link on the way to it. For files that are no secret, but that this program obeys.
+ * Throws `FILE` if anyone but this user and root can change the file at `path`, or any folder or symbolic
+ * link that leads to it. Use it for files that are not secret but that ecdsa-mpc trusts, such as
+ * configuration.
  */
 export const checkUnalterable = (path: string): void =>
   withFile(path, READ_HINT, () => {
-    // Fails for links that lead nowhere, or in a circle.
+    // Throws for dangling and circular symbolic links.
     fs.realpathSync(path);
     checkWay(resolve(path));
   });
@@ -135,7 +147,8 @@ function checkWriters(path: string, stats: fs.Stats): void {
     throw new MpcError('FILE', `${shown} belongs to another user (id ${stats.uid}), who can change it`, {
       hint: ownerHint(shown, stats.uid, user),
     });
-  // The mode of a link means nothing: who can write to its folder can replace it.
+  // Ignore the mode of a symbolic link: only the permissions of its folder determine who can replace it. A
+  // sticky folder is safe too, because other users cannot replace entries that they do not own.
   if (stats.isSymbolicLink() || (stats.isDirectory() && (stats.mode & STICKY) !== 0)) return;
   if ((stats.mode & WRITE) !== 0 && !(stats.isDirectory() && isVolume(path) && isMountedReadOnly(path)))
     throw new MpcError('FILE', `${shown} can be changed by other users`, {
@@ -143,10 +156,10 @@ function checkWriters(path: string, stats: fs.Stats): void {
     });
 }
 
-/** Permission of the group or of all others to enter a folder. */
+/** The permission bits that let the group or other users enter a folder. */
 const ENTER = 0o011;
 
-/** Throws `FILE` unless others can enter the folder, and nobody else can change what stands there. */
+/** Throws `FILE` unless other users can enter the folder, but cannot change its content. */
 export function checkSharedFolder(path: string): void {
   checkUnalterable(path);
   if ((fs.statSync(path).mode & ENTER) !== 0) return;
@@ -169,14 +182,17 @@ export function shareWithGroup(path: string, group: string): void {
   });
 }
 
-/** Tells a socket from a later one of the same name. */
+/** The identity of a socket file. It distinguishes the socket from a later one with the same name. */
 export interface SocketFile {
   readonly dev: bigint;
   readonly ino: bigint;
   readonly ctimeNs: bigint;
 }
 
-/** The Unix socket at `path`, or `undefined` when nothing is there. Throws `FILE` with `hint` for anything else. */
+/**
+ * Returns the identity of the Unix socket at `path`, or undefined if nothing is there. Throws `FILE` with
+ * `hint` if the path is not a socket.
+ */
 export function socketAt(path: string, hint: string): SocketFile | undefined {
   const stats = withFile(path, hint, () => fs.lstatSync(path, { bigint: true, throwIfNoEntry: false }));
   if (stats === undefined || stats.isSocket()) return stats;
@@ -193,13 +209,13 @@ export function removeSocket(path: string, socket: SocketFile, hint: string): vo
 }
 
 /**
- * The bytes of a plain file of at most `maxBytes`, or `undefined` when there is none. Throws `FILE` when it cannot be read,
- * belongs to another user or is open to others.
+ * Reads a regular file of at most `maxBytes`. Returns undefined if it does not exist. Throws `FILE` if it
+ * cannot be read, belongs to another user, or is accessible to other users.
  */
 export function readPrivate(path: string, maxBytes: number, hint: string): Uint8Array | undefined {
   let handle: number | undefined;
   try {
-    // Follows no symbolic link, and does not wait for the other end of a pipe.
+    // These flags refuse a symbolic link, and avoid blocking if the path is a named pipe.
     handle = fs.openSync(path, fs.constants.O_RDONLY | fs.constants.O_NOFOLLOW | fs.constants.O_NONBLOCK);
     const stats = fs.fstatSync(handle);
     if (!stats.isFile()) throw new MpcError('FILE', `${displayPath(path)} is not a plain file`, { hint });
@@ -227,13 +243,17 @@ export const eraseFile = (path: string): void =>
   withFile(path, 'see that this user may write and delete there', () => {
     const stats = fs.lstatSync(path, { throwIfNoEntry: false });
     if (stats === undefined) return;
-    // The target of a link is not ours to overwrite.
+    // Do not overwrite a symbolic link or a file with other hard links, because that would destroy the
+    // content under another name.
     if (stats.isFile() && stats.nlink === 1) overwrite(path, stats.size);
     fs.unlinkSync(path);
     syncFolder(dirname(path));
   });
 
-/** Writes zeros over a file. A failure, as on a full disk that copies on write, does not keep it from being removed. */
+/**
+ * Overwrites a file with zeros. Ignores failures, such as on a full copy-on-write disk, so that the file is
+ * still removed.
+ */
 function overwrite(path: string, size: number): void {
   let handle: number | undefined;
   try {

@@ -1,4 +1,7 @@
-/** Sorts more lines than fit into memory. Sorted runs go to a temporary file without a name, which no crash leaves behind. */
+/**
+ * An external merge sort, for more lines than fit into memory. Sorted runs go to a temporary file that is
+ * unlinked at once, so that a crash does not leave it behind.
+ */
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,12 +14,14 @@ export class Sorter implements Disposable {
   #lines: string[] = [];
   #bytes = 0;
   #handle: number | undefined;
-  /** Where each run ends in the file. */
+  /** The end offset of each run in the file. */
   readonly #ends: number[] = [];
 
   constructor(private readonly runBytes = RUN_BYTES) {}
 
-  /** Takes a line of ASCII without its end. Throws `FILE`. */
+  /**
+   * Adds a line of ASCII text, without its newline. Throws `FILE` if the temporary file cannot be written.
+   */
   add(line: string): void {
     this.#lines.push(line);
     this.#bytes += line.length + 1;

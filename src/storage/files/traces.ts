@@ -1,8 +1,11 @@
-/** Reads what is good to know and not worth a failure, while the daemon goes on. Operators move old files away, or close them. */
+/**
+ * Best-effort reading of files whose content is useful but not essential. These functions never throw,
+ * because operators may move old files away or restrict their permissions.
+ */
 import { statSync } from 'node:fs';
 import { open, stat } from 'node:fs/promises';
 
-/** Hands each line of a file to `take`. Tells whether the whole file could be read. */
+/** Calls `take` with each line of a file. Resolves to true if the whole file could be read. */
 export async function forEachLine(path: string, take: (line: string) => void): Promise<boolean> {
   try {
     for await (const line of (await open(path)).readLines()) take(line);
@@ -12,14 +15,16 @@ export async function forEachLine(path: string, take: (line: string) => void): P
   }
 }
 
-/** When a file was last written, milliseconds since 1970; `undefined` when that is not known. */
+/**
+ * Resolves to a file's modification time in milliseconds since 1970, or to undefined if it cannot be read.
+ */
 export const writtenAt = (path: string): Promise<number | undefined> =>
   stat(path).then(
     ({ mtimeMs }) => mtimeMs,
     () => undefined,
   );
 
-/** The same without waiting. */
+/** The synchronous version of {@link writtenAt}. */
 export function writtenAtSync(path: string): number | undefined {
   try {
     return statSync(path).mtimeMs;

@@ -1,4 +1,4 @@
-/** Measures disks, files and descriptors. What cannot be measured is left out. */
+/** Measures the usage of disks, files and file descriptors. Values that cannot be measured are omitted. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { stat, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -7,10 +7,15 @@ import type { Usage } from '../../core/usage.js';
 
 const WAIT_MILLIS = 2_000;
 
-/** By folder, so that a hanging mount blocks only one worker thread. */
+/**
+ * The running measurement of each folder. Callers share it, so that a hanging mount blocks only one worker
+ * thread.
+ */
 const running = new Map<string, Promise<Record<string, Usage>>>();
 
-/** The bytes and inodes of the disk of `folder`, and the sizes of the files that `limits` names. */
+/**
+ * Measures the bytes and inodes used on the disk of `folder`, and the sizes of the files named in `limits`.
+ */
 export function folderUsage(
   folder: string,
   limits: Record<string, number> = {},
@@ -36,7 +41,10 @@ async function measure(folder: string, limits: Record<string, number>): Promise<
   return usage;
 }
 
-/** Linux only. */
+/**
+ * Returns the number of open file descriptors and their limit. Works only on Linux, and returns undefined
+ * elsewhere.
+ */
 export function descriptorUsage(): Usage | undefined {
   try {
     const limit = Number(/^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8'))![1]);

@@ -1,4 +1,7 @@
-/** The history as CSV (RFC 4180), with a row for each message or inner call. A spreadsheet neither computes nor rounds any cell. */
+/**
+ * Formats the history as CSV (RFC 4180), with a row for each message or inner call. Cells are escaped so that
+ * a spreadsheet neither runs them as formulas nor rounds them.
+ */
 import { withLetters } from '../../core/untrusted.js';
 import type { Entry } from './entry.js';
 import type { Comparison } from './merged-entry.js';
@@ -9,26 +12,38 @@ type Message = NonNullable<Entry['messages']>[number];
 interface Row {
   readonly entry: Entry;
   readonly message: Message | undefined;
-  /** The place of the message in its request, from 0. */
+  /** The index of the message in its request. */
   readonly at: number;
-  /** The place of the call in its message, from 0, if the message has calls. */
+  /** The index of the inner call in its message, if the message has inner calls. */
   readonly call: number | undefined;
-  /** Those of the call, else of the message. */
+  /** The decoded fields of the inner call if this row is for one, and otherwise of the message. */
   readonly facts: Message['facts'];
   readonly grave: Message['grave'];
 }
 
-/** The start of a formula, also in its full-width form. An apostrophe gets one more, so that a program can take the first one off. */
+/**
+ * Matches the start of a formula, also in full-width characters. It also matches a leading apostrophe, which
+ * then gets a second one. A tool that reads the file can therefore always remove one leading apostrophe.
+ */
 const FORMULA = /^[\t\r\n']|^\s*[=+\-@＝＋－＠]/;
-/** The same within a text. A spreadsheet that expects semicolons or tabs misses the quotes, and begins a new cell there. */
+/**
+ * Matches the start of a formula inside a text. A spreadsheet that expects semicolons or tabs as separators
+ * ignores the quotes, and would start a new cell there.
+ */
 const INNER_FORMULA = /(?<=[;\t\r\n])(?='|[ "]*[=+\-@＝＋－＠])/g;
-/** Text that a spreadsheet takes for a number, a date, a time or a truth value. */
+/** Matches text that a spreadsheet would convert to a number, date, time or boolean. */
 const VALUE =
   /^[\s\d.,:/%$€£()e+-]+(?:[ap]m)?$|^\s*(?:true|false)\s*$|^[\s\d.,/-]*(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*[\s\d.,/-]*$/i;
-/** A number that a spreadsheet keeps and shows whole: 15 digits at most, and 11 before the point. */
+/**
+ * Matches a number that a spreadsheet stores and shows exactly: at most 15 digits, and at most 11 before the
+ * point.
+ */
 const EXACT = /^(?=[\d.]{1,16}$)(?:0|[1-9]\d{0,10})(?:\.\d+)?$/;
 
-/** A value as a text. An apostrophe tells a spreadsheet to leave the text as it is. */
+/**
+ * Formats a value as a text cell. Where needed, adds an apostrophe, which makes a spreadsheet leave the text
+ * unchanged.
+ */
 export function textCell(value: unknown): string {
   const text = (Array.isArray(value) ? value.join(' ') : String(value ?? '')).replace(
     /[^\t\r\n]+/g,
@@ -39,7 +54,9 @@ export function textCell(value: unknown): string {
   return /[",;\t\r\n]/.test(marked) ? `"${marked.replaceAll('"', '""')}"` : marked;
 }
 
-/** A value as a number that a spreadsheet can add up, or as a text if digits would get lost. */
+/**
+ * Formats a value as a number that a spreadsheet can add up, or as text if the spreadsheet would lose digits.
+ */
 export const numberCell = (value: unknown): string =>
   EXACT.test(String(value)) ? String(value) : textCell(value);
 
@@ -58,14 +75,17 @@ const peopleWho =
   ({ entry: { people = [] } }: Row): string =>
     textCell(people.filter(({ decision }) => decision === wanted).map(({ person }) => person));
 
-/** A message of Bitcoin may have several signatures. Where that leaves unclear which are whose, the first row has all. */
+/**
+ * Returns the signatures to show in a row. A Bitcoin message may have several signatures. If the signatures
+ * therefore cannot be matched to messages, the first row shows all of them.
+ */
 function signaturesOf({ entry: { signatures = [], messages = [] }, at, call }: Row): readonly string[] {
   if (call) return [];
   if (signatures.length === messages.length) return signatures.slice(at, at + 1);
   return at === 0 ? signatures : [];
 }
 
-/** The facts that have a column of their own. */
+/** The decoded fields that have their own column. */
 const OWN_COLUMN = new Set([
   'to',
   'amount',
@@ -96,7 +116,8 @@ const COLUMNS: Readonly<Record<string, (row: Row) => string>> = {
   amount: fact('amount', numberCell),
   asset: fact('asset'),
   function: fact('function'),
-  // All calls of a message have its fee, which a sum must count once.
+  // Every inner call repeats the fee of its message. Show it only in the first row, so that a sum counts it
+  // once.
   fee: ({ call, facts }) => (call ? '' : numberCell(facts?.fee)),
   chain: fact('chain', numberCell),
   contract: fact('contract'),

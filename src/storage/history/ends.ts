@@ -1,4 +1,4 @@
-/** Makes the lines of the history from the records of an audit log, of any format. */
+/** Converts the records of an audit log, in any format, into lines of the history. */
 
 import { unpackCalls } from '../audit/facts.js';
 import { clampedDate } from '../audit/fields.js';
@@ -9,11 +9,11 @@ type RecordOf<E extends AuditRecord['event']> = Extract<AuditRecord, { event: E 
 type Asked = RecordOf<'requested' | 'carried' | 'rejection'>;
 type End = Pick<Entry, 'state' | 'code' | 'reason' | 'unneeded' | 'signatures'>;
 
-/** What is known of a request so far. */
+/** The data collected so far about a request that has not ended. */
 type Draft = Omit<Entry, keyof End | 'time'> &
   Pick<Line, 'hasAllPayees'> & { readonly newName: string | undefined; passkeySignatures?: Set<string> };
 
-/** A line that has no place in a file yet. */
+/** A line that has not yet been given its sequence number. */
 export type NewLine = Omit<Line, 'n'>;
 
 export type NewUpdate = Omit<Update, 'n'>;
@@ -26,21 +26,24 @@ export const updateOf = ({ time, request, transaction, n, hash }: RecordOf<'tran
   record: [n, hash.slice(0, 16)],
 });
 
-/** The present name of a key, for records that tell none. */
+/** Looks up the current name of a key. Used for records that do not contain the name. */
 export type KeyNames = (key: string) => string | undefined;
 
-/** Finds a record that makes a line in the text of a log. */
+/** Matches, in the text of an audit log, a record that produces a history line. */
 export const ENDING =
   /"event":"(?:done|signed|refreshed|generated|failed|undecided|rejection|transaction)"|"decision":"rejected"/;
 
-/** So many ended requests are remembered, and so many with all that was known of them. */
+/** How many ended requests are remembered by id, and how many with all their data. */
 const REMEMBERED = 50_000;
 const REMEMBERED_WHOLE = 1_000;
 
-/** A number takes less memory than an id. Ids of format 1 may begin alike, so both ends count. */
+/**
+ * Shortens an id to a number, which takes less memory. Uses digits from both ends, because ids of format 1
+ * may have the same prefix.
+ */
 const shortId = (id: string): number => Number.parseInt(id.slice(0, 6) + id.slice(-7), 16);
 
-/** A map that has at least its newest `size` entries, and at most twice as many. */
+/** A bounded map by request id. It keeps at least the newest `size` entries, and at most twice as many. */
 class Recent<V> {
   #newer = new Map<number, V>();
   #older = new Map<number, V>();
@@ -58,24 +61,30 @@ class Recent<V> {
   }
 }
 
+/** Follows the requests in an audit log, and produces a history line when a request ends. */
 export class Ends {
   readonly #nameOf: KeyNames;
   readonly #open = new Map<string, Draft>();
-  /** Whether a person's rejection that comes late changes the end of a request. */
+  /** For each ended request, whether a late rejection by an approver would still change its final state. */
   readonly #mayBeRejected = new Recent<boolean>(REMEMBERED / 2);
-  /** Requests that have ended here without a result: an initiator may make them again. */
+  /**
+   * The requests that ended here without a result. They are kept because an initiator may send them again.
+   */
   readonly #failed = new Recent<Draft>(REMEMBERED_WHOLE / 2);
 
-  /** The names of new keys, which their requests do not tell. */
+  /** The names of new keys, by key id. The records of their requests may not contain the name. */
   readonly #newKeys = new Recent<string | undefined>(REMEMBERED_WHOLE);
-  /** Whether the settings let the log record facts. */
+  /** Whether the log's current settings record decoded fields. */
   #recordsFacts = false;
 
   constructor(nameOf: KeyNames = () => undefined) {
     this.#nameOf = nameOf;
   }
 
-  /** Takes the next record of a log. Returns the line of the request that the record ends. */
+  /**
+   * Processes the next record of a log. If the record ends a request, returns the history line of that
+   * request.
+   */
   take(record: AuditRecord): NewLine | undefined {
     if (record.event === 'opened' || record.event === 'settings') this.#recordsFacts = record.facts === true;
     if (record.event === 'holders') this.#newKeys.set(record.key, record.name);
@@ -126,14 +135,17 @@ export class Ends {
     };
   }
 
-  /** A request names its freeze by a hash only. The record of the lifting tells which freeze that is. */
+  /**
+   * Adds the approver and the id of a freeze to the request that lifts it. The request's own record
+   * identifies the freeze only by a hash, so these come from the `unfreeze` record.
+   */
   #lifted({ request, person, freeze }: RecordOf<'unfreeze'>): void {
     const draft = request === undefined ? undefined : this.#open.get(request);
     if (draft !== undefined)
       draft.messages = draft.messages?.map((message) => ({ ...message, facts: { person, freeze } }));
   }
 
-  /** A person has rejected a request that is not open here. */
+  /** Handles an approver's rejection of a request that is not open here. */
   #rejected(record: RecordOf<'rejection'>): NewLine | undefined {
     if (this.#mayBeRejected.get(record.id) === false) return undefined;
     const draft = this.#draftOf(record);
@@ -167,7 +179,8 @@ export class Ends {
       state: end.state,
       code: end.code,
       reason: end.reason,
-      // A party that was not needed knows only a quorum that was proposed.
+      // Omit the quorum if this party was not needed, because it knows only a proposed quorum, not the one
+      // that signed.
       quorum: end.unneeded ? undefined : draft.quorum,
       receivers: end.unneeded ? undefined : draft.receivers,
       unneeded: end.unneeded,
@@ -195,7 +208,7 @@ function messagesOf({ items, messageHash, messageBytes = 0 }: Asked): Entry['mes
   });
 }
 
-/** Adds what a record tells of its request. */
+/** Adds the data of a record to the draft of its request. */
 function complete(draft: Draft, record: AuditRecord): void {
   if (record.event === 'approval') addPerson(draft, record);
   if (record.event === 'facts') {
@@ -225,7 +238,10 @@ function complete(draft: Draft, record: AuditRecord): void {
   }
 }
 
-/** A person may decide at several consoles, and each file of the log repeats the decisions on open requests. */
+/**
+ * Adds an approver's decision, without duplicates. These occur because an approver may decide at several
+ * consoles, and because each file of the log repeats the decisions on open requests.
+ */
 function addPerson(
   draft: Draft,
   { person, decision, time, reason, signature }: RecordOf<'approval' | 'rejection'>,
@@ -238,7 +254,7 @@ function addPerson(
   const at = people.findIndex((each) => each.person === person && each.decision === decision);
   const entry = { person, decision, time, reason };
   if (at < 0) draft.people = [...people, entry];
-  // The earlier approval may have stopped counting.
+  // Show the later approval, because the earlier one may have stopped counting.
   else if (decision === 'approved') draft.people = people.with(at, entry);
 }
 

@@ -1,4 +1,12 @@
-/** One line of the history: all that a party knows of a request that has ended. Lines are JSON in ASCII. */
+/**
+ * This folder builds, stores and searches the history: a list of ended requests that is derived from the
+ * audit log. This file defines a line of the history, which is ASCII JSON and holds all that a party knows
+ * about one ended request.
+ *
+ * ends.ts and from-logs.ts derive lines from audit records, and months.ts handles the monthly files.
+ * filter.ts and search.ts find entries, ledger.ts merges the logs of several parties, and csv.ts exports
+ * entries.
+ */
 
 import { z } from 'zod';
 import { compiled } from '../../core/codec.js';
@@ -9,7 +17,9 @@ import { recordedTransaction } from '../audit/fields.js';
 import { MAX_BLOCK_BYTES } from '../files/blocks.js';
 
 export const HISTORY_VERSION = 2;
-/** Version 2 has only added updates, so the lines of requests still have version 1. */
+/**
+ * The version of a request's line. It is still 1, because version 2 of the history only added update lines.
+ */
 export const LINE_VERSION = 1;
 
 export { END_STATES };
@@ -21,9 +31,9 @@ const texts = z.array(z.string()).optional();
 const facts = z.record(z.string(), z.unknown());
 const flag = z.literal(true).optional();
 
-/** An ended request, as users get it. */
+/** An ended request, in the form that users see. */
 export const entrySchema = z.strictObject({
-  /** When the request ended here, and when it came. */
+  /** `time` is when the request ended at this party, and `since` is when it arrived. */
   time,
   since: time,
   id: z.string(),
@@ -32,7 +42,10 @@ export const entrySchema = z.strictObject({
   operation: z.string(),
   key: text,
   keyName: text,
-  /** The id of the lot whose approval has served the request. `people` are those who have decided on that lot. */
+  /**
+   * The id of the batch operation whose approval covered the request. `people` then lists the approvers who
+   * decided on that batch operation.
+   */
   lot: text,
   state: z.enum(END_STATES),
   code: text,
@@ -40,12 +53,12 @@ export const entrySchema = z.strictObject({
   /** The parties that have signed, or were asked to. */
   quorum: texts,
   receivers: texts,
-  /** Other parties have carried out the request without this one. */
+  /** Set if other parties completed the request without this party. */
   unneeded: flag,
-  /** Who has decided for this party, as the audit log names it, and by which rule. */
+  /** The decider at this party, as in the audit log. `rule` is the rule that applied. */
   by: text,
   rule: text,
-  /** All rules, where several have allowed the request together. */
+  /** All rules, if several rules together allowed the request. */
   rules: texts,
   people: z
     .array(
@@ -68,11 +81,17 @@ export const entrySchema = z.strictObject({
       }),
     )
     .optional(),
-  /** The audit log lacks facts of the messages: it records none, or had no room for all. */
+  /**
+   * Set if the audit log lacks decoded fields of the messages, because it records none or because not all of
+   * them fit.
+   */
   lacksFacts: flag,
-  /** DER, hex. Only receivers have them. */
+  /** The DER or Schnorr signatures, in hex. Only receivers have them. */
   signatures: texts,
-  /** What has become of the transaction that this party has sent. It is stored in updates. */
+  /**
+   * The state of the transaction that this party sent. It is stored in update lines, not in the request's
+   * line.
+   */
   transaction: recordedTransaction.optional(),
 });
 export type Entry = z.output<typeof entrySchema>;
@@ -80,20 +99,29 @@ export type Entry = z.output<typeof entrySchema>;
 export const lineSchema = z.strictObject({
   version: z.literal(LINE_VERSION),
   ...entrySchema.shape,
-  /** The payees of all messages and their calls in lower case, so that a search need not parse a line. */
+  /**
+   * The recipients of all messages and inner calls, in lower case, so that a search can match them without
+   * parsing the line.
+   */
   payees: texts,
-  /** Only arguments had no room, so `payees` has all. */
+  /** Set if only call arguments were omitted from the audit record, so that `payees` is complete. */
   hasAllPayees: flag,
-  /** This line replaces earlier lines of its id: the request had ended here, and was made again. */
+  /**
+   * Set if this line replaces earlier lines with the same id, because the request had already ended here and
+   * was sent again.
+   */
   replacesEarlier: flag,
-  /** Number and first digits of the hash of the audit record that has ended the request. */
+  /** The audit record that ended the request: its number, and the first digits of its hash. */
   record: z.tuple([z.number(), z.string().min(16)]),
-  /** The place of the line among all lines, from 1. Times cannot tell it: clocks jump. */
+  /**
+   * The sequence number of the line among all lines, starting at 1. Times cannot give the order, because
+   * clocks can jump.
+   */
   n: z.number(),
 });
 export type Line = z.output<typeof lineSchema>;
 
-/** A line with a new state of the transaction of an earlier request. */
+/** An update line, which records a new state of an earlier request's transaction. */
 const updateSchema = z.strictObject({
   version: z.literal(HISTORY_VERSION),
   time,
@@ -107,21 +135,21 @@ export type Update = z.output<typeof updateSchema>;
 export const anyLineSchema = z.discriminatedUnion('version', [lineSchema, updateSchema]);
 export type AnyLine = Line | Update;
 
-/** How the line of a request begins, up to its time. */
+/** The text with which every line of a request begins. The time follows it. */
 export const LINE_START = `{"version":${LINE_VERSION},"time":"`;
 
 export const textOf = (line: AnyLine): string => `${asciiJson(line)}\n`;
 
-/** The text of a line, or `undefined` if readers would take it for a damaged one. */
+/** Serializes a line. Returns undefined if the result would be treated as damaged when it is read. */
 export function checkedTextOf(line: AnyLine): string | undefined {
   const text = textOf(line);
   return text.length < MAX_BLOCK_BYTES && compiled(anyLineSchema).safeParse(line).success ? text : undefined;
 }
 
-/** The line in `text`, or `undefined` for a damaged one. */
+/** Parses a line. Returns undefined if it is damaged. */
 export function lineIn(text: string): AnyLine | undefined {
   try {
-    // A byte order mark may stand before the brace.
+    // Skip everything before the first brace, because the line may begin with a byte order mark.
     const json = jsonOf(text.slice(Math.max(0, text.indexOf('{'))), 'the history', 'FILE');
     return compiled(anyLineSchema).safeParse(json).data;
   } catch {

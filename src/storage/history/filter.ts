@@ -1,4 +1,4 @@
-/** What a search of the history asks for. */
+/** Parses and validates the filter of a history search. */
 import { z } from 'zod';
 import { MpcError } from '../../core/errors.js';
 import { quoted } from '../../core/untrusted.js';
@@ -10,7 +10,10 @@ const given = z.string().max(200).optional();
 export const filterSchema = z.strictObject({
   /** The id of a request, or its first digits. */
   id: given,
-  /** A month, a day, a time, or so long before now. Both limits count whole: `until` a day includes that day. */
+  /**
+   * The limits of the period: a month, a day, a time, or a duration before the present. Both are inclusive,
+   * so `until` with a day includes that whole day.
+   */
   since: given,
   until: given,
   /** The name of a key, or the first digits of its id. */
@@ -21,7 +24,7 @@ export const filterSchema = z.strictObject({
 });
 export type WrittenFilter = z.output<typeof filterSchema>;
 
-/** A checked filter. Times are ISO 8601 with milliseconds, and all other texts are in lower case. */
+/** A validated filter. Times are ISO 8601 with milliseconds, and all other strings are in lower case. */
 export interface Filter extends WrittenFilter {
   readonly state?: EndState | undefined;
 }
@@ -35,7 +38,10 @@ const LAST = '0000-01-01T23:59:59.999';
 const bad = (name: string, value: string, what: string, hint: string): MpcError =>
   new MpcError('USAGE', `the filter ${name} is ${quoted(value, 80)}, which is ${what}`, { hint });
 
-/** The first or the last millisecond that `text` means. `NaN` for a text that is no time. */
+/**
+ * Returns the first (`since`) or last (`until`) millisecond of the period that `text` denotes. Returns `NaN`
+ * if `text` is not a time.
+ */
 function millisOf(text: string, limit: 'since' | 'until', now: Date): number {
   const [, count, unit] = AGO.exec(text) ?? [];
   if (unit !== undefined) return now.getTime() - Number(count) * UNIT_MILLIS[unit]!;
@@ -43,7 +49,7 @@ function millisOf(text: string, limit: 'since' | 'until', now: Date): number {
   if (written === undefined) return Number.NaN;
   const start = written.toUpperCase().replace(' ', 'T').slice(0, FIRST.length);
   const first = start + FIRST.slice(start.length);
-  // `Date` takes 30 February for a day in March.
+  // Check that the date survives a round trip, because `Date` accepts 30 February as a day in March.
   if (new Date(`${first}Z`).toJSON() !== `${first}Z`) return Number.NaN;
   const last = new Date(`${start}${LAST.slice(start.length)}Z`);
   if (start.length === 7) last.setUTCMonth(last.getUTCMonth() + 1, 0);
@@ -60,7 +66,10 @@ function timeOf(text: string | undefined, limit: 'since' | 'until', now: Date): 
 
 const NAME = /^[a-z][a-z0-9-]{0,39}$/;
 
-/** Whether a filter names a key by its id. No name of a key is all hex digits. */
+/**
+ * Whether a filter gives a key by its id. This is unambiguous, because a key name never consists only of hex
+ * digits.
+ */
 export const isKeyId = (key: string): boolean => /^[0-9a-f]{1,32}$/.test(key);
 
 export const isEndState = (text: string): text is EndState => END_STATES.some((state) => state === text);
@@ -72,7 +81,7 @@ function stateOf(written: string | undefined): EndState | undefined {
   throw bad('state', state, 'no state of an ended request', hint);
 }
 
-/** Checks a filter. Throws `USAGE`. */
+/** Validates and normalizes a filter. Throws `USAGE` if it is invalid. */
 export function filterOf(written: WrittenFilter, now: Date): Filter {
   const checked = (
     name: keyof WrittenFilter,

@@ -1,6 +1,7 @@
 /**
- * Reads in the files of the audit log which requests have ended after the newest line of the history. So no crash loses a
- * line or doubles one. The chain of the records is not checked: `audit verify` does that.
+ * Reads the audit log to find the requests that ended after the newest line of the history. Because reading
+ * always resumes at that line, a crash neither loses nor duplicates a line. The hash chain is not checked
+ * here; `audit verify` does that.
  */
 import { join } from 'node:path';
 import { jsonOf } from '../../core/json.js';
@@ -13,16 +14,16 @@ import type { Line } from './entry.js';
 
 export type NewLine = NewEnd | NewUpdate;
 
-/** The newest line of the history. */
+/** The point at which reading resumes: the time and the audit record of the newest history line. */
 type Mark = Pick<Line, 'time' | 'record'>;
 
-/** A file of the log. Its first record tells it from others, whatever name the file has by now. */
+/** A file of the audit log. Its first record identifies it, even after the file is renamed. */
 interface LogFile {
   readonly file: BlockFile;
   readonly first: AuditRecord;
 }
 
-/** Whether a record of one file comes after the mark. */
+/** Whether a record of a given file comes after the mark. */
 type IsNew = (record: Pick<AuditRecord, 'n' | 'time'>) => boolean;
 
 const FIRST_RECORD_BYTES = 1024;
@@ -41,11 +42,12 @@ function logFile(file: BlockFile): LogFile | undefined {
   return first && { file, first };
 }
 
-/** The files of the log, the newest first. Each is open until the next one is asked for. */
+/** Yields the files of the audit log, newest first. Each file stays open until the next one is requested. */
 function* newestFirst(folder: string): Generator<LogFile> {
   const seen = new Set<string>();
   const current = join(folder, AUDIT_FILE);
-  // The kept files are listed when the present one is open, so that a daemon which begins its next file hides none.
+  // List the archived files only after the current file is open. Otherwise a file could be missed if the
+  // daemon starts a new one in between.
   function* paths(): Generator<string> {
     yield current;
     yield* auditFiles(folder)
@@ -62,7 +64,10 @@ function* newestFirst(folder: string): Generator<LogFile> {
   }
 }
 
-/** Looks for the record of the mark. `undefined`: the file lacks it. Otherwise, whether a request ends after it. */
+/**
+ * Whether a request ends after the mark's record in this file. Returns undefined if the file does not contain
+ * that record.
+ */
 function endsAfter({ record: [, hash] }: Mark, file: BlockFile): boolean | undefined {
   let hasEnd = false;
   for (const block of file.backwards()) {
@@ -73,7 +78,7 @@ function endsAfter({ record: [, hash] }: Mark, file: BlockFile): boolean | undef
   return undefined;
 }
 
-/** The files of the log that may have records after the mark, the newest first. */
+/** Yields the files of the audit log that may have records after the mark, newest first. */
 function* filesAfter(
   folder: string,
   mark: Mark | undefined,
@@ -84,7 +89,8 @@ function* filesAfter(
       continue;
     }
     const hasEnd = endsAfter(mark, log.file);
-    // A log that has begun anew, or has come back from an old image, has other records under the same numbers.
+    // If the file lacks the mark's record, also compare times. A log that was started afresh or restored from
+    // an old image has different records under the same numbers.
     const isNew: IsNew = ({ n, time }) => n > mark.record[0] || (hasEnd === undefined && time > mark.time);
     const isLast = hasEnd !== undefined || !isNew(log.first);
     yield { ...log, isNew, hasEnd: hasEnd ?? true };
@@ -96,14 +102,14 @@ function lineOf(ends: Ends, record: AuditRecord): NewLine | undefined {
   try {
     return record.event === 'transaction' ? updateOf(record) : ends.take(record);
   } catch {
-    // A kept file may be damaged.
+    // Skip the record: it was not validated, and an archived file may be damaged.
     return undefined;
   }
 }
 
 /**
- * The lines that the history lacks: a list for each file of the log, the newest file first. Empty lists come between, so that
- * the caller can pause. Throws `FILE`.
+ * Yields the lines that the history lacks, as one list for each file of the audit log, newest file first.
+ * Also yields empty lists in between, so that the caller can pause. Throws `FILE` if a file cannot be read.
  */
 export function* unwrittenLines(
   folder: string,
@@ -132,18 +138,18 @@ interface Place {
   readonly isNew: IsNew;
 }
 
-/** Follows the log of a running daemon, from a mark on. */
+/** Follows the audit log of a running daemon, starting after a mark. */
 export class LogFollower {
   readonly #folder: string;
   readonly #ends: Ends;
-  /** By the hash of a file's first record. */
+  /** The read position in each file, by the hash of the file's first record. */
   readonly #places = new Map<string, Place>();
-  /** The paths of kept files that have nothing more to tell. */
+  /** The paths of the archived files that have no unread records. */
   readonly #finished: Set<string>;
-  /** The hash of the first record of `audit.log`, once all earlier files are finished. */
+  /** The hash of the first record of `audit.log`. Set once all earlier files have been read. */
   #current: string | undefined;
 
-  /** Throws `FILE`. */
+  /** Throws `FILE` if the audit log cannot be read. */
   constructor(folder: string, mark: Mark | undefined, nameOf: KeyNames) {
     this.#folder = folder;
     this.#ends = new Ends(nameOf);
@@ -154,7 +160,10 @@ export class LogFollower {
     }
   }
 
-  /** The next lines, the oldest first, up to the record `last` of `audit.log`: a list for each block. Throws `FILE`. */
+  /**
+   * Yields the next lines, oldest first, as one list for each block. Stops after the record with the number
+   * `last` in `audit.log`. Throws `FILE` if a file cannot be read.
+   */
   *read(last: number): Generator<readonly NewLine[]> {
     using file = new BlockFile(join(this.#folder, AUDIT_FILE));
     const current = logFile(file);

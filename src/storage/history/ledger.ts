@@ -1,4 +1,7 @@
-/** The history of a whole team. It takes the records of several parties while they are verified, and sorts them on disk: by request, then by time. */
+/**
+ * Builds one history from the audit logs of several parties. It receives the records while the logs are being
+ * verified, and sorts them on the disk: first by request, to merge them, and then by time.
+ */
 import { setImmediate } from 'node:timers/promises';
 import { type PartyName, throwIfAborted } from '../../core/errors.js';
 import { jsonOf } from '../../core/json.js';
@@ -16,9 +19,15 @@ const valueIn = <T>(text: string): T => jsonOf(text.slice(text.indexOf('{')), 't
 export class Ledger implements Disposable {
   /** All parties that the logs name. */
   readonly parties = new Set<PartyName>();
-  /** Whether a command has signed without daemons, and so without a request. */
+  /**
+   * Whether a command has signed without daemons. Such signatures have no request, so the history does not
+   * list them.
+   */
   hasCommandSignatures = false;
-  /** Of each party also its open requests, with the record by which it has passed the gate. */
+  /**
+   * The state of each party's log. `open` maps each open request to the record with which the party passed
+   * the gate, if it did.
+   */
   readonly #logs = new Map<PartyName, { ends: Ends; open: Map<string, AuditRecord | undefined> }>();
   readonly #reports = new Sorter();
   readonly #lastNamed = new Map<string, Pick<NewLine, 'key' | 'time'>>();
@@ -49,7 +58,10 @@ export class Ledger implements Disposable {
       this.#lastNamed.set(keyName, { key, time });
   }
 
-  /** Call this after the last record. A log that ends after a partial signature cannot rule out the signature. */
+  /**
+   * Reports the requests that are still open. Call it after the last record. If a log ends after the party
+   * passed the gate, a signature cannot be ruled out, so the outcome counts as unknown.
+   */
   finish(): void {
     for (const [party, { open }] of this.#logs)
       for (const [id, gate] of open) {
@@ -59,7 +71,7 @@ export class Ledger implements Disposable {
       }
   }
 
-  /** The requests that match the filter after merging, the newest first. */
+  /** Yields the merged entries that match the filter, newest first. */
   async *search(filter: Filter, { signal, warn }: Omit<SearchOptions, 'folder'>): AsyncGenerator<Entry> {
     const matches = matcherOf(filter, this.#lastNamed.get(filter.key ?? ''), warn);
     if (matches === undefined) return;

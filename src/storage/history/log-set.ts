@@ -1,4 +1,4 @@
-/** The audit logs that are merged: which files they are, and whether they are of one cluster. */
+/** Finds the files of the audit logs to merge, and checks that they come from one cluster. */
 import { MpcError } from '../../core/errors.js';
 import { Chain, readLog } from '../audit/chain.js';
 import { auditFiles } from '../audit/log.js';
@@ -12,7 +12,11 @@ export async function firstRecord(path: string): Promise<(AuditRecord & { party:
   return undefined;
 }
 
-/** The files of these logs and folders, the oldest first. Of an older copy of a file, only its head remains, which the longest copy must contain. */
+/**
+ * Expands the given files and folders into a list of log files, oldest first. If there are several copies of
+ * a file, only the longest is listed. The last hashes of the shorter copies are returned in `heads`, so that
+ * the caller can check that the longest copy contains them.
+ */
 export async function logFilesOf(given: readonly string[]): Promise<{ paths: string[]; heads: string[] }> {
   const refused = (path: string, what: string): MpcError =>
     new MpcError('FILE', `${displayPath(path)} ${what}`, {
@@ -34,7 +38,8 @@ export async function logFilesOf(given: readonly string[]): Promise<{ paths: str
       heads.push(head);
     } else files.set(first.hash, { ...first, path });
   }
-  // Clocks can jump, so record numbers give the order, unless a party has lost its log and begun another.
+  // Sort by record number, because clocks can jump. Sort by time only if a party lost its log and started a
+  // new one, which restarts the numbers.
   const starts = [...files.values()].flatMap(({ n, party }) => (n === 1 ? [party] : []));
   const isRestarted = new Set(starts).size < starts.length;
   const sorted = [...files.values()].sort(
@@ -43,7 +48,10 @@ export async function logFilesOf(given: readonly string[]): Promise<{ paths: str
   return { paths: sorted.map(({ path }) => path), heads };
 }
 
-/** A log does not name its cluster. Files belong together if one continues the other, or if they have a key or a request in common. */
+/**
+ * Checks that log files come from one cluster. A log does not name its cluster, so two files count as related
+ * if one continues the other, or if they have a key or a request in common.
+ */
 export class ClusterCheck {
   readonly #files = new Map<string, { ids: Set<string>; previous: string; head: string }>();
 
@@ -59,7 +67,10 @@ export class ClusterCheck {
     if (id) known.ids.add(id);
   }
 
-  /** Throws `FILE`. A log without keys and requests fits any cluster. */
+  /**
+   * Throws `FILE` if the files are not all related. A file without keys and requests is accepted for any
+   * cluster.
+   */
   check(): void {
     const firstUsed = (): string | undefined => [...this.#files].find(([, { ids }]) => ids.size > 0)?.[0];
     const first = firstUsed();

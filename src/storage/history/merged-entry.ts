@@ -1,9 +1,12 @@
-/** Combines what several parties have recorded of one request. */
+/** Merges what several parties recorded about one request into a single entry. */
 import type { PartyName } from '../../core/errors.js';
 import type { NewLine } from './ends.js';
 import type { EndState, Entry } from './entry.js';
 
-/** An end of the request at a party, or a new state of its transaction. With neither, the request is still open there. */
+/**
+ * One party's information about a request: its result (`line`), or a new state of its transaction. If neither
+ * is set, the request is still open at that party.
+ */
 export interface Report {
   readonly party: PartyName;
   readonly line?: NewLine | undefined;
@@ -14,11 +17,14 @@ export interface Comparison {
   /** The state of the request in each log that has it. */
   readonly states: Readonly<Record<PartyName, EndState | 'open'>>;
   readonly disagreements?: readonly ('state' | 'amount')[] | undefined;
-  /** The requester and the parties of the quorum whose records were not given. */
+  /** The requester and the members of the quorum whose records were not supplied. */
   readonly missingLogs?: readonly PartyName[] | undefined;
 }
 
-/** A signature outweighs a possible one, and both outweigh every refusal. A signer knows more than a party that was told. */
+/**
+ * Ranks the results that parties report. `done` ranks above an unknown outcome, and both rank above any
+ * refusal or failure. Within each, a signer ranks above a party that was only notified.
+ */
 const weightOf = (line: NewLine | undefined): number =>
   line?.state === 'done' || line?.state === 'undecided'
     ? (line.state === 'done' ? 4 : 2) - (line.unneeded ? 1 : 0)
@@ -26,7 +32,10 @@ const weightOf = (line: NewLine | undefined): number =>
 
 const hasFacts = ({ messages }: NewLine): boolean => messages?.some(({ facts }) => facts) === true;
 
-/** `audit verify` does not compare these, because they depend on each party's list of tokens. */
+/**
+ * Returns the amounts and assets in a comparable form. `audit verify` does not compare them, because they
+ * depend on each party's list of tokens.
+ */
 const amountsOf = ({ messages = [] }: NewLine): string =>
   JSON.stringify(
     messages
@@ -34,7 +43,10 @@ const amountsOf = ({ messages = [] }: NewLine): string =>
       .map(({ facts }) => [facts?.amount, facts?.asset]),
   );
 
-/** `reports` are the newest first. Returns nothing for a request that has ended nowhere. */
+/**
+ * Merges the reports about one request, which must be ordered newest first. Returns undefined if the request
+ * has not ended at any party.
+ */
 export function mergedLine(reports: readonly Report[]): (NewLine & Comparison) | undefined {
   const last = new Map<PartyName, NewLine | undefined>();
   for (const { party, line, transaction } of reports)
@@ -54,7 +66,8 @@ export function mergedLine(reports: readonly Report[]): (NewLine & Comparison) |
     complete[0] ?? lines.find(hasFacts) ?? lines.find((line) => !line.lacksFacts) ?? main;
   const equals = lines.filter((line) => weightOf(line) === weightOf(main));
   const { by, rule, rules } = equals.find((line) => line.rule !== undefined) ?? main;
-  // Only the signers know which approvals have counted.
+  // If a rule allowed the request, take approvals only from the highest-ranked lines, because only the
+  // signers know which approvals counted. Take rejections from all lines.
   const people = lines
     .flatMap(
       (line) =>

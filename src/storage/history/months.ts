@@ -1,4 +1,7 @@
-/** The files of the history: `history/2026-11.jsonl` in the state folder has the requests that ended in that month, UTC. */
+/**
+ * The monthly files of the history. For example, `history/2026-11.jsonl` in the state folder holds the
+ * requests that ended in that month (UTC).
+ */
 import { join } from 'node:path';
 import { BlockFile } from '../files/blocks.js';
 import { exists, listFolder } from '../files/files.js';
@@ -6,13 +9,13 @@ import { type AnyLine, lineIn } from './entry.js';
 
 export const historyFolder = (stateFolder: string): string => join(stateFolder, 'history');
 
-/** The month of a time in ISO 8601. */
+/** Returns the month (`YYYY-MM`) of an ISO 8601 time. */
 export const monthOf = (time: string): string => time.slice(0, 7);
 
 export const monthFile = (stateFolder: string, month: string): string =>
   join(historyFolder(stateFolder), `${month}.jsonl`);
 
-/** Is told why a file or the folder cannot be read, and may throw. */
+/** A callback that receives the error if a file or the folder cannot be read. It may throw. */
 type Unreadable = (error: unknown) => void;
 
 /** The months that have a file, the newest first. */
@@ -30,7 +33,7 @@ export function monthsIn(stateFolder: string, unreadable: Unreadable): string[] 
   }
 }
 
-/** The last sound line of a file. Throws `FILE`. */
+/** Returns the last valid line of a file. Throws `FILE` if the file cannot be read. */
 function lastLineOf(path: string): AnyLine | undefined {
   using file = new BlockFile(path);
   for (const block of file.backwards())

@@ -1,6 +1,6 @@
 /**
- * Searches the history, the newest request first. Parsing all lines would be slow. So a search looks for the bytes that a
- * matching line must have, and parses only the lines that have them.
+ * Searches the history, newest request first. Parsing every line would be slow, so a search first scans for
+ * strings that a matching line must contain (the needles), and parses only the lines that contain them.
  */
 import { setImmediate } from 'node:timers/promises';
 import { asMpcError, throwIfAborted } from '../../core/errors.js';
@@ -15,7 +15,7 @@ import { monthFile, monthOf, monthsIn, newestLine } from './months.js';
 export interface SearchOptions {
   /** The state folder. */
   readonly folder: string;
-  /** Told once of each cause for which the result may lack requests. */
+  /** Called once for each reason why the result may be incomplete. */
   readonly warn: (warning: string) => void;
   readonly signal?: AbortSignal | undefined;
   readonly nameOf?: KeyNames | undefined;
@@ -29,16 +29,19 @@ const NO_FACTS =
 const LF = 10;
 const TIME_BYTES = 24;
 
-/** A matching line has one text of each group. */
+/** Groups of search strings. A matching line contains at least one string of each group. */
 type Needles = readonly (readonly string[])[];
 
 const field = (name: keyof Line | 'person', value: string): string => `"${name}":"${value}`;
-/** A short needle that begins with a rare letter is found ten times faster than the whole name of a field. */
+/**
+ * Returns the needle for a flag: its name from the first capital letter on. A short needle that begins with a
+ * rare letter is found ten times faster than the whole field name.
+ */
 const flag = (name: 'replacesEarlier' | 'lacksFacts'): string => name.slice(name.search(/[A-Z]/));
 const UPDATES = [['Of":"']];
 const REPLACES = [[flag('replacesEarlier')]];
 
-/** The requests that match the filter. Throws the reason of the signal. */
+/** Yields the entries that match the filter. Throws the reason of the signal if it is aborted. */
 export async function* search(filter: Filter, options: SearchOptions): AsyncGenerator<Entry> {
   const warned = new Set<string>();
   const warn = (warning: string): void => {
@@ -63,12 +66,16 @@ export async function* search(filter: Filter, options: SearchOptions): AsyncGene
           (text) => text !== undefined,
         ),
     ].filter((group) => typeof group === 'object');
-  // A request that is done is never made again.
+  // A search for `done` need not check for replaced lines, because a request that is done is never sent
+  // again.
   for await (const line of linesWith(needles, filter, filter.state !== 'done', source))
     if (isMatch(line)) yield entryOf(line);
 }
 
-/** Whether a line matches the filter. `named` is the key that last had the name in the filter: without one, nothing can match. */
+/**
+ * Returns a predicate for the filter. If the filter gives a key by name, `named` must be the key that last
+ * had this name. If there is no such key, nothing can match, so this warns and returns undefined.
+ */
 export function matcherOf(
   filter: Filter,
   named: Pick<Line, 'key'> | undefined,
@@ -94,7 +101,10 @@ export function matcherOf(
   };
 }
 
-/** The newest line of a key with this name. A search by name also finds what that key did under other names. */
+/**
+ * Returns the newest line about a key with this name, preferring one that has the key's id. With that id, a
+ * search by name also finds the key's requests under its other names.
+ */
 async function lastNamed(name: string, source: SearchOptions): Promise<Line | undefined> {
   let unmade: Line | undefined;
   for await (const line of linesWith(() => [[field('keyName', `${name}"`)]], {}, false, source)) {
@@ -114,7 +124,10 @@ const matches = (line: Entry, filter: Filter): boolean =>
   line.state === (filter.state ?? line.state) &&
   (filter.person === undefined || line.people?.some(({ person }) => person === filter.person) === true);
 
-/** At least the lines that have the needles and lie within the times, the newest first. */
+/**
+ * Yields, newest first, all lines that contain the needles and lie in the period. It may yield other lines
+ * too.
+ */
 async function* linesWith(
   needles: () => Needles,
   times: Filter,
@@ -122,14 +135,15 @@ async function* linesWith(
   source: SearchOptions,
 ): AsyncGenerator<Line> {
   const newest = newestLine(source.folder, () => {});
-  /** For requests with several lines, what tells the newest line. */
+  /** For each request with several lines, the audit record hash that identifies its newest line. */
   const latest = new Map<string, string>();
-  /** The updates of requests whose own lines are still to come. */
+  /** The update lines of requests whose own lines have not been reached yet. */
   const updates = new Map<string, string[]>();
   for (const { block, path, isLater } of blocksOf(newest, times, source)) {
     await setImmediate();
     throwIfAborted(source.signal);
-    // Another program may have written the JSON anew, with spaces.
+    // Use the needles only if the block has the original formatting. Another tool may have rewritten the JSON
+    // with spaces.
     const isAsWritten = /\{"version":\d,"time":"/.test(block.toString('latin1', 0, 2 * LINE_START.length));
     for (const text of textsWith(block, isAsWritten ? UPDATES : [], {}).reverse()) {
       const id = /"updateOf":\s*"(\w+)"/.exec(text)?.[1];
@@ -139,9 +153,10 @@ async function* linesWith(
       if (isLater) return;
       for (const text of textsWith(block, isAsWritten ? wanted : [], within).reverse()) {
         const line = lineIn(text);
-        // A daemon may have written lines since this search has read their records in the audit log.
+        // Skip lines that a daemon wrote after this search started. The search has already derived them from
+        // the audit log.
         if (line !== undefined && 'id' in line && line.n <= (newest?.n ?? 0)) yield line;
-        // The daemon may be writing the last line.
+        // Do not warn about a line without a newline, because the daemon may still be writing it.
         if (line === undefined && /\w/.test(text) && text.endsWith('\n'))
           source.warn(`${displayPath(path)} has damaged lines, which were passed over`);
       }
@@ -157,7 +172,10 @@ async function* linesWith(
   }
 }
 
-/** The line with the newest state of its transaction. Updates that only the audit log has are the newest, and have the number 0. */
+/**
+ * Returns the line with the newest state of its transaction. Updates that so far exist only in the audit log
+ * have the number 0, and are the newest.
+ */
 function updated(line: Line, texts: readonly string[] | undefined): Line {
   if (texts === undefined) return line;
   const place = ({ n }: AnyLine): number => n || Number.MAX_SAFE_INTEGER;
@@ -167,7 +185,10 @@ function updated(line: Line, texts: readonly string[] | undefined): Line {
   return { ...line, transaction: newest?.transaction };
 }
 
-/** Blocks of lines, the newest first: what only the audit log tells so far, and then the files of the months. Of later months only updates count. */
+/**
+ * Yields blocks of lines, newest first: the lines that so far exist only in the audit log, and then the
+ * monthly files. Blocks of months after the period have `isLater` set, and are searched only for updates.
+ */
 function* blocksOf(
   newest: AnyLine | undefined,
   { since, until }: Filter,
@@ -196,13 +217,16 @@ function* blocksOf(
   }
 }
 
-/** The lines of a block that have the needles, and whose times are not plainly outside those of the filter. */
+/**
+ * Returns the lines of a block that contain the needles, except those whose time is clearly outside the
+ * period.
+ */
 function textsWith(block: Buffer, needles: Needles, times: Filter): string[] {
   const groups = needles.map((group) => group.map((text) => ({ bytes: Buffer.from(text), at: -1 })));
   const hasTimes = times.since !== undefined || times.until !== undefined;
   const texts: string[] = [];
   for (let start = 0; start < block.length; ) {
-    // No line matches before the place where the rarest group stands next.
+    // Find the next match of each group. No line before the furthest of these matches can contain all groups.
     let furthest = start;
     for (const group of groups) {
       let nearest = block.length;

@@ -1,23 +1,29 @@
-/** The recorded facts of a message in words, for the command line and the console. */
+/** Describes the recorded decoded fields of a message in words, for the command line and the console. */
 import { printable } from '../../core/untrusted.js';
 import type { Entry } from './entry.js';
 
 export type Message = NonNullable<Entry['messages']>[number];
 export type Facts = NonNullable<Message['facts']>;
 
-/** A list shows so many messages of a request, calls of a message, and payees of a call. */
+/**
+ * The maximum number of messages per request, calls per message, and recipients per call that a listing
+ * shows.
+ */
 export const LISTED = 3;
 
 const valueText = (value: unknown): string => (Array.isArray(value) ? value.join(', ') : String(value));
 
-/** Whether the amount is the largest number of a token, or in a permission that of Permit2. A point may stand anywhere in it. */
+/**
+ * Whether the amount means "unlimited": 2^256 − 1, or for an allowance also 2^160 − 1, the maximum of
+ * Permit2. The decimal point is ignored, because its position depends on the token.
+ */
 function isAll({ amount, function: action }: Facts): boolean {
   const digits = String(amount).replace('.', '').replace(/^0+/, '');
   const widths = action === 'approve' || action === 'permit' ? [256n, 160n] : [256n];
   return widths.some((bits) => digits === String(2n ** bits - 1n));
 }
 
-/** Facts by their names. Each argument has a name of its own. */
+/** Returns the decoded fields as pairs of name and text. Each call argument gets its own pair. */
 export const namedValues = (facts: Facts): (readonly [name: string, value: string])[] =>
   Object.entries(facts).flatMap(([name, value]) =>
     name === 'arguments'
@@ -34,11 +40,17 @@ export const statesText = (states: Readonly<Record<string, string>>): string =>
 
 export const payeesOf = ({ to }: Facts = {}): string[] => (Array.isArray(to) ? to.map(String) : []);
 
-/** The first {@link LISTED} of `all`. Those that were searched for come first. */
+/**
+ * Returns the first {@link LISTED} elements of `all`, after moving those that the user searched for to the
+ * front.
+ */
 export const firstOf = <T>(all: readonly T[], isWanted: (each: T) => boolean): T[] =>
   all.toSorted((one, other) => Number(isWanted(other)) - Number(isWanted(one))).slice(0, LISTED);
 
-/** What a message or a call does, if it pays somebody or calls a contract. `payee` was searched for. */
+/**
+ * Describes what a message or inner call does. Returns undefined unless it pays someone or calls a contract.
+ * `payee` is the recipient that the user searched for, which is listed first.
+ */
 export function actionText(
   facts: Facts,
   payee: string | undefined,

@@ -1,18 +1,19 @@
 /**
- * Compaction takes expired, deleted and overwritten values off the disk, and joins small files. It works in short steps, between
- * which the daemon goes on. Each new file takes the place of its group of files by one rename.
+ * Compaction removes expired, deleted and overwritten values from the disk, and merges small files. It works
+ * in short steps, so that the daemon keeps running in between. Each new file replaces its group of old files
+ * with a single rename.
  *
- * The oldest files are rewritten first. So a deletion leaves the disk only after the value that it deletes, and a crash at any
- * moment brings no value back.
+ * The oldest files are rewritten first. The record of a deletion therefore leaves the disk only after the
+ * value that it deletes, so a crash at any point cannot bring a deleted value back.
  */
 import type { Entry } from './entries.js';
 import { type Change, FILE_HEAD } from './format.js';
 import type { JournalFiles } from './journal-files.js';
 import { Segment, SegmentReader } from './segment.js';
 
-/** So many entries are looked at in one step: some milliseconds. */
+/** The number of entries that one step examines. A step takes a few milliseconds. */
 const STEP = 4_096;
-/** Opening a frame takes as long as looking at so many entries. */
+/** The cost of decrypting a frame, expressed as a number of examined entries. */
 const FRAME_COST = 16;
 
 /** A value that is still needed. */
@@ -25,7 +26,7 @@ interface Kept {
 /** Compacts all files once. Rejects with `FILE` when a file cannot be read or written; no value is lost then. */
 export async function compact(files: JournalFiles, now: number, pause: () => Promise<void>): Promise<void> {
   let work = 0;
-  /** Does all `steps`, with pauses. Tells whether the journal is still open. */
+  /** Runs all `steps`, with pauses in between. Returns false if the journal was closed during a pause. */
   const inSteps = async (steps: Iterable<void>): Promise<boolean> => {
     for (const _ of steps) {
       if (++work % STEP !== 0) continue;
@@ -36,7 +37,8 @@ export async function compact(files: JournalFiles, now: number, pause: () => Pro
   };
   if (!(await inSteps(files.entries.expire(now)))) return;
   if ((files.segments.at(-1)?.unneeded ?? 0) > 0) files.beginNext();
-  // The deletions in these files concern only values that are counted as unneeded by now.
+  // The deletions in these files can be dropped, because every value that they delete is already counted as
+  // unneeded, and so is removed in this pass too.
   for (const group of groupsOf(files.segments.slice(0, -1), files.fullBytes)) {
     if (group.length === 1 && group[0]!.isCompact && group[0]!.unneeded === 0) continue;
     const kept: Kept[] = [];
@@ -46,7 +48,7 @@ export async function compact(files: JournalFiles, now: number, pause: () => Pro
   }
 }
 
-/** Neighbouring files whose needed values fit into one file. */
+/** Splits the files into groups of consecutive files whose needed values fit into one file. */
 function groupsOf(segments: readonly Segment[], fullBytes: number): Segment[][] {
   const groups: Segment[][] = [];
   let bytes = Number.POSITIVE_INFINITY;
@@ -62,7 +64,7 @@ function groupsOf(segments: readonly Segment[], fullBytes: number): Segment[][] 
   return groups;
 }
 
-/** Adds the values of `group` that are still needed to `kept`. Yields after each bit of work. */
+/** Adds the values of `group` that are still needed to `kept`. Yields after each unit of work. */
 function* collect(files: JournalFiles, group: readonly Segment[], kept: Kept[]): Generator<void> {
   for (const segment of group) {
     const reader = new SegmentReader(files.folder, files.seals, segment);
@@ -96,7 +98,8 @@ async function rewrite(files: JournalFiles, group: readonly Segment[], kept: rea
       at -= change.length;
       entry.segment = segment;
       entry.at = at;
-      // The key may have changed since its value was collected.
+      // The key may have been overwritten or deleted since its value was collected. The copy is then already
+      // unneeded.
       if (files.entries.of(change.table).get(change.key) !== entry) segment.unneeded += change.length;
     }
   });

@@ -1,14 +1,17 @@
-/** What the journal keeps in memory: where the value of each key stands on the disk. */
+/** The journal's in-memory index, which maps each key to the position of its value on the disk. */
 import type { Change } from './format.js';
 import type { Segment } from './segment.js';
 
-/** About how many bytes a change takes beside its value. */
+/** The approximate size of a change on the disk, not counting its value. */
 const LISTED_BYTES = 100;
 
-/** The last put of a key. */
+/** The index entry of a key. It describes the last put of that key. */
 export interface Entry extends Pick<Change, 'serial' | 'order' | 'until' | 'length'> {
   segment: Segment;
-  /** The offset of the sealed value in its file; the value itself until it is written. */
+  /**
+   * The offset of the encrypted value in its file. Until the value is written, this holds the encrypted value
+   * itself.
+   */
   at: number | Uint8Array;
 }
 
@@ -17,7 +20,7 @@ export class Entries {
   /** No entry expires before this time. */
   #firstExpiry = Number.POSITIVE_INFINITY;
 
-  /** Whether an entry may expire at some time. */
+  /** Whether any entry may have an expiry time. */
   get mayExpire(): boolean {
     return this.#firstExpiry !== Number.POSITIVE_INFINITY;
   }
@@ -32,7 +35,10 @@ export class Entries {
     return entries;
   }
 
-  /** Takes in a change that stands in `segment`. Returns the entry of a put. */
+  /**
+   * Applies a change that is stored in `segment`. Returns the new entry for a put, and undefined for a
+   * deletion.
+   */
   take(change: Change, segment: Segment, at: Entry['at']): Entry | undefined {
     const { table, key, serial, order, until, length } = change;
     const entries = this.of(table);
@@ -51,14 +57,20 @@ export class Entries {
     return entry;
   }
 
-  /** Restores the order of first puts after all files were read: a compaction drops a first put that was overwritten. */
+  /**
+   * Sorts each table by the first put of its keys, after all files have been read. The files alone do not
+   * give this order, because compaction drops a first put that was later overwritten.
+   */
   sort(): void {
     for (const [table, entries] of this.#tables)
       if (!isInOrder(entries.values()))
         this.#tables.set(table, new Map([...entries].sort(([, a], [, b]) => a.order - b.order)));
   }
 
-  /** Forgets the entries that have expired at `now`. Yields after each entry that it has looked at. */
+  /**
+   * Removes the entries that have expired at `now`. Yields after each examined entry, so that the caller can
+   * pause.
+   */
   *expire(now: number): Generator<void> {
     if (now < this.#firstExpiry) return;
     this.#firstExpiry = Number.POSITIVE_INFINITY;

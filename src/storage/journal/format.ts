@@ -1,19 +1,26 @@
 /**
- * The bytes of a file of the journal. Numbers are big-endian; "sealed" is a random nonce, AES-256-GCM, and the tag.
+ * The binary format of a journal file. Numbers are big-endian. "Sealed" means a random nonce, the AES-256-GCM
+ * ciphertext, and the tag.
  *
  *     file   = "ecdsa-mpc journal 3\n", frame…
  *     frame  = mark (4), length of the frame (4), its complement (4), length of the list (4), sealed list, sealed value…
- *     list   = length of the file before (6), next serial number (6), change…
- *     change = serial number (6), order (6), end of keeping (8), length of the sealed value (4; 0 deletes), table, key
+ *     list   = length of the previous file (6), next serial number (6), change…
+ *     change = serial number (6), order (6), expiry time (8), length of the sealed value (4; 0 deletes), table, key
  *
- * A list is sealed under a key of its file and bound to its place there, so no frame can be dropped, repeated or moved. A value
- * is bound to its serial number, table and key, and can be copied to another file as it is. One key seals 2^24 values, far fewer
- * than the 2^32 that random nonces allow. All keys are derived from the key of the store.
+ * A list is sealed under a key that is specific to its file, and is bound to its offset in that file. A frame
+ * therefore cannot be dropped, repeated or moved unnoticed. A value is bound to its serial number, table and
+ * key, so it can be copied to another file unchanged.
+ *
+ * One encryption key seals at most 2^24 values, far fewer than the 2^32 that random nonces allow. All
+ * encryption keys are derived from the key of the key store.
  */
 import { createCipheriv, createDecipheriv } from 'node:crypto';
 import { randomBytes, type Secret } from '../../core/bytes.js';
 
-/** Versions 2 and 3 have only gained values and optional fields. Frames and keys are those of version 1. */
+/**
+ * Versions 2 and 3 only added new values and optional fields. Frames and encryption keys are the same as in
+ * version 1.
+ */
 export const JOURNAL_VERSION = 3;
 export const FILE_HEAD: Uint8Array = Buffer.from(`ecdsa-mpc journal ${JOURNAL_VERSION}\n`);
 
@@ -24,7 +31,7 @@ const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
 const VALUES_PER_KEY = 2 ** 24;
 const LIST_HEAD_BYTES = 12;
-/** The numbers of a change, and the lengths of its two names. */
+/** The size of the fixed part of a change: its numbers, and the lengths of its table name and key. */
 const CHANGE_BYTES = 27;
 
 /** A put or a deletion. */
@@ -41,11 +48,11 @@ export interface Change {
   readonly length: number;
 }
 
-/** What the first frame of a file says of the files before it. */
+/** The information about earlier files that the first frame of a file holds. */
 export interface Start {
-  /** The length of the file before. */
+  /** The length of the previous file. */
   readonly follows: number;
-  /** No earlier change has this serial number, or a higher one. */
+  /** A serial number that is higher than those of all earlier changes. */
   readonly nextSerial: number;
 }
 
@@ -53,16 +60,18 @@ export interface List extends Start {
   readonly changes: readonly Change[];
 }
 
-/** The place of a frame. */
+/** The position of a frame. */
 export interface Place {
   readonly file: string;
   readonly offset: number;
 }
 
-/** Gives the key for a purpose, which the caller disposes. */
+/** Derives the encryption key for a purpose. The caller must dispose of the key. */
 export type DeriveKey = (purpose: string) => Secret;
 
-/** The lengths in the head of a frame, or `undefined` when `bytes` begin with no such head. */
+/**
+ * Parses the lengths in a frame's header. Returns undefined if `bytes` does not begin with a valid header.
+ */
 export function frameHead(
   bytes: Uint8Array,
 ): { readonly length: number; readonly listEnd: number } | undefined {
@@ -76,7 +85,7 @@ export function frameHead(
 export const bufferOf = ({ buffer, byteOffset, length }: Uint8Array): Buffer =>
   Buffer.from(buffer, byteOffset, length);
 
-/** Seals and opens frames and values. Keeps the keys that it has used last. */
+/** Encrypts and decrypts frames and values. Caches the derived keys. */
 export class Seals implements Disposable {
   readonly #derive: DeriveKey;
   readonly #keys = new Map<string, Secret>();
@@ -89,12 +98,14 @@ export class Seals implements Disposable {
     return seal(this.#valueKey(change.serial), bindingOf(change), value);
   }
 
-  /** The value, or `undefined` when it is not the one of that change. */
+  /** Decrypts a value. Returns undefined if it is damaged, or does not belong to this change. */
   openValue(change: Pick<Change, 'table' | 'key' | 'serial'>, sealed: Uint8Array): Uint8Array | undefined {
     return open(this.#valueKey(change.serial), bindingOf(change), sealed);
   }
 
-  /** The frame with a list and the sealed values of its changes. The values are its last bytes. */
+  /**
+   * Builds a frame from a list and the sealed values of its changes. The values form the end of the frame.
+   */
   sealFrame({ file, offset }: Place, list: List, values: readonly Uint8Array[]): Uint8Array {
     const clear = encodeList(list);
     const head = Buffer.alloc(FRAME_HEAD_BYTES);
@@ -107,7 +118,10 @@ export class Seals implements Disposable {
     return Buffer.concat([head, seal(this.#key(`file ${file}`), `${offset} ${length}`, clear), ...values]);
   }
 
-  /** The list of the frame of that length, or `undefined` when it was not written at that place. */
+  /**
+   * Decrypts the list of a frame of this length. Returns undefined if the list is damaged, or was not written
+   * at this position.
+   */
   openList({ file, offset }: Place, length: number, sealed: Uint8Array): List | undefined {
     const clear = open(this.#key(`file ${file}`), `${offset} ${length}`, sealed);
     return clear && decodeList(bufferOf(clear));
@@ -181,7 +195,10 @@ function encodeList({ follows, nextSerial, changes }: List): Uint8Array {
   return bytes;
 }
 
-/** Reads a list that {@link encodeList} has written: its seal shows that. */
+/**
+ * Decodes a list without validating it. That is safe, because successful decryption proves that
+ * {@link encodeList} wrote it.
+ */
 function decodeList(bytes: Buffer): List {
   const changes: Change[] = [];
   for (let at = LIST_HEAD_BYTES; at < bytes.length; ) {

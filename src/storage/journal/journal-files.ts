@@ -1,6 +1,7 @@
 /**
- * The files of the journal while a daemon uses them. Changes wait in memory, and each sync appends them as one frame, which a
- * crash leaves whole or not at all. After a failure nothing more is written until the files are opened again.
+ * Manages the open files of the journal. Changes are queued in memory, and each sync appends them as one
+ * frame. After a crash, a frame is either complete or discarded. After a failure, nothing more is written
+ * until the files are opened again.
  */
 import { equalBytes } from '../../core/bytes.js';
 import { invariant } from '../../core/errors.js';
@@ -20,22 +21,28 @@ const NO_VALUE = new Uint8Array(0);
 
 export class JournalFiles implements Disposable {
   readonly entries = new Entries();
-  /** The oldest first. Changes are appended to the last one. */
+  /** All files, oldest first. Changes are appended to the last one. */
   #segments: Segment[] = [];
-  /** The last file. There is none before the first change. */
+  /** The last file, open for appending. Undefined until the journal's first change. */
   #file: GrowingFile | undefined;
-  /** Whether an earlier version began that file. Its head would let that version misread newer values. */
+  /**
+   * Whether an earlier version created the last file. Nothing is appended to such a file, because its header
+   * would let that version open it and misread newer values.
+   */
   #isOutdated = false;
   #waiting: Waiting[] = [];
   #nextSerial = 0;
   #failure: unknown;
   #isClosed = false;
 
-  /** Reads the lists of all files, and clears away what a crash has left. Throws `FILE`, and changes nothing then. */
+  /**
+   * Reads the lists of all files, and cleans up after a crash. If a file is damaged, throws `FILE` and
+   * changes nothing.
+   */
   constructor(
     readonly folder: GrowingFolder,
     readonly seals: Seals,
-    /** After so many bytes the next file begins. */
+    /** The size at which a file is full and the next one is started. */
     readonly fullBytes: number,
   ) {
     const { used, replaced } = findSegments(folder);
@@ -46,7 +53,7 @@ export class JournalFiles implements Disposable {
     this.#isOutdated = !equalBytes(folder.read(last.name, 0, FILE_HEAD.length), FILE_HEAD);
     const file = folder.open(last.name);
     try {
-      // This also makes durable what a killed process has written and not synced.
+      // Remove any torn write. This also syncs data that a killed process wrote but did not sync.
       file.cut(last.length);
       for (const { name } of replaced) folder.remove(name);
     } catch (error) {
@@ -81,7 +88,7 @@ export class JournalFiles implements Disposable {
     return this.#isClosed;
   }
 
-  /** The value of an entry. Throws `FILE` when it is damaged. */
+  /** Reads and decrypts the value of an entry. Throws `FILE` if it is damaged. */
   read(table: string, key: string, { serial, segment, at, length }: Entry): Uint8Array {
     invariant(!this.#isClosed, 'a closed journal was used');
     const sealed = typeof at === 'number' ? this.folder.read(segment.name, at, length) : at;
@@ -90,7 +97,10 @@ export class JournalFiles implements Disposable {
     return value;
   }
 
-  /** Makes a change, which the next sync writes. Without a `value` it deletes. Without an `order` the key is new. */
+  /**
+   * Applies a change in memory, and queues it for the next sync. An undefined `value` deletes the key.
+   * `order` is omitted for a new key.
+   */
   change(table: string, key: string, value: Uint8Array | undefined, until: number, order?: number): void {
     this.#guarded(() => {
       if (this.#file === undefined || this.#isOutdated || this.#file.length >= this.fullBytes)
@@ -102,16 +112,19 @@ export class JournalFiles implements Disposable {
     this.#waiting.push({ change, sealed, entry: this.entries.take(change, this.#segments.at(-1)!, sealed) });
   }
 
-  /** Makes all changes durable. Throws `FILE` when it fails, and then always. */
+  /** Makes all changes durable. Throws `FILE` on failure, and all later calls then throw too. */
   sync(): void {
     this.#guarded(() => {
-      // The frame of a running sync first: only one frame at a time can be torn.
+      // First finish the frame of a running background sync, so that a crash can tear only the last frame.
       this.#file?.sync();
       if (this.#waiting.length > 0) this.#append().sync();
     });
   }
 
-  /** The same while the process goes on, or `undefined` when no change waits. Call it again only when it has settled. */
+  /**
+   * Like {@link sync}, but does not block the process. Returns undefined if no change is queued. Do not call
+   * it again until the returned promise has settled.
+   */
   syncInBackground(): Promise<void> | undefined {
     return this.#guarded(() => {
       if (this.#waiting.length === 0) return undefined;
@@ -143,9 +156,13 @@ export class JournalFiles implements Disposable {
     });
   }
 
-  /** Puts the file of `compact` in the place of the files of `group`. `placed` moves their entries. Throws like {@link sync}. */
+  /**
+   * Replaces the files of `group` with the compacted file `compact`. The callback `placed` must point their
+   * entries at the new file. Throws like {@link sync}.
+   */
   replace(group: readonly Segment[], compact: Segment, staged: StagedFile, placed: () => void): void {
-    // The new file lacks values that later changes have made needless. Those changes must not be lost any more.
+    // Sync first. The new file lacks values that later changes made obsolete, so those changes must be
+    // durable before the old files are removed.
     this.sync();
     this.#guarded(() => {
       staged.place();
@@ -155,7 +172,7 @@ export class JournalFiles implements Disposable {
     });
   }
 
-  /** Appends the changes that wait as one frame. Returns the file, which the caller syncs at once. */
+  /** Appends the queued changes as one frame. Returns the file, which the caller must sync at once. */
   #append(): GrowingFile {
     const [file, segment, waiting] = [this.#file!, this.#segments.at(-1)!, this.#waiting];
     const list = { follows: 0, nextSerial: this.#nextSerial, changes: waiting.map(({ change }) => change) };
@@ -171,7 +188,7 @@ export class JournalFiles implements Disposable {
     return file;
   }
 
-  /** Refuses all further changes. */
+  /** Marks the journal as failed, so that all further changes throw `error`. */
   fail(error: unknown): void {
     this.#failure ??= error;
   }
@@ -187,7 +204,7 @@ export class JournalFiles implements Disposable {
     }
   }
 
-  /** Closes the files as a kill would: changes that wait are lost. */
+  /** Closes the files without syncing. Queued changes are lost, as if the process had been killed. */
   [Symbol.dispose](): void {
     this.#isClosed = true;
     this.folder.close?.();

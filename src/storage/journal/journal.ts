@@ -1,9 +1,11 @@
 /**
- * The journal: what a daemon must know after a restart, beside its keys and its audit log. It has tables of values by key. The
- * values are sealed in files of the state folder (format.ts), and only their places are in memory (entries.ts).
+ * This folder implements the journal: an encrypted key-value store for the state that a daemon needs after a
+ * restart, apart from its keys and its audit log. This file is its interface. The values are in files of the
+ * state folder (format.ts, segment.ts), and only an index of their positions is in memory (entries.ts).
+ * journal-files.ts writes the files, and compaction.ts removes obsolete values.
  *
- * A change is seen at once, and is durable after the next sync. Changes reach the disk in their order. A journal that was never
- * changed has no file.
+ * A change is visible at once, and is durable after the next sync. Changes reach the disk in the order in
+ * which they were made. A journal that was never changed has no files.
  */
 
 import type { z } from 'zod';
@@ -19,17 +21,21 @@ import { type DeriveKey, Seals } from './format.js';
 import { JournalFiles } from './journal-files.js';
 import { damaged } from './segment.js';
 
-/** Values of one kind, by key. A value that has expired is gone. */
+/** A table of values of one type, by key. An expired value counts as missing. */
 export interface Table<T> {
-  /** Reads the disk. Throws `FILE` when the value is damaged. */
+  /** Reads the value from the disk. Throws `FILE` if it is damaged. */
   get(key: string): T | undefined;
   /**
-   * The same for a caller that cannot try later: a damaged value counts as missing. An I/O error must not look like that, so
-   * after some tries it fails the journal, and is thrown.
+   * Like {@link get}, but treats a damaged value as missing. It is meant for callers that cannot retry later.
+   * An I/O error must not look like a missing value, so the read is retried a few times. If the error
+   * persists, it marks the journal as failed and is thrown.
    */
   getIfIntact(key: string): T | undefined;
   has(key: string): boolean;
-  /** Keeps `value` until `keepUntil` (milliseconds since 1970), or for ever. Throws `FILE` when the journal has failed. */
+  /**
+   * Stores `value` until `keepUntil` (milliseconds since 1970), or forever if that is omitted. Throws `FILE`
+   * if the journal has failed.
+   */
   put(key: string, value: T, keepUntil?: Date | number): void;
   delete(key: string): void;
   /** All keys, in the order of their first puts. */
@@ -40,11 +46,11 @@ export interface JournalOptions {
   readonly folder: GrowingFolder;
   readonly deriveKey: DeriveKey;
   readonly clock: Clock;
-  /** Resolves when other work has had its turn. */
+  /** Yields to the event loop, so that other work can run during a compaction. */
   readonly pause: () => Promise<void>;
-  /** Told why a compaction has failed. The journal tries again later. */
+  /** Called with the error if a compaction fails. The journal retries later. */
   readonly warn: (error: MpcError) => void;
-  /** After so many bytes the next file begins. */
+  /** The size at which a file is full and the next one is started. */
   readonly fullBytes?: number;
 }
 
@@ -53,17 +59,25 @@ const MAX_VALUE_BYTES = 64 * 2 ** 20;
 const READ_TRIES = 3;
 const FULL_BYTES = 4 * 2 ** 20;
 
-/** What is not needed any more leaves the disk within this time. */
+/** The interval between compactions. Obsolete values are removed from the disk within this time. */
 export const COMPACTION_MILLIS = 3_600_000;
-/** The first compaction comes sooner: a daemon may never run for an hour. */
+/**
+ * The delay before the first compaction. It is shorter, because a daemon might never run for a whole hour.
+ */
 const FIRST_COMPACTION_MILLIS = 60_000;
-/** So does the next one, if the clock was too new to delete by. */
+/**
+ * The shorter delay before the next compaction, if the last one could not remove expired values because the
+ * clock was not yet trusted.
+ */
 const UNSETTLED_MILLIS = 600_000;
-/** So many full files are compacted at once: their many frames are slow to read at a start. */
+/**
+ * A compaction starts immediately once this many files have filled up, because their many frames are slow to
+ * read at startup.
+ */
 const MAX_LOOSE_FILES = 4;
 
 export class Journal implements Disposable {
-  /** Called after each change, and when the journal has failed. The listener sees to a sync. */
+  /** Called after each change, and when the journal has failed. The listener is responsible for syncing. */
   onChange: () => void = () => {};
   readonly #options: JournalOptions;
   readonly #files: JournalFiles;
@@ -91,7 +105,10 @@ export class Journal implements Disposable {
     }
   }
 
-  /** The table of that name. `schema` must be able to encode, and must read all that was ever put in the table. */
+  /**
+   * Returns the table with this name. `schema` must support encoding, and must accept every value that was
+   * ever stored in the table.
+   */
   table<S extends z.ZodType>(name: string, schema: S): Table<z.output<S>> {
     invariant(/^[\x20-\x7e]{1,64}$/.test(name), 'not a name for a table');
     const files = this.#files;
@@ -117,7 +134,7 @@ export class Journal implements Disposable {
       },
       put: (key, value, keepUntil = Number.POSITIVE_INFINITY) => {
         const [bytes, until] = [encodeAs(schema, value), Number(keepUntil)];
-        // Half of a surrogate pair has no UTF-8.
+        // Keys are stored as UTF-8, which cannot represent an unpaired surrogate.
         invariant(Buffer.byteLength(key) <= MAX_KEY_BYTES && !/\p{Cs}/u.test(key), 'not a key for a table');
         invariant(bytes.length <= MAX_VALUE_BYTES && !Number.isNaN(until), 'not a value for a table');
         this.#change(() => files.change(name, key, bytes, until, find(key)?.order));
@@ -147,17 +164,23 @@ export class Journal implements Disposable {
     }
   }
 
-  /** Makes all changes durable. Throws `FILE` when it fails, and then always. */
+  /** Makes all changes durable. Throws `FILE` on failure, and all later calls then throw too. */
   sync(): void {
     this.#files.sync();
   }
 
-  /** The same while the daemon goes on, or `undefined` when no change waits. Call it again only when it has settled. */
+  /**
+   * Like {@link sync}, but does not block the daemon. Returns undefined if no change is queued. Do not call
+   * it again until the returned promise has settled.
+   */
   syncInBackground(): Promise<void> | undefined {
     return this.#files.syncInBackground();
   }
 
-  /** Takes what is not needed any more off the disk, unless that is being done. The journal calls it by itself. Never rejects. */
+  /**
+   * Removes obsolete values from the disk, or joins the compaction that is already running. The journal also
+   * calls this automatically. Never rejects.
+   */
   compact(): Promise<void> {
     this.#compacting ??= this.#compact();
     return this.#compacting;

@@ -1,16 +1,16 @@
-/** Encrypts the files of a journal under other keys. Names, versions and offsets stay as they are. */
+/** Re-encrypts the files of a journal under new keys. File names, versions and offsets do not change. */
 import type { GrowingFolder } from '../files/growing-folder.js';
 import { FILE_HEAD, type Seals } from './format.js';
 import { JournalFiles } from './journal-files.js';
 import { damaged, SegmentReader } from './segment.js';
 
-/** The name and the new bytes of each file. Throws `FILE` for a damaged one. */
+/** Yields the name and the new content of each file. Throws `FILE` if a file is damaged. */
 export function* resealJournal(
   folder: GrowingFolder,
   from: Seals,
   to: Seals,
 ): Generator<[string, Uint8Array]> {
-  // Opening cuts off a torn write, and removes the files that a compaction has replaced.
+  // Opening the files removes a torn write, and deletes the files that a compaction has replaced.
   using files = new JournalFiles(folder, from, Number.POSITIVE_INFINITY);
   for (const segment of files.segments) {
     const reader = new SegmentReader(folder, from, segment);

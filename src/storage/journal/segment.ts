@@ -1,7 +1,8 @@
 /**
- * The files of the journal, and how they are read. `journal-N` is the Nth file that was appended to. `journal-A-B` has what is
- * still needed of the files A to B, in one frame. The last file is always one of the first kind. So the names show whether a file is
- * missing, and which files a compaction has replaced.
+ * Names, finds and reads the files of the journal. `journal-N` is the Nth file to which changes were
+ * appended. `journal-A-B` is the result of a compaction: it holds, in one frame, the values from files A to B
+ * that are still needed. The last file is always of the form `journal-N`. The names alone therefore show
+ * whether a file is missing, and which files a compaction has replaced.
  */
 import { join } from 'node:path';
 import { MpcError } from '../../core/errors.js';
@@ -23,10 +24,13 @@ const DAMAGE_HINT =
   'all files journal-* to another folder: the daemon then forgets its durable requests, results, ' +
   'idempotency keys and kept messages';
 
-/** So many bytes are read at once. */
+/** The size of the read buffer. */
 const WINDOW_BYTES = 64 * 1024;
 
-/** A write that a power cut has torn lacks its end, or has zeros in place of some blocks. No whole frame has so many zeros. */
+/**
+ * A run of zeros that indicates a torn write. After a power failure, a write either lacks its end or has
+ * zeros instead of some blocks. An intact frame never has this many zeros in a row.
+ */
 const HOLE = new Uint8Array(12);
 
 const padded = (number: number): string => String(number).padStart(8, '0');
@@ -35,7 +39,7 @@ const padded = (number: number): string => String(number).padStart(8, '0');
 export class Segment {
   readonly name: string;
   length = 0;
-  /** About how many of its bytes are not needed any more. */
+  /** The approximate number of bytes in the file that are no longer needed. */
   unneeded = 0;
 
   constructor(
@@ -57,7 +61,10 @@ export interface Frame extends List {
 export const damaged = (folder: GrowingFolder, name: string, what = 'is damaged'): MpcError =>
   new MpcError('FILE', `${displayPath(join(folder.path, name))} ${what}`, { hint: DAMAGE_HINT });
 
-/** The files in use, the oldest first, and those that a compaction has replaced. Throws `FILE` when one is missing. */
+/**
+ * Returns the files in use, oldest first, and the files that a compaction has replaced. Throws `FILE` if a
+ * file is missing.
+ */
 export function findSegments(folder: GrowingFolder): { used: Segment[]; replaced: Segment[] } {
   const all = folder.list().flatMap((name) => {
     const [, first, last] = /^journal-(\d+)(?:-(\d+))?$/.exec(name) ?? [];
@@ -96,8 +103,9 @@ export class SegmentReader {
   }
 
   /**
-   * All frames, without reading their values. Only the last frame of the file that is appended to `mayBeTorn`: a frame is
-   * written when all earlier ones are durable. A torn frame is left out.
+   * Yields all frames, without their values. Set `mayBeTorn` only for the file to which changes are appended.
+   * If the last frame of that file is torn, it is skipped. No other frame can be torn, because a frame is
+   * written only after all earlier ones are durable.
    */
   *frames(mayBeTorn: boolean): Generator<Frame> {
     this.#checkHead();
@@ -106,7 +114,7 @@ export class SegmentReader {
       const frame = this.#frameAt(offset);
       const isLast = frame?.end === this.#length;
       if (frame === undefined || (mayBeTorn && isLast && !this.#hasValues(frame))) {
-        // A file is made with its first frame.
+        // The first frame cannot be torn, because a file is created atomically together with that frame.
         if (mayBeTorn && offset > FILE_HEAD.length && this.#isTorn(offset)) return;
         throw damaged(this.#folder, this.#name, `is damaged at byte ${offset}, or belongs to another folder`);
       }
@@ -115,7 +123,7 @@ export class SegmentReader {
     } while (offset < this.#length);
   }
 
-  /** So many bytes from `offset` on, or fewer where the file ends. */
+  /** Returns `length` bytes starting at `offset`, or fewer if the file ends earlier. */
   bytes(offset: number, length: number): Uint8Array {
     const end = Math.min(offset + length, this.#length);
     if (offset < this.#windowStart || end > this.#windowStart + this.#window.length) {
@@ -149,21 +157,25 @@ export class SegmentReader {
     });
   }
 
-  /** Whether the file from `offset` on is what a crash leaves of one write. */
+  /** Whether the rest of the file, from `offset` on, looks like a single write that a crash interrupted. */
   #isTorn(offset: number): boolean {
     const rest = bufferOf(this.bytes(offset, this.#length - offset));
     for (let at = rest.indexOf(FRAME_MARK, 1); at >= 0; at = rest.indexOf(FRAME_MARK, at + 1))
       if (frameHead(rest.subarray(at)) !== undefined) return false;
     const length = frameHead(rest)?.length;
     if (length !== undefined && length !== rest.length) return length > rest.length;
-    // The first and the last block of a write may hold only a few of its bytes.
+    // Also look for a short run of zeros, because the first and last disk blocks of a write may hold only a
+    // few of its bytes.
     return rest.length < FRAME_HEAD_BYTES || rest.includes(bufferOf(HOLE)) || hasShortHole(rest, offset);
   }
 }
 
 const BLOCK_BYTES = 512;
 
-/** Whether `rest`, which begins at `offset` of its file, has only zeros in its first or in its last block. */
+/**
+ * Whether the part of `rest` in its first or last disk block is all zeros. `rest` begins at `offset` in its
+ * file.
+ */
 function hasShortHole(rest: Uint8Array, offset: number): boolean {
   const inFirst = BLOCK_BYTES - (offset % BLOCK_BYTES);
   const inLast = (offset + rest.length) % BLOCK_BYTES || BLOCK_BYTES;

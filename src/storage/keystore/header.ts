@@ -1,10 +1,10 @@
 /**
- * The header of a state folder, `keystore.json`: its format, its party, and how the passphrase gives the key of the
- * files. Nothing in it is secret.
+ * The header of a state folder, `keystore.json`. It holds the folder's format, its party, and the parameters
+ * for deriving the file encryption key from the passphrase. Nothing in it is secret.
  *
- * scrypt (RFC 7914) makes a key of passphrase and salt. HKDF (RFC 5869) draws two independent values from it: the key
- * of the files, and a check value that shows a wrong passphrase. A checksum shows a damaged header, so that nobody takes
- * it for a wrong passphrase.
+ * scrypt (RFC 7914) derives a root key from the passphrase and a salt. HKDF (RFC 5869) derives two
+ * independent values from the root key: the file encryption key, and a check value that detects a wrong
+ * passphrase. A checksum detects a damaged header, so that damage is not mistaken for a wrong passphrase.
  */
 import { createHash, hkdfSync, scrypt } from 'node:crypto';
 import { z } from 'zod';
@@ -19,14 +19,14 @@ export const HEADER_FILE = 'keystore.json';
 const FORMAT = 'ecdsa-mpc keystore';
 export const HEADER_VERSION = 1;
 
-/** Most bytes of a header, far above what one has. */
+/** The maximum size of a header. Real headers are far smaller. */
 export const HEADER_MAX_BYTES = 4096;
 
-/** What a user can do when a file of the state folder cannot be used. */
+/** The hint for a file of the state folder that cannot be used. */
 export const RESTORE_HINT =
   'nothing was changed: restore the folder from a copy, or recover the share from a backup into a new folder';
 
-/** Cost of making the key of a passphrase: it takes 128·N·r bytes of memory, p times over. */
+/** The cost parameters of scrypt. It needs 128·N·r bytes of memory, and runs p times. */
 export interface ScryptCost {
   readonly N: number;
   readonly r: number;
@@ -53,9 +53,9 @@ export const headerSchema = z.strictObject({
       salt: z.string().regex(/^[0-9a-f]{64}$/),
     })
     .refine(({ N, r }) => 128 * N * r <= MAX_MEMORY, 'not within the memory allowed'),
-  /** 16 bytes in hex that only the right passphrase gives. */
+  /** The check value: 16 bytes, in hex, that only the correct passphrase produces. */
   check: z.string().regex(/^[0-9a-f]{32}$/),
-  /** SHA-256 of the text of a header that ends with the field before. */
+  /** The SHA-256 of the header's text without this field. */
   sha256: z.string().regex(/^[0-9a-f]{64}$/),
 });
 
@@ -64,11 +64,17 @@ type Unsigned = Omit<Header, 'sha256'>;
 
 const print = (value: object): string => `${JSON.stringify(value, null, 2)}\n`;
 
-/** The only valid text of a header, whose fields are in the order of the schema. Computes the checksum. */
+/**
+ * Serializes a header to its only valid text, and computes the checksum. The fields of `header` must be in
+ * the order of the schema.
+ */
 export const headerText = ({ sha256: _sha256, ...header }: Unsigned & Partial<Header>): string =>
   print({ ...header, sha256: createHash('sha256').update(print(header)).digest('hex') });
 
-/** The header in the bytes of the file at `path`. Throws `FILE` for a damaged or a newer one. */
+/**
+ * Parses `bytes`, the content of the file at `path`. Throws `FILE` if the header is damaged or has a newer
+ * version.
+ */
 export function parseHeader(bytes: Uint8Array, path: string): Header {
   const text = savedText(bytes);
   const json = jsonIn(text, path);
@@ -81,9 +87,12 @@ export function parseHeader(bytes: Uint8Array, path: string): Header {
 
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-/** A passphrase in a normal form of Unicode, or a copy of one that is not UTF-8. The caller disposes it. */
+/**
+ * Returns the passphrase in the given Unicode normal form, or an unchanged copy if it is not UTF-8. The
+ * caller must dispose of the result.
+ */
 function inForm(form: 'NFC' | 'NFD', passphrase: Secret): Secret {
-  // ASCII has one form. It passes through no string, which could not be wiped.
+  // ASCII is the same in every normal form. Copy it directly, because a string could not be wiped.
   if (passphrase.bytes.every((byte) => byte < 0x80)) return passphrase.clone();
   try {
     return Secret.own(new TextEncoder().encode(decoder.decode(passphrase.bytes).normalize(form)));
@@ -97,7 +106,9 @@ interface Derived {
   readonly check: Uint8Array;
 }
 
-/** What a passphrase gives. The caller disposes the key. */
+/**
+ * Derives the file encryption key and the check value from a passphrase. The caller must dispose of the key.
+ */
 async function derive(passphrase: Secret, { N, r, p }: ScryptCost, salt: Uint8Array): Promise<Derived> {
   const maxmem = 128 * r * (N + p + 8);
   using root = await new Promise<Secret>((resolve, reject) => {
@@ -111,7 +122,7 @@ async function derive(passphrase: Secret, { N, r, p }: ScryptCost, salt: Uint8Ar
   return { fileKey: Secret.own(draw('files', 32)), check: draw('check', 16) };
 }
 
-/** A header for a new folder, and the key of its files, which the caller disposes. */
+/** Creates the header for a new folder, and its file encryption key. The caller must dispose of the key. */
 export async function newHeader(
   party: PartyName,
   passphrase: Secret,
@@ -132,8 +143,9 @@ export async function newHeader(
 }
 
 /**
- * The key of the folder's files, which the caller disposes. Throws `FILE` for a wrong passphrase. Earlier versions took the
- * bytes of a file as they were saved, so these are tried first.
+ * Returns the folder's file encryption key, which the caller must dispose of. Throws `FILE` if the passphrase
+ * is wrong. Earlier versions used the bytes of a passphrase file without cleaning them, so the raw bytes are
+ * tried first.
  */
 export async function unlock(header: Header, passphrase: Secret, folder: string): Promise<Secret> {
   for (const form of passphraseForms(passphrase)) {
@@ -150,8 +162,9 @@ export async function unlock(header: Header, passphrase: Secret, folder: string)
 }
 
 /**
- * The key, if the passphrase is right. Systems give the same letter, such as é, as one character or as two. Version 0.1.0
- * took a passphrase as it came, so all forms are tried.
+ * Returns the file encryption key, or undefined if the passphrase is wrong. Tries each Unicode form of the
+ * passphrase, because systems encode a letter such as é as either one or two code points, and version 0.1.0
+ * did not normalize passphrases.
  */
 async function fileKeyOf(header: Header, passphrase: Secret): Promise<Secret | undefined> {
   using composed = inForm('NFC', passphrase);

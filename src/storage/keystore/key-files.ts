@@ -1,12 +1,15 @@
 /**
- * The files of the stored keys, changed so that a crash at any moment leaves the state before or after a change.
+ * Reads and changes the files of the stored keys. A crash at any point leaves either the state before a
+ * change or the state after it.
  *
- * A change takes effect when one manifest is replaced as a whole. A secret is written before a manifest lists it, and
- * erased after no manifest lists it any more. What a crash leaves over is condemned by the manifest, and the next opening
- * erases it. Changes are durable when they return. A file that cannot be read is never overwritten or deleted.
+ * A change takes effect when the key's manifest is replaced, which is atomic. A secret file is written before
+ * a manifest lists it, and is erased only after no manifest lists it. Any file that a crash could leave
+ * behind is named in the manifest's `condemned` list, and is erased when the key store is next opened. A
+ * change is durable when the method returns. A file that cannot be read is never overwritten or deleted.
  *
- * An opening reads of each manifest what lists its key, and the first use of a key all of it. Neither the use of a key nor a
- * change takes longer with more keys. A damaged manifest keeps only its own key from use.
+ * Opening the store decodes only a summary of each manifest. The whole manifest is decoded when its key is
+ * first used. The time to use or change a key does not grow with the number of keys. A damaged manifest
+ * blocks only its own key.
  */
 
 import { hkdfSync } from 'node:crypto';
@@ -34,11 +37,11 @@ import { FILE_VERSION, type Opened, open, SEALED_MAX_BYTES, seal, versionOf } fr
 
 const NO_KEY = new Uint8Array(0);
 
-/** Whether nothing of a key is left to keep. */
+/** Whether the manifest has nothing left that must be kept. */
 const isEmpty = ({ sharings, departure }: ListedManifest): boolean =>
   sharings.length === 0 && departure === null;
 
-/** What a user can do about a file. Set-ups alone can be made again. */
+/** Returns the hint for a file that cannot be used. Only pairwise setups can simply be created again. */
 export function hintFor(file: string): string {
   if (isSetupFile(file))
     return 'nothing was changed: delete this file, and a new pairwise setup will be created';
@@ -49,13 +52,16 @@ export function hintFor(file: string): string {
 
 export class KeyFiles implements Disposable {
   /**
-   * What is listed of each key, by its id in hex, or why its manifest cannot be read. After a failed change `undefined`: it
-   * must be read again.
+   * The summary of each key's manifest, by key id in hex, or the error that prevents reading it. The value is
+   * undefined after a failed change, which means that the manifest must be read again.
    */
   readonly #listed = new Map<string, ListedManifest | MpcError | undefined>();
   /** The manifests of the keys that have been used. */
   readonly #manifests = new Map<string, Manifest>();
-  /** The id of the last key that got a name, by that name. Its manifest says whether the name is still its own. */
+  /**
+   * Maps a name to the id of the key that last received it. The entry may be outdated, so the key's manifest
+   * must be checked.
+   */
   readonly #named = new Map<string, Uint8Array>();
   readonly #folder: SecretFolder;
   readonly #party: PartyName;
@@ -63,7 +69,7 @@ export class KeyFiles implements Disposable {
   readonly #lock: Lock;
   #disposed = false;
 
-  /** Takes over `key`, with which the files are encrypted, and the lock of the folder. */
+  /** Takes ownership of `key`, the file encryption key, and of the folder's lock. */
   constructor(folder: SecretFolder, party: PartyName, key: Secret, lock: Lock) {
     this.#folder = folder;
     this.#party = party;
@@ -72,11 +78,13 @@ export class KeyFiles implements Disposable {
   }
 
   /**
-   * Lists all keys, and erases what killed processes have left, unless a manifest cannot be read. Throws `FILE` when none can:
-   * then the fault is not that of one key.
+   * Reads the summaries of all keys. If all manifests can be read, also erases the files that killed
+   * processes have left behind. Throws `FILE` if no manifest can be read, because the problem then is not
+   * specific to one key.
    */
   load(): void {
-    // Their writer may have been killed before it synced them. Peers will be told that they are stored.
+    // Sync first, because the process that wrote the files may have been killed before it synced them, and
+    // this party will report to its peers that they are stored.
     this.#folder.sync();
     const files = this.#folder.list();
     for (const id of files.map(keyOfManifestFile)) {
@@ -92,7 +100,10 @@ export class KeyFiles implements Disposable {
     else if (this.list().length === 0) throw fault;
   }
 
-  /** What is listed of all keys, or of those with these ids in hex, in no order, but for those with {@link faults}. */
+  /**
+   * Returns the summaries of all keys, or of those with these ids (hex), in no particular order. Omits keys
+   * whose manifest cannot be read (see {@link faults}).
+   */
   list(ids: Iterable<string> = this.#listed.keys()): ListedManifest[] {
     invariant(!this.#disposed, 'a closed keystore was used');
     return [...ids].flatMap((id) => {
@@ -101,24 +112,31 @@ export class KeyFiles implements Disposable {
     });
   }
 
-  /** Why manifests cannot be read, as far as that was tried. */
+  /** Returns the errors of the manifests that were found to be unreadable so far. */
   faults(): MpcError[] {
     return [...this.#listed.values()].filter((listed) => listed instanceof MpcError);
   }
 
-  /** What is listed of a key, or `undefined` when nothing is stored of it. Throws `FILE` when its manifest cannot be read. */
+  /**
+   * Returns the summary of a key, or undefined if the key is not stored. Throws `FILE` if its manifest cannot
+   * be read.
+   */
   listed(keyId: Uint8Array): ListedManifest | undefined {
     const listed = this.#listed.get(toHex(keyId));
     return listed === undefined || listed instanceof MpcError ? this.manifest(keyId) : listed;
   }
 
-  /** The manifest of a key, or `undefined` when nothing is stored of it. Throws `FILE` when it cannot be read. */
+  /**
+   * Returns the manifest of a key, or undefined if the key is not stored. Throws `FILE` if the manifest
+   * cannot be read.
+   */
   manifest(keyId: Uint8Array): Manifest | undefined {
     invariant(!this.#disposed, 'a closed keystore was used');
     const id = toHex(keyId);
     const known = this.#manifests.get(id);
     if (known !== undefined || !this.#listed.has(id)) return known;
-    // A change that failed may have taken effect all the same, and not be durable.
+    // A change that failed may still have taken effect without being durable, so sync before reading its
+    // result.
     if (this.#listed.get(id) === undefined) this.#folder.sync();
     const manifest = this.#readManifest(keyId, (...file) =>
       this.#withoutLostSetups(decodeManifest(...file, keyId, this.#party)),
@@ -129,27 +147,33 @@ export class KeyFiles implements Disposable {
     return manifest;
   }
 
-  /** What is listed of the keys whose ids in hex begin with `digits`. Throws `FILE` when the manifest of one cannot be read. */
+  /**
+   * Returns the summaries of the keys whose ids (hex) begin with `digits`. Throws `FILE` if one of their
+   * manifests cannot be read.
+   */
   beginningWith(digits: string): ListedManifest[] {
     const ids = [...this.#listed.keys()].filter((id) => id.startsWith(digits));
     return ids.flatMap((id) => this.listed(fromHex(id)!) ?? []);
   }
 
-  /** What is listed of the key of that name. Where the party has no share any more, the name is free for another key. */
+  /**
+   * Returns the summary of the key with this name. A key of which this party holds no share is ignored, so
+   * its name is free for another key.
+   */
   named(name: string): ListedManifest | undefined {
     const keyId = this.#named.get(name);
     const listed = keyId && this.listed(keyId);
     return listed?.terms.name === name && listed.sharings.length > 0 ? listed : undefined;
   }
 
-  /** The content of a secret file, which the caller disposes. */
+  /** Returns the decrypted content of a secret file. The caller must dispose of it. */
   readSecret(keyId: Uint8Array, file: string): Secret {
     const secret = this.#read(keyId, file)?.content;
     if (secret !== undefined) return secret;
     throw new MpcError('FILE', `${this.#shown(file)} does not exist`, { hint: hintFor(file) });
   }
 
-  /** The error for a file that does not hold what it should. */
+  /** Returns the error for a file whose content is not what it should be. */
   damaged(file: string, cause?: unknown): MpcError {
     return new MpcError(
       'FILE',
@@ -162,7 +186,8 @@ export class KeyFiles implements Disposable {
   write(manifest: Manifest): void {
     this.#lock.check();
     const { keyId } = manifest;
-    // The key is found by its new name even if this fails after it has taken effect.
+    // Index the new name before writing, so that the key can be found by it even if the write takes effect
+    // and then throws.
     this.#know(keyId, manifest);
     this.#doubt(keyId);
     this.#writeFile(keyId, manifestFile(keyId), encodeManifest(manifest));
@@ -170,7 +195,10 @@ export class KeyFiles implements Disposable {
     this.#manifests.set(toHex(keyId), manifest);
   }
 
-  /** Changes `before` into `after`, which lists the new files `secrets`. */
+  /**
+   * Writes the new files `secrets`, and changes the manifest from `before` to `after`, which lists them. The
+   * files are first marked as condemned, so that they are erased after a crash in between.
+   */
   add(before: Manifest, after: Manifest, secrets: ReadonlyMap<string, Secret>): void {
     const { keyId } = before;
     const others = before.condemned.filter((file) => !secrets.has(file));
@@ -184,26 +212,30 @@ export class KeyFiles implements Disposable {
     }
   }
 
-  /** Changes a manifest into `after`, which lists `files` no longer, and erases them. */
+  /** Writes the manifest `after`, which no longer lists `files`, and then erases these files. */
   drop(after: Manifest, files: readonly string[]): void {
     const condemned = [...after.condemned, ...files];
     this.write({ ...after, condemned });
     this.eraseCondemned({ ...after, condemned });
   }
 
-  /** Erases the condemned files, and a manifest that keeps nothing. */
+  /** Erases the condemned files of a manifest, and removes the manifest itself if it is empty. */
   eraseCondemned(manifest: Manifest): void {
     const { keyId, condemned } = manifest;
     for (const file of condemned) this.#folder.erase(file);
     if (isEmpty(manifest)) {
-      // Not overwritten: a crash in between would leave it damaged. It holds no secret.
+      // Remove the manifest without overwriting it first. It holds no secret, and a crash after overwriting
+      // would leave a damaged manifest.
       this.#doubt(keyId);
       this.#folder.remove(manifestFile(keyId));
       this.#know(keyId, undefined);
     } else if (condemned.length > 0) this.write({ ...manifest, condemned: [] });
   }
 
-  /** The content of a file that belongs to no key, which the caller disposes, or `undefined` when there is none. */
+  /**
+   * Reads a file that belongs to no key. Returns undefined if it does not exist. The caller must dispose of
+   * the result.
+   */
   readOwn(file: string): Secret | undefined {
     return this.#read(NO_KEY, file)?.content;
   }
@@ -214,7 +246,10 @@ export class KeyFiles implements Disposable {
     this.#writeFile(NO_KEY, file, bytes);
   }
 
-  /** A key for one purpose, which the caller disposes. It tells nothing of the key of the files, or of other purposes. */
+  /**
+   * Derives a key for one purpose. It reveals nothing about the file encryption key or the keys for other
+   * purposes. The caller must dispose of it.
+   */
   deriveKey(purpose: string): Secret {
     const info = `ecdsa-mpc ${this.#party} ${purpose}`;
     return Secret.own(new Uint8Array(hkdfSync('sha256', this.#key.bytes, new Uint8Array(0), info, 32)));
@@ -225,7 +260,7 @@ export class KeyFiles implements Disposable {
     this.#folder.erase(file);
   }
 
-  /** Wipes the key of the files, and frees the lock. */
+  /** Wipes the file encryption key, and releases the lock. */
   [Symbol.dispose](): void {
     if (this.#disposed) return;
     this.#disposed = true;
@@ -233,7 +268,10 @@ export class KeyFiles implements Disposable {
     this.#lock[Symbol.dispose]();
   }
 
-  /** Notes what is listed of a key, or why it cannot be read; `undefined`: nothing is stored of it. */
+  /**
+   * Caches the summary of a key, or the error that prevents reading it. Passing undefined records that the
+   * key is not stored.
+   */
   #know(keyId: Uint8Array, listed: ListedManifest | MpcError | undefined): void {
     if (listed === undefined) this.#listed.delete(toHex(keyId));
     else this.#listed.set(toHex(keyId), listed);
@@ -241,30 +279,36 @@ export class KeyFiles implements Disposable {
     if (listed.terms.name !== null) this.#named.set(listed.terms.name, keyId);
   }
 
-  /** A manifest is being changed. If that fails, it must be read again. */
+  /** Invalidates the cached manifest before a change, so that it is read again if the change fails. */
   #doubt(keyId: Uint8Array): void {
     this.#manifests.delete(toHex(keyId));
     this.#listed.set(toHex(keyId), undefined);
   }
 
-  /** Erases temporary files, and those that manifests condemn. */
+  /** Erases temporary files, and the files that manifests list as condemned. */
   #clean(files: readonly string[]): void {
     for (const file of files.filter(isTemporary)) this.#folder.erase(file);
     for (const listed of this.list())
       if (listed.condemned.length > 0 || isEmpty(listed)) this.eraseCondemned(this.manifest(listed.keyId)!);
   }
 
-  /** Erases what a failed change has left, as far as the disk lets it. The next opening does the rest. */
+  /**
+   * Erases the files that a failed change left behind, as far as possible. The rest is erased when the key
+   * store is next opened.
+   */
   #undo(keyId: Uint8Array): void {
     try {
       const manifest = this.manifest(keyId);
       if (manifest !== undefined) this.eraseCondemned(manifest);
     } catch {
-      // The caller throws the first error.
+      // Ignore this error, because the caller throws the original one.
     }
   }
 
-  /** What is in a file, which the caller disposes, or `undefined` when there is no such file. */
+  /**
+   * Reads and decrypts a file. Returns undefined if it does not exist. The caller must dispose of the
+   * content.
+   */
   #read(keyId: Uint8Array, file: string): Opened | undefined {
     const bytes = this.#folder.read(file, SEALED_MAX_BYTES, hintFor(file));
     if (bytes === undefined) return undefined;
@@ -274,7 +318,10 @@ export class KeyFiles implements Disposable {
     throw isNewer ? newerVersion(join(this.#folder.path, file)) : this.damaged(file);
   }
 
-  /** What `decode` finds in the manifest of a key, `undefined` when there is none, or why it is unusable. Throws transient errors. */
+  /**
+   * Reads a key's manifest with `decode`. Returns undefined if there is no manifest, and returns the error if
+   * the manifest is unusable. Transient errors are thrown instead.
+   */
   #readManifest<T>(
     keyId: Uint8Array,
     decode: (content: Uint8Array, version: number) => T,
@@ -292,7 +339,10 @@ export class KeyFiles implements Disposable {
     }
   }
 
-  /** The manifest without the set-ups whose files are gone. They count as erased, because new ones can be made. */
+  /**
+   * Returns the manifest without the pairwise setups whose files are missing. These count as erased and not
+   * as damage, because new setups can be created.
+   */
   #withoutLostSetups(manifest: Manifest): Manifest {
     const sharings = manifest.sharings.map((info) => ({
       ...info,

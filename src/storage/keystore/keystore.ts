@@ -1,20 +1,22 @@
 /**
- * The keys of one party in its state folder: shares and set-ups, encrypted under a passphrase. Presignatures are never
- * stored (docs/security/protocol.md §8). Every change is whole or not made at all: key-files.ts.
+ * This folder implements the key store: one party's shares and pairwise setups in its state folder, encrypted
+ * under a passphrase. This file is its interface. key-files.ts makes every change atomic, sealed.ts encrypts
+ * the files, opening.ts creates and unlocks the folder, and staging.ts changes the passphrase. Presignatures
+ * are never stored (docs/security/protocol.md §8).
  *
- *     keystore.json             how the passphrase gives the key of the files: header.ts
- *     KEY.key                   what is stored of a key: manifest.ts
+ *     keystore.json             how to derive the file encryption key from the passphrase: header.ts
+ *     KEY.key                   the manifest, which lists what is stored for a key: manifest.ts
  *     KEY.SHARING.share         this party's share x_i
- *     KEY.SHARING.SETUP.setup   a set-up: the zero seeds of its peers in its order of parties, then the multiplication's state
- *     clients                   who may use the daemon over the network: service/clients
- *     freezes                   which keys are frozen: party/freezes
- *     losses                    what the party has not got back since a recovery: party/backups
- *     journal-N, journal-A-B    what a daemon knows of requests after a restart: storage/journal
- *     lock.N                    which process uses the folder: lock.ts
+ *     KEY.SHARING.SETUP.setup   a pairwise setup: each peer's zero seed in party order, then the multiplication state
+ *     clients                   the API clients that may use the daemon: service/clients
+ *     freezes                   the frozen keys: party/freezes
+ *     losses                    what the party still lacks after a recovery: party/backups
+ *     journal-N, journal-A-B    the state of requests, which a daemon needs after a restart: storage/journal
+ *     lock.N                    the process that is using the folder: lock.ts
  *
- * Nothing shows that somebody has put back an earlier state of the folder, or of one key in it. An erased share then
- * comes back as an old share, which protocols allow for. An erased set-up comes back as one that can be used, even if it
- * was erased because a check had failed.
+ * The key store cannot detect that someone has restored an earlier state of the folder, or of one key in it.
+ * An erased share then reappears as an old share, which the protocols tolerate. An erased pairwise setup
+ * becomes usable again, even if it was erased because a check had failed.
  */
 import { concatBytes, equalBytes, fromHex, Secret, toHex } from '../../core/bytes.js';
 import { type Clock, systemClock } from '../../core/clock.js';
@@ -50,63 +52,79 @@ import { DEFAULT_TERMS, type KeyTerms } from './terms.js';
 export type { BackupRecord, ListedSharing, SetupInfo, SharingInfo } from './manifest.js';
 export { checkStateFolder, isStateFolder, type KeystoreOptions } from './opening.js';
 
-/** What is stored of one key: public facts only. */
+/** The public data that is stored for one key. */
 export interface StoredKey {
   readonly keyId: Uint8Array;
   readonly curve: Sharing['curve'];
   readonly terms: KeyTerms;
-  /** Highest epoch first. Of the same epoch, the newest stored first. */
+  /** The sharings, highest epoch first. Within an epoch, the most recently stored one comes first. */
   readonly sharings: readonly SharingInfo[];
-  /** Records of sharings that are to replace this party's own: changes of the parties that were cut off. */
+  /**
+   * The records of sharings that are meant to replace this party's own. They remain from resharings that were
+   * interrupted.
+   */
   readonly successors: readonly Uint8Array[];
-  /** Oldest first. */
+  /** The backups that were made, oldest first. */
   readonly backups: readonly BackupRecord[];
 }
 
-/** A stored key without what takes arithmetic to read: there may be thousands of keys. */
+/**
+ * A stored key without the fields whose decoding needs curve arithmetic. Listing must be fast, because there
+ * may be thousands of keys.
+ */
 export interface ListedKey extends Omit<StoredKey, 'sharings'> {
   readonly sharings: readonly ListedSharing[];
 }
 
-/** A sharing with the proofs of all of its parties that they have stored their shares. */
+/** A sharing, with a proof from each of its parties that it has stored its share. */
 export interface ConfirmedSharing {
   readonly sharing: Sharing;
   readonly confirmation: Confirmation;
 }
 
-/** Called with the shares that are about to go, and whether none is left then. If it throws, nothing is changed. */
+/**
+ * Called with the shares that are about to be erased, and with whether these are all shares of the key. If it
+ * throws, nothing is changed.
+ */
 export type BeforeErasing = (replaced: readonly SharingInfo[], isAll: boolean) => void;
 
-/** A set-up to store. Its secrets stay the caller's. */
+/** A pairwise setup to store. The caller keeps ownership of its secrets. */
 export interface NewSetup {
   readonly info: SetupInfo;
   /** 32 bytes for each peer in `info.parties`. */
   readonly seeds: PeerMap<Secret>;
-  /** The multiplication's state, as it saved it. */
+  /** The serialized state of the multiplication protocol. */
   readonly state: Secret;
 }
 
-/** A set-up read back. Wiped when disposed. */
+/** A pairwise setup that was loaded from the store. Disposing of it wipes its secrets. */
 export type StoredSetup = NewSetup & Disposable;
 
 const SEED_BYTES = 32;
 
-/** One set-up for each peer is enough. The others were cut off, as often as a peer likes. */
+/**
+ * The maximum number of pairwise setups for a sharing. One for each peer is enough. Further ones remain from
+ * interrupted attempts, which a peer could cause without limit.
+ */
 const MAX_SETUPS = MAX_PARTIES;
 
 /** The sealed files that belong to no key. */
 export const OWN_FILES = ['clients', 'freezes', 'losses'] as const;
 type OwnFile = (typeof OWN_FILES)[number];
 
-/** A key store without its secrets, as endpoints get it. Freezes and losses are sealed only against tampering. */
+/**
+ * The view of the key store that endpoints get, without access to secrets. The files `freezes` and `losses`
+ * are included, because they are encrypted only to prevent tampering.
+ */
 export interface PublicStore
   extends Pick<Keystore, 'folder' | 'party' | 'list' | 'find' | 'key' | 'departed' | 'faults'> {
   readonly readOwn: (file: 'freezes' | 'losses') => Secret | undefined;
   readonly writeOwn: (file: 'freezes' | 'losses', content: Secret) => void;
 }
 
+/** The open key store of one party. It holds the lock of the state folder until it is disposed. */
 export class Keystore implements Disposable {
-  /** Dates new sharings. */
+  /** The clock that provides the creation time of new sharings. */
   clock: Pick<Clock, 'now'> = systemClock;
   readonly #files: KeyFiles;
 
@@ -119,16 +137,19 @@ export class Keystore implements Disposable {
     this.#files = files;
   }
 
-  /** A store in `folder`, which no other process can see. By default it ends with this one, for keys that are thrown away. */
+  /**
+   * Creates a store in a `folder` that no other process can see, so it needs no lock. The default folder is
+   * in memory and vanishes with this process, which suits throwaway keys.
+   */
   static inMemory(party: PartyName, folder = folderInMemory(), fileKey = Secret.random(32)): Keystore {
     const lock = { check: () => {}, [Symbol.dispose]: () => {} };
     return new Keystore(folder.path, party, new KeyFiles(folder, party, fileKey, lock)).#recovered();
   }
 
   /**
-   * Opens the folder, and finishes what a crash has interrupted. Throws `FILE` when the folder is in use, damaged, open
-   * to others, of another party or of a newer version, or when the passphrase is wrong. Where only some keys are damaged, the
-   * others can be used: see {@link faults}.
+   * Opens the folder, and finishes any change that a crash interrupted. Throws `FILE` if the passphrase is
+   * wrong, or if the folder is in use, is damaged, is accessible to other users, belongs to another party, or
+   * has a newer version. If only some keys are damaged, the others remain usable (see {@link faults}).
    */
   static async open(options: KeystoreOptions): Promise<Keystore> {
     const { folder, party } = options;
@@ -156,7 +177,10 @@ export class Keystore implements Disposable {
     }
   }
 
-  /** What is listed of all keys, or of those with these ids, sorted by key id, but for those with {@link faults}. */
+  /**
+   * Returns the summaries of all keys, or of those with these ids, sorted by key id. Omits damaged keys (see
+   * {@link faults}).
+   */
   list(keyIds?: readonly Uint8Array[]): readonly ListedKey[] {
     return this.#files
       .list(keyIds?.map(toHex))
@@ -164,7 +188,10 @@ export class Keystore implements Disposable {
       .toSorted((a, b) => Buffer.compare(a.keyId, b.keyId));
   }
 
-  /** The keys that this party has left, or those of them with these ids. {@link lastConfirmed} has the proof. */
+  /**
+   * Returns the keys that this party no longer holds after a resharing, optionally only those with these ids.
+   * {@link lastConfirmed} returns the proof of that resharing.
+   */
   departed(keyIds?: readonly Uint8Array[]): readonly Pick<ListedKey, 'keyId' | 'terms' | 'backups'>[] {
     return this.#files
       .list(keyIds?.map(toHex))
@@ -176,31 +203,36 @@ export class Keystore implements Disposable {
     return this.list().flatMap(({ keyId }) => this.key(keyId) ?? []);
   }
 
-  /** Throws `FILE` when the key is damaged. */
+  /** Returns the key, or undefined if this party has no share of it. Throws `FILE` if the key is damaged. */
   key(keyId: Uint8Array): StoredKey | undefined {
     return inOrder(this.#files.manifest(keyId));
   }
 
-  /** Why keys cannot be used, an error for each that names its file. A damaged share is found when it is first used. */
+  /**
+   * One error for each key that cannot be used, naming the damaged file. Damage to a share file is detected
+   * only when the share is first used.
+   */
   get faults(): readonly MpcError[] {
     return this.#files.faults();
   }
 
   /**
-   * The keys that `text` can mean: the one of that name, or those whose id in hex begins with it. Throws `FILE` when one of them
-   * is damaged. A damaged key is not found by its name.
+   * Returns the keys that `text` can refer to: the key with that name, or else the keys whose ids (hex) begin
+   * with it. Throws `FILE` if one of them is damaged. A damaged key cannot be found by its name.
    */
   find(text: string): readonly ListedKey[] {
     const id = fromHex(text);
-    // Neither may take longer with every key that there is: services name a key in each request.
+    // Look up names and full ids directly. Every request names a key, so this must not get slower as the
+    // number of keys grows.
     const only = this.#files.named(text) ?? (id && this.#files.listed(id));
     const found = only ? [only] : this.#files.beginningWith(text);
     return found.flatMap((manifest) => inOrder(manifest) ?? []);
   }
 
   /**
-   * Stores a share, unconfirmed, with the set-up that was made with it. `terms` are those of a key that is new here.
-   * Throws `FILE` when the sharing is stored already, or another key has that name.
+   * Stores a share as unconfirmed, together with the pairwise setup that was created with it. `terms` applies
+   * only if this party has no share of the key yet. Throws `FILE` if the sharing is already stored, or if
+   * another key has the same name.
    */
   addSharing(share: KeyShare, origin: SharingInfo['origin'], setup?: NewSetup, terms = DEFAULT_TERMS): void {
     const { sharing, self, x } = share;
@@ -219,11 +251,15 @@ export class Keystore implements Disposable {
     if (setup && content) secrets.set(setupFile(keyId, shid, setup.info.id), content);
     const successors = notedAfter(before.successors, sharing);
     this.#files.add(before, { ...before, sharings: [info, ...before.sharings], successors }, secrets);
-    // This party will prove to the others that it holds the share: see that the disk has it.
+    // Read the share back to check that it is on the disk, because this party will next prove to the others
+    // that it holds the share.
     this.loadShare(keyId, shid)[Symbol.dispose]();
   }
 
-  /** Notes that a recovered sharing was made no later than `madeAt`. No error when there is no such sharing. */
+  /**
+   * Moves the creation time of a recovered sharing back to `madeAt`, if that is earlier. Does nothing if
+   * there is no such sharing.
+   */
   backdateSharing(keyId: Uint8Array, shid: Uint8Array, madeAt: string): void {
     const manifest = this.#manifest(keyId);
     const info = manifest.sharings.find((each) => equalBytes(each.sharing.shid, shid));
@@ -232,7 +268,10 @@ export class Keystore implements Disposable {
     this.#files.write({ ...manifest, sharings });
   }
 
-  /** Makes one of the unconfirmed sharings of a recovered key the newest usable one. Later ones wait for their confirmation. */
+  /**
+   * Makes one of the unconfirmed sharings of a recovered key the newest usable one. The other sharings of the
+   * same or a later epoch become usable only once they are confirmed.
+   */
   preferSharing(keyId: Uint8Array, shid: Uint8Array): void {
     const { manifest, info } = this.#sharing(keyId, shid);
     const sharings = manifest.sharings.map((each): SharingInfo => {
@@ -242,7 +281,7 @@ export class Keystore implements Disposable {
     this.#files.write({ ...manifest, sharings });
   }
 
-  /** The share of a stored sharing, which the caller disposes. */
+  /** Loads the share of a stored sharing. The caller must dispose of it. */
   loadShare(keyId: Uint8Array, shid: Uint8Array): KeyShare {
     const { sharing } = this.#sharing(keyId, shid).info;
     const file = shareFile(keyId, shid);
@@ -254,8 +293,8 @@ export class Keystore implements Disposable {
   }
 
   /**
-   * Notes a sharing that this party helps to make without getting a share of it. Until it is confirmed, the party keeps its own
-   * share, and tells of the new sharing wherever the parties of the key change.
+   * Records a new sharing that this party helps to create, but of which it gets no share. Until that sharing
+   * is confirmed, the party keeps its own share, and reports the new sharing in every resharing of the key.
    */
   addSuccessor(sharing: Sharing): void {
     const manifest = this.#manifest(sharing.keyId);
@@ -264,9 +303,12 @@ export class Keystore implements Disposable {
   }
 
   /**
-   * Notes that all parties have confirmed a sharing, which this party holds, or has noted as the successor of its own. Erases the
-   * shares and set-ups that it replaces. May be repeated. Throws `FILE` when the sharing is unknown, or this party has lost its
-   * share of it: then the others are needed still. For party/erasure.ts only.
+   * Records that all parties have confirmed a sharing, and erases the shares and pairwise setups that it
+   * replaces. This party must hold the sharing, or have recorded it with {@link addSuccessor}. The call is
+   * idempotent. Only party/erasure.ts may call it.
+   *
+   * Throws `FILE` if the sharing is unknown. Also throws if this party has lost its share of the sharing,
+   * because the older shares are then still needed.
    */
   confirmSharing(
     keyId: Uint8Array,
@@ -284,7 +326,8 @@ export class Keystore implements Disposable {
     const successors = manifest.successors.filter((_, at) => mayFollow(known[at]!, sharing, known));
     const isNew =
       info !== undefined && (!info.confirmed || (confirmation !== null && info.confirmation === null));
-    // A backup does not say how its sharing was made. Only a resharing changes the policy, and its shares wait for their confirmation.
+    // A backup does not say how its sharing was created. If a recovered sharing has another signing policy,
+    // it must come from a resharing, and such shares are not usable until they are confirmed.
     const reshared = manifest.sharings.filter(
       (each) =>
         each.origin === 'backup' &&
@@ -296,7 +339,8 @@ export class Keystore implements Disposable {
       return;
     }
     if (obsolete.length > 0) {
-      // The new share may have been stored long ago.
+      // Before erasing older shares, check that the new share is still readable. It may have been stored long
+      // ago.
       if (info !== undefined) this.loadShare(keyId, shid)[Symbol.dispose]();
       beforeErasing?.(obsolete, obsolete.length === manifest.sharings.length);
     }
@@ -307,7 +351,8 @@ export class Keystore implements Disposable {
         each === info ? { ...info, confirmed: true, confirmation: confirmation ?? info.confirmation } : each,
       );
     const departure = info === undefined && confirmation ? { record: recordOf(sharing), confirmation } : null;
-    // A party that leaves remembers only its latest backups: their folders get the manifest of its departure.
+    // A party that leaves the key remembers only its latest backups. It needs them in order to write the
+    // manifest of its departure into their folders.
     const backups = manifest.backups.filter(
       (backup) =>
         sharings.length > 0 ||
@@ -318,8 +363,8 @@ export class Keystore implements Disposable {
   }
 
   /**
-   * The newest sharing of a key that all of its parties have confirmed, with what proves it to the others. This party need not be
-   * one of them: then it holds nothing else of the key.
+   * Returns the newest sharing of a key that all of its parties have confirmed, with the proof of that. If
+   * this party is not one of those parties, it holds no share of the key.
    */
   lastConfirmed(keyId: Uint8Array): ConfirmedSharing | undefined {
     const { sharings = [], departure = null } = this.#files.manifest(keyId) ?? {};
@@ -329,21 +374,27 @@ export class Keystore implements Disposable {
     return { sharing: sharingOfRecord(departure.record), confirmation: departure.confirmation };
   }
 
-  /** Replaces the terms of a key. Throws `FILE` when another key has that name. */
+  /** Replaces the attributes of a key. Throws `FILE` if another key has the new name. */
   changeTerms(keyId: Uint8Array, terms: KeyTerms): void {
     const manifest = { ...this.#manifest(keyId), terms };
     this.#checkName(manifest);
     this.#files.write(manifest);
   }
 
-  /** Erases all shares and set-ups of a key, and forgets it. No error when there is none. For party/erasure.ts only. */
+  /**
+   * Erases all shares and pairwise setups of a key, and its manifest. Does nothing if the key is not stored.
+   * Only party/erasure.ts may call it.
+   */
   eraseKey(keyId: Uint8Array): void {
     const manifest = this.#files.manifest(keyId);
     if (manifest === undefined) return;
     this.#files.drop({ ...manifest, sharings: [], departure: null }, manifest.sharings.flatMap(filesOf));
   }
 
-  /** Stores a further set-up of a sharing. The oldest make room. Throws `FILE` when it is stored already. */
+  /**
+   * Stores another pairwise setup of a sharing, and erases the oldest ones beyond {@link MAX_SETUPS}. Throws
+   * `FILE` if the setup is already stored.
+   */
   addSetup(keyId: Uint8Array, shid: Uint8Array, setup: NewSetup): void {
     const { manifest, info } = this.#sharing(keyId, shid);
     const { id } = setup.info;
@@ -355,7 +406,7 @@ export class Keystore implements Disposable {
     for (const oldest of setups.slice(MAX_SETUPS)) this.eraseSetup(keyId, shid, oldest.id);
   }
 
-  /** A stored set-up, which the caller disposes. */
+  /** Loads a pairwise setup. The caller must dispose of it. */
   loadSetup(keyId: Uint8Array, shid: Uint8Array, id: Uint8Array): StoredSetup {
     const { info } = this.#sharing(keyId, shid);
     const setup = info.setups.find((each) => equalBytes(each.id, id));
@@ -375,7 +426,7 @@ export class Keystore implements Disposable {
     return { info: setup, seeds, state, [Symbol.dispose]: dispose };
   }
 
-  /** Erases the older set-ups of the sharing that serve a peer which this set-up serves, too. */
+  /** Erases the sharing's older pairwise setups that have a peer in common with this setup. */
   keepSetup(keyId: Uint8Array, shid: Uint8Array, id: Uint8Array): void {
     const { manifest, info } = this.#sharing(keyId, shid);
     const index = info.setups.findIndex((each) => equalBytes(each.id, id));
@@ -390,8 +441,9 @@ export class Keystore implements Disposable {
   }
 
   /**
-   * Erases a set-up, such as one that a failed check has made void. No error when there is none. On a full disk, which has no room for
-   * the manifest, the set-up is erased all the same, and `FILE` is thrown.
+   * Erases a pairwise setup, for example after a failed check has invalidated it. Does nothing if it is not
+   * stored. If the manifest cannot be written, as on a full disk, the setup's file is erased anyway and
+   * `FILE` is thrown.
    */
   eraseSetup(keyId: Uint8Array, shid: Uint8Array, id: Uint8Array): void {
     const manifest = this.#files.manifest(keyId);
@@ -417,7 +469,7 @@ export class Keystore implements Disposable {
     this.#files.write({ ...manifest, backups: [...manifest.backups, record].slice(-MAX_BACKUPS) });
   }
 
-  /** What {@link writeOwn} has stored. The caller disposes it. */
+  /** Returns the content that {@link writeOwn} stored, if any. The caller must dispose of it. */
   readOwn(file: OwnFile): Secret | undefined {
     return this.#files.readOwn(file);
   }
@@ -426,12 +478,12 @@ export class Keystore implements Disposable {
     this.#files.writeOwn(file, content);
   }
 
-  /** A key of this folder for one purpose, which the caller disposes. */
+  /** Derives a key for one purpose from this folder's file encryption key. The caller must dispose of it. */
   deriveKey(purpose: string): Secret {
     return this.#files.deriveKey(purpose);
   }
 
-  /** Wipes the key of the files, and lets others use the folder. */
+  /** Wipes the file encryption key, and releases the folder's lock. */
   [Symbol.dispose](): void {
     this.#files[Symbol.dispose]();
   }
@@ -471,7 +523,10 @@ export class Keystore implements Disposable {
     });
   }
 
-  /** The seeds and the state of a set-up as its file holds them. The caller disposes them. */
+  /**
+   * Serializes the seeds and the state of a pairwise setup for its file. The caller must dispose of the
+   * result.
+   */
   #setupContent({ sharing }: SharingInfo, { info, seeds, state }: NewSetup): Secret {
     const peers = info.parties.filter((name) => name !== this.party);
     invariant(
@@ -491,7 +546,10 @@ export class Keystore implements Disposable {
 
 const asPending = (info: SharingInfo): SharingInfo => ({ ...info, origin: 'reshare' });
 
-/** A key as callers see it, or `undefined` when it has no sharing: a crash can leave such a manifest. */
+/**
+ * Converts a manifest into the key that callers see, with its sharings sorted. Returns undefined if the
+ * manifest has no sharing, which happens after a crash or after this party has left the key.
+ */
 function inOrder<S extends ListedSharing>(
   manifest: (Omit<ListedKey, 'sharings'> & { readonly sharings: readonly S[] }) | undefined,
 ) {
@@ -501,7 +559,7 @@ function inOrder<S extends ListedSharing>(
   return { keyId, curve, terms, sharings, successors, backups };
 }
 
-/** The manifest with other set-ups of one sharing. */
+/** Returns the manifest with the pairwise setups of one sharing replaced. */
 const withSetups = (manifest: Manifest, info: SharingInfo, setups: readonly SetupInfo[]): Manifest => ({
   ...manifest,
   sharings: manifest.sharings.map((each) => (each === info ? { ...info, setups } : each)),

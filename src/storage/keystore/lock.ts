@@ -1,13 +1,16 @@
 /**
- * Lets one process at a time use a folder. The lock is the file `lock.N` with the highest N. It names its holder, and is
- * empty once that has released it. A process that finds it released, or its holder gone, takes the lock by making
- * `lock.N+1`, which only one process can do. So a killed holder leaves nothing for the user to clean up, and no process
- * ever removes a lock that may be in force. The highest number never vanishes, only lower ones do.
+ * Ensures that only one process at a time uses a folder. The lock is the file `lock.N` with the highest N. It
+ * names the process that holds it, and is emptied when that process releases it.
  *
- * Whether a holder has ended is known from its process id, if it ran on this machine and in this container. Any other
- * holder has to renew its lock, or it counts as gone: a container may have been killed, or its machine lost.
+ * If the lock is released or its holder is gone, a process takes it by creating `lock.N+1`, which only one
+ * process can do. A killed holder therefore leaves nothing for the user to clean up, and no process ever
+ * removes a lock that may be in force. Only files with lower numbers are removed, never the highest.
  *
- * Like every lock in a file it is advisory: it keeps apart processes of this program.
+ * If the holder ran on this machine and in this container, its process id shows whether it has exited. Any
+ * other holder must keep renewing its lock, or it counts as gone, because its container may have been killed
+ * or its machine lost.
+ *
+ * Like every file-based lock, this one is advisory: it only excludes other ecdsa-mpc processes.
  */
 import * as fs from 'node:fs';
 import { hostname } from 'node:os';
@@ -30,11 +33,14 @@ import { readPrivate } from '../files/private.js';
 export const LOCK_VERSION = 2;
 
 export const holderSchema = z.strictObject({
-  /** Version 0.1.0 wrote none, and its holders do not renew their locks. */
+  /** Missing in locks of version 0.1.0, which does not renew its locks. */
   version: z.literal(LOCK_VERSION).optional(),
   pid: z.int().min(1),
   host: z.string().max(256),
-  /** From /proc, if there is one: the boot of the machine, the start of the process, and the scope of its id. */
+  /**
+   * The next three fields come from /proc, if it exists: the machine's boot id, the start time of the
+   * process, and its PID namespace.
+   */
   boot: z.string().max(64).optional(),
   start: z.string().max(32).optional(),
   namespace: z.string().max(64).optional(),
@@ -42,15 +48,18 @@ export const holderSchema = z.strictObject({
 type Holder = z.output<typeof holderSchema>;
 
 const MAX_BYTES = 1024;
-/** Each retry means that another process has made progress. */
+/** The limit on attempts to take the lock. Each retry means that another process has made progress. */
 const MAX_TRIES = 1000;
-/** How often a holder renews its lock, and how long a lock must stay as it is before its holder counts as gone. */
+/**
+ * The interval at which a holder renews its lock. A holder counts as gone once its lock has not changed for
+ * {@link SILENT_MILLIS}.
+ */
 const RENEWAL_MILLIS = 2_000;
 const SILENT_MILLIS = 10_000;
 
 const lockName = (number: number): string => `lock.${number}`;
 
-/** N of `lock.N`, or 0 for any other name. */
+/** Returns the N of `lock.N`, or 0 for any other name. */
 const numberOf = (name: string): number => Number(/^lock\.([1-9]\d{0,14})$/.exec(name)?.[1] ?? 0);
 
 /** The numbers of the lock files in a folder, in ascending order. */
@@ -61,7 +70,7 @@ const lockNumbers = (folder: string): number[] =>
     .filter((number) => number > 0)
     .sort((a, b) => a - b);
 
-/** What `read` returns, or `undefined` where there is no /proc. */
+/** Returns the result of `read`, or undefined if it throws, as on systems without /proc. */
 function fromProc<T>(read: () => T): T | undefined {
   try {
     return read();
@@ -70,7 +79,10 @@ function fromProc<T>(read: () => T): T | undefined {
   }
 }
 
-/** When a process started, in ticks since the boot, and whether it has ended although its parent has not noticed. */
+/**
+ * Returns the start time of a process, in ticks since boot, and whether it is a zombie: it has exited, but
+ * its parent has not yet reaped it.
+ */
 const processFacts = (pid: number): { readonly start: string; readonly ended: boolean } | undefined =>
   fromProc(() => {
     const stat = fs.readFileSync(`/proc/${pid}/stat`, 'utf8');
@@ -88,28 +100,35 @@ const thisProcess = (): Holder => ({
   namespace: fromProc(() => fs.readlinkSync('/proc/self/ns/pid')),
 });
 
-/** Whether the process that `holder` names still runs. `unknown`: it ran on another machine or in another container. */
+/**
+ * Returns the state of the process that `holder` names. It is `unknown` if the process ran on another machine
+ * or in another container.
+ */
 function stateOf(holder: Holder): 'running' | 'ended' | 'unknown' {
   const here = thisProcess();
   const isSameHost = holder.host === here.host;
-  // A host name does not prove a reboot: a pod keeps its name on another node. It decides only for holders that never renew.
+  // The same host name with another boot id does not prove a reboot, because a pod keeps its name when it
+  // moves to another node. So rely on the host name only for old holders, which never renew their locks.
   if (holder.boot !== undefined && holder.boot !== here.boot)
     return isSameHost && holder.version === undefined ? 'ended' : 'unknown';
   if (holder.namespace === undefined ? !isSameHost : holder.namespace !== here.namespace) return 'unknown';
   try {
     process.kill(holder.pid, 0);
   } catch (error) {
-    // Any other error means that there is such a process, of another user.
+    // Any other error means that the process exists, but belongs to another user.
     if ((error as NodeJS.ErrnoException).code === 'ESRCH') return 'ended';
   }
   const facts = processFacts(holder.pid);
   if (facts === undefined) return 'running';
-  // Another process may have the id by now.
+  // Compare the start times, because the process id may have been reused.
   const isOther = holder.start !== undefined && holder.start !== facts.start;
   return facts.ended || isOther ? 'ended' : 'running';
 }
 
-/** The holder of the lock at `path`, or `undefined` when it is released or gone. Throws `FILE` when it names none. */
+/**
+ * Returns the holder of the lock at `path`, or undefined if the lock is released or the file is gone. Throws
+ * `FILE` if the file is invalid.
+ */
 function readHolder(path: string): Holder | undefined {
   const hint = `delete ${displayPath(path)} if no process uses the folder`;
   const bytes = readPrivate(path, MAX_BYTES, hint);
@@ -121,7 +140,10 @@ function readHolder(path: string): Holder | undefined {
   return parsed.data;
 }
 
-/** When the lock at `path` was changed, or `undefined` when it is gone. Opens it: network file systems cache the time. */
+/**
+ * Returns the modification time of the lock at `path`, or undefined if the file is gone. Opens the file,
+ * because network file systems would otherwise return a cached time.
+ */
 function changedAt(path: string): number | undefined {
   let handle: number | undefined;
   try {
@@ -156,11 +178,14 @@ function inUse(folder: string, path: string, holder: Holder): MpcError {
 
 /** The lock of a folder, which this process holds until it is disposed. */
 export interface Lock extends Disposable {
-  /** Throws `FILE` when another process has taken the lock although this one runs, or when a user has deleted it. */
+  /**
+   * Throws `FILE` if this process has lost the lock, because another process took it or a user deleted the
+   * file.
+   */
   check(): void;
 }
 
-/** Makes `lock.number` for this process. False when another process was faster. */
+/** Creates `lock.number` for this process. Returns false if another process was faster. */
 function make(folder: string, number: number): boolean {
   const temporary = writeTemporary(
     join(folder, lockName(number)),
@@ -171,7 +196,7 @@ function make(folder: string, number: number): boolean {
     renameToFree(temporary, join(folder, lockName(number)));
     return true;
   } catch (error) {
-    // ENOENT: the holder of the lock has erased the temporary file as a leftover.
+    // ENOENT means that the lock's holder took the temporary file for a leftover, and erased it.
     if (['EEXIST', 'ENOENT'].includes((error as NodeJS.ErrnoException).code ?? '')) return false;
     throw error;
   } finally {
@@ -179,15 +204,19 @@ function make(folder: string, number: number): boolean {
   }
 }
 
-/** Takes the lock after `last`, which is free. Returns `undefined` when another process was faster. */
+/**
+ * Takes the lock that follows `lock.last`, which must be free. Returns undefined if another process was
+ * faster.
+ */
 function take(folder: string, last: number): Lock | undefined {
   const own = last + 1;
   if (!make(folder, own)) return undefined;
   const path = join(folder, lockName(own));
   const numbers = lockNumbers(folder);
   const lower = numbers.filter((number) => number < own).map((number) => join(folder, lockName(number)));
-  // Since the first look others may have taken and released this very number, and taken higher ones. And without hard
-  // links a lock is empty for a moment before it names its holder.
+  // Check again, for two reasons. Since the first check, other processes may have taken and released this
+  // same number, and then taken higher ones. Also, without hard links a new lock is empty for a moment, so a
+  // lower lock that looked free may be held.
   if (numbers.at(-1) !== own || lower.some((each) => isHeld(each))) {
     fs.rmSync(path, { force: true });
     return undefined;
@@ -195,7 +224,8 @@ function take(folder: string, last: number): Lock | undefined {
   for (const each of lower) fs.rmSync(each, { force: true });
   let isRenewing = false;
   const timer = setInterval(() => {
-    // On a hanging disk, each further call would block another thread.
+    // Skip this renewal if the last one has not finished. On a hanging disk, each call would block another
+    // thread.
     if (isRenewing) return;
     isRenewing = true;
     const now = new Date();
@@ -218,7 +248,8 @@ function isHeld(path: string): boolean {
 }
 
 function checkHeld(folder: string, own: number): void {
-  // Whoever takes the lock makes the next number before this one goes.
+  // A process that takes over the lock creates the next number first and removes this file afterwards, so
+  // check both.
   if (exists(join(folder, lockName(own))) && !exists(join(folder, lockName(own + 1)))) return;
   throw new MpcError(
     'FILE',
@@ -231,16 +262,16 @@ function release(path: string): void {
   try {
     fs.truncateSync(path);
   } catch {
-    // The lock ends with this process.
+    // Ignore the error, because the lock is released anyway when this process exits.
   }
 }
 
 /**
- * Takes the lock of `folder`. Throws `FILE` when a running process holds it. Waits for `silentMillis` when it cannot tell
- * whether the holder still runs.
+ * Takes the lock of `folder`. Throws `FILE` if a running process holds it. If it is unknown whether the
+ * holder is still running, waits up to `silentMillis` for the holder to renew its lock.
  */
 export async function takeLock(folder: string, silentMillis = SILENT_MILLIS): Promise<Lock> {
-  /** The lock whose holder did not renew it. */
+  /** The number of a lock whose holder did not renew it. */
   let abandoned = 0;
   try {
     for (let tries = 0; tries < MAX_TRIES; tries++) {

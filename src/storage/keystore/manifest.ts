@@ -1,8 +1,9 @@
 /**
- * The manifest of a key, `KEY.key`: all that a party stores of the key but the secrets, and which files hold those.
+ * The manifest of a key, `KEY.key`. It holds all of the party's data about the key except the secrets, and
+ * determines which files hold the secrets.
  *
- * `condemned` lists secret files that are not in use: they are being written, or being erased. After a crash the next
- * opening of the folder erases them. Files that no manifest names are left alone.
+ * `condemned` lists the secret files that are not in use, because they are being written or erased. After a
+ * crash, they are erased when the folder is next opened. Files that no manifest names are never touched.
  */
 import { z } from 'zod';
 import { equalBytes, toHex } from '../../core/bytes.js';
@@ -32,9 +33,9 @@ import {
 import { CONTENT_MAX_BYTES } from './sealed.js';
 import { DEFAULT_TERMS, type KeyTerms, termsSchema } from './terms.js';
 
-/** A set-up, made by one session among two or more of the key's parties. */
+/** A pairwise setup, which two or more of the key's parties created in one session. */
 export interface SetupInfo {
-  /** The sid of that session, 32 bytes. */
+  /** The session id (`sid`) of that session, 32 bytes. */
   readonly id: Uint8Array;
   readonly parties: readonly PartyName[];
   readonly multiplication: string;
@@ -44,28 +45,34 @@ export interface SetupInfo {
 /** How this party got a share. */
 const ORIGINS = ['keygen', 'import', 'refresh', 'reshare', 'backup'] as const;
 
-/** A sharing of which this party holds its share. */
+/** A sharing of which this party holds a share. */
 export interface SharingInfo {
   readonly sharing: Sharing;
-  /** Whether this party once had the proofs of all parties. */
+  /** Whether this party has at some point received the share proofs of all parties. */
   readonly confirmed: boolean;
-  /** The confirmation, to be handed on. Null if version 0.1.0 has seen the proofs, or nobody has. */
+  /**
+   * The share proofs of all parties, kept so that they can be passed on. Null if the sharing is unconfirmed,
+   * or if it was confirmed under version 0.1.0, which did not store the proofs.
+   */
   readonly confirmation: Confirmation | null;
   readonly origin: (typeof ORIGINS)[number];
-  /** ISO 8601: when the sharing was made. Missing where version 0.2 has stored it. */
+  /** The time at which the sharing was created (ISO 8601). Missing if version 0.2 stored the sharing. */
   readonly madeAt?: string | undefined;
-  /** Newest first. */
+  /** The pairwise setups, newest first. */
   readonly setups: readonly SetupInfo[];
 }
 
-/** Proof for the key's other parties that they can use their new shares, kept by one that has none. */
+/**
+ * The data that a party keeps after it has left a key: the proof, for the remaining holders, that they can
+ * use their new shares.
+ */
 export interface Departure {
   /** The record of the new sharing. */
   readonly record: Uint8Array;
   readonly confirmation: Confirmation;
 }
 
-/** The most backup records that are kept: the newest. */
+/** The maximum number of backup records in a manifest. The newest ones are kept. */
 export const MAX_BACKUPS = 1000;
 
 export interface Manifest {
@@ -73,19 +80,28 @@ export interface Manifest {
   readonly publicKey: Point;
   readonly keyId: Uint8Array;
   readonly terms: KeyTerms;
-  /** Newest stored first. */
+  /** The sharings, with the most recently stored one first. */
   readonly sharings: readonly SharingInfo[];
-  /** Records of sharings that this party has helped to make, newest first: see replaced.ts. Once confirmed, they replace its own. */
+  /**
+   * The records of new sharings that this party helped to create, newest first (see replaced.ts). Once such a
+   * sharing is confirmed, it replaces this party's own.
+   */
   readonly successors: readonly Uint8Array[];
-  /** The sharing that has replaced this party's own without giving it a share. Null while it is one of the key's parties. */
+  /**
+   * The sharing that replaced this party's own without giving it a share. Null while the party is still a
+   * holder of the key.
+   */
   readonly departure: Departure | null;
-  /** Oldest first. */
+  /** The backups that were made, oldest first. */
   readonly backups: readonly BackupRecord[];
-  /** Names of files. */
+  /** The names of the files that must be erased. */
   readonly condemned: readonly string[];
 }
 
-/** A manifest without what takes arithmetic to read: the points. Every {@link Manifest} is one. */
+/**
+ * The summary of a manifest. It omits the curve points, whose decoding needs arithmetic. Every
+ * {@link Manifest} also has this type.
+ */
 export interface ListedManifest
   extends Pick<Manifest, 'keyId' | 'curve' | 'terms' | 'successors' | 'departure' | 'backups' | 'condemned'> {
   readonly sharings: readonly ListedSharing[];
@@ -95,7 +111,7 @@ export interface ListedSharing extends Pick<SharingInfo, 'confirmed' | 'origin' 
   readonly sharing: Pick<Sharing, 'shid' | 'epoch' | 'parties'>;
 }
 
-/** The manifest of a key of which nothing is stored yet. */
+/** Returns the manifest for a key that is not stored yet. */
 export const emptyManifest = ({ curve, publicKey, keyId }: Sharing): Manifest => ({
   curve,
   publicKey,
@@ -108,7 +124,8 @@ export const emptyManifest = ({ curve, publicKey, keyId }: Sharing): Manifest =>
   condemned: [],
 });
 
-// Names of files: the key id in hex, then the first 16 bytes of the shid and of the set-up's id.
+// A file name consists of the key id and, where they apply, the first 16 bytes of the sharing id (`shid`) and
+// of the pairwise setup's id, all in hex.
 
 const ID_DIGITS = 32;
 const shortId = (id: Uint8Array): string => toHex(id).slice(0, ID_DIGITS);
@@ -127,7 +144,7 @@ export const filesOf = ({ sharing: { keyId, shid }, setups }: SharingInfo): stri
   ...setups.map(({ id }) => setupFile(keyId, shid, id)),
 ];
 
-/** The key id in the name of a manifest, in hex, or `undefined` for any other name. */
+/** Returns the key id (hex) in the file name of a manifest, or undefined for any other name. */
 export const keyOfManifestFile = (name: string): string | undefined => MANIFEST_FILE.exec(name)?.[1];
 
 export const isSetupFile = (name: string): boolean => name.endsWith('.setup');
@@ -135,8 +152,8 @@ export const isSetupFile = (name: string): boolean => name.endsWith('.setup');
 /** Whether `name` is the name of a manifest or of a secret file. */
 export const isKeyFile = (name: string): boolean => MANIFEST_FILE.test(name) || SECRET_FILE.test(name);
 
-// Schemas. A new field is a new FILE_VERSION (sealed.ts), and the schema of each released version stays.
-// Version 3 has only gained fields that can be left out, so its schema reads version 2.
+// The schemas of the file. A new field requires a new `FILE_VERSION` (sealed.ts), and the schema of every
+// released version must be kept. Version 3 only added optional fields, so its schema also reads version 2.
 
 const idField = bytesField(32);
 const pointBytes = bytesField(POINT_BYTES);
@@ -146,7 +163,7 @@ const sharingSchema1 = z.strictObject({
   shid: idField,
   epoch: epochField,
   parties: partiesField,
-  /** The encoding of the policy: in place it would be nested deeper than the codec allows. */
+  /** The signing policy, encoded separately. Inline, it would be nested more deeply than the codec allows. */
   policy: z.custom<Uint8Array>((value) => value instanceof Uint8Array && value.length <= 8192),
   /** In the order of `parties`. */
   publicShares: z.array(pointBytes),
@@ -167,7 +184,7 @@ const backupSchema = z.strictObject({
   epoch: epochField,
   shid: idField,
   file: z.string().max(4096),
-  /** SHA-256 of the recipient's SPKI, hex. */
+  /** The SHA-256 of the recovery key's SPKI, in hex. */
   recipient: z.string().regex(/^[0-9a-f]{64}$/),
   /** ISO 8601. */
   madeAt: z.iso.datetime(),
@@ -176,7 +193,7 @@ const backupSchema = z.strictObject({
 /** A backup that was made of the share. */
 export type BackupRecord = Readonly<z.output<typeof backupSchema>>;
 
-/** Version 0.1.0. */
+/** The schema of the manifests that version 0.1.0 wrote. */
 export const manifestSchema1 = z.strictObject({
   curve: z.enum(CURVE_NAMES),
   publicKey: pointBytes,
@@ -185,13 +202,16 @@ export const manifestSchema1 = z.strictObject({
   condemned: z.array(z.string().regex(SECRET_FILE)),
 });
 
-/** Files of version 0.3.0 can hold a peer's date with any number of decimals. Reading cuts it to milliseconds. */
+/**
+ * A stored date. Files written by version 0.3.0 can hold a peer's date with any number of decimals, so
+ * decoding truncates it to milliseconds.
+ */
 const storedDate = z.codec(z.iso.datetime(), dateField, {
   decode: (text) => new Date(text.replace(/(\.\d{3})\d+/, '$1')).toISOString(),
   encode: (date) => date,
 });
 
-/** The file calls a confirmation `certificate`, here and in `departure`. */
+/** In the file, the field that holds a confirmation is named `certificate`, both here and in `departure`. */
 const sharingSchema = sharingSchema1.extend({
   origin: z.enum(ORIGINS),
   certificate: confirmationSchema.nullable(),
@@ -199,7 +219,10 @@ const sharingSchema = sharingSchema1.extend({
   madeAt: storedDate.exactOptional(),
 });
 
-/** The most successors that are kept: the newest. Each is an attempt to change the parties that was cut off. */
+/**
+ * The maximum number of successors in a manifest. The newest ones are kept. Each one remains from an
+ * interrupted resharing.
+ */
 const MAX_SUCCESSORS = 64;
 
 const recordField = z.custom<Uint8Array>(
@@ -215,7 +238,7 @@ export const manifestSchema = manifestSchema1.extend({
 
 const dated = (madeAt: string | undefined) => (madeAt === undefined ? {} : { madeAt });
 
-/** The encoding of a manifest in the newest version; throws when it breaks a rule of its schema. */
+/** Encodes a manifest in the newest version. Throws if the manifest does not match the schema. */
 export const encodeManifest = (manifest: Manifest): Uint8Array =>
   encodeAs(manifestSchema, {
     curve: manifest.curve.name,
@@ -243,13 +266,19 @@ export const encodeManifest = (manifest: Manifest): Uint8Array =>
     condemned: [...manifest.condemned],
   });
 
-/** The fields of a manifest in a file of that version. Throws {@link UndecodableError}. */
+/**
+ * Decodes the fields of a manifest from a file of the given version. Throws {@link UndecodableError} if they
+ * are invalid.
+ */
 const fieldsOf = (bytes: Uint8Array, version: number): z.output<typeof manifestSchema> =>
   version === 1
     ? withoutHistory(decodeAs(manifestSchema1, bytes, CONTENT_MAX_BYTES, Infinity))
     : decodeAs(compiled(manifestSchema), bytes, CONTENT_MAX_BYTES, Infinity);
 
-/** What is listed of the key `keyId`, in a tenth of the time that {@link decodeManifest} takes to check all of it. */
+/**
+ * Decodes the summary of the key `keyId`. This takes a tenth of the time of {@link decodeManifest}, which
+ * validates the whole manifest.
+ */
 export function listManifest(bytes: Uint8Array, version: number, keyId: Uint8Array): ListedManifest {
   const { curve, terms, sharings, successors, departure, backups, condemned } = fieldsOf(bytes, version);
   const listed = sharings.map(({ shid, epoch, parties, confirmed, origin, madeAt }) => ({
@@ -271,8 +300,8 @@ export function listManifest(bytes: Uint8Array, version: number, keyId: Uint8Arr
 }
 
 /**
- * The manifest of the key `keyId` that `party` wrote in a file of that version. Throws {@link UndecodableError} for
- * anything unsound.
+ * Decodes and validates the manifest of the key `keyId`, which `party` wrote in a file of the given version.
+ * Throws {@link UndecodableError} if anything is invalid.
  */
 export function decodeManifest(
   bytes: Uint8Array,
@@ -303,7 +332,7 @@ export function decodeManifest(
   };
 }
 
-/** The fields of version 1 as those of the newest version. */
+/** Converts the fields of version 1 to those of the newest version. */
 const withoutHistory = (fields: z.output<typeof manifestSchema1>): z.output<typeof manifestSchema> => ({
   ...fields,
   terms: DEFAULT_TERMS,

@@ -1,4 +1,4 @@
-/** Finds or makes a state folder, and gets the key of its files from the passphrase. */
+/** Finds or creates a state folder, and derives its file encryption key from the passphrase. */
 import { join } from 'node:path';
 import type { Secret } from '../../core/bytes.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
@@ -21,20 +21,26 @@ import { headerPath } from './staging.js';
 export interface KeystoreOptions {
   readonly folder: string;
   readonly party: PartyName;
-  /** Stays the caller's. */
+  /** The passphrase. The caller keeps ownership of it. */
   readonly passphrase: Secret;
-  /** Make the folder when there is none. Otherwise a missing folder is an error that says how to make keys. */
+  /**
+   * Whether to create the folder if it does not exist. If false, a missing folder is an error whose hint
+   * explains how to create keys.
+   */
   readonly create: boolean;
-  /** For a folder that is made now. */
+  /** The scrypt cost. Used only if a new folder is created. */
   readonly scrypt?: ScryptCost;
 }
 
-/** Whether a state folder has been made at `folder`. */
+/** Whether `folder` has the header of a state folder. */
 export const isStateFolder = (folder: string): boolean => exists(join(folder, HEADER_FILE));
 
 const keyFiles = (folder: string): string[] => listFolder(folder).filter(isKeyFile);
 
-/** Whether there is a state folder, or the rest of one. Without a header it is damaged, and no new one may be made. */
+/**
+ * Whether `folder` is a state folder, or what remains of one. A folder with key files but no header is
+ * damaged, and must not be initialized again.
+ */
 const isThere = (folder: string): boolean =>
   isStateFolder(folder) || (exists(folder) && keyFiles(folder).length > 0);
 
@@ -47,7 +53,10 @@ export function checkStateFolder(folder: string): void {
   });
 }
 
-/** Throws `FILE` unless there is a folder, or one may be made. */
+/**
+ * Creates the folder if it is missing and `create` is set. Throws `FILE` if it is missing and must not be
+ * created.
+ */
 export function prepareFolder({ folder, create, passphrase }: KeystoreOptions): void {
   if (!create) checkStateFolder(folder);
   if (isThere(folder)) return;
@@ -55,7 +64,7 @@ export function prepareFolder({ folder, create, passphrase }: KeystoreOptions): 
   makeFolder(folder);
 }
 
-/** The key of the files: of the existing header, or of a new one. */
+/** Returns the file encryption key. Derives it from the existing header, or writes a new header first. */
 export async function unlockFolder({
   folder,
   party,

@@ -1,6 +1,7 @@
 /**
- * Reads the passphrase of a state folder: from the file that the user or the environment names, from a credential of
- * systemd, or from a prompt. Never from the command line or the environment itself, which other users can see.
+ * Reads the passphrase of a state folder from one of three sources: the file that the user or an environment
+ * variable names, a systemd credential, or a prompt. The passphrase itself is never taken from the command
+ * line or the environment, because other users can see those.
  */
 import { join } from 'node:path';
 import { equalBytes, Secret } from '../../core/bytes.js';
@@ -11,34 +12,37 @@ import { closingHint, isOpenToOthers } from '../files/private.js';
 
 export const PASSPHRASE_VARIABLE = 'ECDSA_MPC_PASSPHRASE_FILE';
 export const CREDENTIAL = 'ecdsa-mpc-passphrase';
-/** The variable in which systemd names the folder of the credentials. */
+/** The environment variable in which systemd names the folder with the credentials. */
 export const CREDENTIALS_FOLDER = 'CREDENTIALS_DIRECTORY';
 const MAX_BYTES = 4096;
 const HINT = 'name a file that holds the passphrase and that this user may read';
-/** Least number of characters for a new folder. */
+/** The minimum length of the passphrase for a new folder, in characters. */
 const MIN_CHARACTERS = 8;
-/** What a random passphrase is made of: 64 characters, 6 bits each. */
+/** The alphabet of a random passphrase: 64 characters, so 6 bits each. */
 const ALPHABET = new TextEncoder().encode('ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_');
 const RANDOM_CHARACTERS = 32;
 
 export interface PassphraseSources {
-  /** What `--passphrase-file` names. */
+  /** The value of `--passphrase-file`. */
   readonly file?: string | undefined;
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** Asks on the terminal without echo. Absent when there is no terminal. The caller disposes the answer. */
+  /**
+   * Prompts on the terminal without echo. Undefined if there is no terminal. The caller must dispose of the
+   * answer.
+   */
   readonly prompt?: ((question: string) => Promise<Secret>) | undefined;
   /**
-   * Whether a new folder is made. Then the prompt asks twice, the passphrase must not be too short, and if `file` does not
-   * exist, it is made with a random passphrase.
+   * Whether the passphrase is for a new folder. If so, the prompt asks twice, and the minimum length applies.
+   * If `file` does not exist, it is created with a random passphrase.
    */
   readonly isNew: boolean;
-  /** Hears of a file that was made. */
+  /** Called if a passphrase file was created. */
   readonly made?: ((file: string) => void) | undefined;
 }
 
 /**
- * The passphrase from the first source that exists. The caller disposes it. Throws `USAGE` when there is no source, and
- * `FILE` when the file cannot be used.
+ * Returns the passphrase from the first source that exists. The caller must dispose of it. Throws `USAGE` if
+ * there is no source, and `FILE` if the file cannot be used.
  */
 export async function readPassphrase(sources: PassphraseSources): Promise<Secret> {
   const passphrase = fromFile(sources) ?? (await fromPrompt(sources));
@@ -77,11 +81,12 @@ function fromFile({ file, environment, isNew, made }: PassphraseSources): Secret
   }
   const folder = environment[CREDENTIALS_FOLDER] || undefined;
   const credential = folder === undefined ? undefined : join(folder, CREDENTIAL);
-  // The service manager controls who can read it. The mode of the file does not show that.
+  // Do not check the file's mode. The service manager controls who can read a credential, and the mode does
+  // not reflect that.
   return credential !== undefined && exists(credential) ? readLine(credential) : undefined;
 }
 
-/** Makes a file with a random passphrase. Throws `FILE` when it cannot. */
+/** Creates a file with a random passphrase. Throws `FILE` on failure. */
 function makeFile(path: string): void {
   using text = Secret.random(RANDOM_CHARACTERS);
   text.bytes.forEach((byte, index) => {
@@ -90,7 +95,7 @@ function makeFile(path: string): void {
   writeNewFile(path, text.bytes, SECRET);
 }
 
-/** The bytes of the file without the newline at its end. Their encoding is left to `passphraseForms`. */
+/** Returns the bytes of the file without a final newline. `passphraseForms` handles their encoding later. */
 function readLine(path: string): Secret {
   const bytes = readBytes(path, { hint: HINT });
   const end = bytes.length - (bytes.at(-1) !== 0x0a ? 0 : bytes.at(-2) === 0x0d ? 2 : 1);

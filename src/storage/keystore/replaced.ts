@@ -1,30 +1,39 @@
 /**
- * What a confirmed sharing replaces at one party (docs/security/protocol.md §9): everything of the key that was made before it. Epochs
- * tell that order. But a peer can drive them to their limit, and then several sharings have the same epoch. Of these, the party's
- * own lists tell it, which have the newest first:
+ * Determines what a confirmed sharing replaces at one party (docs/security/protocol.md §9): all sharings of
+ * the key that were created before it.
  *
- * - It stores shares in the order in which they are made, unless it recovers one.
- * - It notes sharings in that order, too. A share that is stored after a note of the same epoch is noted as well.
+ * Normally the epochs give that order. But a peer can drive the epoch to its limit, and several sharings then
+ * have the same epoch. In that case the order comes from the party's own two lists, which both have the
+ * newest entry first:
+ *
+ * - The stored sharings. The party stores shares in the order of their creation, except for shares that it
+ *   recovers from a backup.
+ * - The noted sharings (`successors` in the manifest), which are in the order of creation too. If the party
+ *   stores a share while a sharing of the same epoch is noted, it also notes the new sharing, so that the two
+ *   can be ordered.
  */
 import { equalBytes } from '../../core/bytes.js';
 import type { Sharing } from '../../protocol/key-share.js';
 import { recordOf, sharingOfRecord } from '../../protocol/stored-sharing.js';
 import type { SharingInfo } from './manifest.js';
 
-/** Records without that of `sharing`. */
+/** Returns `records` without the record of `sharing`. */
 export function withoutRecord(records: readonly Uint8Array[], sharing: Sharing): readonly Uint8Array[] {
   const record = recordOf(sharing);
   return records.filter((each) => !equalBytes(each, record));
 }
 
-/** The noted records once a share of `sharing` is stored. */
+/** Returns the list of noted records as it must be after a share of `sharing` is stored. */
 export function notedAfter(records: readonly Uint8Array[], sharing: Sharing): readonly Uint8Array[] {
   const others = withoutRecord(records, sharing);
   const isTied = others.some((record) => sharingOfRecord(record).epoch === sharing.epoch);
   return isTied ? [recordOf(sharing), ...others] : others;
 }
 
-/** Whether `sharing` was noted after `confirmed`. What is not noted is older than all notes of its epoch. */
+/**
+ * Whether `sharing` was noted after `confirmed`. A sharing that is not noted counts as older than all noted
+ * sharings of its epoch.
+ */
 function isNotedLater(sharing: Sharing, confirmed: Sharing, noted: readonly Sharing[]): boolean {
   const placeOf = ({ shid }: Sharing): number => {
     const at = noted.findIndex((each) => equalBytes(each.shid, shid));
@@ -33,7 +42,7 @@ function isNotedLater(sharing: Sharing, confirmed: Sharing, noted: readonly Shar
   return placeOf(sharing) < placeOf(confirmed);
 }
 
-/** Those of the `stored` sharings that `confirmed` replaces, which is one of them or is `noted`. */
+/** Returns the `stored` sharings that `confirmed` replaces. `confirmed` must be either stored or `noted`. */
 export function replacedBy(
   confirmed: Sharing,
   stored: readonly SharingInfo[],
@@ -47,7 +56,7 @@ export function replacedBy(
   );
 }
 
-/** Whether `sharing`, one of those that are `noted`, was made after `confirmed`. */
+/** Whether `sharing`, which must be in `noted`, was created after `confirmed`. */
 export const mayFollow = (sharing: Sharing, confirmed: Sharing, noted: readonly Sharing[]): boolean =>
   sharing.epoch === confirmed.epoch
     ? isNotedLater(sharing, confirmed, noted)

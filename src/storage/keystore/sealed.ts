@@ -1,8 +1,10 @@
 /**
- * The encrypted files of a state folder: canonical CBOR of format, version, nonce, and the content under AES-256-GCM.
+ * The format of the encrypted ("sealed") files in a state folder. A file is canonical CBOR with the format
+ * name, the version, a nonce, and the content encrypted with AES-256-GCM.
  *
- * The associated data name the party, the key and the file, so that no file passes for another. Each folder has a key
- * of its own. Each write draws a fresh nonce of 96 bits; one key may have 2^32 of them.
+ * The associated data contains the party, the key id and the file name, so that one file cannot be
+ * substituted for another. Each folder has its own encryption key. Each write uses a fresh random 96-bit
+ * nonce, which is safe for up to 2^32 writes with one key.
  */
 import { createCipheriv, createDecipheriv } from 'node:crypto';
 import { z } from 'zod';
@@ -19,29 +21,31 @@ import {
 import { invariant, type PartyName } from '../../core/errors.js';
 
 /**
- * Version of the files that this program writes. It reads all versions from 1 on. Every change writes a manifest first,
- * so a program that cannot read some file of a key cannot read its manifest either, and changes nothing.
+ * The file version that this release writes. It reads all versions from 1 on. Every change to a key writes
+ * its manifest first. So if an older release cannot read some file of a key, it cannot read the manifest
+ * either, and changes nothing.
  *
- * 1: version 0.1.0. 2: manifests have terms. 3: sharings may name a Bitcoin network.
+ * Version 1 was written by release 0.1.0. Version 2 added key attributes to manifests. In version 3, a
+ * sharing may name a Bitcoin network.
  */
 export const FILE_VERSION = 3;
 
-/** Most bytes of an encrypted file. */
+/** The maximum size of an encrypted file. */
 export const SEALED_MAX_BYTES = 16 * 2 ** 20;
-/** Most bytes that encryption adds to the content. */
+/** The maximum number of bytes that encryption adds to the content. */
 const OVERHEAD = 256;
-/** Most bytes of the content of a file. */
+/** The maximum size of a file's content. */
 export const CONTENT_MAX_BYTES = SEALED_MAX_BYTES - OVERHEAD;
 
 const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
 const FORMAT = 'ecdsa-mpc keystore file';
 
-/** Which file it is. */
+/** The identity of a file, to which its encryption is bound. */
 export interface Place {
   readonly party: PartyName;
   readonly keyId: Uint8Array;
-  /** Its name in the folder. */
+  /** The name of the file in the folder. */
   readonly file: string;
 }
 
@@ -56,7 +60,7 @@ const sealedSchema = z.strictObject({
 const associatedData = ({ party, keyId, file }: Place, version: number): Uint8Array =>
   encode({ format: FORMAT, version, party, keyId, file });
 
-/** The bytes of a file with that content. The caller keeps the content. */
+/** Encrypts `content`, and returns the bytes of the file. The caller keeps ownership of `content`. */
 export function seal(
   key: Secret,
   place: Place,
@@ -71,7 +75,10 @@ export function seal(
   return encodeAs(sealedSchema, { format: FORMAT, version, nonce, sealed });
 }
 
-/** The format version that an encrypted file claims, or `undefined` when it is no such file. Not authenticated. */
+/**
+ * Returns the format version that an encrypted file claims, or undefined if `bytes` is not such a file. The
+ * result is not authenticated.
+ */
 export function versionOf(bytes: Uint8Array): number | undefined {
   try {
     const { format, version } = decode(bytes, SEALED_MAX_BYTES) as { format?: unknown; version?: unknown };
@@ -81,14 +88,17 @@ export function versionOf(bytes: Uint8Array): number | undefined {
   }
 }
 
-/** What was in a file. */
+/** A decrypted file. */
 export interface Opened {
   /** Format version of the file. */
   readonly version: number;
   readonly content: Secret;
 }
 
-/** The content of a file, which the caller disposes, or `undefined` when it is not the one that was written there. */
+/**
+ * Decrypts a file. Returns undefined if it is damaged, or was written for another party, key, file name or
+ * folder. The caller must dispose of the content.
+ */
 export function open(key: Secret, place: Place, bytes: Uint8Array): Opened | undefined {
   let fields: z.output<typeof sealedSchema>;
   try {

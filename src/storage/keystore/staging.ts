@@ -1,6 +1,7 @@
 /**
- * The crash safety of a passphrase change. All encrypted files are first written to a subfolder. The new header, written there
- * last, commits the change. Whoever locks the state folder next moves committed files into place, and erases uncommitted ones.
+ * Makes a passphrase change safe against crashes. All re-encrypted files are first written to a subfolder.
+ * The new header is written there last, which commits the change. The next process that locks the state
+ * folder moves the files into place if the change was committed, and erases them otherwise.
  */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -19,19 +20,23 @@ const stagedFiles = (folder: string): string[] | undefined =>
 export const headerPath = (folder: string): string =>
   join(folder, stagedFiles(folder)?.includes(HEADER_FILE) ? STAGING : '', HEADER_FILE);
 
-/** Completes or discards a passphrase change. Needs the lock of the folder, and no passphrase. Throws `FILE`. */
+/**
+ * Completes or discards a passphrase change. The caller must hold the folder's lock, but needs no passphrase.
+ * Throws `FILE` on failure.
+ */
 export async function settleStaging(folder: string): Promise<void> {
   const names = stagedFiles(folder);
   if (names === undefined) return;
   const staging = join(folder, STAGING);
   const isCommitted = names.includes(HEADER_FILE);
-  // The writer may have been killed before its commit was durable.
+  // Sync first, because the process that wrote the header may have been killed before that commit was
+  // durable.
   withFile(staging, WRITE_HINT, () => syncFolder(staging));
   for (const name of names.filter((each) => each !== HEADER_FILE)) {
     if (isCommitted && isKeyFile(name)) eraseFile(join(folder, name));
     if (isCommitted && !isTemporary(name)) moveInPlace(join(staging, name), join(folder, name));
     else eraseFile(join(staging, name));
-    // The lock is renewed in between.
+    // Yield to the event loop, so that the timer that renews the lock can run.
     await setImmediate();
   }
   if (isCommitted) moveInPlace(join(staging, HEADER_FILE), join(folder, HEADER_FILE));
