@@ -8,7 +8,7 @@ import type { Keystore } from '#src/storage/keystore/keystore.js';
 const A = '1f6c7d0a'.padEnd(32, '0');
 const B = '1f6c8e00'.padEnd(32, '0');
 
-/** A store of keys with these ids, each with a name or none. */
+/** Returns a fake key store with keys of these ids and optional names. */
 function storeOf(keys: Readonly<Record<string, string | null>>): Keystore {
   const stored = Object.entries(keys).map(([id, name]) => ({ keyId: fromHex(id)!, terms: { name } }));
   return {
@@ -35,7 +35,7 @@ const refuses = (keystore: Keystore, wanted: string | undefined, message: RegExp
   );
 };
 
-test('a key is named by its name, its id or the first digits of it, or not at all where there is one', () => {
+test('selects a key by its name, id or id prefix, or by default if there is only one', () => {
   assert.equal(chosen(storeOf({ [A]: null })), A);
   const keys = storeOf({ [A]: null, [B]: 'treasury' });
   assert.equal(chosen(keys, '1f6c7'), A);
@@ -44,7 +44,7 @@ test('a key is named by its name, its id or the first digits of it, or not at al
   assert.equal(chosen(storeOf({ [A]: null, [B]: 'go' }), 'go'), B);
 });
 
-test('what names no key, or several, is refused with the list of keys', () => {
+test('refuses a name that matches no key or several, and lists the keys', () => {
   const keys = storeOf({ [A]: null, [B]: 'treasury' });
   const list = new RegExp(`^the keys in state/alice: ${A}, treasury$`);
   refuses(keys, undefined, /^there are 2 keys: which one\? --key is missing$/, list);

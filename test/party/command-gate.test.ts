@@ -8,7 +8,7 @@ import { withCommandGate } from '#src/party/command-gate.js';
 import { CommandLog } from '#src/party/key-log.js';
 import { verifyLogs } from '#src/storage/audit/verify.js';
 
-test('a command is on the disk at its gate, and the audit counts its signatures and unknown outcomes', async (context) => {
+test('records a command on the disk at its gate, and the audit counts its signatures and unknown outcomes', async (context) => {
   const parties = ['alice', 'bob'];
   const command = { operation: 'sign', parties, key: '00'.repeat(16) } as const;
   const facts = (n: number) => ({

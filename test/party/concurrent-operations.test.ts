@@ -1,5 +1,5 @@
-// Concurrent operations on stored keys: signatures and presignatures that share set-ups, and what only an operation may do
-// that has the key for itself.
+// Tests concurrent operations on stored keys: signing and presigning that share pairwise setups, and the
+// steps that need exclusive use of the key.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
@@ -37,7 +37,7 @@ async function generate(homes: Homes): Promise<Sharing> {
 
 const requestOf = (quorum: readonly PartyName[]) => ({ quorum, receivers: quorum, message: randomBytes(20) });
 
-/** Epochs, whether confirmed, and set-ups of everything that the parties hold of a key. */
+/** Returns each party's sharings of a key, with their confirmation state and pairwise setups. */
 async function held(homes: Homes, { keyId }: Sharing): Promise<unknown[]> {
   const lists: unknown[] = [];
   for (const self of homes.parties) {
@@ -78,7 +78,7 @@ const homes = newHomes(3);
 const sharing = await generate(homes);
 const { keyId } = sharing;
 
-test('signing beside presigning, and with its presignatures', async () => {
+test('signing runs concurrently with presigning, and can use its presignatures', async () => {
   const requests = PARTIES.map(() => requestOf(PARTIES));
   const signatures = valuesOf(
     await homes.command(async ({ keys, work }) => {
@@ -96,8 +96,11 @@ test('signing beside presigning, and with its presignatures', async () => {
     });
 });
 
-describe('an operation beside others does not make', () => {
-  /** Signing and presigning end with `NOT_ALONE` at all participants, who confirm nothing, and hold what they held. */
+describe('an operation without exclusive use of the key', () => {
+  /**
+   * Asserts that signing and presigning fail with `NOT_ALONE` at all participants, without confirming a
+   * sharing or changing what is stored.
+   */
   async function assertNotAlone(): Promise<void> {
     const before = await held(homes, sharing);
     const request = requestOf(PARTIES);
@@ -123,7 +126,7 @@ describe('an operation beside others does not make', () => {
     for (const der of valuesOf(await homes.command(sign))) assertSignature(sharing, request.message, der);
   }
 
-  test('a set-up, if a failed check has voided the stored one', async () => {
+  test('does not create a pairwise setup after a failed check has invalidated the stored one', async () => {
     const intercept: Intercept = (from, _to, bytes) => {
       const frame = decodeFrame(bytes);
       if (frame.kind !== 'round' || from !== 'alice' || frame.step !== 'presign') return undefined;
@@ -140,7 +143,7 @@ describe('an operation beside others does not make', () => {
     await assertSigns(SHARED);
   });
 
-  test('a confirmation that was cut off, even if all parties take part', async () => {
+  test('does not complete an interrupted confirmation, even if all parties take part', async () => {
     const failing: NonNullable<CommandOptions['store']> = (_self, keystore) => {
       let confirmed = 0;
       return new Proxy(keystore, {
@@ -161,7 +164,7 @@ describe('an operation beside others does not make', () => {
     await assertSigns(SHARED);
   });
 
-  test('anything, unless all agree on whether there may be others', async () => {
+  test('fails unless all participants agree that the key is shared', async () => {
     const request = requestOf(PARTIES);
     const outcomes = await homes.command(({ self, keys, work }) =>
       keys.sign(work, 'sign', keyId, request, { shared: self !== 'bob' }),

@@ -1,4 +1,7 @@
-/** A party may end as soon as it has finished. The others finish what they have begun with it, and make nothing twice. */
+/**
+ * A party may exit as soon as it has finished its part. The other parties then still complete the operation,
+ * and do not perform it twice.
+ */
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { cpSync, rmSync } from 'node:fs';
@@ -40,14 +43,14 @@ const outcomes = await homes.command(async (home) => {
   throw new MpcError('INTERRUPTED', 'charlie was killed');
 });
 
-test('a key is made, also if a party ends before there is a set-up', () => {
+test('key generation succeeds even if a party exits before the pairwise setup', () => {
   const { keyId } = valueAt(outcomes, 'alice').sharing;
   assert.deepEqual(valueAt(outcomes, 'bob').sharing.keyId, keyId);
 });
 
 const key = valueAt(outcomes, 'alice').sharing.keyId;
 
-test('a refresh that all have finished is not made again for the same request', async () => {
+test('a finished refresh is not repeated for the same request', async () => {
   const epochs = async (attempt: number) =>
     valuesOf(
       await homes.command((home) =>
@@ -58,7 +61,7 @@ test('a refresh that all have finished is not made again for the same request', 
   assert.deepEqual(await epochs(2), [1, 1, 1]);
 });
 
-test('after a refresh that was cut off, all tell the same epoch of a change of terms', async () => {
+test('after an interrupted refresh, all parties report the same epoch for an attribute change', async () => {
   const before = homes.copy();
   after(() => before.dispose());
   const intercept: Intercept = (_from, _to, bytes) => {
@@ -67,7 +70,7 @@ test('after a refresh that was cut off, all tell the same epoch of a change of t
     return isConfirmation ? [garbled(frame)] : undefined;
   };
   await homes.command(({ keys, work }) => keys.refresh(work, 'refresh', key), { intercept });
-  // The machine of charlie ended before it had stored the new share.
+  // Simulate that charlie's machine stopped before it stored the new share.
   rmSync(homes.folderOf('charlie'), { recursive: true });
   cpSync(before.folderOf('charlie'), homes.folderOf('charlie'), { recursive: true });
   const request = { operation: 'terms', ...asked, key, number: 1, name: 'main', state: 'enabled' } as const;

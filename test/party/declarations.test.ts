@@ -1,4 +1,7 @@
-/** What every operation and every fact must declare. The build of the tests fails if the compiler accepts one of the mistakes. */
+/**
+ * Tests what every operation and every decoded field must declare. The build of the tests fails if the
+ * compiler accepts one of the mistakes below.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { CONTENT_CONDITIONS, ContentConditions } from '#src/approvals/conditions.js';
@@ -15,7 +18,7 @@ import { type OperationResult, resultSchemaOf } from '#src/service/operation-res
 type Deletion = typeof deletion;
 type Conditions = typeof CONTENT_CONDITIONS;
 
-/** The type compiles only if `T` is a `Wanted`. */
+/** Compiles only if `T` is assignable to `Wanted`. */
 type Fits<Wanted, T extends Wanted> = T;
 
 export type Accepted = [
@@ -50,7 +53,7 @@ export type Mistakes = [
 // @ts-expect-error A result must fill each of its fields.
 resultOf(sharingFields, () => ({ keyId: '' }));
 
-/** The operations that "auto" rejects when `approveAlso` names `also`. */
+/** Returns the operations that "auto" rejects if `approveAlso` is set to `also`. */
 async function rejectedByAuto(also: readonly Grave[]): Promise<readonly OperationName[]> {
   const approve = approvalOf({ by: 'auto' }, { manualApprovals: new ManualApprovals(), also });
   const rejected: OperationName[] = [];
@@ -62,7 +65,7 @@ async function rejectedByAuto(also: readonly Grave[]): Promise<readonly Operatio
   return rejected;
 }
 
-test('"auto" rejects exactly the operations that say so, and approveAlso lifts that for one at a time', async () => {
+test('"auto" rejects exactly the operations that declare it, and approveAlso allows each one separately', async () => {
   const needPerson = OPERATION_NAMES.filter((name) => !operationOf(name).autoMayApprove);
   assert.deepEqual(needPerson.toSorted(), ['delete', 'import', 'reshare', 'reshare-all', 'unfreeze']);
   assert.deepEqual(await rejectedByAuto([]), needPerson);
@@ -79,13 +82,13 @@ test('"auto" rejects exactly the operations that say so, and approveAlso lifts t
     );
 });
 
-test('the events that tell of new shares are those that the operations name', () => {
+test('the events that report new shares are those that the operations declare', () => {
   const events = ['key', 'refreshed', 'reshared', 'backup', 'progress', 'signature'] as const;
   const telling = events.filter((event) => tellsOfShares({ event } as PartyEvent));
   assert.deepEqual(telling, ['key', 'refreshed', 'reshared']);
 });
 
-test('the result of an operation needs its own fields, and may have no others', () => {
+test('the result of an operation must have its own fields, and no others', () => {
   const head = { event: 'result', party: 'alice', command: 'any' };
   const key = { keyId: '00', epoch: 0, curve: 'P-256', policy: 'alice', publicKey: '04' };
   const signatures = [{ r: '01', s: '01', recovery: 0, der: '30' }];

@@ -1,4 +1,4 @@
-// One place erases shares, and the audit log knows of each erasure before it happens.
+// Only one file erases shares, and each erasure is recorded in the audit log before it happens.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -26,7 +26,7 @@ function markDeleted(holders: Holders): void {
   holders.at('alice').keystore.changeTerms(keyId, { ...terms, state: 'pending-deletion', deletedAt });
 }
 
-test('no other file has the key store erase a share', () => {
+test("only erasure.ts calls the key store's methods that erase shares", () => {
   const source = join(REPOSITORY, 'src');
   const erasing = readdirSync(source, { recursive: true, encoding: 'utf8' }).filter(
     (file) =>
@@ -35,7 +35,7 @@ test('no other file has the key store erase a share', () => {
   assert.deepEqual(erasing, [join('party', 'erasure.ts')]);
 });
 
-test('a refresh and a resharing record which share goes, why, and on whose word', async () => {
+test('a refresh and a resharing record which share is erased, why, and on whose authority', async () => {
   const holders = await key.start();
   const refreshed = (await holders.order('bob', 'refresh', {})).sharing!;
   const reshared = (await holders.order('bob', 'reshare', { policy: { and: ['alice', 'bob'] } })).sharing!;
@@ -85,7 +85,7 @@ test('nothing is erased unless the record is on the disk', async () => {
   assert.equal(holders.epochs('alice'), '1? 0');
 });
 
-test('an unconfirmed sharing that a recovered quorum uses erases the confirmed one, on the word of the operator', async () => {
+test("using an unconfirmed recovered sharing erases the confirmed one, on the operator's authority", async () => {
   const holders = await key.start({}, ['alice']);
   const [used] = [1, 2].map((epoch) => holders.attempt(epoch, ['alice']));
   const { keys, store } = holders.at('alice').context;
@@ -100,7 +100,7 @@ test('an unconfirmed sharing that a recovered quorum uses erases the confirmed o
   );
 });
 
-test('no key is erased that nobody has deleted', async () => {
+test('refuses to erase a key that has not been deleted', async () => {
   const holders = await key.start({}, ['alice']);
   assert.throws(() => holders.at('alice').context.keys.erase(holders.sharing.keyId, 'operator'), {
     code: 'BUG',
@@ -124,12 +124,13 @@ test('a command without a daemon records its erasures in the same log', async ()
   assert.deepEqual(faults, []);
 });
 
-test('of sharings with the same epoch, a confirmed one erases the earlier ones and never a later one', async () => {
+test('within one epoch, confirming a sharing erases the earlier ones but never a later one', async () => {
   const holders = await key.start({}, ['alice']);
   const [, second, third] = [1, 2, 3].map(() => holders.attempt(1000, ['alice']));
   const { keys } = holders.at('alice').context;
   const stored = holders.key('alice')!.sharings;
-  // A recovered share is stored when its user finds the backup.
+  // The order of recovered shares says nothing about their age, because each is stored whenever the user
+  // finds its backup.
   const recovered = stored.map((info) => ({ ...info, origin: 'backup' }) as const);
   assert.deepEqual(replacedBy(third!, recovered, []), recovered.slice(3));
   keys.confirm(second!);
@@ -144,7 +145,7 @@ test('of sharings with the same epoch, a confirmed one erases the earlier ones a
   );
 });
 
-test('a noted sharing of the same epoch is dropped if it is the earlier one, and kept if it is the later one', async () => {
+test('confirming a sharing drops earlier noted sharings of its epoch, and keeps later ones', async () => {
   const holders = await key.start({}, ['alice']);
   const { keys, store } = holders.at('alice').context;
   store.addSuccessor(holders.attempt(1000, []));

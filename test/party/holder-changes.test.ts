@@ -23,7 +23,7 @@ test('each key keeps its thresholds and its groups', () => {
     assert.deepEqual(policyAfter(policy(before), changes, cluster), policy(wanted));
 });
 
-test('a change that does not fit a key says why', () => {
+test("a change that does not fit a key's signing policy fails with the reason", () => {
   const cases: [object, HolderChanges, RegExp][] = [
     [two('a', 'b'), { remove: ['b'] }, /too few holders would be left without b/],
     [two('a', 'b', 'c'), { replace: [['b', 'c']] }, /c holds the key already/],
@@ -34,7 +34,7 @@ test('a change that does not fit a key says why', () => {
     assert.throws(() => policyAfter(policy(before), changes, cluster), why);
 });
 
-test('changes that fit no key are refused at once', () => {
+test('refuses changes that are invalid for every key', () => {
   const cases: [HolderChanges, RegExp][] = [
     [{ policy: two('a', 'b'), add: ['c'] }, /cannot be combined with/],
     [{ replace: [['a', 'e']], remove: ['a'] }, /name a twice/],

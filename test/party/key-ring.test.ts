@@ -1,5 +1,6 @@
-// Stored keys of three parties in memory: made, used and refreshed, interrupted at every moment that matters, and completed
-// by the next operation. OpenSSL verifies every signature.
+// Tests the stored keys of three parties in one process: generation, signing and refresh. Operations are
+// interrupted at every critical point, and must be completed by the next operation. OpenSSL verifies every
+// signature.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { readdirSync, renameSync, rmSync } from 'node:fs';
@@ -43,7 +44,7 @@ async function generate(homes: Homes): Promise<Sharing> {
   return sharing!;
 }
 
-/** Signs by `quorum`, and has OpenSSL verify the signature under the key. */
+/** Signs with `quorum`, and verifies the signature under the key with OpenSSL. */
 async function assertSigns(homes: Homes, sharing: Sharing, quorum: readonly PartyName[]): Promise<void> {
   const message = randomBytes(20);
   const request = { quorum, receivers: quorum.slice(0, 1), message };
@@ -57,7 +58,7 @@ async function assertSigns(homes: Homes, sharing: Sharing, quorum: readonly Part
 const refresh = (homes: Homes, { keyId }: Sharing, options: CommandOptions = {}) =>
   homes.command(({ keys, work }) => keys.refresh(work, 'refresh', keyId), options);
 
-/** What each party holds: epoch, and whether confirmed, newest first. */
+/** Returns the epochs that each party holds, newest first. A question mark denotes an unconfirmed sharing. */
 async function held(homes: Homes, { keyId }: Sharing): Promise<string[]> {
   const lists: string[] = [];
   for (const self of homes.parties) {
@@ -74,17 +75,20 @@ async function sharingAt(homes: Homes, self: PartyName): Promise<Sharing> {
   return keystore.keys()[0]!.sharings[0]!.sharing;
 }
 
-/** A refresh after which every party has stored its share, and none noted that all have. */
+/**
+ * Runs a refresh that is interrupted after every party has stored its share, but before any has stored the
+ * confirmation.
+ */
 const cutOffWhenStored = (homes: Homes, sharing: Sharing) =>
   refresh(homes, sharing, {
     store: (self, keystore) => failing(self, 'confirmSharing', 'before', 2)(self, keystore),
   });
 
-describe('a key lives', async () => {
+describe('the lifecycle of a key', async () => {
   const homes = newHomes(PARTIES, 'paillier');
   const sharing = await generate(homes);
 
-  test('all parties confirm it, and have a set-up', async () => {
+  test('all parties confirm the new key, and have a pairwise setup', async () => {
     assert.deepEqual(await held(homes, sharing), ['0', '0', '0']);
     using keystore = await homes.open('bob');
     const [info] = keystore.key(sharing.keyId)!.sharings;
@@ -94,12 +98,12 @@ describe('a key lives', async () => {
     );
   });
 
-  test('any quorum signs with the stored set-up', async () => {
+  test('any quorum signs with the stored pairwise setup', async () => {
     await assertSigns(homes, sharing, ['alice', 'bob']);
     await assertSigns(homes, sharing, ['bob', 'charlie']);
   });
 
-  test('a refresh leaves only the new sharing, under the same key, with the multiplication of the cluster file', async () => {
+  test('a refresh leaves only the new sharing, keeps the public key, and uses the configured multiplication', async () => {
     homes.multiplyBy('ot');
     const refreshed = valuesOf(await refresh(homes, sharing));
     for (const { epoch, publicKey } of refreshed) {
@@ -116,7 +120,7 @@ describe('a key lives', async () => {
     );
   });
 
-  test('a party without a set-up makes one with the parties that it signs with, whose older ones are erased', async () => {
+  test('a party without a pairwise setup creates one with its co-signers, who erase their older ones', async () => {
     const setupsOf = async (self: PartyName) => {
       using keystore = await homes.open(self);
       return keystore.key(sharing.keyId)!.sharings[0]!.setups.map(({ parties }) => parties.join());
@@ -133,10 +137,13 @@ describe('a key lives', async () => {
   });
 });
 
-describe('key generation cut off', () => {
+describe('an interrupted key generation', () => {
   const two = ['alice', 'bob'];
 
-  /** What the parties hold once the key has been completed, or another one made. */
+  /**
+   * Runs key generation again, which completes the key or creates another, and asserts that both parties can
+   * sign with the result.
+   */
   async function afterwards(homes: Homes): Promise<Sharing> {
     const sharing = await generate(homes);
     assert.deepEqual(await held(homes, sharing), ['0', '0']);
@@ -158,7 +165,7 @@ describe('key generation cut off', () => {
     return all;
   }
 
-  test('before one party has stored it: another key is made, and nothing is dropped', async () => {
+  test('before one party has stored its share: another key is generated, and the pending one is kept', async () => {
     const homes = newHomes(two);
     await homes.command(({ keys, work }) => keys.generate(work, 'keygen'), {
       store: failing('bob', 'addSharing', 'before'),
@@ -192,7 +199,7 @@ describe('key generation cut off', () => {
       }
     });
 
-  test('a pending key is refused to a quorum, and completed by all parties', async () => {
+  test('a pending key cannot be used by a quorum, but is completed by an operation of all parties', async () => {
     const homes = newHomes();
     await homes.command(({ keys, work }) => keys.generate(work, 'keygen'), {
       store: failing('bob', 'confirmSharing', 'before'),
@@ -219,7 +226,8 @@ describe('key generation cut off', () => {
     await assertSigns(homes, sharing, two);
     assert.deepEqual(await held(homes, sharing), ['0', '0']);
 
-    // bob's folder is put back as it was: pending, and without the set-up that alice has.
+    // Restore bob's earlier folder, in which the key is pending and the pairwise setup that alice has is
+    // missing.
     rmSync(homes.folderOf('bob'), { recursive: true });
     renameSync(copy, homes.folderOf('bob'));
     const completed = await afterwards(homes);
@@ -227,11 +235,11 @@ describe('key generation cut off', () => {
   });
 });
 
-describe('a refresh cut off', async () => {
+describe('an interrupted refresh', async () => {
   const homes = newHomes();
   const sharing = await generate(homes);
 
-  test('before one party has stored its share: all stay with the old one, and with what they hold', async () => {
+  test('before one party has stored its share: the old sharing stays in force, and nothing is erased', async () => {
     const outcomes = await refresh(homes, sharing, { store: failing('charlie', 'addSharing', 'before') });
     assert.equal(errorAt(outcomes, 'charlie').code, 'INTERRUPTED');
     assert.deepEqual(await held(homes, sharing), ['1? 0', '1? 0', '0']);
@@ -239,7 +247,7 @@ describe('a refresh cut off', async () => {
     await assertSigns(homes, sharing, ['alice', 'bob']);
   });
 
-  test('again, elsewhere: each attempt has an epoch above all that are known, and the parties end on one', async () => {
+  test('a second time at another party: each attempt gets a higher epoch, and the parties converge on one', async () => {
     await refresh(homes, sharing, { store: failing('alice', 'addSharing', 'before') });
     assert.deepEqual(await held(homes, sharing), ['1? 0', '2? 1? 0', '2? 0']);
     for (const quorum of [
@@ -254,13 +262,13 @@ describe('a refresh cut off', async () => {
     await assertSigns(homes, sharing, ['bob', 'charlie']);
   });
 
-  test('before one party has seen it confirmed: the others have it, and it is used', async () => {
+  test('before one party has stored the confirmation: the new sharing is used, since the others have it', async () => {
     await refresh(homes, sharing, { store: failing('bob', 'confirmSharing', 'before', 2) });
     assert.deepEqual(await held(homes, sharing), ['4', '4? 3', '4']);
     await assertSigns(homes, sharing, ['alice', 'bob']);
   });
 
-  test('when the backup of the new share fails: the old one stays in force, and no use of the key changes that', async () => {
+  test('by a failed backup of the new share: the old sharing stays in force, even after the key is used', async () => {
     const fails = (): never => {
       throw new MpcError('FILE', 'the disk is full');
     };
@@ -269,7 +277,7 @@ describe('a refresh cut off', async () => {
       return keys.refresh({ ...work, backupTarget }, 'refresh', sharing.keyId);
     });
     assert.equal(errorAt(outcomes, 'alice').code, 'FILE');
-    // What had been cut off before has been completed first.
+    // The refresh that was interrupted in the previous test has been completed first.
     assert.deepEqual(await held(homes, sharing), ['4', '5? 4', '5? 4']);
     await assertSigns(homes, sharing, ['alice', 'charlie']);
     assert.deepEqual(await held(homes, sharing), ['4', '5? 4', '5? 4']);
@@ -289,7 +297,7 @@ test('an outdated share is not used, and the error says why', async () => {
   old.addSharing(stale, 'backup');
   stale[Symbol.dispose]();
   old[Symbol.dispose]();
-  // alice's state folder is the old one, the others' are not.
+  // Give alice the old state folder, while the other parties keep their current ones.
   const folders = homes.folderOf.bind(homes);
   homes.folderOf = (self) => (self === 'alice' ? another.folderOf(self) : folders(self));
   const request = { quorum: ['alice', 'bob'], receivers: ['bob'], message: randomBytes(4) };
@@ -302,7 +310,7 @@ test('an outdated share is not used, and the error says why', async () => {
   }
 });
 
-test('a set-up whose check has failed is erased before anybody hears of it, and the next use makes another', async () => {
+test('a pairwise setup that fails a check is erased before the abort is sent, and is then replaced', async () => {
   const parties = ['alice', 'bob'];
   const homes = newHomes(parties, 'ot');
   const sharing = await generate(homes);
@@ -321,7 +329,7 @@ test('a set-up whose check has failed is erased before anybody hears of it, and 
     if (frame.kind === 'abort' && from === 'bob') atAbort.push(setupsOf('bob').length);
     if (frame.kind !== 'round' || from !== 'alice' || frame.step !== 'presign') return undefined;
     spoilt.push(frame.round);
-    // The last byte is one of the sums of the columns.
+    // Corrupt the last byte, which belongs to one of the column sums of the consistency check.
     return [garbled(frame)];
   };
   const request = { quorum: parties, receivers: ['bob'], message: randomBytes(20) };
@@ -340,7 +348,7 @@ test('a set-up whose check has failed is erased before anybody hears of it, and 
   assert.notDeepEqual(setupsOf('bob'), first);
 });
 
-test('a stored set-up of an older form is not used: the next use makes a new one, which replaces it', async () => {
+test('a stored pairwise setup in an older format is not used, but is replaced on the next use', async () => {
   const parties = ['alice', 'bob'];
   const homes = newHomes(parties, 'ot');
   const sharing = await generate(homes);
@@ -354,7 +362,7 @@ test('a stored set-up of an older form is not used: the next use makes a new one
     const [newest] = keystore.key(keyId)!.sharings[0]!.setups;
     using stored = keystore.loadSetup(keyId, shid, newest!.id);
     keystore.eraseSetup(keyId, shid, newest!.id);
-    // The name of the form that version 0.1.0 wrote, without T.
+    // Version 0.1.0 stored its format, which lacks the value T, under the name `ot`.
     keystore.addSetup(keyId, shid, { ...stored, info: { ...stored.info, multiplication: 'ot' } });
   }
   const [old] = await setupsOf('alice');
@@ -366,7 +374,7 @@ test('a stored set-up of an older form is not used: the next use makes a new one
   }
 });
 
-test('a party that sends what voids the set-up is named, even if it aborts before the check fails', async () => {
+test('blames a party that invalidates the pairwise setup, even if it aborts before the check fails', async () => {
   const parties = ['alice', 'bob'];
   const homes = newHomes(parties, 'ot');
   const { keyId } = await generate(homes);
@@ -390,14 +398,15 @@ test('a party that sends what voids the set-up is named, even if it aborts befor
   assert.match(hint ?? '', /erasing it failed: the machine fails$/);
 });
 
-test('a failed check in one session voids the set-up for all others that use it', async () => {
+test('a failed check in one session invalidates the pairwise setup for all sessions that use it', async () => {
   const parties = ['alice', 'bob'];
   const homes = newHomes(parties, 'ot');
   const { keyId } = await generate(homes);
   const intercept: Intercept = (from, _to, bytes) => {
     const frame = decodeFrame(bytes);
     if (frame.kind !== 'round' || from !== 'alice' || frame.step !== 'presign') return undefined;
-    // To the one session bob gets something wrong, to the other nothing, of which its end could be a consequence.
+    // In the first session, bob gets a corrupted message. In the second he gets no message at all, so that
+    // only the invalidated setup can end it.
     if (frame.operation !== 'one presign') return [];
     return [garbled(frame)];
   };
@@ -411,7 +420,7 @@ test('a failed check in one session voids the set-up for all others that use it'
   }
 });
 
-test('an operation that is given up leaves the shared set-up to the others', async () => {
+test('cancelling one operation does not disturb others that share its pairwise setup', async () => {
   const parties = ['alice', 'bob'];
   for (const by of ['ot', 'paillier'] as const) {
     const homes = newHomes(parties, by);
@@ -436,7 +445,7 @@ test('an operation that is given up leaves the shared set-up to the others', asy
   }
 });
 
-/** charlie's store, which lies about each sharing. */
+/** Wraps charlie's key store so that it lies about each sharing. */
 const lying =
   (lie: (info: SharingInfo) => SharingInfo): NonNullable<CommandOptions['store']> =>
   (self, keystore) => {
@@ -456,7 +465,10 @@ describe('a peer that lies about its sharings', async () => {
   const sharing = await generate(homes);
   await cutOffWhenStored(homes, sharing);
 
-  /** charlie lists a sharing as a pending key, and it is none. The parties begin another key, and alice's disk fails. */
+  /**
+   * Lets charlie present a sharing as a pending key, and asserts that it is not completed. The parties must
+   * start to generate another key instead, which fails at alice's disk.
+   */
   async function assertNotCompleted(under: Homes, lie: (info: SharingInfo) => SharingInfo): Promise<void> {
     const [lies, fails] = [lying(lie), failing('alice', 'addSharing', 'before')];
     const outcomes = await under.command(({ keys, work }) => keys.generate(work, 'keygen'), {
@@ -467,13 +479,13 @@ describe('a peer that lies about its sharings', async () => {
   }
   const pending = { origin: 'keygen', confirmed: false } as const;
 
-  test('cannot have an unfinished refresh confirmed as a pending key', async () => {
+  test('cannot get an unfinished refresh confirmed as a pending key', async () => {
     await assertNotCompleted(homes, (info) =>
       info.sharing.epoch === 1 ? { ...info, ...pending, sharing: { ...info.sharing, epoch: 0 } } : info,
     );
   });
 
-  test('cannot have a key under another policy completed', async () => {
+  test('cannot get a key with another signing policy completed', async () => {
     const all = parsePolicy({ and: PARTIES }, PARTIES);
     const others = new Homes(PARTIES, { curve, policy: all });
     made.push(others);
@@ -484,10 +496,10 @@ describe('a peer that lies about its sharings', async () => {
     }));
   });
 
-  test('cannot have a forged sharing of fewer parties confirmed', async () => {
+  test('cannot get a forged sharing of fewer parties confirmed', async () => {
     const two = ['alice', 'bob'];
     {
-      // As if recovered from a backup that somebody else has made.
+      // Store the sharing as if it had been recovered from a forged backup.
       const x = curve.randomScalar(randomBytes);
       const publicShares = new Map([
         ['alice', curve.multiplyBase(x)],
@@ -514,7 +526,7 @@ describe('two operations in one process', () => {
   const two = ['alice', 'bob'];
   const BUSY = /a new sharing of the key [0-9a-f]+ is being confirmed/;
 
-  /** Starts both at every party, and checks that the first one ends well, and the second is refused. */
+  /** Starts both operations at every party, and asserts that the first succeeds and the second is refused. */
   async function onlyTheFirst(homes: Homes, acts: ((home: Home) => Promise<unknown>)[]): Promise<void> {
     const outcomes = await homes.command((home) => Promise.all(acts.map((act) => outcomeOf(act(home)))));
     for (const [first, second] of valuesOf(outcomes)) {
@@ -525,7 +537,7 @@ describe('two operations in one process', () => {
     }
   }
 
-  test('never confirm two sharings of one epoch: a second refresh, or a signature that confirms one, is refused', async () => {
+  test('never confirm two sharings at once: a second refresh, or a second confirming signature, is refused', async () => {
     const homes = newHomes(two);
     const sharing = await generate(homes);
     const { keyId } = sharing;
@@ -550,7 +562,7 @@ describe('two operations in one process', () => {
       ),
     );
     assert.deepEqual(await held(homes, sharing), ['2', '2']);
-    // With one sharing only, both may run.
+    // If there is only one sharing, both operations may run.
     const sign = ({ keys, work }: Home) =>
       Promise.all(['three', 'four'].map((name) => keys.sign(work, name, keyId, request)));
     for (const signatures of valuesOf(await homes.command(sign))) assert.equal(signatures.length, 2);

@@ -6,7 +6,7 @@ import { primesPerSetup } from '#src/party/primes.js';
 
 const none = () => Promise.reject(new Error('primes were asked for'));
 
-test('a cluster gets the multiplication that it asks for, and safe primes are looked for only where they are used', () => {
+test('uses the configured multiplication, and needs safe primes only for Paillier', () => {
   const curve = curveByName('secp256k1');
   for (const [multiplication, primes] of [
     ['paillier', 2],

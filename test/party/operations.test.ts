@@ -1,4 +1,5 @@
-// What each operation refuses of a request that a peer may have made up, and what its participants must agree on.
+// Tests which requests from an untrusted peer each operation refuses, and what its participants must agree
+// on.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -45,7 +46,7 @@ interface Held {
   readonly terms?: Partial<KeyTerms>;
 }
 
-/** A store with the key; `null`: an empty one. */
+/** Returns a key store that holds the key, or an empty one if `held` is null. */
 function storeOf(self: PartyName, held: Held | null = {}): Keystore {
   const store = Keystore.inMemory(self);
   if (held === null) return store;
@@ -57,7 +58,7 @@ function storeOf(self: PartyName, held: Held | null = {}): Keystore {
   return store;
 }
 
-/** Alice, in a cluster of `parties`. */
+/** Returns the state of alice in a cluster of `parties`. */
 const alice = (held: Held | null = {}, parties: readonly PartyName[] = PARTIES): KeyHolder => ({
   store: storeOf('alice', held),
   cluster: {
@@ -100,7 +101,7 @@ function assertDisagreement(outcomes: Parameters<typeof errorAt>[0], field: stri
 const signing = signRequestOf(keyId, { message: Buffer.from('hello'), quorum: PAIR, receivers: ['alice'] });
 const text = { ...signing.items[0]!, kind: 'text' as const };
 
-test('signing: refused for a key that cannot sign, a wrong quorum or receiver, and another kind', () => {
+test('signing: refuses an unusable key, a wrong quorum or receiver, and a wrong message type', () => {
   assert.deepEqual(sign.participants(signing, alice()).parties, PAIR);
   const refusals: readonly (readonly [Partial<SignRequest>, KeyHolder, RegExp])[] = [
     [{}, alice(null), /alice has no key/],
@@ -118,14 +119,14 @@ test('signing: refused for a key that cannot sign, a wrong quorum or receiver, a
     assert.throws(() => sign.participants({ ...signing, ...change }, party), { message });
 });
 
-test('signing: more than 64 signatures are refused when the request is read', async () => {
+test('signing: refuses more than 64 signatures when the request is decoded', async () => {
   const read = (count: number) =>
     sign.read!({ ...signing, items: Array(count).fill(signing.items[0]) }, alice());
   assert.equal((await read(64)).length, 64);
   await assert.rejects(read(65), { code: 'USAGE', message: /^65 signatures in one request/ });
 });
 
-test('signing: the message with the 1,001st inner call is the last that is read', async () => {
+test('signing: stops decoding at the message that exceeds 1,000 inner calls', async () => {
   const members = (list: string) =>
     list.split(',').map((member) => ({ type: member.split(' ')[0], name: member.split(' ')[1] }));
   const token = (at: number): string => `0x${String(at).padStart(40, '0')}`;
@@ -163,7 +164,10 @@ test('signing: the message with the 1,001st inner call is the last that is read'
   });
 });
 
-/** Its numbers are no presignature: these sessions end before a share is made. */
+/**
+ * Returns a presignature with dummy values. That is enough, because these sessions end before a partial
+ * signature is computed.
+ */
 const presignature = (change: Partial<PresignatureBinding> = {}): Presignature =>
   new Presignature(curve, { keyId, shid, quorum: PAIR, sid: new Uint8Array(32), ...change }, curve.G, {
     phi: 1n,
@@ -171,7 +175,7 @@ const presignature = (change: Partial<PresignatureBinding> = {}): Presignature =
     v: 1n,
   });
 
-test('signing: the signers agree on receivers, kinds, digests and presignatures', async () => {
+test('signing: the signers must agree on receivers, message types, digests and presignatures', async () => {
   const differences: readonly (readonly [string, Partial<SignRequest>, Partial<PresignatureBinding>])[] = [
     ['receiver', { receivers: PAIR }, {}],
     ['kind', { items: [text] }, {}],
@@ -188,7 +192,7 @@ test('signing: the signers agree on receivers, kinds, digests and presignatures'
   }
 });
 
-test('signing: a presignature of another sharing or quorum is refused before the hello, and used up', async () => {
+test('signing: a presignature of another sharing or quorum is refused before the session, and consumed', async () => {
   for (const [what, binding] of [
     ['sharing', { shid: randomBytes(32) }],
     ['quorum', { quorum: PARTIES }],
@@ -203,7 +207,7 @@ test('signing: a presignature of another sharing or quorum is refused before the
   }
 });
 
-test('signing: a presignature is void if the store has only other sharings of its key', async () => {
+test('signing: refuses a presignature whose sharing is no longer stored', async () => {
   const presignatures = [presignature({ shid: randomBytes(32) })];
   const outcomes = await at(['alice'], {}, (context) => sign.run({ ...context, presignatures }, signing));
   assert.match(
@@ -212,7 +216,7 @@ test('signing: a presignature is void if the store has only other sharings of it
   );
 });
 
-test('presigning: the signers agree on key, set-up and number', async () => {
+test('presigning: the signers must agree on the key, the pairwise setup and the count', async () => {
   const [setups, otherSetups] = [quickSetups(curve, PAIR, 'ot'), quickSetups(curve, PAIR, 'ot')];
   const differences = [
     ['key', await newKey(), setups, 1],
@@ -242,21 +246,21 @@ const importing = {
 const named = { terms: { name: 'treasury' } };
 const DISGUISE = { kinds: ['bytes' as const, 'jwt' as const] };
 
-test('key generation: refused for kinds that pass for one another, strangers, and a name that is taken', () => {
+test('key generation: refuses confusable message types, unknown parties, and a name that is taken', () => {
   assert.deepEqual(keygen.participants(generating, alice()).parties, PARTIES);
   assert.throws(() => keygen.participants({ ...generating, ...DISGUISE }, alice()), /in disguise/);
   assert.throws(() => keygen.participants(generating, alice(null, PAIR)), /names charlie, not a party here/);
   assert.throws(() => keygen.participants(generating, alice(named)), /has a key named treasury already/);
 });
 
-test('key generation: the parties agree on name and kinds', async () => {
+test('key generation: the parties must agree on the name and the message types', async () => {
   const outcomes = await at(PARTIES, null, (context, self) =>
     keygen.run(context, self === 'bob' ? { ...generating, kinds: ['text'] } : generating),
   );
   assertDisagreement(outcomes, 'terms');
 });
 
-test('key generation and import: a test network is agreed on, shown, and only for secp256k1', async () => {
+test('key generation and import: a test network must be agreed on, is shown, and is refused for P-256', async () => {
   const network = 'signet';
   assert.throws(() => keygen.participants({ ...generating, network }, alice()), /P-256 cannot belong/);
   assert.throws(() => importKey.participants({ ...importing, network }, alice()), /P-256 cannot belong/);
@@ -272,7 +276,7 @@ test('key generation and import: a test network is agreed on, shown, and only fo
   );
 });
 
-test('key generation: a pending key is completed only by the same operation, policy and terms', async () => {
+test('key generation: completes a pending key only if operation, signing policy and attributes match', async () => {
   const completes = async (held: Held, wanted = policy, network?: 'signet'): Promise<boolean> => {
     const outcomes = await at(PARTIES, { ...held, pending: true }, (context) =>
       complete({ ...context, session: { ...context.session, policy: wanted } }, DEFAULT_TERMS, {
@@ -290,7 +294,7 @@ test('key generation: a pending key is completed only by the same operation, pol
   assert.equal(await completes({}, policy, 'signet'), false);
 });
 
-test('import: refused for kinds that pass for one another, strangers, an importer without a share, and a name that is taken', () => {
+test('import: refuses confusable message types, unknown parties, an importer without a share, a taken name', () => {
   assert.deepEqual(importKey.participants(importing, alice()).parties, PARTIES);
   assert.throws(() => importKey.participants({ ...importing, ...DISGUISE }, alice()), /in disguise/);
   assert.throws(
@@ -304,7 +308,7 @@ test('import: refused for kinds that pass for one another, strangers, an importe
   assert.throws(() => importKey.participants(importing, alice(named)), /has another key named treasury/);
 });
 
-test('import: a key that is held is refused, unless the very same import made it', () => {
+test('import: refuses a key that is already held, unless an identical import created it', () => {
   const again = {
     ...importing,
     publicKey: sharing.publicKey.toBytes(),
@@ -323,7 +327,7 @@ test('import: a key that is held is refused, unless the very same import made it
     assert.throws(() => importKey.participants({ ...again, ...change }, imported), held);
 });
 
-test('import: a number that is no private key is refused', () => {
+test('import: refuses a number that is not a valid private key', () => {
   const party = { ...alice(), clock: systemClock, random: randomBytes, fingerprintOf: () => undefined };
   for (const x of [0n, curve.q, curve.q + 1n]) {
     using privateKey = Secret.fromBigint(x, 32);
@@ -341,7 +345,7 @@ test('import: the parties agree on the chain code', async () => {
   assertDisagreement(outcomes, 'chainCode');
 });
 
-test('import: a party that was not given the private key does not deal as the importer', async () => {
+test('import: a party that was not given the private key refuses to act as the importer', async () => {
   const outcomes = await at(PARTIES, null, (context) => importKey.run(context, importing));
   assert.match(errorAt(outcomes, 'alice').message, /^alice was not given the private key/);
 });
@@ -350,7 +354,7 @@ test('import: a party that was not given the private key does not deal as the im
 
 const changing = { ...asked, operation: 'approvals' as const, parties: PARTIES, text: 'sound' };
 
-test('approval policy: refused without a majority of the cluster, and for a file that cannot follow', () => {
+test('approval policy: refuses a minority of the cluster, and a file that cannot follow the current one', () => {
   const checkNext = (file: string): void => {
     if (file !== 'sound') throw new MpcError('CONFIG', 'cannot follow');
   };
@@ -364,7 +368,7 @@ test('approval policy: refused without a majority of the cluster, and for a file
   assert.throws(() => approvals.participants({ ...changing, text: 'other' }, party), /cannot follow/);
 });
 
-test('approval policy: in force only when all participants have the same file', async () => {
+test('approval policy: takes effect only if all participants have the same file', async () => {
   const changed: PartyName[] = [];
   const change = (atBob: string) =>
     at(PARTIES, null, (context, self) =>
@@ -394,7 +398,7 @@ test('approval policy: in force only when all participants have the same file', 
 
 // Fields
 
-test('fields: a party twice, a name that is none, a hardened path and a key that is no point are refused', () => {
+test('fields: refuses a duplicate party, an invalid name, a hardened path and an invalid public key', () => {
   const isSigning = (change: Partial<SignRequest>): boolean =>
     sign.request.safeParse({ ...signing, ...change }).success;
   assert.equal(isSigning({}), true);
@@ -405,7 +409,7 @@ test('fields: a party twice, a name that is none, a hardened path and a key that
   assert.equal(importKey.request.safeEncode({ ...importing, publicKey: new Uint8Array(33) }).success, false);
 });
 
-test('fields: two requests of one millisecond have different nonces', () => {
+test('fields: two requests in the same millisecond have different nonces', () => {
   const party = { clock: { now: () => new Date(0) }, random: randomBytes };
   assert.notDeepEqual(newNonce(party), newNonce(party));
 });

@@ -1,5 +1,5 @@
-// Parties that are up for many operations, as daemons are, over TLS in one process: what they hear of one another
-// outside of sessions, and concurrent operations that each end in their own way.
+// Tests long-running parties, like daemons, that are connected by TLS within one process. Covers peer events
+// outside of sessions, and concurrent operations that end independently.
 import assert from 'node:assert/strict';
 import { getEventListeners, once } from 'node:events';
 import { rmSync } from 'node:fs';
@@ -22,7 +22,7 @@ const cluster = loadCluster(join(cwd, 'cluster.json'));
 const kind = { curve: curveByName('P-256'), policy: cluster.policy };
 const logger = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
 
-/** A party that stays up until it is stopped. */
+/** A party that keeps running until it is stopped. */
 class Staying {
   readonly heard: string[] = [];
   readonly stopping = new AbortController();
@@ -57,7 +57,7 @@ class Staying {
     return until(() => this.heard.includes(what), `${this.self} to hear: ${what}`);
   }
 
-  /** Runs an operation of both parties that takes no time. */
+  /** Runs a trivial operation that needs both parties. */
   operation(name: string, limits: OperationLimits = {}): Promise<Completed | undefined> {
     const plan = {
       id: name,
@@ -85,21 +85,22 @@ class Staying {
   }
 }
 
-describe('two parties that stay up', async () => {
+describe('two long-running parties', async () => {
   const [alice, bob] = [new Staying('alice'), new Staying('bob')];
   await Promise.all([alice.hears('bob is up'), bob.hears('alice is up')]);
 
-  test('hear control messages outside of sessions', async () => {
+  test('receive control messages outside of sessions', async () => {
     await alice.party!.sendControlMessage('bob', 'greeting', Buffer.from('hello'));
     await bob.hears('alice: greeting hello');
   });
 
-  test('run many operations at once, each of which ends in its own way', async () => {
+  test('run many operations at once, and each one ends independently', async () => {
     const listening = () => getEventListeners(alice.stopping.signal, 'abort').length;
     const before = listening();
     const names = Array.from({ length: 20 }, (_, k) => `operation ${k}`);
     const ending = new AbortController();
-    // Only alice takes part in these: they end by what ends nothing else.
+    // Only alice takes part in these three. Each fails for its own reason, which must not affect any other
+    // operation.
     const alone = [
       alice.operation('given up', { signal: ending.signal }),
       alice.operation('too long', { timeoutMillis: 1 }),
@@ -119,7 +120,7 @@ describe('two parties that stay up', async () => {
     assert.equal(listening(), before, 'ended operations still listen');
   });
 
-  test('make their links anew with a renewed certificate, by the same CA only', async () => {
+  test('reconnect with a renewed certificate, but only if it is from the same CA', async () => {
     const linkAtBob = () => bob.party!.peerFacts('alice');
     const before = linkAtBob();
     assert.ok(before.up && before.certificate);
@@ -140,7 +141,7 @@ describe('two parties that stay up', async () => {
     await Promise.all([alice.operation('still up'), bob.operation('still up')]);
   });
 
-  test('hear that one is gone', async () => {
+  test('are notified when the other one stops', async () => {
     await bob.stop();
     await alice.hears('bob: PEER_LEFT');
     await alice.stop();

@@ -1,5 +1,5 @@
-// Presignatures, and signatures made with them, by three parties in memory with stored keys; and what a party is told before
-// it gives out its partial signature.
+// Tests presignatures and signing with them, for three parties with stored keys in one process. Also tests
+// the gate that a party passes before it releases its partial signature.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, describe, test } from 'node:test';
@@ -38,7 +38,7 @@ const requestOf = (
 const assertSigned = ({ message }: SigningRequest, der: Uint8Array | undefined): void =>
   assertSignature(sharing!, message, der);
 
-/** The parts of each member of the quorum. */
+/** Each quorum member's parts of the presignatures. */
 type Parts = ReadonlyMap<PartyName, readonly Presignature[]>;
 
 async function presigned(count: number): Promise<Parts> {
@@ -49,7 +49,10 @@ async function presigned(count: number): Promise<Parts> {
 
 const next = (parts: Parts, { self }: Home, at = 0): Presignature => parts.get(self)![at]!;
 
-/** Notes what is sent, as `party step round`, or as `party kind` for other frames. */
+/**
+ * Records the frames that are sent: as `party step round` for a round, and as `party kind` for any other
+ * frame.
+ */
 function recorder(): { readonly sent: string[]; readonly intercept: Intercept } {
   const sent: string[] = [];
   const intercept: Intercept = (from, _to, bytes) => {
@@ -96,7 +99,7 @@ describe('presignatures', () => {
     assert.equal(Secret.live, 0);
   });
 
-  test('are made only if the participants agree on their number', async () => {
+  test('are created only if the participants agree on their number', async () => {
     const presign = ({ self, keys, work }: Home) =>
       keys.presign(work, 'presign', keyId, QUORUM, self === 'alice' ? 1 : 2);
     const outcomes = await homes.command(presign, { parties: QUORUM });
@@ -107,7 +110,7 @@ describe('presignatures', () => {
     }
   });
 
-  test('are refused the second time, before anything is sent', async () => {
+  test('are refused on a second use, before anything is sent', async () => {
     const parts = await presigned(1);
     const { sent, intercept } = recorder();
     const request = requestOf(QUORUM);
@@ -123,7 +126,7 @@ describe('presignatures', () => {
     assert.deepEqual(valuesOf(outcomes), [0, 0]);
   });
 
-  test('are refused to another quorum, and used up', async () => {
+  test('are refused for another quorum, and consumed', async () => {
     const parts = await presigned(1);
     const { sent, intercept } = recorder();
     const others = ['alice', 'charlie'];
@@ -140,10 +143,10 @@ describe('presignatures', () => {
   });
 });
 
-describe('before a party gives out its share of a signature', () => {
+describe('before a party releases its partial signature', () => {
   const SENT = 'sign partial signature';
 
-  test('it is told so, once all have said hello', async () => {
+  test('its gate is called, after all parties have sent their hello', async () => {
     const parts = await presigned(1);
     const { sent, intercept } = recorder();
     const request = requestOf(['alice']);
@@ -167,7 +170,7 @@ describe('before a party gives out its share of a signature', () => {
       for (const party of QUORUM) assert.ok(before.includes(`${party} hello`));
       assert.ok(!before.includes(`${self} ${SENT}`));
     }
-    // alice, the only receiver, sends no share, and is told all the same.
+    // alice sends no partial signature, because she is the only receiver, but her gate was still called.
     assert.deepEqual(
       sent.filter((what) => what.endsWith(SENT)),
       [`bob ${SENT}`],
@@ -179,7 +182,7 @@ describe('before a party gives out its share of a signature', () => {
     ['alice', ['alice']],
     ['alice', QUORUM],
   ] as const)
-    test(`an error of ${refusing} keeps its share here, with ${receivers.join(' and ')} to receive`, async () => {
+    test(`an error at the gate of ${refusing} withholds it, with ${receivers.join(' and ')} to receive`, async () => {
       const { sent, intercept } = recorder();
       const request = requestOf(receivers);
       const sign = ({ self, keys, work }: Home) => {
@@ -200,7 +203,7 @@ describe('before a party gives out its share of a signature', () => {
     });
 });
 
-test('a presignature is void once its sharing is gone', async () => {
+test('a presignature is refused once its sharing has been erased', async () => {
   const parts = await presigned(2);
   const { sent, intercept } = recorder();
   valuesOf(await homes.command(({ keys, work }) => keys.refresh(work, 'refresh', keyId)));

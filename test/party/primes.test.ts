@@ -1,4 +1,5 @@
-// The stock of safe primes: gives each prime once, two different ones at a time, and lets none escape unwiped.
+// Tests the stock of safe primes. It hands out each prime once, in pairs of different primes, and wipes every
+// prime that it does not hand out.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Secret } from '#src/core/bytes.js';
@@ -9,7 +10,7 @@ import type { Compute } from '#src/protocol/session/run.js';
 const { signal } = new AbortController();
 const settled = () => new Promise(setImmediate);
 
-/** A stock whose k-th search ends when the test says so. */
+/** Returns a stock in which the test controls when each search ends. */
 function stockOf() {
   const searches: PromiseWithResolvers[] = [];
   const compute: Compute = <_, O>() => {
@@ -37,7 +38,7 @@ interface PromiseWithResolvers {
 
 const wiped = new Uint8Array(4);
 
-test('primes are given in the order of their searches, and looked for when there are none', async () => {
+test('returns primes in the order of their searches, and starts new searches when it runs out', async () => {
   const { stock, searches, found } = stockOf();
   stock.prepare(3);
   for (const k of [2, 0, 1]) found(k);
@@ -52,7 +53,7 @@ test('primes are given in the order of their searches, and looked for when there
   for (const prime of [first, second, third, fourth]) prime.dispose();
 });
 
-test('two equal primes are not given together; the second is wiped', async () => {
+test('never returns two equal primes together, and wipes the duplicate', async () => {
   const { stock, found } = stockOf();
   stock.prepare(3);
   const [, twin] = [found(0, 7), found(1, 7), found(2, 8)];
@@ -73,7 +74,7 @@ test('the first prime is wiped when the search for the second fails', async () =
   assert.equal(Secret.live, live);
 });
 
-test('who gives up waits for no prime, and all that it would have got are wiped', async () => {
+test('an aborted caller stops waiting, and the primes that it would have got are wiped', async () => {
   const live = Secret.live;
   const { stock, found } = stockOf();
   stock.prepare(2);
@@ -89,7 +90,7 @@ test('who gives up waits for no prime, and all that it would have got are wiped'
   assert.equal(Secret.live, live);
 });
 
-test('what nobody has taken is wiped with the stock, also when it is found later', async () => {
+test('disposing of the stock wipes the unused primes, even those that are found later', async () => {
   const live = Secret.live;
   const { stock, found } = stockOf();
   stock.prepare(2);

@@ -1,4 +1,5 @@
-// Who signs and who gets the signature, by the user's choice or without one; and the sentence that explains a policy.
+// Tests the choice of signers and receivers, with and without the user's input, and the sentence that
+// explains a signing policy.
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import { MpcError, type PartyName } from '#src/core/errors.js';
@@ -11,7 +12,7 @@ const twoOfThree = parsePolicy({ threshold: 2, of: ['dave', 'alice', { and: ['bo
 const usage = (pattern: RegExp) => (error: unknown) =>
   error instanceof MpcError && error.code === 'USAGE' && pattern.test(error.message);
 
-test('the quorum is reduced to who is needed, in canonical order', () => {
+test('reduces the quorum to the parties that are needed, in canonical order', () => {
   assert.deepEqual(resolveQuorum(parties, twoOfThree), { quorum: ['alice', 'dave'], receivers: ['alice'] });
   assert.deepEqual(resolveQuorum(parties, twoOfThree, ['charlie', 'bob', 'dave']), {
     quorum: ['bob', 'charlie', 'dave'],
@@ -28,7 +29,7 @@ test('the receiver is a member of the quorum, or all of it', () => {
   );
 });
 
-test('a stranger, or too few parties, cannot be the quorum', () => {
+test('refuses a quorum with an unknown party, or with too few parties', () => {
   assert.throws(() => resolveQuorum(parties, twoOfThree, ['alice', 'mallory']), usage(/names mallory/));
   assert.throws(() => resolveQuorum(parties, twoOfThree, ['alice', 'bob']), usage(/alice, bob cannot sign/));
 });
@@ -50,7 +51,7 @@ describe('a daemon that is asked for a signature', () => {
   const keyOf = (policy: unknown) => ({ parties, policy: parsePolicy(policy, parties) });
   const twoOfFour = keyOf({ threshold: 2, of: parties });
   const up = (...peers: PartyName[]) => ({ isUp: (peer: PartyName) => peers.includes(peer) });
-  test('signs with the first peers that are up, and receives the signature', () => {
+  test('signs with the first connected peers, and receives the signature', () => {
     assert.deepEqual(chooseQuorum(twoOfFour, 'dave', up(...parties), {}), {
       quorum: ['alice', 'dave'],
       receivers: ['dave'],
@@ -59,13 +60,13 @@ describe('a daemon that is asked for a signature', () => {
     assert.deepEqual(chooseQuorum(twoOfFour, 'alice', up('bob', 'dave'), {}).quorum, ['alice', 'bob']);
   });
 
-  test('never asks more parties than the policy needs, and always signs itself', () => {
+  test('never asks more parties than the signing policy needs, and is always one of the signers', () => {
     const nested = keyOf({ or: [{ and: ['alice', 'bob'] }, { and: ['charlie', 'dave'] }] });
     assert.deepEqual(chooseQuorum(nested, 'charlie', up(...parties), {}).quorum, ['charlie', 'dave']);
     assert.throws(() => chooseQuorum(nested, 'alice', up('charlie', 'dave'), {}), usage(/not needed/));
   });
 
-  test('chooses parties that have failed last', () => {
+  test('prefers parties that have not failed', () => {
     const failures: Record<string, number> = { alice: 2, bob: 1 };
     const failuresOf = (peer: PartyName) => failures[peer] ?? 0;
     const quorumOf = (...peers: PartyName[]) =>
@@ -75,7 +76,7 @@ describe('a daemon that is asked for a signature', () => {
     assert.deepEqual(quorumOf('alice'), ['alice', 'dave']);
   });
 
-  test('is told who else could sign, unless there may be a signature', () => {
+  test('suggests another quorum after a failure, unless a signature may exist', () => {
     const failed = new MpcError('PEER_LEFT', 'bob left', { culprits: ['bob'], hint: 'start it again' });
     assert.equal(
       withOtherQuorum(failed, twoOfFour, 'dave', parties).hint,
@@ -86,7 +87,7 @@ describe('a daemon that is asked for a signature', () => {
     assert.equal(withOtherQuorum(undecided, twoOfFour, 'dave', parties), undecided);
   });
 
-  test('names the missing peers when too few are up', () => {
+  test('names the missing peers if too few are connected', () => {
     assert.throws(() => chooseQuorum(twoOfFour, 'alice', up(), {}), {
       code: 'UNREACHABLE',
       message: /only alice can be reached/,
@@ -94,12 +95,13 @@ describe('a daemon that is asked for a signature', () => {
     });
   });
 
-  test('takes the quorum that the user names, up or not, if it signs itself', () => {
+  test('accepts the quorum that the user names, connected or not, if it is one of the signers', () => {
     assert.deepEqual(chooseQuorum(twoOfFour, 'bob', up(), { quorum: ['bob', 'dave'], receiver: 'all' }), {
       quorum: ['bob', 'dave'],
       receivers: ['bob', 'dave'],
     });
-    // Of the second one, the policy needs only alice and bob.
+    // The second list contains dave, but is reduced to alice and bob, which is all that the signing policy
+    // needs.
     for (const quorum of [parties.slice(0, 2), ['alice', 'bob', 'dave']])
       assert.throws(
         () => chooseQuorum(twoOfFour, 'dave', up(), { quorum }),

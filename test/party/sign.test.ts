@@ -1,4 +1,4 @@
-// What a request for signatures says to those who approve it, and which derived keys exist.
+// Tests what a signing request shows to approvers, and when keys can be derived.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { bigintToBytes, randomBytes, toHex } from '#src/core/bytes.js';
@@ -14,7 +14,7 @@ import { testKey } from '../support/storage/stored-keys.js';
 
 const message = new TextEncoder().encode('hello');
 
-/** What alice reads first in a request for signatures. */
+/** Returns the first message of a signing request, as alice decodes it. */
 async function read(store: Keystore, ...items: Item[]): Promise<ReadMessage> {
   const keyId = store.keys()[0]!.keyId;
   const quorum = ['alice', 'bob'];
@@ -34,7 +34,7 @@ test('an approver sees the whole derived key that is to sign', async () => {
   assert.notEqual((await read(store, { kind: 'bytes', path: [], message })).fields[0]?.name, 'signed by');
 });
 
-test('a message needs a kind if the key signs several', () => {
+test('a message needs an explicit type if the key signs several', () => {
   using store = Keystore.inMemory('alice');
   using share = testKey().share(0);
   const { keyId, shid, parties } = share.sharing;
@@ -49,7 +49,7 @@ test('a message needs a kind if the key signs several', () => {
   assert.throws(ask('bytes'), { code: 'USAGE', message: /^the key does not sign bytes/ });
 });
 
-test('a digest that anybody can sign is refused before anybody is asked', async () => {
+test('refuses a digest that anyone could sign, before any party is asked', async () => {
   using store = Keystore.inMemory('alice');
   using share = testKey().share(0);
   store.addSharing(share, 'keygen');
@@ -60,8 +60,9 @@ test('a digest that anybody can sign is refused before anybody is asked', async 
     });
 });
 
-// Coins sent to a key that was derived by a chain code of a refresh that is given up later would be lost.
-test('no keys are derived by a chain code that not all parties are known to have stored', async () => {
+// If a key were derived with the chain code of a refresh that is later abandoned, coins sent to that key
+// would be lost.
+test('derives no keys from a chain code until all parties are known to have stored it', async () => {
   using store = Keystore.inMemory('alice');
   const key = testKey();
   using made = key.share(0);
@@ -80,7 +81,7 @@ test('no keys are derived by a chain code that not all parties are known to have
   await read(store, { kind: 'bytes', path: [0, 5], message });
 });
 
-test('others are served while messages are read', async () => {
+test('yields to the event loop while it decodes messages', async () => {
   using store = Keystore.inMemory('alice');
   using share = testKey().share(0);
   store.addSharing(share, 'keygen');

@@ -1,4 +1,4 @@
-// The terms of a key, changed without daemons: each party counts the changes by itself.
+// Tests attribute changes without daemons, where each party proposes its own revision number.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -24,7 +24,10 @@ after(() => homes.dispose());
 const [sharing] = valuesOf(await homes.command(({ keys, work }) => keys.generate(work, 'keygen')));
 const key = sharing!.keyId;
 
-/** Signs texts from now on; the party has counted `changes` until now. */
+/**
+ * Sets the party's revision number to `changes`, and then changes the key to sign the message type `text`.
+ * Returns the new revision number.
+ */
 async function change(
   { self, keystore, keys, work }: Home,
   changes: number,
@@ -48,7 +51,7 @@ async function change(
   return number;
 }
 
-test('parties that have counted differently agree on the highest number', async () => {
+test('parties with different revision numbers agree on the highest one', async () => {
   const outcomes = await homes.command((home) => change(home, home.self === 'alice' ? 4 : 0));
   assert.deepEqual(valuesOf(outcomes), [5, 5, 5]);
 });
@@ -71,7 +74,7 @@ test('a change succeeds only when every party has stored it', async () => {
     );
 });
 
-test('a peer cannot use up the numbers', async () => {
+test('a peer cannot exhaust the revision numbers', async () => {
   const ahead = { ...systemClock, now: () => new Date('2150-01-01') };
   const outcomes = await homes.command((home) =>
     home.self === 'alice' ? change(home, 4_000_000_000, ahead) : change(home, 0),
@@ -80,7 +83,7 @@ test('a peer cannot use up the numbers', async () => {
   assert.deepEqual([code, culprits], ['PROTOCOL', ['alice']]);
 });
 
-test('a peer cannot have others count differently', async () => {
+test('a peer cannot make the other parties store different revision numbers', async () => {
   const intercept: Intercept = (from, to, bytes) => {
     const frame = decodeFrame(bytes);
     if (from !== 'alice' || to !== 'bob' || frame.kind !== 'round' || frame.round !== 'number')

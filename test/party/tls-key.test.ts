@@ -1,4 +1,4 @@
-/** The TLS key of a party that stays up is nowhere in the JavaScript heap: OpenSSL has it, and nobody else needs it. */
+/** The TLS private key of a running party must not be in the JavaScript heap. Only OpenSSL needs it. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -11,14 +11,14 @@ import { clusterFolders } from '../support/processes/cluster-folder.js';
 const clusterFolder = clusterFolders();
 const logger = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
 
-/** Every string that is alive in this thread's heap, or its beginning. */
+/** Returns all live strings in this thread's heap. Long strings are truncated. */
 async function livingStrings(): Promise<readonly string[]> {
   const chunks: Buffer[] = [];
   for await (const chunk of getHeapSnapshot()) chunks.push(chunk as Buffer);
   return (JSON.parse(Buffer.concat(chunks).toString()) as { strings: string[] }).strings;
 }
 
-test('neither after the start nor after a renewal is the key alive as a string', async () => {
+test('the private key is not a live string after the start or after a renewal', async () => {
   const { cwd } = await clusterFolder('key', ['alice', 'bob']);
   const cluster = loadCluster(join(cwd, 'cluster.json'));
   const options = {

@@ -1,4 +1,5 @@
-// Work ahead for a stored key: done while a party is idle, used by the next signature, and wiped with its set-up.
+// Tests precomputation for a stored key. It runs while a party is idle, is used by the next signature, and is
+// wiped with its pairwise setup.
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
@@ -28,7 +29,7 @@ async function withKey(by: MultiplicationName) {
   return { homes, sharing: sharing! };
 }
 
-test('a signature uses the work ahead, and is valid', async () => {
+test('a signature uses the precomputed values, and is valid', async () => {
   const { homes, sharing } = await withKey('paillier');
   const message = randomBytes(20);
   const request = { quorum: PARTIES, receivers: ['alice'], message };
@@ -55,7 +56,7 @@ test('a signature uses the work ahead, and is valid', async () => {
   assert.deepEqual(prepared, [true, true, true, true]);
 });
 
-test('it is of no use once the set-up is erased', async () => {
+test('precomputation is useless once the pairwise setup is erased', async () => {
   const { homes, sharing } = await withKey('paillier');
   valuesOf(
     await homes.command(async ({ keys, work, keystore }) => {
@@ -68,7 +69,7 @@ test('it is of no use once the set-up is erased', async () => {
   );
 });
 
-test('there is none where there is nothing to gain', async () => {
+test('there is no precomputation for a multiplication that gains nothing from it', async () => {
   const { homes, sharing } = await withKey('ot');
   const outcomes = await homes.command(async ({ keys, work }) => keys.ahead(work, sharing.keyId, PARTIES));
   assert.deepEqual(valuesOf(outcomes), [undefined, undefined]);

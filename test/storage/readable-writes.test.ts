@@ -1,4 +1,7 @@
-/** No store writes what its own reader refuses, and the largest data that peers can cause fits. */
+/**
+ * No store writes data that it would refuse to read back, and the largest data that peers can cause fits into
+ * each store.
+ */
 import '../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
@@ -55,7 +58,7 @@ const assertion = {
 };
 const approval = { ...assertion, decision: 'rejected', until: Number.MAX_SAFE_INTEGER } as const;
 
-test('the audit log refuses a record that is too long, and opens again', () => {
+test('the audit log refuses a record that is too long, and can still be reopened', () => {
   const folder = newFolder();
   {
     using log = AuditLog.open(folder, 'alice');
@@ -83,7 +86,7 @@ test('the largest policy change and the most rejections fit into audit records',
   assert.equal(log.head.n, 3);
 });
 
-test('the key store refuses an overlong date and an oversized file, and stays as it was', async () => {
+test('the key store refuses an overlong date and an oversized file, and stays unchanged', async () => {
   using store = await openKeystore(newFolder());
   using share = testKey().share(0);
   store.addSharing(share, 'keygen');
@@ -94,7 +97,7 @@ test('the key store refuses an overlong date and an oversized file, and stays as
   assert.deepEqual([contents(store), store.readOwn('losses')], [before, undefined]);
 });
 
-test('the lifted freezes that resharings bring leave room for all other freezes', async () => {
+test('lifted freezes inherited in resharings leave enough space for all other freezes', async () => {
   using store = await openKeystore(newFolder());
   const [freezes, freezer] = [freezesOf(store), new Freezer(store, NO_LOG, () => {})];
   let count = 0;
@@ -109,7 +112,7 @@ test('the lifted freezes that resharings bring leave room for all other freezes'
   assert.equal(new Freezes(store).size, MOST.inAll);
 });
 
-test('the largest policy change is read again, and a larger one is neither recorded nor stored', () => {
+test('the largest policy change can be read back, and a larger one is neither recorded nor stored', () => {
   using audit = AuditLog.open(newFolder(), 'alice');
   const [folder, records] = [folderInMemory(), [] as unknown[]];
   const record = (event: unknown): void => void records.push(event);
@@ -131,7 +134,7 @@ test('the largest policy change is read again, and a larger one is neither recor
   assert.equal(file.changeAfter(HASH)?.approvals.length, MAX_APPROVALS);
 });
 
-test('a durable request whose note begins with a byte order mark is read again', () => {
+test('a durable request whose note begins with a byte order mark can be read back', () => {
   for (const length of [0, 20, 21, 300]) {
     const note = `\ufeff${'a'.repeat(length)}`;
     assert.equal(contentOf(encodeRequest({ ...REQUESTS.sign, note })).note, note);

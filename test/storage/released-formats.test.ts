@@ -37,7 +37,7 @@ for (const [name, version, schema] of [
   ['backup-manifest', backupManifestSchema.shape.version.value, backupManifestSchema],
   ['bundle', bundleSchema.shape.version.value, bundleSchema],
   ['clients', clientsSchema.shape.version.value, clientsSchema],
-  // Its files say version 1: it has only gained fields that can be left out.
+  // Approval policy files still say version 1, because the format has only gained optional fields.
   ['approval-policy', 4, approvalPolicySchema],
   ['approval-policy-change', storedChange.shape.version.value, storedChange],
   ['freezes', freezesSchema.shape.version.value, freezesSchema],

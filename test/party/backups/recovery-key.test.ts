@@ -5,7 +5,7 @@ import { MpcError } from '#src/core/errors.js';
 import { makeKeyPair } from '#src/party/backups/recovery-key.js';
 import { RECIPIENT_KEY_TYPES } from '#src/protocol/backup/recipient.js';
 
-test('a recovery key of either kind comes with its public half', async () => {
+test('generates a matching key pair of either type', async () => {
   for (const type of RECIPIENT_KEY_TYPES) {
     const { publicPem, privatePem } = await makeKeyPair(type, new AbortController().signal);
     using secret = privatePem;
@@ -15,7 +15,7 @@ test('a recovery key of either kind comes with its public half', async () => {
   }
 });
 
-test('who gives up gets the reason, before or while the key is made', async () => {
+test('rejects with the abort reason, whether aborted before or during key generation', async () => {
   const reason = new MpcError('INTERRUPTED', 'given up');
   await assert.rejects(makeKeyPair('rsa-3072', AbortSignal.abort(reason)), reason);
   const controller = new AbortController();

@@ -6,7 +6,7 @@ import { BackupMaker } from '#src/party/backups/recovery.js';
 import { inlineCompute } from '#src/protocol/compute/inline.js';
 import { newRecoveryKey, sharedKey } from '../../support/protocol/backups.js';
 
-test('backups are not made or verified any more once the party gives up', async () => {
+test('stops creating and verifying backups once the signal is aborted', async () => {
   const { subject, x } = sharedKey('P-256');
   using share = Secret.own(x);
   const { recipient } = await newRecoveryKey('hpke-p256');

@@ -1,4 +1,4 @@
-// What a store says of its keys at every stage of their lives, and which backups it takes.
+// Tests how a key is described in each stage of its lifecycle, and which backups can be recovered.
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -25,10 +25,10 @@ const newStore = (): Promise<Keystore> => openKeystore(join(folder, String(store
 const clusterOf = (parties: readonly string[]): ClusterConfig =>
   ({ path: 'cluster.json', parties: parties.map((name) => ({ name })) }) as unknown as ClusterConfig;
 
-/** What a backup of the share says of it. */
+/** Returns the subject that a backup of the share would have. */
 const subjectOf = ({ sharing, self }: KeyShare): BackupSubject => ({ ...sharing, party: self, label: 'x' });
 
-/** Stores a share, and confirms it unless told otherwise. */
+/** Stores a share, and confirms it unless `confirm` is false. */
 function store(
   keystore: Keystore,
   share: KeyShare,
@@ -72,7 +72,7 @@ test('a pending key shows no public key, and is neither exported nor backed up',
   checkComplete(keystore.keys()[0]!);
 });
 
-test('while a refresh is unfinished the share in force is shown and backed up; then older backups are void', async () => {
+test('shows and backs up the share in force during a refresh, and marks its backup superseded afterwards', async () => {
   using keystore = await newStore();
   const key = testKey();
   using old = key.share(0);
@@ -101,7 +101,7 @@ test('a recovered share is stored with the parties of its policy, and not backed
   refuses(() => recover(keystore, share), 'BACKUP', /is in .* already/);
 });
 
-test('a backup is refused when it is void, another party’s, of other parties, or forged', async () => {
+test('refuses a backup that is superseded, is another party’s, has unknown parties, or is forged', async () => {
   using keystore = await newStore();
   const key = testKey();
   using inForce = key.share(1);
@@ -122,7 +122,7 @@ test('a backup is refused when it is void, another party’s, of other parties, 
   assert.equal(keystore.keys()[0]!.sharings.length, 1);
 });
 
-test('a share is recovered beside one that was never confirmed: nobody knows which of them the others hold', async () => {
+test('keeps several unconfirmed recovered shares, since it is unknown which one the other parties hold', async () => {
   using keystore = await newStore();
   const key = testKey();
   using candidate = key.share(3);

@@ -1,4 +1,4 @@
-/** The logs of the holders agree on a request that any quorum may sign, or contradict each other. */
+/** Tests the comparison of several parties' logs for a request that any quorum may sign. */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import type { AuditEvent } from '#src/storage/audit/record.js';
@@ -35,7 +35,7 @@ const unneeded: AuditEvent = { event: 'done', id, unneeded: true };
 const undecided: AuditEvent = { event: 'undecided', id, reason: 'alice may have it' };
 const failed: AuditEvent = { event: 'failed', id, code: 'PEER_LEFT', reason: '' };
 
-/** alice has proposed bob, and has signed with charlie. */
+/** The logs after alice first proposed bob, and then signed with charlie. */
 const SIGNED = {
   alice: [...asked(WITH_BOB), shares(WITH_CHARLIE)[2]!, signed(1, 'alice')],
   charlie: [...shares(WITH_CHARLIE), done],
@@ -52,7 +52,7 @@ async function verdictOf(logs: Readonly<Record<string, readonly AuditEvent[]>>) 
 
 const SOUND = { faults: '', lacking: [], made: 1, confirmed: 1, undecided: [] };
 
-test('a holder outside the quorum that signed is no fault, whatever became of the request there', async () => {
+test('accepts any outcome at a holder outside the quorum that signed', async () => {
   const refused: AuditEvent = { event: 'decided', id, decision: 'rejected', by: 'user' };
   const proposed: AuditEvent = {
     event: 'proposed',
@@ -76,7 +76,7 @@ test('a holder outside the quorum that signed is no fault, whatever became of th
       assert.deepEqual(await verdictOf(logs), SOUND);
 });
 
-test('a lasting request stays open across restarts, and while its logs are verified', async () => {
+test('a durable request stays open across restarts, and verifies both while open and when done', async () => {
   const restarted = (party: string): AuditEvent[] => [
     { event: 'lasting', id },
     { event: 'closed' },
@@ -95,7 +95,7 @@ test('a lasting request stays open across restarts, and while its logs are verif
   assert.deepEqual(await verdictOf(ended), SOUND);
 });
 
-test('the signers of one attempt agree on its quorum and presignatures', async () => {
+test('reports signers of one attempt that disagree on its quorum or presignatures', async () => {
   for (const [charlie, fault] of [
     [shares(WITH_CHARLIE, 7), /presignatures aa0+7, and not aa0+2/],
     [shares(['alice', 'bob', 'charlie'], 2), /quorum alice,bob,charlie, and not alice,charlie/],
@@ -109,7 +109,7 @@ test('the signers of one attempt agree on its quorum and presignatures', async (
     assert.match((await verdictOf({ ...SIGNED, charlie })).faults, fault);
 });
 
-test('two signatures for one id are a fault', async () => {
+test('reports two signatures for one request id', async () => {
   const { faults } = await verdictOf({ ...SIGNED, bob: [...shares(WITH_BOB), done] });
   assert.match(
     faults,
@@ -117,7 +117,7 @@ test('two signatures for one id are a fault', async () => {
   );
 });
 
-test('a share in an attempt without a signature leaves the request undecided', async () => {
+test('a partial signature without a recorded signature counts as an unknown outcome', async () => {
   const verdict = await verdictOf({
     alice: [...asked(WITH_BOB), failed],
     bob: [...shares(WITH_BOB), undecided],
@@ -125,25 +125,25 @@ test('a share in an attempt without a signature leaves the request undecided', a
   assert.deepEqual(verdict, { ...SOUND, made: 0, confirmed: 0, undecided: [id] });
 });
 
-test('the signers of an attempt must know the request, and its initiator the signing that holders were told of', async () => {
+test("reports a signer's log that lacks the request, and an initiator's log that lacks the signing", async () => {
   assert.deepEqual((await verdictOf({ ...SIGNED, charlie: asked(WITH_CHARLIE) })).lacking, ['charlie']);
   assert.deepEqual((await verdictOf({ alice: shares(WITH_BOB), bob: [], charlie: [] })).lacking, ['bob']);
   const told = { alice: asked(WITH_BOB), bob: [...asked(WITH_BOB), unneeded] };
   assert.deepEqual((await verdictOf(told)).lacking, ['alice']);
 });
 
-test('logs that record facts name the same payees', async () => {
+test('reports logs that record different recipients, but accepts different amounts', async () => {
   const paying = (to: string, amount: string): AuditEvent[] => [
     asksToSign(1),
     { event: 'facts', id, facts: [{ to: [to], amount }] },
   ];
-  // The decimals of a token come from each party's list.
+  // Amounts may differ, because the decimals of a token come from each party's own list.
   assert.equal((await verdictOf({ alice: paying('0xa', '1'), bob: paying('0xa', '10') })).faults, '');
   const { faults } = await verdictOf({ alice: paying('0xa', '1'), bob: paying('0xb', '1') });
   assert.match(faults, /"to" of message 1 is \["0xb"\], and not \["0xa"\]/);
 });
 
-test('logs name the same payees of inner calls, unless their lists say who is paid', async () => {
+test("compares the recipients of inner calls, unless they depend on a party's own lists", async () => {
   const faultsWith = async (grave: string[]) => {
     const read = (to: string): AuditEvent => ({
       event: 'facts',

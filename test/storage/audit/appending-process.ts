@@ -1,4 +1,7 @@
-/** A process that appends to the log in `state/alice` below its working directory, and says so after each record. */
+/**
+ * A child process that appends to the log in `state/alice` below its working directory. It prints the hash of
+ * each record after syncing it.
+ */
 import { join } from 'node:path';
 import { AuditLog } from '#src/storage/audit/log.js';
 import { opened, signature } from '../../support/storage/audit-logs.js';

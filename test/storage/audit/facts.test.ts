@@ -1,4 +1,7 @@
-/** Facts in the audit log are exact and bounded, and many open requests do not make its files roll over. */
+/**
+ * Tests that decoded fields are recorded exactly and within the size limit, and that many open requests do
+ * not cause constant rotation of the log.
+ */
 import assert from 'node:assert/strict';
 import { mkdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -29,7 +32,7 @@ function newFolder(name: string): string {
 const countOf = (all: readonly MessageFacts[]): number =>
   all.flatMap((facts) => Object.values(facts).flat()).length;
 
-test('of many payees the first are recorded, with the amount, a count and a hash', () => {
+test('records the amount and the first of many recipients, with a count and a hash for the rest', () => {
   const to = Array.from({ length: 1000 }, (_, n) => `bc1q${String(n).padStart(38, '0')}`);
   const all = [{ to, asset: 'BTC', amount: '21' }];
   const { facts, omitted, factsHash } = boundedFacts(all);
@@ -37,7 +40,7 @@ test('of many payees the first are recorded, with the amount, a count and a hash
   assert.deepEqual([omitted, factsHash], [910, hashOfContent(JSON.stringify(all))]);
 });
 
-test('facts take at most 4 KiB, and what is left out is counted', () => {
+test('decoded fields take at most 4 KiB, and omitted values are counted', () => {
   const text = fc.string({ unit: 'binary', maxLength: 40, size: 'max' });
   const message = fc.record({ subject: text, days: fc.nat(), names: fc.array(text, { minLength: 1 }) });
   fc.assert(
@@ -50,7 +53,7 @@ test('facts take at most 4 KiB, and what is left out is counted', () => {
   );
 });
 
-test('a note and facts are read back exactly, from a line of printable ASCII', () => {
+test('a note and decoded fields are stored as printable ASCII, and read back exactly', () => {
   const odd = 'a\u202e\u0430\n\u001b[2J\u009b"\\u0041\u{1f600}';
   const read: AuditEventOf<'facts'> = {
     event: 'facts',
@@ -64,7 +67,7 @@ test('a note and facts are read back exactly, from a line of printable ASCII', (
   assert.deepEqual(record, { ...(record as object), ...read });
 });
 
-test('a file that takes over more than a full one goes on until as much has been added', () => {
+test('a file that carries over more than the size limit is not rotated again at once', () => {
   const OPEN = 18;
   const path = newFolder('many');
   const read = (n: number): AuditEventOf<'facts'> => ({
@@ -93,7 +96,7 @@ const payments = (count: number): MessageFacts[] =>
     return { chain: 1, asset: 'USDC', to, amount: String(n), arguments: { to }, grave: ['delegatecalls'] };
   });
 
-test('payees and amounts of all calls come before any argument', () => {
+test('records the recipients and amounts of all inner calls before any call argument', () => {
   const calls = payments(50);
   const all = [{ type: 'SafeTx', arguments: { data: ['0x'.padEnd(3000, '0')] } }];
   const { facts, readings, onlyArguments } = boundedFacts(all, [packCalls(calls)]);
@@ -104,7 +107,7 @@ test('payees and amounts of all calls come before any argument', () => {
   );
 });
 
-test('facts and readings take at most 4 KiB together, and say whether more than arguments is missing', () => {
+test('facts and readings take at most 4 KiB together, and onlyArguments says what was omitted', () => {
   fc.assert(
     fc.property(fc.array(fc.integer({ min: 1, max: 80 }), { minLength: 1, maxLength: 3 }), (counts) => {
       const read = counts.map((count) => ({
@@ -133,7 +136,7 @@ test('facts and readings take at most 4 KiB together, and say whether more than 
   );
 });
 
-test('a line keeps arguments of any name', () => {
+test('preserves call arguments with any name', () => {
   const names = ['constructor', 'toString', '0', 'a.b'];
   const facts = [{ arguments: Object.fromEntries(names.map((name) => [name, ['1']])) }];
   const read: AuditEventOf<'facts'> = { event: 'facts', id: requestId(1), facts };
@@ -141,7 +144,7 @@ test('a line keeps arguments of any name', () => {
   assert.deepEqual((readRecord(Buffer.from(line)) as AuditEventOf<'facts'>).facts, facts);
 });
 
-test('the change paths of all messages get room before any payee or input path, and after the amounts', () => {
+test('records amounts first, then all change paths, and only then recipients and input paths', () => {
   const many = (prefix: string): string[] => Array.from({ length: 900 }, (_, at) => `${prefix}${at}`);
   const paid = { to: many('bc1q'), amount: '1' };
   const change = ['7/1/999999'];

@@ -1,4 +1,4 @@
-/** Audit logs of format 1 must be readable for ever, and go on. */
+/** Audit logs of format 1 must always remain readable, and it must be possible to append to them. */
 import assert from 'node:assert/strict';
 import { chmodSync, copyFileSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,7 +10,7 @@ import { verifyLogs } from '#src/storage/audit/verify.js';
 import { opened, requestId } from '../../support/storage/audit-logs.js';
 import { temporaryFolder } from '../../support/storage/stored-keys.js';
 
-// Compiled tests run from dist/test, the fixtures stay in test/.
+// Compiled tests run from dist/test, but the fixtures are in test/.
 const fixture = (name: string): string =>
   fileURLToPath(new URL(`../../../../test/fixtures/audit-1/${name}.log`, import.meta.url));
 const { folder, remove } = temporaryFolder();
@@ -21,7 +21,7 @@ const HEADS = {
   bob: { n: 19, hash: '8b80490410f17a24af7deb6cd9acf1a775c99409fa75fd5cd2732a762d3b37b2' },
 };
 
-test('logs of format 1 verify, and have the heads that they had', async () => {
+test('logs of format 1 are valid, and their heads are unchanged', async () => {
   const { logs, faults } = await verifyLogs([fixture('alice'), fixture('bob')]);
   assert.deepEqual(faults, []);
   assert.deepEqual(
@@ -30,7 +30,7 @@ test('logs of format 1 verify, and have the heads that they had', async () => {
   );
 });
 
-test('a log of format 1 is written in the same bytes, and gone on with', () => {
+test('records of format 1 serialize to the same bytes, and their log can be continued', () => {
   let head = startOf('alice');
   for (const line of readFileSync(fixture('alice'), 'utf8').split('\n').slice(0, -1)) {
     const record = readRecord(Buffer.from(line));
@@ -40,7 +40,7 @@ test('a log of format 1 is written in the same bytes, and gone on with', () => {
     assert.equal(Buffer.from(made.line).toString(), line);
     head = made.head;
   }
-  // Git keeps no modes that matter here.
+  // Set the mode, because Git does not preserve it.
   copyFileSync(fixture('alice'), join(folder, AUDIT_FILE));
   chmodSync(join(folder, AUDIT_FILE), 0o600);
   using log = AuditLog.open(folder, 'alice');

@@ -1,4 +1,7 @@
-/** A process that is killed while it appends leaves all that it had appended, in a log that goes on. */
+/**
+ * If a process is killed while it appends, all records that it had synced survive, and the log can be
+ * continued.
+ */
 import assert from 'node:assert/strict';
 import { cpSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -17,7 +20,10 @@ after(remove);
 const KILLED_AT_CALL = new URL('../../support/processes/killed-at-call.js', import.meta.url).href;
 const APPENDING = fileURLToPath(new URL('./appending-process.js', import.meta.url));
 
-/** Calls that change the log: it is opened, its folder synced, and `last-write` created; then each record is written and synced. */
+/**
+ * The points at which the process is killed, by the index of a file system call. The process first opens the
+ * log, syncs its folder, and creates `last-write`. It then writes and syncs each record.
+ */
 const KILLS: readonly (readonly [call: number, moment: Moment, records: number, repairs: number])[] = [
   [0, 'after', 0, 0],
   [3, 'writing', 0, 0],
@@ -30,7 +36,7 @@ const KILLS: readonly (readonly [call: number, moment: Moment, records: number, 
 ];
 
 for (const [call, moment, records, repairs] of KILLS) {
-  test(`killed at call ${call}, ${moment}`, async () => {
+  test(`the log survives a kill at call ${call}, ${moment}`, async () => {
     const cwd = join(root, `${call}-${moment}`);
     const folder = join(cwd, 'state', 'alice');
     mkdirSync(folder, { recursive: true, mode: 0o700 });
@@ -39,7 +45,7 @@ for (const [call, moment, records, repairs] of KILLS) {
     const { stdout, stderr } = await ended;
     assert.equal(child.signalCode, 'SIGKILL', stderr);
     const path = join(folder, AUDIT_FILE);
-    // As it was left, too: what is being written is no fault.
+    // Also verify a copy of the unrepaired log. An incomplete last line must not count as an error.
     cpSync(path, join(cwd, 'left.log'));
     const heads = stdout.split('\n').slice(0, -1);
     assert.deepEqual((await verifyLogs([join(cwd, 'left.log')], { heads })).faults, []);

@@ -1,4 +1,7 @@
-/** The log as a daemon writes it: what was appended is there, in its order, and nothing else is believed. */
+/**
+ * Tests writing and reopening the audit log: appended records are kept in order, and a modified log is
+ * refused.
+ */
 import assert from 'node:assert/strict';
 import {
   appendFileSync,
@@ -75,7 +78,7 @@ const FIRST_MARK = ['openSync', 'writeFileSync', 'fsyncSync', 'renameSync', 'fsy
 
 const BEGUN = [1, 2, 3].map(requestId);
 
-/** What a log says that is opened, and closed again. */
+/** Opens the log, returns its state, and closes it again. */
 function stateOf(folder: string) {
   using log = AuditLog.open(folder, 'alice');
   return {
@@ -94,7 +97,7 @@ function refused(folder: string, message: RegExp, party = 'alice'): void {
   assert.deepEqual(readFileSync(join(folder, AUDIT_FILE)), before);
 }
 
-test('what was appended is read back, in records that are chained', () => {
+test('reads back the appended records, which form a hash chain', () => {
   const folder = newFolder();
   const events = everything('alice');
   const start = Date.now();
@@ -112,7 +115,7 @@ test('what was appended is read back, in records that are chained', () => {
   assert.deepEqual(again.head, head);
 });
 
-test('the newest records are at hand, also after a restart, and old ones are not kept', () => {
+test('keeps only the newest 30 records in memory, also after a restart', () => {
   const folder = newFolder();
   writeLog(folder, 'alice', everything('alice'));
   using log = AuditLog.open(folder, 'alice');
@@ -123,7 +126,7 @@ test('the newest records are at hand, also after a restart, and old ones are not
   assert.deepEqual(log.newest, recordsIn(folder).slice(-30));
 });
 
-test('a log goes on where it ended, and keeps in mind what has begun and what has not ended', () => {
+test('a reopened log continues at its end, and remembers begun and unfinished requests', () => {
   const folder = newFolder();
   writeLog(folder, 'alice', [
     opened('alice'),
@@ -156,7 +159,7 @@ test('a log goes on where it ended, and keeps in mind what has begun and what ha
   assert.equal(head.n, 11);
 });
 
-test('what `audit verify` would find fault with is not written', () => {
+test('refuses to write a record that `audit verify` would report as an error', () => {
   const folder = newFolder();
   using log = AuditLog.open(folder, 'alice');
   const isRefused = (event: AuditEvent, message: RegExp): void => {
@@ -204,7 +207,7 @@ test('what `audit verify` would find fault with is not written', () => {
   assert.equal(linesIn(folder).length, log.head.n);
 });
 
-test('an operation needs nothing here but its name, and only `sign` gives signatures', () => {
+test('accepts operations of any valid name, but signatures only for `sign`', () => {
   const folder = newFolder();
   const asks = (number: number, operation: string): AuditEvent[] => [
     { event: 'requested', id: requestId(number), from: 'bob', operation },
@@ -229,11 +232,11 @@ test('an operation needs nothing here but its name, and only `sign` gives signat
   });
 });
 
-test('a log that a newer version goes on with is left as it is', async () => {
+test('refuses a log that a newer version has continued, and leaves it unchanged', async () => {
   const folder = newFolder();
   const lines = writeLog(folder, 'alice', everything('alice'));
   const last = JSON.parse(lines.at(-1)!);
-  /** A record of a later format whose hash is right, or one that only says so. */
+  /** Returns a record of a newer format, with either a correct or a wrong hash. */
   const newer = (isSound: boolean): string => {
     const text = JSON.stringify({
       n: last.n + 1,
@@ -256,7 +259,7 @@ test('a log that a newer version goes on with is left as it is', async () => {
   refused(folder, /line 18 is no record/);
 });
 
-test('reasons are made printable, and bounded', () => {
+test('replaces unprintable characters in a reason, and limits its length', () => {
   const folder = newFolder();
   const reason = `a\nb\u202e\ud800“c” 😀 ${'x'.repeat(1000)}`;
   writeLog(folder, 'alice', [
@@ -271,7 +274,7 @@ test('reasons are made printable, and bounded', () => {
   stateOf(folder);
 });
 
-test('the latest rejections of people are kept with their proofs, also in the next file', () => {
+test('keeps the latest rejections by approvers with their proofs, also across files', () => {
   const folder = newFolder();
   const longest = (bytes: number): string => Buffer.alloc(bytes).toString('base64url');
   const rejection = {
@@ -316,18 +319,19 @@ test('the longest record fits into a line', () => {
   assert.equal(stateOf(folder).head.n, 7);
 });
 
-test('a log that was changed in any line is refused, and stays as it is', () => {
+test('refuses a log with a modified byte in any line, and leaves it unchanged', () => {
   const folder = newFolder();
   const lines = writeLog(folder, 'alice', everything('alice'));
   const bytes = Buffer.from(textOf(lines));
-  // Every byte of a shorter log: verify.test.ts. The last newline's loss makes a line that was being written.
+  // verify.test.ts changes every byte of a shorter log. The last newline is skipped, because without it the
+  // line looks like an interrupted write.
   for (let at = 0; at < bytes.length - 1; at += 101) {
     writeFileSync(join(folder, AUDIT_FILE), bytes.with(at, bytes[at]! ^ 1));
     refused(folder, /: line \d+ /);
   }
 });
 
-test('a log that was saved with other line ends is refused, and is not cut as the rest of a crash', () => {
+test('refuses a log with other line endings, and does not truncate it as a torn write', () => {
   const folder = newFolder();
   const lines = writeLog(folder, 'alice', everything('alice'));
   for (const end of ['\r', '\r\n']) {
@@ -336,7 +340,7 @@ test('a log that was saved with other line ends is refused, and is not cut as th
   }
 });
 
-test('lines dropped, repeated, swapped, put in or of another log are refused', () => {
+test('refuses lines that were dropped, repeated, swapped, inserted or taken from another log', () => {
   const folder = newFolder();
   const lines = writeLog(folder, 'alice', everything('alice'));
   const others = forgedLines('alice', everything('alice'));
@@ -345,7 +349,8 @@ test('lines dropped, repeated, swapped, put in or of another log are refused', (
     const next = lines[at + 1];
     const changed = [
       ...[lines.toSpliced(at, 0, line), lines.toSpliced(at, 1, others[at]!), lines.toSpliced(at, 0, '')],
-      // Without its last records a log is an earlier one, which a chain cannot show.
+      // Do not drop the last line. A truncated log looks like an earlier state, which a hash chain cannot
+      // detect.
       ...(at < last ? [lines.toSpliced(at, 1), lines.toSpliced(at, 2, next!, line)] : []),
     ];
     for (const each of changed) {
@@ -355,7 +360,7 @@ test('lines dropped, repeated, swapped, put in or of another log are refused', (
   }
 });
 
-test('the log of another party, and what is no log, is refused', () => {
+test("refuses another party's log, and a file that is not a log", () => {
   const folder = newFolder();
   writeLog(folder, 'bob', [opened('bob')]);
   refused(folder, /line 1 is of the log of bob, not of alice/);
@@ -374,7 +379,7 @@ test('the log of another party, and what is no log, is refused', () => {
   refused(folder, /line 1 has no end/);
 });
 
-test('a record in another text than its own is refused', () => {
+test('refuses a record that is not in its canonical serialization', () => {
   const folder = newFolder();
   const [first = ''] = writeLog(folder, 'alice', [opened('alice')]);
   const { n, ...rest } = JSON.parse(first);
@@ -393,7 +398,7 @@ test('a record in another text than its own is refused', () => {
   }
 });
 
-test('a record whose bytes are no text is refused, though they are read as what it says', () => {
+test('refuses a record with invalid UTF-8, even if lenient decoding would give the original text', () => {
   const folder = newFolder();
   const failed: AuditEvent = { event: 'failed', id: requestId(1), code: 'BUG', reason: 'a\ufffdb' };
   const bytes = Buffer.from(textOf(writeLog(folder, 'alice', [opened('alice'), asksToSign(1), failed])));
@@ -405,7 +410,7 @@ test('a record whose bytes are no text is refused, though they are read as what 
   refused(folder, /line 3 is no record/);
 });
 
-test('a record with a number left out is refused', () => {
+test('refuses a gap in the record numbers', () => {
   const folder = newFolder();
   const lines = writeLog(folder, 'alice', [opened('alice')]);
   const { hash } = JSON.parse(lines[0]!);
@@ -414,7 +419,7 @@ test('a record with a number left out is refused', () => {
   refused(folder, /line 2 has number 3, and should have 2/);
 });
 
-test('a log that others can read, or that is a link or a folder, is refused', () => {
+test('refuses a log that other users can read, or that is a symbolic link or a folder', () => {
   const folder = newFolder();
   const path = join(folder, AUDIT_FILE);
   writeLog(folder, 'alice', [opened('alice')]);
@@ -433,7 +438,7 @@ test('a log that others can read, or that is a link or a folder, is refused', ()
   });
 });
 
-test('what a crash left of a last line is cut off, and recorded', () => {
+test('removes an incomplete last line after a crash, and records the repair', () => {
   const folder = newFolder();
   const lines = writeLog(folder, 'alice', [opened('alice'), asksToSign(1)]);
   const whole = textOf(lines);
@@ -450,14 +455,14 @@ test('what a crash left of a last line is cut off, and recorded', () => {
     assert.ok(readFileSync(join(folder, AUDIT_FILE), 'utf8').startsWith(whole));
     assert.deepEqual(stateOf(folder).unfinished, [requestId(1)]);
   }
-  // Of a log that had not begun there is nothing to record it after.
+  // If the first line is incomplete, the repair is not recorded, because a log must begin with `opened`.
   writeFileSync(join(folder, AUDIT_FILE), next.subarray(0, 50));
   assert.deepEqual(stateOf(folder), { head: startOf('alice'), begun: [], unfinished: [] });
   writeLog(folder, 'alice', [opened('alice')]);
   assert.deepEqual(eventsIn(folder), [opened('alice')]);
 });
 
-test('zeros in the last write are cut off, and zeros before it are damage', async () => {
+test('repairs zero bytes in the last write, but treats earlier zero bytes as damage', async () => {
   const folder = newFolder();
   const [path, mark] = [join(folder, AUDIT_FILE), join(folder, 'last-write')];
   let durable = 0;
@@ -499,7 +504,7 @@ test('zeros in the last write are cut off, and zeros before it are damage', asyn
   refused(folder, /: line 6 /);
 });
 
-test('on a disk that fails at any call, what was appended is there, and nothing that was not', () => {
+test('after a disk failure at any call, the log has exactly the records that were written', () => {
   const events = [opened('alice'), ...signature(1, 'alice')];
   const more = asksToSign(2);
   const appendAll = (folder: string, done: AuditEvent[]): void => {
@@ -525,7 +530,7 @@ test('on a disk that fails at any call, what was appended is there, and nothing 
       if (at === 0) continue;
       stateOf(folder);
       const left = eventsIn(folder).filter(({ event }) => event !== 'repaired');
-      // What could not be synced may be there all the same.
+      // A record whose sync failed may still be in the file.
       const pending = name === 'fdatasyncSync' ? events.slice(0, done.length + 1) : done;
       assert.deepEqual(left, pending, `${kind} at ${at}, ${name}`);
       const isHalf = kind.endsWith('writing') && name === 'writeFileSync';
@@ -535,7 +540,7 @@ test('on a disk that fails at any call, what was appended is there, and nothing 
   }
 });
 
-test('a repair that is cut off at any call is made by the next opening', () => {
+test('a repair that is interrupted at any call is completed when the log is next opened', () => {
   const lines = writeLog(newFolder(), 'alice', [opened('alice'), asksToSign(1)]);
   const torn = (): string => {
     const folder = newFolder();
@@ -583,7 +588,7 @@ test('after a failure nothing more is appended until the log is opened again', (
   assert.equal(stateOf(folder).head.n, 2);
 });
 
-test('a log that was taken away or changed while it is in use is not appended to', () => {
+test('refuses to append to a log that was removed or changed while it was open', () => {
   const changes: [RegExp, (path: string) => void][] = [
     [/was removed or renamed/, (path) => rmSync(path)],
     [/was removed or renamed/, (path) => renameSync(path, `${path}.1`)],
@@ -605,7 +610,10 @@ test('a log that was taken away or changed while it is in use is not appended to
   }
 });
 
-/** Events of five signatures, two of which overlap, and one that has not ended. */
+/**
+ * The events of five signatures and one approved request. Two signatures overlap, and the fifth has not
+ * ended.
+ */
 const MANY = [
   opened('alice'),
   ...signature(1, 'alice'),
@@ -613,7 +621,7 @@ const MANY = [
   ...[...signature(4, 'alice'), asksToSign(5), approved(5), signing(5), asksToSign(6), approved(6)],
 ];
 
-test('a full file is kept, and the next one goes on with all that is open or has begun', () => {
+test('archives a full file, and carries the open and begun requests over to the next one', () => {
   const folder = newFolder();
   writeLog(folder, 'alice', MANY, 1000);
   const files = auditFiles(folder);
@@ -621,7 +629,7 @@ test('a full file is kept, and the next one goes on with all that is open or has
   for (const file of files) assert.equal(statSync(file).mode & 0o777, 0o600);
   const single = newFolder();
   writeLog(single, 'alice', MANY);
-  // The next daemon needs the newest file alone.
+  // The next daemon needs only the newest file.
   for (const file of files.slice(0, -1)) rmSync(file);
   using log = AuditLog.open(folder, 'alice', 1000);
   using other = AuditLog.open(single, 'alice');
@@ -642,7 +650,7 @@ test('a full file is kept, and the next one goes on with all that is open or has
   assert.throws(() => log.append(asksToSign(1)), { code: 'BUG', message: /a second time/ });
 });
 
-test('a log of version 0.1.0 goes on in a new file, too', async () => {
+test('a log of version 0.1.0 can be continued in a new file', async () => {
   const folder = newFolder();
   const fixture = new URL('../../../../test/fixtures/audit-1/alice.log', import.meta.url);
   writeFileSync(join(folder, AUDIT_FILE), readFileSync(fixture), { mode: 0o600 });
@@ -653,7 +661,7 @@ test('a log of version 0.1.0 goes on in a new file, too', async () => {
   assert.deepEqual([faults, missing], [[], []]);
 });
 
-test('a change of files that is cut off at any call loses nothing, and the next start goes on', async () => {
+test('a rotation that is interrupted at any call loses nothing, and the next start continues the log', async () => {
   const begin = (): string => {
     const folder = newFolder();
     writeLog(folder, 'alice', [opened('alice'), ...signature(1, 'alice'), asksToSign(2)]);
@@ -695,10 +703,10 @@ test('a change of files that is cut off at any call loses nothing, and the next 
   }
 });
 
-test('of requests that have begun, old ones are forgotten, and then all of their time are refused', () => {
+test('drops the oldest ids of begun requests, and moves the cutoff time up to them', () => {
   const begun = new BegunRequests();
   const idOf = (number: number): string => `${requestId(number)}${'0'.repeat(32)}`;
-  // The clock of its initiator was years ahead.
+  // A request whose initiator's clock was years ahead.
   begun.add(idOf(MAX_BEGUN), 5e12);
   for (let number = 0; number < MAX_BEGUN; number++) begun.add(idOf(number), 1000 + number);
   assert.deepEqual(

@@ -1,4 +1,4 @@
-// Large logs are verified without keeping their requests, and with the same verdict.
+// Large logs are verified without keeping all requests in memory, and give the same result.
 import assert from 'node:assert/strict';
 import { appendFileSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -33,7 +33,7 @@ function filesOf(party: string, events: readonly AuditEvent[]): string[] {
 const signatures = (party: string, length = 20): AuditEvent[] =>
   Array.from({ length }, (_, n) => signature(n + 1, party)).flat();
 
-test('requests are judged as soon as no later file names them', async ({ mock }) => {
+test('evaluates a request as soon as no later file mentions it', async ({ mock }) => {
   const judged: number[] = [];
   const { settle } = Agreement.prototype;
   mock.method(Agreement.prototype, 'settle', function (this: Agreement, ...given: Parameters<typeof settle>) {
@@ -46,7 +46,7 @@ test('requests are judged as soon as no later file names them', async ({ mock })
   assert.ok(Math.max(...judged) <= 4, String(judged));
 });
 
-test('faults and gaps are found across distant files, in any order', async () => {
+test('finds errors and gaps across distant files, in any order', async () => {
   const reuse = { ...signing(30), presignatures: [sessionId(7), ...signing(1).presignatures!] };
   const alice = filesOf('alice', [
     asksToSign(30),
@@ -70,7 +70,7 @@ test('faults and gaps are found across distant files, in any order', async () =>
   }
 });
 
-test('lines that are appended after the first pass are left for the next run', async () => {
+test('ignores lines that are appended after the first pass', async () => {
   const paths = filesOf('alice', signatures('alice', 5));
   const peopleChecker = () => {
     appendFileSync(paths.at(-1)!, 'later\n');

@@ -1,4 +1,4 @@
-/** Logs are sound or have faults, which are told by file and line: one by itself, and those of several parties together. */
+/** Tests the verification of audit logs, singly and across parties. Errors are reported by file and line. */
 
 import assert from 'node:assert/strict';
 import { appendFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -34,14 +34,14 @@ after(remove);
 let count = 0;
 const newPath = (): string => join(root, `log-${count++}`);
 
-/** The faults of logs with those lines, as `number of the log:line fault`. */
+/** Returns the errors in logs with these lines, each formatted as `index of the log:line message`. */
 async function faultsOf(logs: readonly (readonly string[])[], heads: readonly string[] = []) {
   const paths = logs.map((lines) => putLog(root, lines, `log-${count++}`));
   const { faults } = await verifyLogs(paths, { heads });
   return faults.map(({ file, line, fault }) => `${paths.indexOf(file!)}:${line ?? ''} ${fault}`);
 }
 
-/** The faults of one log, whose chain is sound. */
+/** Returns the errors in one log with these events and a valid hash chain. */
 const faultsIn = (...events: readonly AuditEvent[]) =>
   faultsOf([forgedLines('alice', [opened('alice'), ...events])]);
 
@@ -51,7 +51,7 @@ async function isFaulty(events: readonly AuditEvent[], ...expected: readonly Reg
   for (const [at, pattern] of expected.entries()) assert.match(faults[at]!, pattern);
 }
 
-test('a sound log is told in figures', async () => {
+test('reports the counts of a valid log', async () => {
   const folder = join(root, 'sound');
   mkdirSync(folder, { mode: 0o700 });
   const lines = writeLog(folder, 'alice', everything('alice'));
@@ -74,14 +74,14 @@ test('a sound log is told in figures', async () => {
   assert.deepEqual(await verifyLogs([path]), { logs: [report], ...sound });
   using log = AuditLog.open(folder, 'alice');
   assert.deepEqual(report.head, log.head);
-  // While a daemon appends.
+  // Simulate a daemon that is in the middle of appending.
   appendFileSync(path, '{"n":');
   assert.deepEqual(await verifyLogs([path]), { logs: [{ ...report, unfinishedBytes: 5 }], ...sound });
 });
 
-test('a copy of a log gives the same verdict however it was saved, and wrapped lines are named', async () => {
+test('a copy of a log gives the same result in any encoding, and wrapped lines are reported', async () => {
   const path = newPath();
-  // Longer than one piece of the reader.
+  // Make the log longer than one chunk of the reader.
   const text = textOf(
     forgedLines(
       'alice',
@@ -103,7 +103,7 @@ test('a copy of a log gives the same verdict however it was saved, and wrapped l
   assert.match((await verdictOf(wrapped(text, 76))).faults[1]!.fault, /the rest of a wrapped line/);
 });
 
-test('a log without records is sound, and one that is not there is none', async () => {
+test('an empty log is valid, and a missing file is an error', async () => {
   const path = newPath();
   writeFileSync(path, '');
   const { logs, faults } = await verifyLogs([path]);
@@ -112,7 +112,7 @@ test('a log without records is sound, and one that is not there is none', async 
   await assert.rejects(verifyLogs([root]), { code: 'FILE', message: /is a folder/ });
 });
 
-test('every bit of a log counts', () => {
+test('detects a flip of any bit in a log', () => {
   const bytes = Buffer.from(
     textOf(forgedLines('alice', [opened('alice'), ...signature(1, 'alice').slice(0, 2)])),
   );
@@ -122,13 +122,13 @@ test('every bit of a log counts', () => {
     return lines.flatMap((line) => chain.read({ bytes: Buffer.from(line, 'latin1') }).fault ?? []);
   };
   assert.deepEqual(faultsOfBytes(bytes), []);
-  // Without its newline the last line is one that is being written.
+  // Skip the last newline, because without it the line looks as if it were still being written.
   for (const [at, byte] of bytes.subarray(0, -1).entries())
     for (let bit = 1; bit < 256; bit *= 2)
       assert.ok(faultsOfBytes(bytes.with(at, byte ^ bit)).length > 0, `${bit} in byte ${at}`);
 });
 
-test('lines dropped, repeated, swapped or forged show where they are', async () => {
+test('reports the position of lines that were dropped, repeated, swapped or forged', async () => {
   const lines = forgedLines('alice', everything('alice'));
   const forged = forgedLines(
     'alice',
@@ -142,13 +142,13 @@ test('lines dropped, repeated, swapped or forged show where they are', async () 
     if (next === undefined) continue;
     assert.equal((await places(lines.toSpliced(at, 1)))[0], at + 1);
     assert.equal((await places(lines.toSpliced(at, 2, next, line)))[0], at + 1);
-    // A record changed, with its own hash set right: the next one does not follow it.
+    // If a record is changed and its own hash is recomputed, the next record no longer follows it.
     if (at > 0)
       assert.deepEqual(await places(lines.toSpliced(at, 1, forged[at]!)), at === 1 ? [3] : [at + 1, at + 2]);
   }
 });
 
-test('an end that was cut off shows by a head that was noted before', async () => {
+test('detects a truncated or rewritten log by a head that was saved earlier', async () => {
   const lines = forgedLines('alice', everything('alice'));
   const heads = lines.map((line): string => JSON.parse(line).hash);
   assert.deepEqual(await faultsOf([lines], heads), []);
@@ -160,22 +160,22 @@ test('an end that was cut off shows by a head that was noted before', async () =
     assert.match(fault!, new RegExp(`^0: there is no record with the hash ${heads[length]}`));
     assert.deepEqual(more, []);
   }
-  // Written anew, from any record on.
+  // A log that was rewritten from some record on has a valid chain, but lacks the saved head.
   const anew = forgedLines('alice', [...everything('alice').slice(0, -1), opened('alice')]);
   assert.deepEqual(await faultsOf([anew]), []);
   assert.equal((await faultsOf([anew], [heads.at(-1)!])).length, 1);
-  // One of several logs has to contain it.
+  // With several logs, it is enough that one of them contains each head.
   assert.deepEqual(await faultsOf([lines, forgedLines('bob', everything('bob'))], heads), []);
 });
 
-test('a file that is no log is not read to its end', async () => {
+test('stops reading a file that has too many errors', async () => {
   const lines = Array.from({ length: 3 * MAX_FAULTS }, () => 'x');
   const faults = await faultsOf([lines]);
   assert.equal(faults.length, MAX_FAULTS + 1);
   assert.match(faults.at(-1)!, /too many errors/);
 });
 
-test('a request that does not go its way is a fault', async () => {
+test('reports the records of a request that are in an invalid order', async () => {
   const sign = signature(1, 'alice');
   await isFaulty(sign);
   await isFaulty(sign.slice(1), /:2 is decided, and 0+1 has ended, or nobody/, /:3 .*nobody/, /:4 /);
@@ -213,7 +213,7 @@ test('a request that does not go its way is a fault', async () => {
   await isFaulty([...sign, ask!, approval!, again, end!], /:8 uses the presignature .* a second time/);
 });
 
-test('a log tells one thing of a request', async () => {
+test('reports a log that contradicts itself about a request', async () => {
   for (const [name, other] of Object.entries(OTHERS)) {
     if (name in signing(1) && name in asksToSign(1))
       await isFaulty(
@@ -223,7 +223,7 @@ test('a log tells one thing of a request', async () => {
   }
 });
 
-/** Another value of each field that all logs must have the same. */
+/** A different value for each field that must be equal in all logs. */
 const OTHERS = {
   from: 'bob',
   operation: 'refresh',
@@ -239,13 +239,13 @@ const OTHERS = {
 const logOf = (party: string, ...events: readonly AuditEvent[]) =>
   forgedLines(party, [opened(party), ...events]);
 
-test('logs of several parties agree, or differ in a field of a request', async () => {
+test('reports logs of different parties that differ in any field of a request', async () => {
   const alice = logOf('alice', ...signature(1, 'alice'), ...signature(2, 'alice'));
   const bob = logOf('bob', ...signature(2, 'bob'), ...signature(1, 'bob'));
   const charlie = logOf('charlie', asksToSign(1));
   assert.deepEqual(await faultsOf([alice, bob, charlie]), []);
   for (const [name, other] of Object.entries(OTHERS)) {
-    // Each log is sound by itself.
+    // Each log is valid by itself.
     const changed = [asksToSign(1), approved(1), signing(1)].map((event) =>
       name in event ? ({ ...event, [name]: other } as AuditEvent) : event,
     );
@@ -264,7 +264,7 @@ const asksFor = (operation: 'refresh' | 'keygen'): AuditEvent[] => [
   approved(1),
 ];
 
-test('other results of one request do not agree', async () => {
+test('reports logs that record different results for one request', async () => {
   const generated = (party: string, key: string) =>
     logOf(party, ...asksFor('keygen'), { event: 'generated', id: requestId(1), key });
   assert.deepEqual(await faultsOf([generated('alice', KEY), generated('bob', KEY)]), []);
@@ -272,13 +272,15 @@ test('other results of one request do not agree', async () => {
   assert.match((await faultsOf([generated('alice', KEY), other])).join(), /^1:4 .*key f+, and not/);
 });
 
-test('a party may finish a refresh after another one, which makes a later epoch', async () => {
+test('accepts different final epochs, since a party may finish a refresh after a later one', async () => {
   const refreshed = (party: string, epoch: number) =>
     logOf(party, ...asksFor('refresh'), { event: 'done', id: requestId(1), key: KEY, epoch });
   assert.deepEqual(await faultsOf([refreshed('alice', 1), refreshed('bob', 2)]), []);
 });
 
-/** What is missing in logs with those lines, as `party: what`, and the verdict. */
+/**
+ * Verifies logs with these lines. Returns the result, with its missing records formatted as `party: what`.
+ */
 async function missingIn(logs: readonly (readonly string[])[], lost?: ReadonlyMap<string, string>) {
   const paths = logs.map((lines) => putLog(root, lines, `log-${count++}`));
   const verdict = await verifyLogs(paths, { lost });
@@ -286,13 +288,13 @@ async function missingIn(logs: readonly (readonly string[])[], lost?: ReadonlyMa
   return { ...verdict, missing: verdict.missing.map(({ party, what }) => `${party}: ${what}`) };
 }
 
-test('what a log does not know of its own party is missing, until it is accepted as lost', async () => {
+test("reports a request that a participant's log lacks as missing, unless it is accepted as lost", async () => {
   const [alice, bob] = ['alice', 'bob'].map((party) => logOf(party, ...signature(1, party)));
   const { signatures } = await missingIn([alice!, bob!]);
   assert.deepEqual(signatures, { made: 1, confirmed: 1, undecided: [] });
   const time = new Date(0).toISOString();
   const what = `1 request that other logs mention, the first one ${requestId(1)} at ${time}`;
-  // The log of a signer, and that of the receiver, who has asked for the signature.
+  // Truncate the log of a signer (bob), and then that of the receiver and initiator (alice).
   for (const length of [1, 2, 3]) {
     const cut = await missingIn([alice!, bob!.slice(0, length)]);
     assert.deepEqual([cut.missing, cut.signatures?.confirmed], [[`bob: ${what}`], 0]);
@@ -310,7 +312,7 @@ test('what a log does not know of its own party is missing, until it is accepted
   assert.deepEqual((await lost('bob', '1969-12-31T23:59:59.999Z')).missing, [`bob: ${what}`]);
 });
 
-test('a signature of a party that says it has not signed is a fault', async () => {
+test("reports a signature if a signer's log says that it did not sign", async () => {
   const rejected: AuditEvent = { event: 'decided', id: requestId(1), decision: 'rejected', by: 'user' };
   const alice = logOf('alice', ...signature(1, 'alice'));
   for (const end of [rejected, { event: 'failed', id: requestId(1), code: 'TIMEOUT', reason: '' } as const])
@@ -320,7 +322,7 @@ test('a signature of a party that says it has not signed is a fault', async () =
     );
 });
 
-test('shares without a known signature are counted, unless all receivers say that there is none', async () => {
+test('counts partial signatures without a signature as unknown outcomes, unless all receivers failed', async () => {
   const shared = signature(1, 'bob').slice(0, 3);
   const failed: AuditEvent = { event: 'failed', id: requestId(1), code: 'PROTOCOL', reason: '' };
   const bob = logOf('bob', ...shared, { event: 'undecided', id: requestId(1), reason: 'alice may have it' });
@@ -332,7 +334,7 @@ test('shares without a known signature are counted, unless all receivers say tha
   assert.deepEqual(known, { made: 1, confirmed: 1, undecided: [] });
 });
 
-test('the files of a log follow each other, and one that was not given is missing', async () => {
+test('links the files of a log, and reports an omitted file as missing', async () => {
   const folder = newPath();
   mkdirSync(folder, { mode: 0o700 });
   writeLog(folder, 'alice', [opened('alice'), ...signature(1, 'alice'), ...signature(2, 'alice')], 1500);
@@ -346,17 +348,17 @@ test('the files of a log follow each other, and one that was not given is missin
   assert.match(without.missing[0]!.what, /^the file that ends with record \d+, before .*audit/);
   const lost = new Map([['alice', without.missing[0]!.until]]);
   assert.deepEqual((await verifyLogs(files.toSpliced(1, 1), { lost })).missing, []);
-  // The newest file is sound by itself, and knows the head of the one before.
+  // The newest file is valid by itself, and contains the head of the previous file.
   const newest = await verifyLogs(files.slice(-1), {
     heads: heads.slice(-2),
     lost: new Map([['alice', '9']]),
   });
   assert.deepEqual([newest.faults, newest.missing], [[], []]);
-  // Twice the same file, or a copy from before, adds nothing.
+  // Passing the same file twice causes no error.
   assert.deepEqual((await verifyLogs([...files, files[0]!])).faults, []);
 });
 
-test('one presignature makes one signature, in whichever log it stands', async () => {
+test('reports a presignature that was used for two signatures, even in different logs', async () => {
   const both = { quorum: ['alice', 'bob'], receivers: ['alice', 'bob'] };
   const withBoth = (party: string, number: number, der: string, fields = {}): string[] =>
     logOf(
@@ -368,13 +370,13 @@ test('one presignature makes one signature, in whichever log it stands', async (
   assert.deepEqual(await faultsOf([withBoth('alice', 1, one), withBoth('bob', 1, one)]), []);
   const differ = await faultsOf([withBoth('alice', 1, one), withBoth('bob', 1, two)]);
   assert.match(differ.join(), /^1:5 .*signatures 3006020101020102, and not 3006020101020101/);
-  // The same one for another message, in another log.
+  // The same presignature is used for another message, in another log.
   const { presignatures } = signing(1);
   const faults = await faultsOf([withBoth('alice', 1, one), withBoth('bob', 2, two, { presignatures })]);
   assert.match(faults[0]!, /^1:4 uses for 0+2 the presignature .*, which 0+1 has used/);
 });
 
-test('an interruption ends a long verification', async () => {
+test('an abort signal stops the verification', async () => {
   const path = putLog(root, logOf('alice', asksToSign(1)), 'long');
   const interruption = new AbortController();
   const reason = new Error('interrupted');
@@ -382,7 +384,7 @@ test('an interruption ends a long verification', async () => {
   await assert.rejects(verifyLogs([path], { signal: interruption.signal }), { message: 'interrupted' });
 });
 
-test('whatever daemons record in an order that is allowed verifies, and opens again', async () => {
+test('the writer accepts exactly the sequences of events that verify, and their log reopens', async () => {
   const step = fc.tuple(
     fc.nat(3),
     fc.constantFrom('ask', 'approve', 'reject', 'sign', 'end', 'fail', 'restart'),

@@ -13,17 +13,17 @@ after(() => rmSync(folder, { recursive: true }));
 const MAX_BYTES = 1000;
 const path = join(folder, 'lines');
 
-/** What {@link readLines} gives of a file with those contents; lines as text. */
+/** Returns the result of {@link readLines} for a file with these contents, with the lines as text. */
 function linesOf(contents: string) {
   writeFileSync(path, contents);
-  // Each before the next one is asked for.
+  // Convert each line before the next one is read, because the reader reuses its buffer.
   return Array.from(readLines(path, MAX_BYTES), ({ bytes, ...rest }) => ({
     ...rest,
     text: bytes && Buffer.from(bytes).toString('latin1'),
   }));
 }
 
-/** The same from the whole text. */
+/** Computes the expected result of `linesOf` directly from the text. */
 function expectedOf(contents: string) {
   const texts = contents.split('\n');
   let end = 0;
@@ -36,7 +36,7 @@ function expectedOf(contents: string) {
     .filter(({ isWhole, text }) => isWhole || text !== '');
 }
 
-test('lines are read as they stand, whatever their number and lengths', () => {
+test('reads any number of lines of any length', () => {
   const length = fc.oneof(
     fc.nat(3),
     fc.nat(2 * MAX_BYTES),
@@ -52,7 +52,7 @@ test('lines are read as they stand, whatever their number and lengths', () => {
   );
 });
 
-test('lines that cross the pieces in which a file is read are whole', () => {
+test('reads lines that cross chunk boundaries', () => {
   const contents = Array.from({ length: 2500 }, (_line, index) => `${index}`.padEnd(index % 997, '.')).join(
     '\n',
   );
@@ -71,7 +71,7 @@ test('a long file takes no more memory than a short one', () => {
   assert.equal(long, short);
 });
 
-test('what is read is read once more when the file has grown', () => {
+test('appended data is readable only after a sync, and can be truncated', () => {
   const file = AppendedFile.open(join(folder, 'grows'));
   const texts = (): string[] =>
     Array.from(readLines(file.path, MAX_BYTES), ({ bytes }) => Buffer.from(bytes!).toString());
@@ -90,7 +90,7 @@ test('what is read is read once more when the file has grown', () => {
   assert.equal(readFileSync(file.path, 'utf8'), 'one\n');
 });
 
-test('failures say which file and why', () => {
+test('errors name the file and the reason', () => {
   const nowhere = join(folder, 'no', 'such');
   assert.throws(() => [...readLines(nowhere, 1)], { code: 'FILE', message: `${nowhere} does not exist` });
   assert.throws(() => [...readLines(folder, 1)], {
@@ -109,7 +109,7 @@ test('failures say which file and why', () => {
   });
 });
 
-test('a sync in the background covers what was appended before it, and keeps the file open that long', async () => {
+test('a background sync covers the earlier appends, and keeps the file open until it is done', async () => {
   const file = AppendedFile.open(join(folder, 'aside'));
   file.append(Buffer.from('one\n'));
   const synced = file.syncInBackground();

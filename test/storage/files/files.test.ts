@@ -34,7 +34,7 @@ import { isOpenToOthers, removeSocket, socketAt } from '#src/storage/files/priva
 const folder = mkdtempSync(join(tmpdir(), 'ecdsa-mpc-files-'));
 after(() => rmSync(folder, { recursive: true }));
 
-test('a secret file is readable by its owner only, and nothing else is left beside it', () => {
+test('a secret file is readable only by its owner, and leaves no temporary file', () => {
   const inner = join(folder, 'keys');
   makeFolder(inner);
   writeNewFile(join(inner, 'a.pem'), 'secret', SECRET);
@@ -57,7 +57,7 @@ test('a new file never replaces another', () => {
   );
 });
 
-test('a file set aside keeps its content, and takes no name that is in use', () => {
+test('setAside keeps the content, and refuses a name that is taken', () => {
   const [path, kept] = [join(folder, 'earlier'), join(folder, 'earlier-kept')];
   assert.equal(setAside(path, kept), false);
   writeFileSync(path, 'one');
@@ -68,7 +68,7 @@ test('a file set aside keeps its content, and takes no name that is in use', () 
   assert.deepEqual([readFileSync(path, 'utf8'), readFileSync(kept, 'utf8')], ['two', 'one']);
 });
 
-test('a file put or moved in place of another leaves it under its new name, or where it was', () => {
+test('putInPlace and moveInPlace preserve the old file under a new name, or change nothing', () => {
   const [path, kept, next] = ['current.pem', 'kept.pem', 'next.pem'].map((name) => join(folder, name)) as [
     string,
     string,
@@ -98,7 +98,7 @@ test('a file put or moved in place of another leaves it under its new name, or w
   assert.throws(() => moveInPlace(next, path), { code: 'FILE' });
 });
 
-test('failures say which file and why', () => {
+test('errors name the file and the reason', () => {
   const inner = join(folder, 'a folder');
   mkdirSync(inner);
   assert.throws(() => readText(join(folder, 'nowhere')), {
@@ -121,7 +121,7 @@ test('paths below the working directory are shown relative to it', () => {
   assert.equal(displayPath(process.cwd()), process.cwd());
 });
 
-test('a file is read up to a bound, also one without a size or an end', () => {
+test('limits the size of a file that is read, even if it has no size or no end', () => {
   const path = join(folder, 'large');
   writeFileSync(path, new Uint8Array(MAX_FILE_BYTES).fill(7));
   assert.equal(readBytes(path).length, MAX_FILE_BYTES);
@@ -135,7 +135,7 @@ test('a file is read up to a bound, also one without a size or an end', () => {
   assert.match(readText(`/proc/${process.pid}/status`), /^Name:/);
 });
 
-test('a message may be larger, but not without end', () => {
+test('a message file may be larger than other files, but also has a limit', () => {
   const path = join(folder, 'message');
   const bytes = new Uint8Array(MAX_FILE_BYTES + 3).map((_byte, index) => index);
   writeFileSync(path, bytes);
@@ -145,7 +145,7 @@ test('a message may be larger, but not without end', () => {
   assert.throws(() => readMessage('/dev/zero'), { code: 'FILE', message: /too large/, hint: /256 MiB/ });
 });
 
-test('whether a new file can be written is known beforehand', () => {
+test('checkNewFile tells in advance whether a file can be created', () => {
   const path = join(folder, 'not yet');
   checkNewFile(path);
   assert.ok(!existsSync(path));
@@ -157,7 +157,7 @@ test('whether a new file can be written is known beforehand', () => {
   });
 });
 
-test('a socket is removed only while it is the one that was seen', async () => {
+test('removes a socket only if it has not been replaced', async () => {
   const path = join(folder, 'a.sock');
   const listen = async () => {
     const server = createServer();

@@ -28,7 +28,7 @@ test('a new file is written, and never replaces another', () => {
   assert.deepEqual(read('new', 'aside'), ['two', 'one']);
 });
 
-test('a file that is replaced stays under another name', () => {
+test('a replaced file is preserved under another name', () => {
   writeFileSync(path('current'), 'one');
   putInPlace(path('current'), 'two', SECRET, path('first'));
   writeFileSync(path('next'), 'three');
@@ -40,7 +40,7 @@ test('a file that is replaced stays under another name', () => {
   );
 });
 
-test('keys are stored', async () => {
+test('the key store works without hard links', async () => {
   const state = path('alice');
   using share = testKey().share(0);
   using setup = testSetup();

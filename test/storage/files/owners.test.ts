@@ -1,4 +1,7 @@
-/** Files of other users, and of root: who may use them, and what a command run by root leaves. */
+/**
+ * Tests who may use files that belong to root or to other users, and who owns the files that a command run by
+ * root writes.
+ */
 import assert from 'node:assert/strict';
 import fs, {
   chmodSync,
@@ -30,7 +33,7 @@ const asUser = (t: TestContext, user: number): void => {
   t.mock.method(process as { getuid: () => number }, 'getuid', () => user);
 };
 
-test('root leaves files that the owner of the folder or of the old file can read', { skip: !isRoot }, () => {
+test('a file written by root gets the owner of the old file or of the folder', { skip: !isRoot }, () => {
   const home = join(folder, 'certs');
   mkdirSync(home);
   chownSync(home, USER, USER);
@@ -47,7 +50,7 @@ test('root leaves files that the owner of the folder or of the old file can read
   assert.equal(statSync(join(folder, 'own')).uid, 0);
 });
 
-test('root is not told to take over what belongs to a user', { skip: !isRoot }, () => {
+test("the hint does not advise root to take over a user's files", { skip: !isRoot }, () => {
   const state = join(folder, 'state');
   mkdirSync(state, { mode: 0o700 });
   chownSync(state, USER, USER);
@@ -58,10 +61,10 @@ test('root is not told to take over what belongs to a user', { skip: !isRoot }, 
     });
 });
 
-test('a secret that root gives to the group of a process is not open to others', { skip: !isRoot }, (t) => {
+test('a non-root process accepts a group-readable secret that belongs to root', { skip: !isRoot }, (t) => {
   const path = join(folder, 'tls.key');
   writeFileSync(path, 'key');
-  // As Kubernetes mounts secrets: root:group, 0440.
+  // Kubernetes mounts secrets with the owner root and the mode 0440.
   chmodSync(path, 0o440);
   assert.equal(isOpenToOthers(path), true);
   asUser(t, USER);
@@ -75,7 +78,7 @@ test('a secret that root gives to the group of a process is not open to others',
   assert.equal(isOpenToOthers(path), true);
 });
 
-/** The file `secret` in a folder as Kubernetes mounts it for a pod with an `fsGroup`. */
+/** Creates the file `secret` in a folder that looks like a Kubernetes volume of a pod with an `fsGroup`. */
 function mounted(name: string, folderMode: number, mode: number): string {
   const volume = join(folder, name);
   mkdirSync(join(volume, '..2026_01_01'), { recursive: true });
@@ -89,7 +92,7 @@ function mounted(name: string, folderMode: number, mode: number): string {
   return join(volume, 'secret');
 }
 
-/** Has every folder look as if it were mounted read-only. */
+/** Makes every folder look as if it were mounted read-only. */
 function mountReadOnly(t: TestContext): void {
   const { mock } = t.mock.method(fs, 'accessSync', () => {
     throw Object.assign(new Error('read-only file system'), { code: 'EROFS' });
@@ -101,7 +104,7 @@ function mountReadOnly(t: TestContext): void {
   });
 }
 
-test('a process that is not root takes secrets from volumes of Kubernetes', { skip: !isRoot }, (t) => {
+test('a non-root process accepts secrets from Kubernetes volumes', { skip: !isRoot }, (t) => {
   chmodSync(folder, 0o755);
   const [own, open, plain, forged] = [
     mounted('users', 0o1777, 0o400),
@@ -113,7 +116,7 @@ test('a process that is not root takes secrets from volumes of Kubernetes', { sk
   lchownSync(join(folder, 'forged', '..data'), USER, USER);
   const sound = [own, plain, mounted('sticky', 0o3777, 0o440), mounted('default', 0o3777, 0o640)];
   asUser(t, USER);
-  // A copy of a volume on a disk that can be written: everybody can replace its links.
+  // A copy of a volume on a writable disk is refused, because anyone could replace its symbolic links.
   assert.throws(() => checkUnalterable(plain), /plain can be changed by other users/);
   mountReadOnly(t);
   for (const path of [...sound, join(folder, 'plain', '..2026_01_01', 'secret')]) {

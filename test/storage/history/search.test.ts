@@ -24,12 +24,13 @@ const newFolder = stateFolders();
 const MAY = '2026-05-01T10:00:00.000Z';
 const OTHER_KEY = 'ab'.repeat(16);
 
-test('filters and their combinations find what a look at every request finds', async () => {
+test('filters and their combinations find the same requests as a full scan', async () => {
   const folder = newFolder();
   const log = logAt(folder);
   log(MAY, ...STARTED);
   const numbers = Array.from({ length: 900 }, (_, at) => at + 1);
-  // Ten requests a day. Notes hold what searches look for, and make files of several blocks.
+  // There are ten requests a day. The notes contain the strings that searches look for, and are long enough
+  // to give each file several blocks.
   const timeOf = (n: number): string => new Date(Date.UTC(2026, 0, 1) + n * 8_640_000).toISOString();
   const note = `"person":"ann" "state":"rejected" "${OTHER_PAYEE.toLowerCase()}" ${'ä'.repeat(400)}`;
   for (const n of numbers)
@@ -62,7 +63,7 @@ test('filters and their combinations find what a look at every request finds', a
   }
 });
 
-test('a name finds the requests under that name, and those of its last key under other names', async () => {
+test('a key name finds the requests under that name, and those of its latest key under other names', async () => {
   const folder = newFolder();
   const done = (n: number) => [approved(n), { event: 'done', id: requestId(n) } as const];
   logAt(folder)(
@@ -96,7 +97,7 @@ test('a name finds the requests under that name, and those of its last key under
   assert.match(warnings.join(), /^no request in the history names a key tresury/);
 });
 
-test('a search by payee says when facts are missing, or were cut', async () => {
+test('a search by recipient warns if decoded fields are missing or incomplete', async () => {
   const [without, cut] = [newFolder(), newFolder()];
   logAt(without)(MAY, ...STARTED, ...payment(1), opened('alice'), asksToSign(2), ...signs(2));
   logAt(cut)(
@@ -115,7 +116,7 @@ test('a search by payee says when facts are missing, or were cut', async () => {
   }
 });
 
-test('damaged lines are passed over, and told once', async () => {
+test('skips damaged lines, and warns once', async () => {
   const folder = newFolder();
   logAt(folder)(MAY, ...STARTED, ...[1, 2, 3].flatMap((n) => payment(n)));
   await writerIn(folder).write();
@@ -127,7 +128,7 @@ test('damaged lines are passed over, and told once', async () => {
   assert.deepEqual([numbers, warnings], [[3, 1], [`${file} has damaged lines, which were passed over`]]);
 });
 
-test('times count whole, in UTC unless a zone follows', () => {
+test('time limits are inclusive, and in UTC unless a zone is given', () => {
   const now = new Date(MAY);
   for (const [text, since, until] of [
     ['2024-02', '2024-02-01T00:00:00.000Z', '2024-02-29T23:59:59.999Z'],
@@ -142,7 +143,7 @@ test('times count whole, in UTC unless a zone follows', () => {
   }
 });
 
-test('a bad filter is an error that names it', () => {
+test('the error for an invalid filter names the filter', () => {
   const bad: readonly WrittenFilter[] = [
     ...['', 'soon', '2026-02-30', '2026-13', '22.11.2026', '2026-11-22T25:00', '7'].map((since) => ({
       since,

@@ -1,4 +1,7 @@
-/** The history has one line for each request that the audit log has ended, whatever happens to its files. */
+/**
+ * The history has exactly one entry for each request that has ended in the audit log, even if its files are
+ * damaged or lost.
+ */
 import assert from 'node:assert/strict';
 import {
   copyFileSync,
@@ -58,7 +61,7 @@ function paid(count: number) {
   return { folder, log, file: monthFile(folder, '2026-05') };
 }
 
-test('a line tells who asked for what, who decided, and what came of it', async () => {
+test('an entry records the requester, the request, the decisions and the result', async () => {
   const folder = newFolder();
   const log = logAt(folder);
   log(MAY, ...STARTED, asksToPay(1, { client: 'shop', receiver: 'alice' }), factsOfPayment(1, PAYEE, 'März'));
@@ -82,7 +85,7 @@ test('a line tells who asked for what, who decided, and what came of it', async 
   assert.equal(statSync(monthFile(folder, '2026-05')).mode & 0o777, 0o600);
 });
 
-test('each end has its state, and an open request has no line', async () => {
+test('maps each kind of result to its state, and omits open requests', async () => {
   const folder = newFolder();
   const ends: AuditEvent[][] = [
     [{ event: 'decided', id: requestId(1), decision: 'rejected', by: 'user', reason: 'no' }],
@@ -111,7 +114,7 @@ test('each end has its state, and an open request has no line', async () => {
   );
 });
 
-test('a request that is made again, or rejected after its end, is found once, with its last end', async () => {
+test('a request that is sent again, or rejected after its end, is found once with its latest state', async () => {
   const { folder, log } = paid(0);
   const late = (number: number): AuditEvent => ({
     ...asksToPay(number),
@@ -134,7 +137,7 @@ test('a request that is made again, or rejected after its end, is found once, wi
   }
 });
 
-test('a file that is cut at any place is completed, and no request is doubled', async () => {
+test('completes a file that was truncated at any point, without duplicates', async () => {
   const { folder, file } = paid(3);
   await writerIn(folder).write();
   const whole = readFileSync(file);
@@ -150,7 +153,7 @@ test('a file that is cut at any place is completed, and no request is doubled', 
   }
 });
 
-test('no line is written before its record is on the disk', async () => {
+test('writes no line before its audit record is on the disk', async () => {
   const { folder } = paid(2);
   let last = STARTED.length + 2 * payment(1).length - 1;
   const writer = writerIn(folder, { durable: async () => last });
@@ -161,7 +164,7 @@ test('no line is written before its record is on the disk', async () => {
   assert.deepEqual(numbersWritten(folder), [1, 2]);
 });
 
-test('the history follows the log from file to file, with a running writer, a new one, and none', async () => {
+test('follows the audit log across rotations, with a running writer, a restarted one, or none', async () => {
   const folder = newFolder();
   using log = AuditLog.open(folder, 'alice', 3000);
   const record = (...events: readonly AuditEvent[]): void => {
@@ -184,7 +187,7 @@ test('the history follows the log from file to file, with a running writer, a ne
   assert.deepEqual((await found(folder, { payee: OTHER_PAYEE, person: 'ann' })).numbers, [21]);
 });
 
-test('a clock that goes back into another month doubles nothing', async () => {
+test('creates no duplicates if the clock goes back to an earlier month', async () => {
   const { folder, log } = paid(1);
   log('2026-04-30T23:00:00.000Z', ...payment(2));
   await writerIn(folder).write();
@@ -194,7 +197,7 @@ test('a clock that goes back into another month doubles nothing', async () => {
   assert.deepEqual(numbersWritten(folder), [2, 1, 3]);
 });
 
-test('the history goes on after its log was lost, or came back from an old image', async () => {
+test('continues after the audit log was lost or restored from an old image', async () => {
   for (const kept of [0, 1]) {
     const { folder } = paid(3);
     await writerIn(folder).write();
@@ -218,7 +221,7 @@ const RESAVED: Readonly<Record<string, (text: string) => string | Buffer>> = {
   'zeros after a power failure': (text) => text + '\0'.repeat(5000),
 };
 
-test('a file that was saved anew, or removed, under a running writer loses nothing', async () => {
+test('loses nothing if a file is re-encoded or removed while the writer runs', async () => {
   for (const [name, resave] of [...Object.entries(RESAVED), ['removed', undefined] as const]) {
     const { folder, log, file } = paid(2);
     const writer = writerIn(folder);
@@ -233,7 +236,7 @@ test('a file that was saved anew, or removed, under a running writer loses nothi
   }
 });
 
-test('a history that cannot be written is told once, and catches up when it can', async () => {
+test('reports a write failure once, and catches up when writing works again', async () => {
   const { folder, log, file } = paid(1);
   mkdirSync(file, { recursive: true });
   const failures: string[] = [];
@@ -250,7 +253,7 @@ test('a history that cannot be written is told once, and catches up when it can'
   assert.deepEqual(numbersWritten(folder), [1, 2]);
 });
 
-test('logs of earlier versions give their history, with the present names of keys', async () => {
+test('builds the history from logs of earlier versions, using the current key names', async () => {
   const [first, second] = [newFolder(), newFolder()];
   const old = join(REPOSITORY, 'test/fixtures/audit-1/alice.log');
   copyFileSync(old, join(first, AUDIT_FILE));
@@ -264,7 +267,7 @@ test('logs of earlier versions give their history, with the present names of key
   assert.equal(readdirSync(historyFolder(second)).length, 1);
 });
 
-test('a request has the newest state of its transaction, also from a later month or only from the audit log', async () => {
+test('shows the newest transaction state, even if it is in a later month or only in the audit log', async () => {
   const { folder, log } = paid(2);
   const update = (state: 'queued' | 'sent' | 'mined'): AuditEvent => ({
     event: 'transaction',

@@ -1,4 +1,7 @@
-/** A kill or a power cut at any write leaves the journal as it was at some moment since its last sync. */
+/**
+ * After a kill or a power failure at any write, the journal is in a state that it had at some point since its
+ * last sync.
+ */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as turn } from 'node:timers/promises';
@@ -18,10 +21,10 @@ const KILLED = new Error('killed');
 
 type State = Map<string, { readonly note: string; readonly until: number }>;
 
-/** Random changes, syncs and compactions, all at the same time. */
+/** A workload of random changes, with syncs and compactions that run concurrently. */
 class Work {
   readonly clock = new TestClock();
-  /** The state after each change, and how many changes are durable for sure. */
+  /** The expected state after each change. `#synced` counts the changes that are certainly durable. */
   readonly #states: State[] = [new Map()];
   #synced = 0;
   readonly #dice: Dice;
@@ -30,7 +33,10 @@ class Work {
     this.#dice = new Dice(seed);
   }
 
-  /** Ends quietly when the machine does. Fails when the journal does not show what was put. */
+  /**
+   * Runs the workload, and returns without an error if the simulated machine dies. Fails if the journal's
+   * content differs from the expected state.
+   */
   async run(folder: GrowingFolder, steps: number, isDead: () => boolean): Promise<void> {
     using journal = openJournal(folder, { fullBytes, clock: this.clock, warn: () => assert.ok(isDead()) });
     let syncing: Promise<void> | undefined;
@@ -84,7 +90,10 @@ class Work {
     return [...state].filter(([, { until }]) => until > now).map(([key, { note }]) => [key, note]);
   }
 
-  /** The next daemon finds a state that there was, and can go on. */
+  /**
+   * Asserts that the reopened journal is in one of the states since the last sync, and accepts further
+   * changes.
+   */
   async assertRecovered(folder: GrowingFolder, where: string): Promise<void> {
     const open = (): Journal => openJournal(folder, { fullBytes, clock: this.clock });
     let found: ReturnType<typeof contentsOf>;
@@ -105,7 +114,7 @@ class Work {
   }
 }
 
-test('a power cut before or after any write loses nothing that was synced, and brings nothing back', async () => {
+test('a power failure at any write loses nothing that was synced, and restores no deleted value', async () => {
   for (let seed = 0; seed < either(2, 200); seed += 1)
     for (let at = 0, isDead = true; isDead; at += 1) {
       const [disk, work, dice] = [new FolderInMemory(), new Work(seed), new Dice(at)];
@@ -134,7 +143,7 @@ test('a power cut before or after any write loses nothing that was synced, and b
     }
 });
 
-test('a compaction drops no value whose successor could still be lost', async () => {
+test('a compaction drops an old value only after its replacement is durable', async () => {
   const disk = new FolderInMemory();
   const folder = disk.on({ write: (change) => change(), later: () => turn() });
   {
@@ -152,7 +161,7 @@ test('a compaction drops no value whose successor could still be lost', async ()
   assert.equal(notesOf(journal).get('changed'), 'second');
 });
 
-test('a kill at any call of a real disk, also in the middle of a write, loses nothing that was synced', async () => {
+test('a kill at any call on a real disk, even in the middle of a write, loses nothing that was synced', async () => {
   for (let at = 0, isDead = true; isDead; at += 1) {
     const { folder, remove } = temporaryFolder();
     const work = new Work(1);
@@ -164,7 +173,7 @@ test('a kill at any call of a real disk, also in the middle of a write, loses no
         if (name === 'writeFileSync') perform(args[0], halfOf(args[1] as Uint8Array));
       }
       if (isDead) throw KILLED;
-      // A kill loses nothing that was written, so the test need not wait for the disk.
+      // Skip the syncs to save time. A kill loses nothing that was written, even without them.
       return name.endsWith('syncSync') ? undefined : perform(...args);
     });
     await work.run(growingFolderOnDisk(folder), either(14, 60), () => isDead).finally(restore);

@@ -1,4 +1,4 @@
-/** The journal on a real disk: what it keeps, what it forgets, and what it says of damage. */
+/** Tests the journal on a real disk: storing values, expiry and compaction, and the detection of damage. */
 import assert from 'node:assert/strict';
 import * as fs from 'node:fs';
 import { join } from 'node:path';
@@ -31,7 +31,7 @@ function newFolder() {
     ...{ folder, disk, clock, names, read, open },
     write: (name: string, bytes: Uint8Array) => fs.writeFileSync(join(folder, name), bytes, { mode: 0o600 }),
     bytes: (): number => names().reduce((sum, name) => sum + read(name).length, 0),
-    /** Puts each key with a sync of its own. */
+    /** Puts each key, and syncs after each one. */
     fill(keys: readonly string[], more?: Partial<JournalOptions>): void {
       using journal = open(more);
       for (const key of keys) {
@@ -71,7 +71,7 @@ test('a journal that is never changed has no file and nothing to sync', async ()
   assert.deepEqual(names(), []);
 });
 
-test('values are read back before a sync, after it, and after a restart; the disk shows none of them', async () => {
+test('values are readable before a sync, after it and after a restart, and are encrypted on the disk', async () => {
   const { folder, open, read } = newFolder();
   const schema = z.strictObject({
     r: naturalField(256),
@@ -121,7 +121,7 @@ test('keys keep the order of their first puts through compactions and restarts',
   assert.deepEqual(keys(), ['changed', 'kept', 'deleted', 'expired']);
 });
 
-test('expired and deleted values leave the disk within an hour, by themselves, and small files are joined', async () => {
+test('expired and deleted values are removed from the disk within an hour, and small files are merged', async () => {
   const { open, clock, names, bytes } = newFolder();
   using journal = open();
   const notes = notesOf(journal);
@@ -143,7 +143,7 @@ test('expired and deleted values leave the disk within an hour, by themselves, a
   assert.equal(contentsOf(journal).filter(([, note]) => note === 'for ever').length, 5);
 });
 
-test('a daemon that never runs for an hour compacts, too, and so does one that writes much', async () => {
+test('compacts a minute after the start, and whenever several files have filled up', async () => {
   const { open, clock, names, fill } = newFolder();
   fill(['a', 'a']);
   using journal = open({ fullBytes: 1_000 });
@@ -158,7 +158,7 @@ test('a daemon that never runs for an hour compacts, too, and so does one that w
   await journal.compact();
 });
 
-test('a compaction that cannot write warns, and the journal goes on', async () => {
+test('a compaction that cannot write warns, and the journal keeps working', async () => {
   const { disk, clock } = newFolder();
   const warnings: MpcError[] = [];
   const { stage } = growingFolderOnDisk(join(disk.path, 'no such folder'));
@@ -175,7 +175,7 @@ test('a compaction that cannot write warns, and the journal goes on', async () =
   ]);
 });
 
-test('a last write that is torn anywhere, or has a hole, is cut off', () => {
+test('discards a last write that is truncated anywhere, or contains a run of zeros', () => {
   const { fill, read, write, keys } = newFolder();
   fill(['a', 'b']);
   const whole = read(FIRST);
@@ -191,7 +191,7 @@ test('a last write that is torn anywhere, or has a hole, is cut off', () => {
   }
 });
 
-test('no changed byte goes unnoticed, and nothing is cut off because of it', () => {
+test('detects a change of any byte, and does not truncate the file because of it', () => {
   const { fill, read, write, open } = newFolder();
   fill(['a', 'b']);
   const whole = read(FIRST);
@@ -212,7 +212,7 @@ test('no changed byte goes unnoticed, and nothing is cut off because of it', () 
   }
 });
 
-test('frames that are dropped, swapped, repeated or wiped in the middle are noticed, and so are swapped values', () => {
+test('detects frames that were dropped, swapped, repeated or zeroed, and swapped values', () => {
   const { fill, read, write, open, assertRefused } = newFolder();
   fill(['a', 'b', 'c']);
   const whole = read(FIRST);
@@ -247,7 +247,7 @@ test('new values are not appended to a file of an earlier version, which that ve
   assert.deepEqual([keys(), names().length, Buffer.from(read(FIRST))], [['a', 'b', 'c'], 2, earlier]);
 });
 
-test('a file that is missing, shortened, of another folder or of a newer version is refused', async () => {
+test('refuses a file that is missing, truncated, from another folder or from a newer version', async () => {
   const { folder, fill, read, write, open, names, keys, assertRefused } = newFolder();
   fill(['a', 'b', 'c'], { fullBytes: 100 });
   const without = (name: string, check: () => void): void => {
@@ -278,7 +278,7 @@ test('a file that is missing, shortened, of another folder or of a newer version
   without('journal-00000003', () => assertRefused(/00003 is missing/));
 });
 
-test('each store and each purpose has a key of its own', () => {
+test('derives a different key for each store and each purpose', () => {
   using one = Keystore.inMemory('alice');
   using other = Keystore.inMemory('alice');
   const keys = [one.deriveKey('a'), one.deriveKey('a'), one.deriveKey('b'), other.deriveKey('a')];
@@ -286,7 +286,7 @@ test('each store and each purpose has a key of its own', () => {
   for (const key of keys) key.dispose();
 });
 
-test('the files of version 1 open', () => {
+test('opens files of version 1', () => {
   const { open, write } = newFolder();
   const fixture = join(FIXTURES, 'journal-1');
   for (const name of fs.readdirSync(fixture)) write(name, fs.readFileSync(join(fixture, name)));
@@ -298,7 +298,7 @@ test('the files of version 1 open', () => {
   ]);
 });
 
-test('a value that does not fit its table is refused, and the earlier one stays', () => {
+test("refuses a value that does not match the table's schema, and keeps the earlier value", () => {
   using journal = newFolder().open();
   const table = journal.table('notes', z.string().max(5));
   table.put('one', 'short');

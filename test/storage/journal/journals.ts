@@ -1,4 +1,4 @@
-/** Journals for tests, with small files and a clock of the test. */
+/** Helpers that open journals for tests, with a fixed encryption key and a test clock. */
 import { createHash } from 'node:crypto';
 import { setImmediate as turn } from 'node:timers/promises';
 import { z } from 'zod';
@@ -26,7 +26,7 @@ export const openJournal = (folder: GrowingFolder, more: Partial<JournalOptions>
 
 export const notesOf = (journal: Journal): Table<string> => journal.table('notes', z.string());
 
-/** The keys and values of the table of notes, in its order. */
+/** Returns the keys and values of the table `notes`, in order. */
 export function contentsOf(journal: Journal): [string, string | undefined][] {
   const notes = notesOf(journal);
   return notes.keys().map((key) => [key, notes.get(key)]);

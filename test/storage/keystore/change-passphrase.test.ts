@@ -1,4 +1,4 @@
-/** A passphrase change is whole or not made, wherever it is interrupted. */
+/** A passphrase change is atomic, wherever it is interrupted. */
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import {
@@ -110,7 +110,7 @@ test('only the new passphrase opens the files, even with a copy of the old heade
 });
 
 for (const kind of either(['dies'], ['dies', 'fails']))
-  test(`everything opens with one of the passphrases when the process ${kind} at any call that changes the disk`, async (t) => {
+  test(`all files open with one of the two passphrases if the process ${kind} at any call that changes the disk`, async (t) => {
     const outcomes: boolean[] = [];
     for (let at = 0, calls = 1; calls >= at; at += 1) {
       const folder = copy();
@@ -126,7 +126,7 @@ for (const kind of either(['dies'], ['dies', 'fails']))
         () => false,
       );
       restore();
-      // The lock of a dead process is free.
+      // Remove the lock, because a dead process would not hold it.
       for (const name of readdirSync(folder)) if (name.startsWith('lock.')) rmSync(join(folder, name));
       const isChanged = await opens(folder, NEXT);
       assert.ok(isChanged || !isDone);
@@ -137,7 +137,7 @@ for (const kind of either(['dies'], ['dies', 'fails']))
     t.diagnostic(`${outcomes.length} points, commit at ${outcomes.indexOf(true)}`);
   });
 
-test('a damaged file, or one that the disk garbles, leaves the old passphrase in force', async () => {
+test('the old passphrase stays in force if a file is damaged, or is corrupted while being written', async () => {
   const garbled = (bytes: Uint8Array): Uint8Array => bytes.with(-20, bytes.at(-20)! ^ 1);
   for (const name of filesIn(original)) {
     const folder = copy();
@@ -147,7 +147,7 @@ test('a damaged file, or one that the disk garbles, leaves the old passphrase in
         : perform(...args),
     );
     await assert.rejects(change(folder).finally(restore), /differs from what was written/, name);
-    // Damage at the end of the last file of the journal may count as a torn write.
+    // Skip the journal's last file, because damage at its end may count as a torn write.
     if (name !== 'journal-00000002') {
       writeFileSync(join(folder, name), garbled(readFileSync(join(folder, name))));
       await assert.rejects(change(folder), /damaged|newer version/, name);
@@ -158,7 +158,7 @@ test('a damaged file, or one that the disk garbles, leaves the old passphrase in
   }
 });
 
-test('a folder that is in use is not changed', async () => {
+test('refuses to change a folder that is in use', async () => {
   using store = await openKeystore(copy());
   await assert.rejects(change(store.folder), /in use/);
 });

@@ -1,4 +1,4 @@
-/** Run as a process of its own: changes the keys of a folder, one refresh after the other, until it is killed. */
+/** A child process that changes the keys in a folder, one refresh after another, until it is killed. */
 import { openKeystore, testKey, testSetup } from '../../support/storage/stored-keys.js';
 
 const [folder = ''] = process.argv.slice(2);
@@ -13,6 +13,6 @@ for (let epoch = 0; ; epoch++) {
   keystore.confirmSharing(keyId, shid);
   keystore.addSetup(keyId, shid, further);
   keystore.keepSetup(keyId, shid, further.info.id);
-  // The parent kills this process soon after the first of these.
+  // The parent kills this process soon after this message.
   if (epoch === 2) process.send!('changing');
 }

@@ -1,4 +1,7 @@
-/** Every change, interrupted at every call that changes the disk: the state before it is left, or the one after it. */
+/**
+ * Interrupts every kind of change at every call that modifies the disk. The result must be either the state
+ * before the change or the state after it.
+ */
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, truncateSync } from 'node:fs';
@@ -38,7 +41,7 @@ after(() => {
 });
 const { keyId, shid } = shares.wanted.sharing;
 
-/** A folder in which every change below has something to do. */
+/** A folder in which each of the changes below has an effect. */
 const template = join(root, 'template');
 {
   using keystore = await openKeystore(template);
@@ -65,7 +68,7 @@ function copyOfTemplate(): string {
   return folder;
 }
 
-/** What the end of a process does to its lock, whose number another process would find unused. */
+/** Releases the folder's lock, to simulate that its holder has exited. */
 function forgetLock(folder: string): void {
   for (const name of readdirSync(folder)) if (/^lock\.\d+$/.test(name)) truncateSync(join(folder, name));
 }
@@ -73,7 +76,10 @@ function forgetLock(folder: string): void {
 const secretFiles = (folder: string): string[] =>
   readdirSync(folder).filter((name) => /\.(share|setup|key|tmp)$/.test(name));
 
-/** The state after `change` has met `fault`: by the same process, and by another that opens the folder later. */
+/**
+ * Runs `change` with the injected `fault`. Returns the state that the same process sees, and the state that
+ * is seen after reopening the folder.
+ */
 async function stateAfter(change: (keystore: Keystore) => void, fault?: Fault) {
   const folder = copyOfTemplate();
   const keystore = await openKeystore(folder);
@@ -86,14 +92,17 @@ async function stateAfter(change: (keystore: Keystore) => void, fault?: Fault) {
   return { folder, error, calls, stillOpen, filesThen, state: contents(again), files: secretFiles(folder) };
 }
 
-/** Files that a state needs: one manifest per key, one per share, one per set-up. */
+/** Returns the number of files that a state needs: one for each key, each share and each pairwise setup. */
 const filesNeeded = (state: unknown): number =>
   (state as { sharings: { setups: unknown[] }[] }[]).reduce(
     (sum, { sharings }) => sum + 1 + sharings.reduce((files, { setups: own }) => files + 1 + own.length, 0),
     0,
   );
 
-/** Throws unless files are synced before they get their names, and their folder after each change of names. */
+/**
+ * Throws unless every file is synced before it is renamed, and the folder is synced after every rename or
+ * removal.
+ */
 function checkDurable(folder: string, calls: readonly Call[]): void {
   const unsynced = new Set<string>();
   for (const { name, args, path } of calls) {
@@ -111,7 +120,7 @@ const before = await (async () => {
 })();
 
 for (const [what, change] of Object.entries(CHANGES)) {
-  test(`${what}: whole or not at all`, async (t) => {
+  test(`${what}: the change is atomic`, async (t) => {
     const whole = await stateAfter(change);
     assert.equal(whole.error, undefined);
     assert.notDeepEqual(whole.state, before);
@@ -127,17 +136,17 @@ for (const [what, change] of Object.entries(CHANGES)) {
     for (const [at, { name }] of whole.calls.entries()) {
       const kinds: Fault['kind'][] = ['fails'];
       if (name === 'writeFileSync') kinds.push('dies writing');
-      // Syncing changes nothing that another process could see.
+      // Do not simulate a death at a sync, because a sync changes nothing that another process could see.
       else if (name !== 'fsyncSync') kinds.push('dies');
       for (const kind of kinds) {
         const place = `${kind} at ${at}, ${name}`;
         const { error, stillOpen, filesThen, state, files } = await stateAfter(change, { at, kind });
-        // Overwriting before a file is removed is done as well as can be: that it fails is no error.
+        // There may be no error, because overwriting a file before its removal is only best effort.
         if (error !== undefined) assert.ok(error instanceof MpcError && error.code === 'FILE', place);
         check(state, place);
         if (stillOpen !== undefined) {
           assert.deepEqual(stillOpen, state, place);
-          // What a change that failed has written goes at once.
+          // The files that a failed change has written are erased immediately.
           if (JSON.stringify(state) === JSON.stringify(before))
             assert.equal(filesThen.length, filesNeeded(state), `${place}: ${filesThen.join(' ')}`);
         }
@@ -149,7 +158,7 @@ for (const [what, change] of Object.entries(CHANGES)) {
   });
 }
 
-test('what is erased is overwritten first, and on disk, before its name goes', async () => {
+test('an erased file is overwritten and synced before it is unlinked', async () => {
   for (const what of ['a confirmation', 'the end of a set-up']) {
     const { calls } = await stateAfter(CHANGES[what]!);
     const erased = calls.filter(({ name }) => name === 'unlinkSync').map(({ path }) => path);
@@ -191,11 +200,11 @@ async function isSyncedByOpening(folder: string): Promise<boolean> {
   }
 }
 
-test('what is found in a folder is made durable before it counts: its writer may have died before it was', async () => {
+test('syncs the folder before trusting its content, since the writer may have died before syncing', async () => {
   const folder = copyOfTemplate();
   forgetLock(folder);
   assert.ok(await isSyncedByOpening(folder));
-  // By the same process, after a change that took effect and could not be made durable.
+  // The same process also syncs again, after a change that took effect but whose sync failed.
   using keystore = await openKeystore(folder, { create: false });
   const change = () => keystore.recordBackup(keyId, testBackup(shares.wanted));
   const last = onFaultyDisk(change).calls.findLastIndex(({ name }) => name === 'fsyncSync');
@@ -208,8 +217,9 @@ test('what is found in a folder is made durable before it counts: its writer may
   );
 });
 
-test('the opening of a folder, interrupted while it clears up, is finished by the next', async () => {
-  // A confirmation that dies as soon as its mark is on disk leaves three sharings' worth of files to erase.
+test('opening a folder erases the files that an interrupted change left behind', async () => {
+  // Kill a confirmation as soon as its manifest is on the disk. The files of all three sharings are then
+  // still there.
   const interrupted = copyOfTemplate();
   const keystore = await openKeystore(interrupted);
   onFaultyDisk(() => CHANGES['a confirmation']!(keystore), { at: 4, kind: 'dies' });
@@ -227,7 +237,7 @@ test('the opening of a folder, interrupted while it clears up, is finished by th
   }
 });
 
-test('a folder whose making was interrupted, at any call, is made by the next opening', async () => {
+test('opening a folder completes its creation, if that was interrupted at any call', async () => {
   let calls = 1;
   for (let at = 0; at < calls; at += 1) {
     const folder = join(root, `made-${at}`);

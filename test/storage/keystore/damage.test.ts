@@ -1,4 +1,7 @@
-/** Files that are not what was put there: refused with an error that names them, and nothing changed. */
+/**
+ * Tests that damaged or substituted files are refused with an error that names the file, and that nothing is
+ * changed.
+ */
 import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import {
@@ -41,7 +44,7 @@ after(remove);
 const live = Secret.live;
 after(() => assert.equal(Secret.live, live, 'secrets are left'));
 
-/** A folder with one key that has two sharings, with two set-ups each. */
+/** Creates a folder with one key that has two sharings, each with two pairwise setups. */
 async function makeFolder(name: string, party = 'alice'): Promise<string> {
   const folder = join(root, name);
   using keystore = await openKeystore(folder, { party });
@@ -62,7 +65,7 @@ const names = (ending: string, folder = template): string[] =>
 const MANIFEST = names('.key')[0]!;
 const SHARE = names('.share')[0]!;
 const SETUP = names('.setup')[0]!;
-/** What a process leaves that was killed while it wrote a file. */
+/** The name of a temporary file, as left behind by a process that was killed while writing. */
 const LEFTOVER = `.${SHARE}.12345678-1234-1234-1234-123456789abc.tmp`;
 
 let count = 0;
@@ -83,7 +86,10 @@ const useAll = async (folder: string): Promise<void> => {
   contents(keystore);
 };
 
-/** Throws unless the folder, opened and read as a whole, has a fault that says `message`, and stays as it was. */
+/**
+ * Asserts that opening the folder and reading all its keys fails with `message`, and leaves the folder
+ * unchanged.
+ */
 async function assertRefused(folder: string, message: RegExp): Promise<void> {
   const before = snapshot(folder);
   await assert.rejects(useAll(folder), (error) => {
@@ -99,7 +105,7 @@ async function assertRefused(folder: string, message: RegExp): Promise<void> {
 const flipped = (bytes: Uint8Array, i: number): Uint8Array => bytes.with(i, bytes[i]! ^ (1 << (i % 8)));
 const bytesOf = (path: string): Uint8Array => new Uint8Array(readFileSync(path));
 
-test('a bit flipped in any byte of an encrypted file is noticed', () => {
+test('detects a flipped bit in any byte of an encrypted file', () => {
   using key = Secret.random(32);
   const place = { party: 'alice', keyId: randomBytes(16), file: SHARE };
   const content = randomBytes(70);
@@ -118,7 +124,7 @@ test('a bit flipped in any byte of an encrypted file is noticed', () => {
   assert.equal(open(otherKey, place, file), undefined);
   for (const other of [{ party: 'bob' }, { keyId: randomBytes(16) }, { file: SETUP }])
     assert.equal(open(key, { ...place, ...other }, file), undefined);
-  // The tag must have its full length: a shorter one could be guessed.
+  // A truncated tag must be refused, because a shorter tag could be guessed.
   const fields = decode(file, 1000) as { sealed: Uint8Array };
   for (const length of [0, 4, 12, 15])
     assert.equal(
@@ -127,7 +133,7 @@ test('a bit flipped in any byte of an encrypted file is noticed', () => {
     );
 });
 
-test('a bit flipped in any byte of the header is noticed', async () => {
+test('detects a flipped bit in any byte of the header', async () => {
   using passphrase = secretOf(PASSPHRASE);
   const { text, fileKey } = await newHeader('alice', passphrase, COST);
   fileKey.dispose();
@@ -152,7 +158,7 @@ test('a bit flipped in any byte of the header is noticed', async () => {
     );
 });
 
-test('costs outside the bounds are refused before any work is done', async () => {
+test('refuses scrypt costs that are out of bounds, before deriving a key', async () => {
   using passphrase = secretOf(PASSPHRASE);
   const { text, fileKey } = await newHeader('alice', passphrase, COST);
   fileKey.dispose();
@@ -178,7 +184,7 @@ test('costs outside the bounds are refused before any work is done', async () =>
     assert.equal(parseHeader(withCost(cost), 'x').kdf.name, 'scrypt');
 });
 
-test('a flipped bit, a missing or an added byte in a file of the folder ends its opening or its use', async () => {
+test('refuses any file of the folder that has a flipped bit, or a missing or added byte', async () => {
   for (const name of ['keystore.json', MANIFEST, SHARE, SETUP]) {
     const whole = bytesOf(join(template, name));
     const alterations = [
@@ -199,7 +205,7 @@ test('a flipped bit, a missing or an added byte in a file of the folder ends its
   }
 });
 
-test('a file too large for any of its kind is not read', async () => {
+test('refuses an oversized file without reading it', async () => {
   for (const name of ['keystore.json', MANIFEST, SHARE]) {
     const folder = copyOfTemplate();
     truncateSync(join(folder, name), 2 ** 32);
@@ -208,7 +214,7 @@ test('a file too large for any of its kind is not read', async () => {
   }
 });
 
-test('a file in the place of another is refused', async () => {
+test('refuses files whose names were swapped', async () => {
   const [first, second] = names('.share');
   const [setup, otherSetup] = names('.setup');
   for (const [one, two] of [
@@ -225,7 +231,7 @@ test('a file in the place of another is refused', async () => {
   }
 });
 
-test('files and folders of another party, and of another folder, are refused', async () => {
+test("refuses another party's folder, and files from another party or folder", async () => {
   const bobs = await makeFolder('bobs', 'bob');
   await assert.rejects(openKeystore(bobs), {
     code: 'FILE',
@@ -249,12 +255,12 @@ test('files and folders of another party, and of another folder, are refused', a
   await assertRefused(header, /is damaged, or belongs to another key, party or folder$/);
 });
 
-test('a missing header or share is an error; a missing set-up only counts as erased', async () => {
+test('a missing header or share is an error, but a missing pairwise setup counts as erased', async () => {
   const headless = copyOfTemplate();
   rmSync(join(headless, 'keystore.json'));
   const message = /keystore.json does not exist$/;
   await assertRefused(headless, message);
-  // Nor is a new header made where there are keys.
+  // Even with `create`, no new header is written in a folder that has keys.
   await assert.rejects(openKeystore(headless), { code: 'FILE', message });
   const shareless = copyOfTemplate();
   rmSync(join(shareless, SHARE));
@@ -267,7 +273,7 @@ test('a missing header or share is an error; a missing set-up only counts as era
   contents(keystore);
 });
 
-test('a damaged set-up leaves the rest in use, and can be erased', async () => {
+test('a damaged pairwise setup can be erased, and does not affect anything else', async () => {
   const folder = copyOfTemplate();
   writeFileSync(join(folder, SETUP), 'nonsense');
   using keystore = await openKeystore(folder);
@@ -290,7 +296,7 @@ test('a damaged set-up leaves the rest in use, and can be erased', async () => {
   contents(keystore);
 });
 
-test('what a newer version has written is left as it is, temporary files included', async () => {
+test('leaves a folder written by a newer version unchanged, including its temporary files', async () => {
   const header = copyOfTemplate();
   const path = join(header, 'keystore.json');
   writeFileSync(path, readFileSync(path, 'utf8').replace('"version": 1', '"version": 2'));
@@ -304,7 +310,7 @@ test('what a newer version has written is left as it is, temporary files include
   await assertRefused(folder, /\.key was written by a newer version of ecdsa-mpc$/);
 });
 
-test('a key whose manifest is damaged keeps no other from use, and can be used again once it is restored', async () => {
+test('a damaged manifest blocks only its own key, which works again once the file is restored', async () => {
   const folder = copyOfTemplate();
   using share = testKey().share(0);
   const { keyId, shid } = share.sharing;
@@ -328,11 +334,11 @@ test('a key whose manifest is damaged keeps no other from use, and can be used a
   keystore.loadShare(keyId, shid)[Symbol.dispose]();
   assert.throws(() => keystore.key(damagedId), fault);
   assert.throws(() => keystore.find(MANIFEST.slice(0, 8)), fault);
-  // Nobody can mean one key by naming none: there are two.
+  // A key must still be named, because the damaged key counts as a second one.
   assert.throws(() => chooseKey(keystore, undefined), { code: 'USAGE', message: /^there are 2 keys/ });
   assert.throws(() => chooseKey(keystore, 'treasury'), { hint: /; 1 cannot be read/ });
   assert.equal(chooseKey(keystore, toHex(keyId)).keyId, keyId);
-  // What a crash has left may help to restore the file.
+  // Temporary files are kept, because they may help to restore the damaged file.
   assert.deepEqual(snapshot(folder), before);
   keystore.recordBackup(keyId, testBackup(share));
 
@@ -381,7 +387,7 @@ test('a damaged share is found when it is first used', async () => {
   assert.deepEqual(sharings.map(isSound).toSorted(), [false, true]);
 });
 
-test('files and folders that others can read are refused, with the command that helps', async () => {
+test('refuses files and folders that other users can read, and suggests the chmod command', async () => {
   for (const [name, mode] of [
     ['keystore.json', 0o640],
     [MANIFEST, 0o604],
@@ -424,7 +430,7 @@ test('files and folders of another user are refused', async (t) => {
   });
 });
 
-test('neither links nor anything but plain files are followed', async () => {
+test('refuses symbolic links and anything else that is not a regular file', async () => {
   for (const name of ['keystore.json', MANIFEST, SHARE, SETUP]) {
     const linked = copyOfTemplate();
     renameSync(join(linked, name), join(root, 'elsewhere'));
@@ -440,11 +446,12 @@ test('neither links nor anything but plain files are followed', async () => {
   await assert.rejects(openKeystore(file), { code: 'FILE' });
 });
 
-test('temporary files of a killed process go, all that is unknown stays', async () => {
+test('removes the temporary files of a killed process, and keeps unknown files', async () => {
   const folder = copyOfTemplate();
   const twin = `.${MANIFEST}.12345678-1234-1234-1234-123456789abc.tmp`;
   writeFileSync(join(folder, LEFTOVER), 'half of a file', { mode: 0o600 });
-  // What is left between the link and the removal of the temporary name is the file itself.
+  // After a crash between creating the hard link and removing the temporary name, the temporary file is the
+  // real file, so it must not be overwritten.
   linkSync(join(folder, MANIFEST), join(folder, twin));
   const unknown = ['notes.txt', '.hidden.tmp', `${'ab'.repeat(16)}.${'cd'.repeat(16)}.share`];
   for (const name of unknown) writeFileSync(join(folder, name), 'mine', { mode: 0o600 });
@@ -457,7 +464,7 @@ test('temporary files of a killed process go, all that is unknown stays', async 
   for (const name of unknown) assert.equal(readFileSync(join(folder, name), 'utf8'), 'mine');
 });
 
-test('a folder that does not exist is made only on request', async () => {
+test('creates a missing folder only if asked to', async () => {
   const folder = join(root, 'nowhere', 'alice');
   await assert.rejects(openKeystore(folder, { create: false }), {
     code: 'FILE',

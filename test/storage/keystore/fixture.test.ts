@@ -1,4 +1,4 @@
-/** A state folder of format 1 must be readable for ever. */
+/** A state folder of format 1 must always remain readable. */
 import assert from 'node:assert/strict';
 import { chmodSync, copyFileSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,14 +9,14 @@ import { changePassphrase } from '#src/party/change-passphrase.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
 import { COST, contents, secretOf, temporaryFolder } from '../../support/storage/stored-keys.js';
 
-// Compiled tests run from dist/test, the fixtures stay in test/.
+// Compiled tests run from dist/test, but the fixtures are in test/.
 const fixture = fileURLToPath(new URL('../../../../test/fixtures/keystore-1', import.meta.url));
 const { folder: root, remove } = temporaryFolder();
 after(remove);
 const live = Secret.live;
 after(() => assert.equal(Secret.live, live, 'secrets are left'));
 
-/** Git keeps no modes that matter here. */
+/** Copies the fixture and sets the file modes, which Git does not preserve. */
 function copyOfFixture(copy = 'alice'): string {
   const folder = join(root, copy);
   mkdirSync(folder, { mode: 0o700 });
@@ -28,7 +28,7 @@ function copyOfFixture(copy = 'alice'): string {
   return folder;
 }
 
-test('a state folder of format 1 is read, and changed', async () => {
+test('a state folder of format 1 can be read and changed', async () => {
   const folder = copyOfFixture();
   const expected = JSON.parse(readFileSync(join(fixture, 'contents.json'), 'utf8'));
   using passphrase = secretOf('correct horse battery staple');
@@ -46,7 +46,7 @@ test('a state folder of format 1 is read, and changed', async () => {
   assert.deepEqual(JSON.parse(JSON.stringify(contents(keystore))), [confirmed, ...others]);
 });
 
-test('a state folder of format 1 gets another passphrase', async () => {
+test('the passphrase of a state folder of format 1 can be changed', async () => {
   using passphrase = secretOf('correct horse battery staple');
   using next = secretOf('the next passphrase');
   const options = {

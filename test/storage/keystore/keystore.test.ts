@@ -29,7 +29,7 @@ afterEach(() => assert.equal(Secret.live, live, 'secrets are left'));
 
 let count = 0;
 const freshFolder = (): string => join(root, 'state', `alice-${count++}`);
-test('what is stored is read back, by another opening too', async () => {
+test('reads back what was stored, also after reopening', async () => {
   const folder = freshFolder();
   assert.equal(isStateFolder(folder), false);
   const key = testKey();
@@ -73,7 +73,7 @@ test('what is stored is read back, by another opening too', async () => {
   assert.deepEqual(ids, ids.toSorted());
 });
 
-test('files can be read by their owner only, and hold no secret in the clear', async () => {
+test('files are readable only by their owner, and only the expected files exist', async () => {
   const folder = freshFolder();
   using share = testKey().share(0);
   using setup = testSetup();
@@ -91,7 +91,7 @@ test('files can be read by their owner only, and hold no secret in the clear', a
   ]);
 });
 
-test('sharings stand by epoch, siblings by the time they were stored', async () => {
+test('sorts sharings by epoch, and those of one epoch by the order of storing', async () => {
   using keystore = await openKeystore(freshFolder());
   const key = testKey();
   using a = key.share(1);
@@ -106,7 +106,7 @@ test('sharings stand by epoch, siblings by the time they were stored', async () 
   );
 });
 
-test('confirming a sharing erases those of lower epochs, with all that belongs to them', async () => {
+test('confirming a sharing erases those of lower epochs, with their shares and pairwise setups', async () => {
   const folder = freshFolder();
   using keystore = await openKeystore(folder);
   const key = testKey();
@@ -141,7 +141,7 @@ test('confirming a sharing erases those of lower epochs, with all that belongs t
   });
 });
 
-test('a set-up that is kept takes the place of the older ones that cover a pair of its own', async () => {
+test('keepSetup erases the older pairwise setups that have a peer in common with it', async () => {
   const folder = freshFolder();
   using keystore = await openKeystore(folder);
   using share = testKey().share(0);
@@ -175,7 +175,7 @@ test('a set-up that is kept takes the place of the older ones that cover a pair 
   assert.throws(() => keystore.keepSetup(keyId, shid, newest), { code: 'FILE' });
 });
 
-test('nothing is stored twice', async () => {
+test('refuses to store a sharing or a pairwise setup twice', async () => {
   using keystore = await openKeystore(freshFolder());
   using share = testKey().share(0);
   using setup = testSetup();
@@ -193,7 +193,7 @@ test('nothing is stored twice', async () => {
   assert.deepEqual(contents(keystore), before);
 });
 
-test('a key is found by its name, its id or the first digits of it', async (context) => {
+test('finds a key by its name, its id, or the first digits of its id', async (context) => {
   const folder = freshFolder();
   const terms: KeyTerms = {
     name: 'treasury',
@@ -222,7 +222,7 @@ test('a key is found by its name, its id or the first digits of it', async (cont
   const found = (text: string): string[] => keystore.find(text).map(({ keyId }) => toHex(keyId));
   assert.deepEqual(found('treasury'), [id]);
   assert.deepEqual(found('payroll'), [otherId]);
-  // A name or a whole id costs the same with a thousand keys.
+  // Looking up a name or a full id must not list all keys, so that it stays fast with thousands of keys.
   const { mock: readAll } = context.mock.method(KeyFiles.prototype, 'list');
   for (const text of ['treasury', 'payroll', id, otherId]) assert.equal(found(text).length, 1);
   assert.equal(readAll.callCount(), 0);
@@ -232,7 +232,9 @@ test('a key is found by its name, its id or the first digits of it', async (cont
   assert.deepEqual(keystore.key(named.sharing.keyId)?.terms, { ...terms, state: 'disabled', number: 1 });
 });
 
-/** What `act` opens, lists or looks for: each as the function of node:fs and the name. */
+/**
+ * Returns the files that `act` opens, lists or checks for, each as the node:fs function and the file name.
+ */
 function touchedBy(act: () => void): ReadonlySet<string> {
   const fs = createRequire(import.meta.url)('node:fs') as Record<string, (...args: unknown[]) => unknown>;
   const touched = new Set<string>();
@@ -254,7 +256,7 @@ function touchedBy(act: () => void): ReadonlySet<string> {
   }
 }
 
-test('neither a change nor the use of a key touches what there is of others, or lists the folder', async () => {
+test('changing or using a key neither touches the files of other keys nor lists the folder', async () => {
   const folder = freshFolder();
   const others = Array.from({ length: 5 }, () => testKey().share(0));
   const ids = others.map(({ sharing }) => toHex(sharing.keyId));
@@ -283,7 +285,7 @@ test('neither a change nor the use of a key touches what there is of others, or 
   assert.ok(![...touched].some((name) => name.startsWith('readdirSync')));
 });
 
-test('what is not there is an error that says so', async () => {
+test('operations on a missing key throw an error that says so', async () => {
   using keystore = await openKeystore(freshFolder());
   using share = testKey().share(0);
   const { keyId, shid } = share.sharing;
@@ -299,7 +301,7 @@ test('what is not there is an error that says so', async () => {
   for (const call of missing) assert.throws(call, { code: 'FILE', message: /holds no key/ });
 });
 
-test('a caller who mixes parties up is told of a bug', async () => {
+test('throws BUG for a share or a pairwise setup of the wrong parties', async () => {
   using keystore = await openKeystore(freshFolder());
   using bobs = testKey().share(0, 'bob');
   assert.throws(() => keystore.addSharing(bobs, 'keygen'), { code: 'BUG' });
@@ -319,7 +321,7 @@ test('a caller who mixes parties up is told of a bug', async () => {
   assert.deepEqual(keystore.keys(), []);
 });
 
-test('whose lock another process has got, or a user deleted, changes nothing any more', async () => {
+test('refuses all changes after its lock was taken over or deleted', async () => {
   const folder = freshFolder();
   using share = testKey().share(0);
   using keystore = await openKeystore(folder);
@@ -335,7 +337,7 @@ test('whose lock another process has got, or a user deleted, changes nothing any
   assert.deepEqual(contents(keystore), state);
 });
 
-test('a closed keystore is of no use', async () => {
+test('a closed key store throws on use', async () => {
   const keystore = await openKeystore(freshFolder());
   using share = testKey().share(0);
   keystore[Symbol.dispose]();
@@ -344,7 +346,7 @@ test('a closed keystore is of no use', async () => {
   assert.throws(() => keystore.addSharing(share, 'keygen'), { code: 'BUG' });
 });
 
-test('a wrong passphrase is refused as such', async () => {
+test('reports a wrong passphrase as wrong, not as damage', async () => {
   const folder = freshFolder();
   (await openKeystore(folder))[Symbol.dispose]();
   using wrong = secretOf('correct horse battery stable');
@@ -367,7 +369,7 @@ test('a passphrase is the same in every normal form of Unicode', async () => {
       (await openKeystore(folder, { passphrase: same }))[Symbol.dispose]();
     }
   }
-  // Bytes that are no text are taken as they are.
+  // Bytes that are not valid UTF-8 are used unchanged.
   const folder = freshFolder();
   using bytes = Secret.own(new Uint8Array(12).fill(0xff));
   (await openKeystore(folder, { passphrase: bytes }))[Symbol.dispose]();
@@ -390,10 +392,10 @@ const DECOMPOSED_HEADER = `{
 }
 `;
 
-test('a folder of version 0.1.0 opens with the passphrase as it was given then, or in another form', async () => {
+test('a folder of version 0.1.0 opens with its passphrase in either Unicode normal form', async () => {
   const folder = freshFolder();
   mkdirSync(folder, { mode: 0o700 });
-  // Made by version 0.1.0 with the decomposed form of Zürich-Café.
+  // Version 0.1.0 created this header from the decomposed form of Zürich-Café.
   writeFileSync(join(folder, 'keystore.json'), DECOMPOSED_HEADER, { mode: 0o600 });
   for (const form of ['NFC', 'NFD']) {
     using passphrase = secretOf('Zürich-Café'.normalize(form));
@@ -401,7 +403,7 @@ test('a folder of version 0.1.0 opens with the passphrase as it was given then, 
   }
 });
 
-test('all policies and many parties can be stored', async () => {
+test('stores a key with a deeply nested signing policy and 64 parties', async () => {
   using keystore = await openKeystore(freshFolder());
   const names = Array.from({ length: 64 }, (_, i) =>
     `party-${i}-with-a-name-of-32-letters`.slice(0, 32).replace(/-$/, 'x'),
@@ -440,7 +442,7 @@ test('an erased key leaves no file, and its name is free', async () => {
   }
 });
 
-test('a key is found by the name of one that the party has left, whichever is read last', async () => {
+test('finds a key that reuses the name of a key that the party has left, in either reading order', async () => {
   const terms = { ...DEFAULT_TERMS, name: 'treasury' };
   const keys = [testKey(), testKey()];
   for (const [left, held] of [keys, keys.toReversed()]) {
@@ -463,7 +465,7 @@ test('a key is found by the name of one that the party has left, whichever is re
   }
 });
 
-test('a party that leaves a key keeps no secret of it, but the proof that others need', async () => {
+test('a party that leaves a key erases its share, but keeps the confirmation that others need', async () => {
   const folder = freshFolder();
   const key = testKey();
   using own = key.share(0);
@@ -487,7 +489,7 @@ test('a party that leaves a key keeps no secret of it, but the proof that others
   const kept = keystore.lastConfirmed(keyId);
   assert.deepEqual([kept?.sharing.shid, kept?.confirmation], [shid, confirmation]);
 
-  // It comes back, and needs another name by now.
+  // The party rejoins the key. Meanwhile another key has taken its name.
   using other = testKey().share(0);
   keystore.addSharing(other, 'keygen', undefined, { ...DEFAULT_TERMS, name: 'treasury' });
   keystore.addSharing(back, 'reshare');

@@ -11,7 +11,7 @@ import { contents, openKeystore, temporaryFolder } from '../../support/storage/s
 const { folder: root, remove } = temporaryFolder();
 after(remove);
 
-test('whatever a process was doing when it was killed, the next one finds whole keys', async (t) => {
+test('after a process is killed at any point, the next one finds consistent keys', async (t) => {
   for (let round = 0; round < 4; round++) {
     const folder = join(root, String(round));
     const child = fork(new URL('./changing-party.js', import.meta.url), [folder]);
@@ -29,7 +29,7 @@ test('whatever a process was doing when it was killed, the next one finds whole 
     assert.equal(state.length, 1);
     const latest = sharings[0]!;
     assert.ok(latest.epoch >= 2);
-    // One confirmed sharing, and perhaps its successor that is not confirmed yet.
+    // There is one confirmed sharing, and possibly an unconfirmed successor.
     assert.deepEqual(
       sharings.map(({ epoch, confirmed }) => [epoch, confirmed]),
       latest.confirmed

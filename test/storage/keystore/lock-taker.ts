@@ -1,25 +1,25 @@
-/** Run as a process of its own: takes and gives up the lock of folders, as its parent says. */
+/** A child process that takes and releases the locks of folders on its parent's command. */
 import { closeSync, openSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { MpcError } from '#src/core/errors.js';
 import { takeLock } from '#src/storage/keystore/lock.js';
 
 export type Order =
-  /** Take it at that time, and hold it until the next order. */
+  /** Take the lock at the time `at`, and hold it until the next command. */
   | { readonly take: string; readonly at: number }
-  /** Take it and give it up again, as often as possible, until that time. */
+  /** Take and release the lock as often as possible, until the time `until`. */
   | { readonly churn: string; readonly until: number };
 
 export interface Report {
   readonly taken: number;
-  /** How often another process was inside at the same time. */
+  /** How often another process held the lock at the same time. */
   readonly clashes: number;
   readonly errors: readonly string[];
 }
 
 let held: Disposable | undefined;
 
-/** The lock, or why it was refused. */
+/** Returns the lock, or the error message if it was refused. */
 async function tryToTake(folder: string): Promise<Disposable | string> {
   try {
     return await takeLock(folder);

@@ -44,7 +44,7 @@ const statOf = (pid: number): string[] =>
     .split(' ');
 const boot = hasProc ? readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim() : undefined;
 
-/** Writes lock.1 as if a process with these facts held it. */
+/** Writes lock.1 as if the process that `holder` describes held it. */
 function lockOf(folder: string, holder: object | string): string {
   const path = join(folder, 'lock.1');
   writeFileSync(path, typeof holder === 'string' ? holder : JSON.stringify(holder), { mode: 0o600 });
@@ -72,7 +72,7 @@ async function end(child: ChildProcess, signal: NodeJS.Signals = 'SIGKILL'): Pro
   await ended;
 }
 
-test('a lock is held until it is given up', async () => {
+test('a lock is held until it is released', async () => {
   const folder = freshFolder();
   {
     using _lock = await takeLock(folder);
@@ -91,7 +91,7 @@ test('a lock is held until it is given up', async () => {
   assert.deepEqual(locks(folder), ['lock.3']);
 });
 
-test('another process that holds it is named; once killed, it holds nothing', async () => {
+test('the error names the process that holds the lock, and killing that process frees it', async () => {
   const folder = freshFolder();
   const child = await startTaker();
   assert.equal((await order(child, { take: folder, at: 0 })).taken, 1);
@@ -101,11 +101,11 @@ test('another process that holds it is named; once killed, it holds nothing', as
   assert.deepEqual(locks(folder), ['lock.2']);
 });
 
-test('a process that has ended holds nothing, though its parent has not asked for its end', {
+test('a zombie process does not hold the lock', {
   skip: !hasProc,
 }, async () => {
   const folder = freshFolder();
-  // The shell becomes `sleep`, which never waits for the child that the shell had.
+  // The shell replaces itself with `sleep`, which never reaps the shell's child.
   const parent = spawn('sh', ['-c', 'sleep 60 & echo $!; exec sleep 60']);
   children.add(parent);
   const pid = Number(String((await once(parent.stdout, 'data'))[0]));
@@ -117,7 +117,7 @@ test('a process that has ended holds nothing, though its parent has not asked fo
   await end(parent);
 });
 
-test('the number of a process is not taken for the process', { skip: !hasProc }, async () => {
+test('a reused process id is not mistaken for the holder', { skip: !hasProc }, async () => {
   const here = { pid: process.pid, host: hostname(), boot, start: statOf(process.pid)[19] };
   const held = freshFolder();
   lockOf(held, here);
@@ -134,13 +134,13 @@ test('the number of a process is not taken for the process', { skip: !hasProc },
   }
 });
 
-test('a holder without facts of its start counts as alive while its number is in use', async () => {
+test('a holder without a recorded start time counts as running while its process id is in use', async () => {
   const folder = freshFolder();
   lockOf(folder, { pid: process.pid, host: hostname() });
   await assert.rejects(takeLock(folder), { code: 'FILE' });
 });
 
-/** Writes a lock whose holder cannot be seen from here, and renews it every so often, `times` times. */
+/** Writes the lock of a holder on another machine, and renews it `times` times at short intervals. */
 function lockElsewhere(folder: string, times: number): string {
   const path = lockOf(folder, { version: 2, pid: 1, host: 'pod-abc12', boot: 'another' });
   const renew = (left: number): void => {
@@ -152,7 +152,7 @@ function lockElsewhere(folder: string, times: number): string {
   return path;
 }
 
-test('a lock of the same host name and another boot is taken only when it is seen not to be renewed', async ({
+test('takes a lock with the same host name and another boot id only after seeing that it is not renewed', async ({
   mock,
 }) => {
   const folder = freshFolder();
@@ -172,7 +172,7 @@ test('a lock of the same host name and another boot is taken only when it is see
   (await takeLock(folder, 20))[Symbol.dispose]();
 });
 
-test('a holder in another container that renews its lock is left alone', async () => {
+test('a holder in another container keeps its lock while it renews it', async () => {
   const folder = freshFolder();
   const path = lockElsewhere(folder, 40);
   await assert.rejects(takeLock(folder, 1000), {
@@ -191,7 +191,7 @@ test('a holder in another container that was killed loses its lock', async () =>
   lock.check();
 });
 
-test('one that releases its lock while others wait for a sign of life makes room', async () => {
+test('takes a lock at once if its holder releases it during the wait for a renewal', async () => {
   const folder = freshFolder();
   const path = lockElsewhere(folder, 0);
   const taking = takeLock(folder, 60_000);
@@ -210,7 +210,7 @@ test('a lock is renewed as long as it is held', async () => {
   await until(() => changedAt() > before, 'the renewal');
 });
 
-test('a holder on another machine that does not renew its lock is left alone, and the way out is said', async () => {
+test('never takes the lock of an old version on another machine, and says how to remove it', async () => {
   const folder = freshFolder();
   const path = lockOf(folder, { pid: 1, host: 'elsewhere\u001b[2J' });
   await assert.rejects(takeLock(folder), {
@@ -221,7 +221,7 @@ test('a holder on another machine that does not renew its lock is left alone, an
   assert.deepEqual(locks(folder), ['lock.1']);
 });
 
-test('a lock file that says nothing, is a link, or is open to others, is refused', async () => {
+test('refuses a lock file that is invalid, is a symbolic link, or is accessible to other users', async () => {
   const cases: readonly ((folder: string) => void)[] = [
     (folder) => lockOf(folder, 'nonsense'),
     (folder) => lockOf(folder, '\0'.repeat(80)),
@@ -242,7 +242,7 @@ test('a lock file that says nothing, is a link, or is open to others, is refused
   }
 });
 
-test('names that only look like locks mean nothing', async () => {
+test('ignores file names that only resemble those of locks', async () => {
   const folder = freshFolder();
   for (const name of ['lock.', 'lock.0', 'lock.01', 'lock.1x', 'lock.-1', 'xlock.1', 'lock'])
     writeFileSync(join(folder, name), 'x');
@@ -259,7 +259,7 @@ const FILE_SYSTEMS: readonly (readonly [where: string, options: readonly string[
 ];
 
 for (const [where, options] of FILE_SYSTEMS)
-  test(`of processes that race for a stale or a free lock, exactly one gets it, ${where}`, async () => {
+  test(`exactly one of several processes that race for a stale or free lock gets it, ${where}`, async () => {
     const takers = await Promise.all([1, 2, 3].map(() => startTaker(options)));
     const rounds = 150;
     const stale = { pid: 2 ** 22 + 1, host: hostname() };
@@ -278,7 +278,7 @@ for (const [where, options] of FILE_SYSTEMS)
   });
 
 for (const [where, options] of FILE_SYSTEMS)
-  test(`processes that take a lock and release it without pause never hold it together, ${where}`, async (t) => {
+  test(`processes that repeatedly take and release a lock never hold it at the same time, ${where}`, async (t) => {
     const folder = freshFolder();
     const takers = await Promise.all([1, 2, 3].map(() => startTaker(options)));
     const until = Date.now() + 1500;

@@ -1,4 +1,7 @@
-/** A manifest is believed only where it fits the key, the party and itself, however it was encrypted. */
+/**
+ * A manifest is accepted only if it matches its key and its party and is consistent, even if it decrypts
+ * correctly.
+ */
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { randomBytes, toHex } from '#src/core/bytes.js';
@@ -47,13 +50,13 @@ test('a manifest is read as it was written', () => {
   assert.deepEqual(read.sharings[0]!.sharing.policy, sharing.policy);
 });
 
-test('a manifest may have more values than a message', () => {
+test('a manifest may contain more values than the limit for a message', () => {
   const many = Array.from({ length: 17_000 }, () => shareFile(keyId, randomBytes(32)));
   const bytes = encodeManifest({ ...manifest, condemned: many });
   assert.deepEqual(decodeManifest(bytes, FILE_VERSION, keyId, 'alice').condemned, many);
 });
 
-test('of another key, or of a key that this party has no share of, it is refused', () => {
+test('refuses the manifest of another key, or of a key that this party does not hold', () => {
   const bytes = encodeManifest(manifest);
   refused(bytes, 'alice', randomBytes(16));
   refused(encodeManifest(emptyManifest(sharing)), 'alice', randomBytes(16));
@@ -70,7 +73,7 @@ test('public shares that do not add up to the public key are refused', () => {
   refused(encodeManifest({ ...manifest, publicKey: stranger.sharing.publicKey }));
 });
 
-test('parties and set-ups that do not belong together are refused', () => {
+test('refuses inconsistent parties, pairwise setups and other fields', () => {
   const withSetup = (parties: readonly string[]) =>
     encodeManifest({ ...manifest, sharings: [{ ...info, setups: [{ ...setup.info, parties }] }] });
   refused(withSetup(['bob', 'charlie']));
@@ -95,7 +98,7 @@ test('parties and set-ups that do not belong together are refused', () => {
     refused(encode({ ...plain, ...fields } as unknown as Plain));
 });
 
-test('only files of secrets of this key can be condemned, and none that is in use', () => {
+test('only unused secret files of the same key can be listed as condemned', () => {
   const condemning = (...names: string[]) => encodeManifest({ ...manifest, condemned: names });
   refused(condemning(shareFile(randomBytes(16), randomBytes(32))));
   refused(condemning(shareFile(keyId, sharing.shid)));
@@ -104,7 +107,7 @@ test('only files of secrets of this key can be condemned, and none that is in us
     assert.throws(() => condemning(name), name);
 });
 
-test('an overlong date that version 0.3.0 has stored is cut to milliseconds', () => {
+test('truncates an overlong date stored by version 0.3.0 to milliseconds', () => {
   const date = '2999-01-01T00:00:00.999Z';
   const long = date.replace('Z', `${'9'.repeat(2 ** 20)}Z`);
   const plain = decode(encodeManifest(manifest), 100_000) as { sharings: Record<string, Plain>[] };

@@ -4,7 +4,7 @@ import { Secret } from '#src/core/bytes.js';
 import { Keystore } from '#src/storage/keystore/keystore.js';
 import { PARTIES, testKey, testSetup } from '../../support/storage/stored-keys.js';
 
-test('a store in memory keeps keys as one on disk does, and leaves no secret behind', () => {
+test('an in-memory store behaves like one on disk, and leaves no secret behind', () => {
   const before = Secret.live;
   const keystore = Keystore.inMemory('alice');
   const key = testKey();

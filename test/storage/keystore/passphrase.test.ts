@@ -28,7 +28,7 @@ const textOf = async (sources: Parameters<typeof readPassphrase>[0]): Promise<st
 
 const named = (file: string, isNew = false) => textOf({ file, environment: {}, isNew });
 
-test('the first source that there is counts', async () => {
+test('uses the first source that exists', async () => {
   const file = fileOf('named', 'from the option\n');
   const variable = fileOf('variable', 'from the variable\n');
   const credentials = join(folder, 'credentials');
@@ -41,12 +41,12 @@ test('the first source that there is counts', async () => {
   assert.equal(await textOf({ environment, prompt, isNew: false }), 'from the variable');
   const systemd = { [PASSPHRASE_VARIABLE]: '', CREDENTIALS_DIRECTORY: credentials };
   assert.equal(await textOf({ environment: systemd, prompt, isNew: false }), 'from systemd');
-  // A service may have other credentials.
+  // A service may have only other credentials. The prompt is then used.
   for (const none of [{}, { CREDENTIALS_DIRECTORY: folder }, { CREDENTIALS_DIRECTORY: '' }])
     assert.equal(await textOf({ environment: none, prompt, isNew: false }), 'from the terminal');
 });
 
-test('one newline at the end is not part of it', async () => {
+test('strips one final newline from the passphrase', async () => {
   for (const [content, passphrase] of [
     ['pass phrase', 'pass phrase'],
     ['pass phrase\n', 'pass phrase'],
@@ -86,7 +86,7 @@ test('a file that cannot be used is refused', async () => {
   });
 });
 
-test('a new folder wants eight characters, whatever bytes they take', async () => {
+test('a new passphrase needs eight characters, however many bytes they take', async () => {
   for (const long of ['12345678', 'päßwörtä', '🔑🔑🔑🔑🔑🔑🔑🔑'])
     assert.equal(await named(fileOf('new', long), true), long);
   for (const short of ['1234567', 'pässwor', '🔑🔑🔑']) {
@@ -98,11 +98,12 @@ test('a new folder wants eight characters, whatever bytes they take', async () =
   }
 });
 
-test('for a new folder, a file that does not exist is made with a random passphrase', async () => {
+test('for a new folder, creates a missing passphrase file with a random passphrase', async () => {
   const file = join(folder, 'random');
   await assert.rejects(named(file), { code: 'FILE', message: /does not exist$/ });
   const made: string[] = [];
-  // The file that the environment names is another program's: it may be late, and not stay.
+  // A file that the environment variable names is never created. Another tool provides it, so it may appear
+  // later, and a file created here might not persist.
   await assert.rejects(textOf({ environment: { [PASSPHRASE_VARIABLE]: file }, isNew: true }), {
     code: 'FILE',
   });
@@ -118,7 +119,7 @@ test('for a new folder, a file that does not exist is made with a random passphr
   await assert.rejects(named(join(folder, 'no-folder', 'random'), true), { code: 'FILE' });
 });
 
-test('on the terminal a new passphrase is asked for twice, an old one once', async () => {
+test('prompts twice for a new passphrase, and once for an existing one', async () => {
   const asked: string[] = [];
   const answering =
     (...answers: string[]) =>
@@ -147,7 +148,7 @@ test('on the terminal a new passphrase is asked for twice, an old one once', asy
   await assert.rejects(textOf({ environment: {}, prompt: broken, isNew: true }), /the terminal is gone/);
 });
 
-test('without any source the ways to give one are said', async () => {
+test('without any source, the error lists the ways to provide a passphrase', async () => {
   await assert.rejects(textOf({ environment: {}, isNew: false }), {
     code: 'USAGE',
     hint: /--passphrase-file or \$ECDSA_MPC_PASSPHRASE_FILE.* credential ecdsa-mpc-passphrase/,

@@ -1,4 +1,4 @@
-/** Passphrase files as editors save them. */
+/** Tests passphrase files in the encodings and with the line endings that editors produce. */
 import assert from 'node:assert/strict';
 import { createHash, hkdfSync, scryptSync } from 'node:crypto';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -21,7 +21,7 @@ const FORMS = savedForms(`${TYPED}\n`);
 let count = 0;
 const newFolder = (): string => join(root, `state-${count++}`);
 
-/** Opens or makes `folder` with a passphrase file of these contents. */
+/** Opens or creates `folder` with a passphrase file that has these contents. */
 async function open(folder: string, contents: string | Uint8Array, isNew = false): Promise<void> {
   const file = join(root, 'passphrase');
   writeFileSync(file, contents, { mode: 0o600 });
@@ -29,7 +29,7 @@ async function open(folder: string, contents: string | Uint8Array, isNew = false
   using _keystore = await Keystore.open({ folder, party: 'alice', passphrase, create: isNew, scrypt: COST });
 }
 
-/** A folder whose passphrase is exactly `bytes`, as earlier versions made it. */
+/** Creates a folder whose passphrase is exactly `bytes`, as earlier versions did. */
 function folderOf(bytes: Uint8Array): string {
   const salt = createHash('sha256').update(bytes).digest();
   const check = hkdfSync('sha256', scryptSync(bytes, salt, 32, COST), '', 'ecdsa-mpc keystore check', 16);
@@ -44,14 +44,14 @@ function folderOf(bytes: Uint8Array): string {
   return folder;
 }
 
-test('a folder opens with its passphrase file, however that was saved again', async () => {
+test('a folder opens with its passphrase file in any encoding', async () => {
   const folder = folderOf(Buffer.from(TYPED));
   for (const [, saved] of FORMS) await open(folder, saved);
   await open(folderOf(Buffer.from(' spaces count ')), '\ufeff spaces count \r\n\r\n');
   await open(folderOf(Buffer.from('pässwörter')), Buffer.from('pässwörter\r\n', 'latin1'));
 });
 
-test('a new folder opens with the clean passphrase, and with the file that made it', async () => {
+test('a new folder opens both with the typed passphrase and with the file that created it', async () => {
   for (const [, saved] of FORMS) {
     const folder = newFolder();
     await open(folder, saved, true);
@@ -61,7 +61,7 @@ test('a new folder opens with the clean passphrase, and with the file that made 
   await assert.rejects(open(newFolder(), Buffer.from('\ufeffshort\r\n', 'utf16le'), true), /fewer than 8/);
 });
 
-test('a folder that was made from the raw bytes of a file opens with that file', async () => {
+test('a folder that was created from the raw bytes of a file opens with that file', async () => {
   for (const [, saved] of FORMS) {
     const raw = Buffer.from(saved.toString('latin1').replace(/\r?\n$/, ''), 'latin1');
     await open(folderOf(raw), saved);
@@ -78,7 +78,7 @@ test('every byte of a binary passphrase counts', async () => {
   await assert.rejects(unlock(header, trimmed, root), /wrong passphrase/);
 });
 
-test('a wrong passphrase of several lines is named as such', async () => {
+test('the hint for a wrong passphrase says if the file has several lines', async () => {
   const folder = folderOf(Buffer.from(TYPED));
   await assert.rejects(open(folder, 'correct horse\nbattery\n'), { hint: /^the file has several lines/ });
   await assert.rejects(open(folder, 'correct horse\n\n'), { hint: /^give the passphrase/ });
