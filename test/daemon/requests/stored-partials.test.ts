@@ -106,7 +106,7 @@ async function refusalOf(payments: Payments, { id }: Payment, more: Partial<Cont
 }
 
 onKeys(
-  'a share is on the disk before `ready` leaves, and only that of a lasting request',
+  'a partial signature is on disk before `ready` is sent, but only for a durable request',
   async (payments) => {
     const stored: number[] = [];
     payments.trap = (sent) =>
@@ -130,7 +130,7 @@ onKeys(
 );
 
 onKeys(
-  'another quorum signs when a signer stays away with its share',
+  'another quorum signs if a signer that has released its partial signature stays down',
   async (payments) => {
     const payment = await cutOff(payments, 'bob', 'bob');
     await waitsToFinish(payments, payment);
@@ -147,7 +147,7 @@ onKeys(
 );
 
 onKeys(
-  'a signer that is back before another attempt has stored a share finishes its own',
+  'a signer that returns before another attempt stores a partial signature finishes its attempt',
   async (payments) => {
     const payment = await cutOff(payments, 'bob', 'bob');
     await waitsToFinish(payments, payment);
@@ -160,7 +160,7 @@ onKeys(
   },
 );
 
-onKeys('a restarted initiator knows the attempt that it has given up', async (payments) => {
+onKeys('a restarted initiator remembers the attempt that it has abandoned', async (payments) => {
   const payment = await cutOff(payments, 'bob', 'bob');
   await waitsToFinish(payments, payment);
   const killed = payments.killAt('alice', sends('charlie', SHARE));
@@ -173,7 +173,7 @@ onKeys('a restarted initiator knows the attempt that it has given up', async (pa
   assert.equal(payments.sharesOf('charlie').size, 1);
 });
 
-onKeys('an initiator whose share has left is undecided at the expiry', async (payments) => {
+onKeys('a request that expires after the initiator released its partial signature is undecided', async (payments) => {
   const payment = await cutOff(payments, 'bob', 'alice', 'bob');
   await waitsToFinish(payments, payment);
   payments.clock.pass(ABSENT_MILLIS);
@@ -188,7 +188,7 @@ onKeys('an initiator whose share has left is undecided at the expiry', async (pa
   assert.deepEqual(payments.sums(), [1, 0, 0]);
 });
 
-onKeys('an initiator that receives for all keeps to the signers of its share', async (payments) => {
+onKeys('if all parties are receivers, an initiator that has released its partial signature keeps its quorum', async (payments) => {
   const killed = payments.killAt('bob', sends('bob', SHARE));
   const payment = await payments.pay('all');
   await killed;
@@ -201,7 +201,7 @@ onKeys('an initiator that receives for all keeps to the signers of its share', a
 });
 
 onKeys(
-  'the only receiver can cancel until the other shares have come, and then counts nothing',
+  'the only receiver can cancel until the other partial signatures arrive, and then counts nothing',
   async (payments) => {
     const payment = await cutOff(payments, 'bob', 'bob');
     await waitsToFinish(payments, payment);
@@ -215,7 +215,7 @@ onKeys(
 );
 
 onKeys(
-  'a signer makes no second share',
+  'a signer never creates a second partial signature',
   async (payments) => {
     const payment = await cutOff(payments, 'alice', 'bob');
     await payments.start('alice');
@@ -226,7 +226,7 @@ onKeys(
 );
 
 onKeys(
-  'a stored share fits only the quorum, the receivers and the digests of its attempt',
+  'a stored partial signature is sent only for the quorum, receivers and digests of its attempt',
   async (payments) => {
     const payment = await cutOff(payments, 'alice', 'bob');
     await payments.start('alice');
@@ -247,7 +247,7 @@ onKeys(
 );
 
 onKeys(
-  'signers whose stored partial signatures are of different nonce points give none',
+  'signers send nothing if their stored partial signatures have different nonce points',
   async (payments) => {
     const payment = await cutOff(payments, 'alice', 'alice', 'bob');
     const table = payments.tableAt('bob');
@@ -285,7 +285,7 @@ for (const stop of ['rejection', 'rejection that only the gate sees', 'freeze'])
   });
 
 onKeys(
-  'stored partial signatures outlast a refresh',
+  'stored partial signatures survive a refresh',
   async (payments) => {
     const payment = await cutOff(payments, 'alice', 'bob');
     await payments.start('alice');
@@ -302,7 +302,7 @@ onKeys(
 );
 
 onKeys(
-  'an attempt that has stored no share is made anew after a refresh',
+  'an attempt that has stored no partial signature starts again after a refresh',
   async (payments) => {
     const killed = payments.killAt('alice', sends('alice', isOfEcdsa(payments) ? 'hello' : 'nonces'));
     const payment = await payments.pay();
@@ -322,7 +322,7 @@ onKeys(
 );
 
 onKeys(
-  'an image of the initiator from before its share is undecided, and asks nobody to sign',
+  'an initiator restored from before its partial signature reports undecided, and asks nobody to sign',
   async (payments) => {
     let killed = payments.killAt('alice', sends('alice', 'request'));
     const payment = await payments.pay();
@@ -341,7 +341,7 @@ onKeys(
 );
 
 onKeys(
-  'an image of the initiator with its share gets the same signature again',
+  'an initiator restored with its partial signature gets the same signature again',
   async (payments) => {
     const payment = await cutOff(payments, 'alice', 'bob');
     const restore = imageOf(payments, 'alice');
@@ -359,7 +359,7 @@ onKeys(
 );
 
 onKeys(
-  'a signer that has lost its journal makes no second share, and another one signs',
+  'a signer that has lost its journal creates no second partial signature, and another party signs',
   async (payments) => {
     const restore = imageOf(payments, 'bob');
     const payment = await cutOff(payments, 'bob', 'bob');
@@ -370,7 +370,7 @@ onKeys(
   },
 );
 
-onKeys('a receiver that comes back from an old image leaves the initiator undecided', async (payments) => {
+onKeys('a receiver that is restored from an old copy leaves the request undecided at the initiator', async (payments) => {
   await payments.end(await payments.pay());
   await payments.rest();
   const restore = imageOf(payments, 'bob');
@@ -382,7 +382,7 @@ onKeys('a receiver that comes back from an old image leaves the initiator undeci
 });
 
 onKeys(
-  'a wrong share fails the request, which does not count at the only receiver',
+  'a wrong partial signature fails the request, and the only receiver does not count its amount',
   async (payments) => {
     payments.trap = (sent) =>
       sends('bob', SHARE)(sent) && sent.frame.kind === 'round' ? [garbled(sent.frame)] : undefined;
@@ -427,7 +427,7 @@ for (const victim of ['alice', 'bob'])
   );
 
 onKeys(
-  'of a session with both kinds of requests, the lasting one is finished and stays counted',
+  'in a session with durable and other requests, the durable one is finished and stays counted',
   async (payments) => {
     await payments.end(await payments.pay());
     await payments.rest();
