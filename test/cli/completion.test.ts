@@ -78,7 +78,9 @@ test('bash completes commands, options, choices and files', {
   typeInto('bash --norc -i', `source ${await scriptOf('bash', 'script.bash')}`);
 });
 
-test('zsh completes the same, whether the script is in fpath or sourced', { skip: lacks('zsh') }, async () => {
+test('zsh completes the same, whether the script is in fpath or sourced', {
+  skip: lacks('zsh'),
+}, async () => {
   const script = await scriptOf('zsh', '_ecdsa-mpc');
   typeInto('zsh -fi', `fpath=(${folder} $fpath); autoload compinit; compinit -u -D`);
   typeInto('zsh -fi', `autoload compinit; compinit -u -D; source ${script}`);

@@ -336,7 +336,9 @@ test('every folder on the path to a file must be protected from other users, als
   assert.throws(() => checkUnalterable(join(folder, 'absent')), { code: 'FILE', message: /does not exist/ });
 });
 
-test('rejects a file or symbolic link that belongs to another user', { skip: process.getuid?.() !== 0 }, () => {
+test('rejects a file or symbolic link that belongs to another user', {
+  skip: process.getuid?.() !== 0,
+}, () => {
   const file = join(folder, 'given');
   writeFileSync(file, '');
   chmodSync(file, 0o644);

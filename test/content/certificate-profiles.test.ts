@@ -73,7 +73,9 @@ test('decodes the certificates of common issuers without a risk flag', { skip },
   );
 });
 
-test('the summary lists purposes other than TLS, and names the account before its domain', { skip }, async () => {
+test('the summary lists purposes other than TLS, and names the account before its domain', {
+  skip,
+}, async () => {
   for (const [line, end] of [
     ['extendedKeyUsage=serverAuth,clientAuth', ''],
     ['extendedKeyUsage=codeSigning', ', to be used for signing programs'],
@@ -114,7 +116,9 @@ test("the summary shows a certificate's exact lifetime, and a start in the futur
   }
 });
 
-test('describes name constraints, information access and distribution points in words', { skip }, async () => {
+test('describes name constraints, information access and distribution points in words', {
+  skip,
+}, async () => {
   const reading = await read(
     server(
       'nameConstraints=permitted;DNS:.example.com,excluded;email:example.org',
@@ -179,7 +183,9 @@ test('a name of one type cannot be mistaken for a name of another type', { skip 
   await refused('certificate', server(raw('2.5.29.17', element(0x30, upn))), context, /"UPN" cannot be read/);
 });
 
-test('rejects a control character in a name or template inside an extension or attribute', { skip }, async () => {
+test('rejects a control character in a name or template inside an extension or attribute', {
+  skip,
+}, async () => {
   const cut = element(0x16, Buffer.from('a.example.com\0.other.example'));
   for (const id of ['2.16.840.1.113730.1.12', '1.3.6.1.4.1.311.20.2'])
     for (const text of [cut, hex('1e02d800')])

@@ -136,7 +136,9 @@ test('decodes a whole certificate, and openssl trusts it once its digest is sign
   assert.match(openssl('verify', '-check_ss_sig', '-CAfile', 'ours.pem', 'ours.pem'), /ours\.pem: OK/);
 });
 
-test('the summary of a CA certificate starts by saying so, and the fields show its constraints', { skip }, async () => {
+test('the summary of a CA certificate starts by saying so, and the fields show its constraints', {
+  skip,
+}, async () => {
   const authority = made('-x509', '-days', '3650', '-extensions', 'authority', '-subj', '/CN=Example CA');
   const reading = await readContent('certificate', bytes(contentOf(authority)), authority.context);
   assert.equal(reading.summary, 'a certificate of a CA, for "Example CA", for 3650 days');

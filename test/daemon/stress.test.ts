@@ -104,4 +104,5 @@ async function storm(context: TestContext, requests: number): Promise<void> {
   for (const [what, times] of Object.entries(struck)) count(context, what, times);
 }
 
-test('every request ends despite random kills and disconnections', (context) => storm(context, either(25, 1500)));
+test('every request ends despite random kills and disconnections', (context) =>
+  storm(context, either(25, 1500)));

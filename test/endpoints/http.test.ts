@@ -319,16 +319,20 @@ test('the OpenAPI document says that every POST needs a body', TIMEOUT, async ()
   assert.deepEqual(new Set(required), new Set([true]));
 });
 
-test('the OpenAPI document has every client command, and a unique id for each operation', TIMEOUT, async () => {
-  const { paths } = JSON.parse((await respond(await serve(), 'GET', '/v1/openapi.json')).text);
-  for (const name of [...OPERATION_NAMES, ...Object.keys(COMMANDS)].filter(isForClients))
-    assert.ok(paths[`/v1/${name}`]?.post, name);
-  const ids = Object.values<object>(paths)
-    .flatMap(Object.values)
-    .map(({ operationId }) => operationId);
-  for (const id of ids) assert.match(id, /^[a-z][A-Za-z]+$/);
-  assert.equal(new Set(ids).size, ids.length);
-});
+test(
+  'the OpenAPI document has every client command, and a unique id for each operation',
+  TIMEOUT,
+  async () => {
+    const { paths } = JSON.parse((await respond(await serve(), 'GET', '/v1/openapi.json')).text);
+    for (const name of [...OPERATION_NAMES, ...Object.keys(COMMANDS)].filter(isForClients))
+      assert.ok(paths[`/v1/${name}`]?.post, name);
+    const ids = Object.values<object>(paths)
+      .flatMap(Object.values)
+      .map(({ operationId }) => operationId);
+    for (const id of ids) assert.match(id, /^[a-z][A-Za-z]+$/);
+    assert.equal(new Set(ids).size, ids.length);
+  },
+);
 
 test("the tests' response check detects responses that the OpenAPI document does not allow", async () => {
   for (const [path, status, body, why] of [
@@ -360,17 +364,21 @@ test('responses about Ed25519 and BIP-340 keys match the OpenAPI document', TIME
   }
 });
 
-test('an idle connection outlives load balancer timeouts and a flood of unauthenticated connections', TIMEOUT, async () => {
-  const port = await serve({ strangers: 4, strangerMillis: 2_000 });
-  const [own, anonymous] = [new Agent({ keepAlive: true }), new Agent({ keepAlive: true })];
-  const { response } = await respond(port, 'GET', '/v1/keys', bearer(shop), own);
-  assert.equal(response.headers['keep-alive'], 'timeout=620');
-  await respond(port, 'GET', '/v1/keys', {}, anonymous);
-  const stranger = () =>
-    new Promise((closed) => connectTcp(port, HOST).on('error', closed).on('close', closed));
-  // Wait until a new connection times out, so that the time limit for new connections has passed.
-  await stranger();
-  assert.ok((await respond(port, 'GET', '/v1/keys', {}, anonymous)).isReused);
-  await Promise.race(Array.from({ length: 20 }, stranger));
-  assert.ok((await respond(port, 'GET', '/v1/keys', bearer(shop), own)).isReused);
-});
+test(
+  'an idle connection outlives load balancer timeouts and a flood of unauthenticated connections',
+  TIMEOUT,
+  async () => {
+    const port = await serve({ strangers: 4, strangerMillis: 2_000 });
+    const [own, anonymous] = [new Agent({ keepAlive: true }), new Agent({ keepAlive: true })];
+    const { response } = await respond(port, 'GET', '/v1/keys', bearer(shop), own);
+    assert.equal(response.headers['keep-alive'], 'timeout=620');
+    await respond(port, 'GET', '/v1/keys', {}, anonymous);
+    const stranger = () =>
+      new Promise((closed) => connectTcp(port, HOST).on('error', closed).on('close', closed));
+    // Wait until a new connection times out, so that the time limit for new connections has passed.
+    await stranger();
+    assert.ok((await respond(port, 'GET', '/v1/keys', {}, anonymous)).isReused);
+    await Promise.race(Array.from({ length: 20 }, stranger));
+    assert.ok((await respond(port, 'GET', '/v1/keys', bearer(shop), own)).isReused);
+  },
+);

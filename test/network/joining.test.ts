@@ -25,29 +25,33 @@ const listed = (cluster: TestCluster, ...names: readonly PartyName[]) =>
 const isUp = (node: TestNode, peer: PartyName): boolean =>
   node.transport.parties.includes(peer) && node.transport.peerFacts(peer).up;
 
-test('two parties connect as soon as each lists the other, and existing connections stay open', TIMEOUT, async () => {
-  const cluster = await four.moved();
-  const parties = listed(cluster, 'bob', 'charlie');
-  const bob = await TestNode.start(cluster, 'bob', { parties });
-  const charlie = await TestNode.start(cluster, 'charlie', { parties });
-  await Promise.all([bob.ready(), charlie.ready()]);
-  const since = bob.transport.peerFacts('charlie').connectedSince;
-  // The party with the later name dials, so everybody dials aaron, and zoe dials everybody.
-  const aaron = await TestNode.start(cluster, 'aaron');
-  const zoe = await TestNode.start(cluster, 'zoe');
-  await zoe.until(() => zoe.transport.problems.bob === refusalByPeer('no-name'));
-  assert.ok(isUp(zoe, 'aaron'));
-  await bob.transport.change(cluster.parties());
-  await bob.until(() => isUp(bob, 'aaron') && isUp(bob, 'zoe'));
-  assert.deepEqual(charlie.transport.parties, ['bob', 'charlie']);
-  assert.deepEqual(zoe.transport.missing, ['charlie']);
-  await charlie.transport.change(cluster.parties());
-  const nodes = [aaron, bob, charlie, zoe];
-  await Promise.all(nodes.map((node) => node.ready()));
-  assert.deepEqual(bob.transport.peerFacts('charlie').connectedSince, since);
-  assert.ok(nodes.every(({ lost }) => lost.length === 0));
-  await closeAll(...nodes);
-});
+test(
+  'two parties connect as soon as each lists the other, and existing connections stay open',
+  TIMEOUT,
+  async () => {
+    const cluster = await four.moved();
+    const parties = listed(cluster, 'bob', 'charlie');
+    const bob = await TestNode.start(cluster, 'bob', { parties });
+    const charlie = await TestNode.start(cluster, 'charlie', { parties });
+    await Promise.all([bob.ready(), charlie.ready()]);
+    const since = bob.transport.peerFacts('charlie').connectedSince;
+    // The party with the later name dials, so everybody dials aaron, and zoe dials everybody.
+    const aaron = await TestNode.start(cluster, 'aaron');
+    const zoe = await TestNode.start(cluster, 'zoe');
+    await zoe.until(() => zoe.transport.problems.bob === refusalByPeer('no-name'));
+    assert.ok(isUp(zoe, 'aaron'));
+    await bob.transport.change(cluster.parties());
+    await bob.until(() => isUp(bob, 'aaron') && isUp(bob, 'zoe'));
+    assert.deepEqual(charlie.transport.parties, ['bob', 'charlie']);
+    assert.deepEqual(zoe.transport.missing, ['charlie']);
+    await charlie.transport.change(cluster.parties());
+    const nodes = [aaron, bob, charlie, zoe];
+    await Promise.all(nodes.map((node) => node.ready()));
+    assert.deepEqual(bob.transport.peerFacts('charlie').connectedSince, since);
+    assert.ok(nodes.every(({ lost }) => lost.length === 0));
+    await closeAll(...nodes);
+  },
+);
 
 test('an existing session router runs sessions with a party that joins later', TIMEOUT, async () => {
   const cluster = await four.moved();

@@ -109,31 +109,35 @@ test('messages that are sent before the peer connects arrive in order', TIMEOUT,
   await closeAll(alice, bob);
 });
 
-test('delivers many small and maximum-size messages in both directions at once, in order and exactly once', TIMEOUT, async () => {
-  const { alice, bob, proxy } = await proxied();
-  const small = texts(5000);
-  const large = new Uint8Array(MAX_MESSAGE_BYTES).map((_, index) => index * 31);
-  for (const [from, to] of [
-    [alice, 'bob'],
-    [bob, 'alice'],
-  ] as const) {
-    for (const text of small) void from.send(to, text);
-    void from.transport.send(to, large);
-    void from.send(to, 'end');
-  }
-  for (const [node, peer] of [
-    [alice, 'bob'],
-    [bob, 'alice'],
-  ] as const) {
-    await node.until(() => node.received.length === small.length + 2);
-    assert.deepEqual(node.texts(peer).slice(0, small.length), small);
-    assert.ok(Buffer.from(large).equals(node.received[small.length]?.bytes as Uint8Array));
-    assert.equal(node.texts(peer).at(-1), 'end');
-  }
-  await alice.until(() => alice.transport.peerFacts('bob').roundTripMillis !== undefined);
-  await closeAll(alice, bob);
-  await proxy.close();
-});
+test(
+  'delivers many small and maximum-size messages in both directions at once, in order and exactly once',
+  TIMEOUT,
+  async () => {
+    const { alice, bob, proxy } = await proxied();
+    const small = texts(5000);
+    const large = new Uint8Array(MAX_MESSAGE_BYTES).map((_, index) => index * 31);
+    for (const [from, to] of [
+      [alice, 'bob'],
+      [bob, 'alice'],
+    ] as const) {
+      for (const text of small) void from.send(to, text);
+      void from.transport.send(to, large);
+      void from.send(to, 'end');
+    }
+    for (const [node, peer] of [
+      [alice, 'bob'],
+      [bob, 'alice'],
+    ] as const) {
+      await node.until(() => node.received.length === small.length + 2);
+      assert.deepEqual(node.texts(peer).slice(0, small.length), small);
+      assert.ok(Buffer.from(large).equals(node.received[small.length]?.bytes as Uint8Array));
+      assert.equal(node.texts(peer).at(-1), 'end');
+    }
+    await alice.until(() => alice.transport.peerFacts('bob').roundTripMillis !== undefined);
+    await closeAll(alice, bob);
+    await proxy.close();
+  },
+);
 
 test('sending an empty or oversized message is a BUG error', TIMEOUT, async () => {
   const cluster = await two.moved();
@@ -253,80 +257,92 @@ test(
   },
 );
 
-test('a process cannot reconnect after another process has replaced it under the same name', TIMEOUT, async () => {
-  const cluster = await two.moved();
-  const alice = await TestNode.start(cluster, 'alice');
-  const first = await TestNode.start(cluster, 'bob');
-  await alice.ready();
-  // bob's second process listens on another port, as if on another machine, so it does not conflict with the
-  // first.
-  const elsewhere = await two.moved();
-  const second = await TestNode.start(elsewhere, 'bob', { via: { alice: cluster.port('alice') } });
-  await alice.until(() => alice.lost.length === 1);
-  await first.until(() => /another process/.test(first.transport.problems.alice ?? ''));
-  await second.send('alice', 'from the second');
-  await alice.until(() => alice.received.length === 1);
-  assert.deepEqual(alice.transport.missing, []);
-  assert.equal(alice.lost.length, 1);
-  await closeAll(alice, first, second);
-});
+test(
+  'a process cannot reconnect after another process has replaced it under the same name',
+  TIMEOUT,
+  async () => {
+    const cluster = await two.moved();
+    const alice = await TestNode.start(cluster, 'alice');
+    const first = await TestNode.start(cluster, 'bob');
+    await alice.ready();
+    // bob's second process listens on another port, as if on another machine, so it does not conflict with the
+    // first.
+    const elsewhere = await two.moved();
+    const second = await TestNode.start(elsewhere, 'bob', { via: { alice: cluster.port('alice') } });
+    await alice.until(() => alice.lost.length === 1);
+    await first.until(() => /another process/.test(first.transport.problems.alice ?? ''));
+    await second.send('alice', 'from the second');
+    await alice.until(() => alice.received.length === 1);
+    assert.deepEqual(alice.transport.missing, []);
+    assert.equal(alice.lost.length, 1);
+    await closeAll(alice, first, second);
+  },
+);
 
-test('a peer that is disconnected for too long is lost, and both sides start afresh when it reconnects', TIMEOUT, async () => {
-  const { alice, bob, proxy } = await proxied({ pingMillis: 50, silentMillis: 200, goneMillis: 600 });
-  await alice.send('bob', 'before');
-  await bob.until(() => bob.received.length === 1);
-  proxy.refusing = true;
-  proxy.cut();
-  void alice.send('bob', 'void').catch(() => {});
-  for (const [node, peer] of [
-    [alice, 'bob'],
-    [bob, 'alice'],
-  ] as const) {
-    await node.until(() => node.lost.length === 1);
-    assert.deepEqual(
-      node.lost.map(({ peer, error }) => [peer, error.code]),
-      [[peer, 'PEER_LEFT']],
-    );
-    assert.match(node.lost[0]?.error.message ?? '', /not been heard from for 0.6 s/);
-    await assert.rejects(node.send(peer, 'while away'), { code: 'PEER_LEFT' });
-  }
-  proxy.refusing = false;
-  await Promise.all([alice.ready(), bob.ready()]);
-  await alice.send('bob', 'after');
-  await bob.send('alice', 'after');
-  await bob.until(() => bob.received.length === 2);
-  await alice.until(() => alice.received.length === 1);
-  assert.deepEqual(bob.texts('alice'), ['before', 'after']);
-  assert.deepEqual(alice.texts('bob'), ['after']);
-  assert.deepEqual([alice.lost.length, bob.lost.length], [1, 1]);
-  await closeAll(alice, bob);
-  await proxy.close();
-});
+test(
+  'a peer that is disconnected for too long is lost, and both sides start afresh when it reconnects',
+  TIMEOUT,
+  async () => {
+    const { alice, bob, proxy } = await proxied({ pingMillis: 50, silentMillis: 200, goneMillis: 600 });
+    await alice.send('bob', 'before');
+    await bob.until(() => bob.received.length === 1);
+    proxy.refusing = true;
+    proxy.cut();
+    void alice.send('bob', 'void').catch(() => {});
+    for (const [node, peer] of [
+      [alice, 'bob'],
+      [bob, 'alice'],
+    ] as const) {
+      await node.until(() => node.lost.length === 1);
+      assert.deepEqual(
+        node.lost.map(({ peer, error }) => [peer, error.code]),
+        [[peer, 'PEER_LEFT']],
+      );
+      assert.match(node.lost[0]?.error.message ?? '', /not been heard from for 0.6 s/);
+      await assert.rejects(node.send(peer, 'while away'), { code: 'PEER_LEFT' });
+    }
+    proxy.refusing = false;
+    await Promise.all([alice.ready(), bob.ready()]);
+    await alice.send('bob', 'after');
+    await bob.send('alice', 'after');
+    await bob.until(() => bob.received.length === 2);
+    await alice.until(() => alice.received.length === 1);
+    assert.deepEqual(bob.texts('alice'), ['before', 'after']);
+    assert.deepEqual(alice.texts('bob'), ['after']);
+    assert.deepEqual([alice.lost.length, bob.lost.length], [1, 1]);
+    await closeAll(alice, bob);
+    await proxy.close();
+  },
+);
 
-test('if only one side declares the other lost, the other side finds out when they reconnect', TIMEOUT, async () => {
-  const cluster = await two.moved();
-  const proxy = await TcpProxy.start(cluster.port('alice'));
-  const impatient = { pingMillis: 50, silentMillis: 200, goneMillis: 400 };
-  const alice = await TestNode.start(cluster, 'alice');
-  const bob = await TestNode.start(cluster, 'bob', { via: { alice: proxy.port }, limits: impatient });
-  await alice.send('bob', 'before');
-  await bob.until(() => bob.received.length === 1);
-  proxy.refusing = true;
-  proxy.cut();
-  await alice.until(() => alice.transport.missing.length === 1);
-  await alice.send('bob', 'void');
-  await bob.until(() => bob.lost.length === 1);
-  assert.equal(alice.lost.length, 0);
-  proxy.refusing = false;
-  await alice.until(() => alice.lost.length === 1);
-  assert.match(alice.lost[0]?.error.message ?? '', /lost sight of this party/);
-  await alice.ready();
-  await alice.send('bob', 'after');
-  await bob.until(() => bob.received.length === 2);
-  assert.deepEqual(bob.texts('alice'), ['before', 'after']);
-  await closeAll(alice, bob);
-  await proxy.close();
-});
+test(
+  'if only one side declares the other lost, the other side finds out when they reconnect',
+  TIMEOUT,
+  async () => {
+    const cluster = await two.moved();
+    const proxy = await TcpProxy.start(cluster.port('alice'));
+    const impatient = { pingMillis: 50, silentMillis: 200, goneMillis: 400 };
+    const alice = await TestNode.start(cluster, 'alice');
+    const bob = await TestNode.start(cluster, 'bob', { via: { alice: proxy.port }, limits: impatient });
+    await alice.send('bob', 'before');
+    await bob.until(() => bob.received.length === 1);
+    proxy.refusing = true;
+    proxy.cut();
+    await alice.until(() => alice.transport.missing.length === 1);
+    await alice.send('bob', 'void');
+    await bob.until(() => bob.lost.length === 1);
+    assert.equal(alice.lost.length, 0);
+    proxy.refusing = false;
+    await alice.until(() => alice.lost.length === 1);
+    assert.match(alice.lost[0]?.error.message ?? '', /lost sight of this party/);
+    await alice.ready();
+    await alice.send('bob', 'after');
+    await bob.until(() => bob.received.length === 2);
+    assert.deepEqual(bob.texts('alice'), ['before', 'after']);
+    await closeAll(alice, bob);
+    await proxy.close();
+  },
+);
 
 test('a peer that is declared lost during a reconnect can still connect afterwards', TIMEOUT, async () => {
   const { alice, bob, proxy } = await proxied({ pingMillis: 50, silentMillis: 200, goneMillis: 500 });
@@ -362,49 +378,53 @@ test('a peer that reconnects in time is not reported as lost later', TIMEOUT, as
   await proxy.close();
 });
 
-test('a handshake is restarted if the peer is declared lost while the hello is in transit', TIMEOUT, async () => {
-  const cluster = await two.moved();
-  const incarnation = new Uint8Array(16).fill(1);
-  const introductions: string[] = [];
-  // A fake alice, who answers bob's first hello immediately, and his second only after he has declared her
-  // lost.
-  const alice = createServer(
-    {
-      ca: cluster.authority.cert,
-      ...cluster.credentials('alice'),
-      minVersion: 'TLSv1.3',
-      requestCert: true,
-      ALPNProtocols: [APPLICATION_PROTOCOL],
-    },
-    async (socket) => {
-      socket.on('error', () => {});
-      const connection = new Connection(socket);
-      const frame = await connection.next();
-      assert.ok(frame.kind === 'hello');
-      introductions.push(toHex(decodeHello(frame.body).incarnation));
-      if (introductions.length === 2) await bob.until(() => bob.lost.length === 1);
-      const answer = encodeHello({ from: 'alice', incarnation, resume: null });
-      connection.write({ kind: 'hello', body: answer });
-      if (introductions.length === 1) {
-        await bob.until(() => bob.links.length === 1);
-        connection.destroy('enough');
-      } else connection.use({ frame: () => {}, heard: () => {}, drained: () => {} });
-    },
-  ).listen(cluster.port('alice'), HOST);
-  await once(alice.unref(), 'listening');
-  const bob = await TestNode.start(cluster, 'bob', { limits: { goneMillis: 400 } });
-  await bob.until(() => introductions.length === 3);
-  await bob.ready();
-  const [first, second, third] = introductions;
-  assert.equal(first, second);
-  assert.notEqual(second, third);
-  assert.deepEqual(
-    bob.links.map(({ up }) => up),
-    [true, false, true],
-  );
-  alice.close();
-  await closeAll(bob);
-});
+test(
+  'a handshake is restarted if the peer is declared lost while the hello is in transit',
+  TIMEOUT,
+  async () => {
+    const cluster = await two.moved();
+    const incarnation = new Uint8Array(16).fill(1);
+    const introductions: string[] = [];
+    // A fake alice, who answers bob's first hello immediately, and his second only after he has declared her
+    // lost.
+    const alice = createServer(
+      {
+        ca: cluster.authority.cert,
+        ...cluster.credentials('alice'),
+        minVersion: 'TLSv1.3',
+        requestCert: true,
+        ALPNProtocols: [APPLICATION_PROTOCOL],
+      },
+      async (socket) => {
+        socket.on('error', () => {});
+        const connection = new Connection(socket);
+        const frame = await connection.next();
+        assert.ok(frame.kind === 'hello');
+        introductions.push(toHex(decodeHello(frame.body).incarnation));
+        if (introductions.length === 2) await bob.until(() => bob.lost.length === 1);
+        const answer = encodeHello({ from: 'alice', incarnation, resume: null });
+        connection.write({ kind: 'hello', body: answer });
+        if (introductions.length === 1) {
+          await bob.until(() => bob.links.length === 1);
+          connection.destroy('enough');
+        } else connection.use({ frame: () => {}, heard: () => {}, drained: () => {} });
+      },
+    ).listen(cluster.port('alice'), HOST);
+    await once(alice.unref(), 'listening');
+    const bob = await TestNode.start(cluster, 'bob', { limits: { goneMillis: 400 } });
+    await bob.until(() => introductions.length === 3);
+    await bob.ready();
+    const [first, second, third] = introductions;
+    assert.equal(first, second);
+    assert.notEqual(second, third);
+    assert.deepEqual(
+      bob.links.map(({ up }) => up),
+      [true, false, true],
+    );
+    alice.close();
+    await closeAll(bob);
+  },
+);
 
 test('a suspended process does not count its own pause as silence of the peer', TIMEOUT, async (context) => {
   const clock = stoppedClock(context);
@@ -444,38 +464,46 @@ test('no message is delivered before the first handler has subscribed', TIMEOUT,
   await closeAll(bob);
 });
 
-test('a peer that reads too slowly is declared lost before its queue uses too much memory', TIMEOUT, async () => {
-  const { alice, bob, proxy } = await proxied({ queuedBytes: 256 * 1024 });
-  proxy.stall();
-  const size = 16 * 1024;
-  for (let count = 0; count < 15; count += 1) await alice.transport.send('bob', new Uint8Array(size));
-  await settled();
-  assert.equal(alice.lost.length, 0);
-  void alice.transport.send('bob', new Uint8Array(size));
-  assert.equal(alice.lost.length, 0, 'not while somebody sends');
-  await alice.until(() => alice.lost.length === 1);
-  assert.match(alice.lost[0]!.error.message, /^bob does not acknowledge what it is sent/);
-  await assert.rejects(alice.send('bob', 'more'), { code: 'PEER_LEFT' });
-  proxy.unstall();
-  await bob.until(() => bob.lost.length === 1);
-  await alice.ready();
-  await alice.send('bob', 'after');
-  await bob.until(() => bob.texts('alice').includes('after'));
-  await closeAll(alice, bob);
-  await proxy.close();
-});
+test(
+  'a peer that reads too slowly is declared lost before its queue uses too much memory',
+  TIMEOUT,
+  async () => {
+    const { alice, bob, proxy } = await proxied({ queuedBytes: 256 * 1024 });
+    proxy.stall();
+    const size = 16 * 1024;
+    for (let count = 0; count < 15; count += 1) await alice.transport.send('bob', new Uint8Array(size));
+    await settled();
+    assert.equal(alice.lost.length, 0);
+    void alice.transport.send('bob', new Uint8Array(size));
+    assert.equal(alice.lost.length, 0, 'not while somebody sends');
+    await alice.until(() => alice.lost.length === 1);
+    assert.match(alice.lost[0]!.error.message, /^bob does not acknowledge what it is sent/);
+    await assert.rejects(alice.send('bob', 'more'), { code: 'PEER_LEFT' });
+    proxy.unstall();
+    await bob.until(() => bob.lost.length === 1);
+    await alice.ready();
+    await alice.send('bob', 'after');
+    await bob.until(() => bob.texts('alice').includes('after'));
+    await closeAll(alice, bob);
+    await proxy.close();
+  },
+);
 
-test('a peer that has never connected is also declared lost when its queue is too large', TIMEOUT, async () => {
-  const cluster = await two.moved();
-  const alice = await TestNode.start(cluster, 'alice', { limits: { queuedBytes: 1000 } });
-  await alice.transport.send('bob', new Uint8Array(2000));
-  await alice.until(() => alice.lost.length === 1);
-  const bob = await TestNode.start(cluster, 'bob');
-  await alice.ready();
-  await alice.send('bob', 'after');
-  await bob.until(() => bob.texts('alice').includes('after'));
-  await closeAll(alice, bob);
-});
+test(
+  'a peer that has never connected is also declared lost when its queue is too large',
+  TIMEOUT,
+  async () => {
+    const cluster = await two.moved();
+    const alice = await TestNode.start(cluster, 'alice', { limits: { queuedBytes: 1000 } });
+    await alice.transport.send('bob', new Uint8Array(2000));
+    await alice.until(() => alice.lost.length === 1);
+    const bob = await TestNode.start(cluster, 'bob');
+    await alice.ready();
+    await alice.send('bob', 'after');
+    await bob.until(() => bob.texts('alice').includes('after'));
+    await closeAll(alice, bob);
+  },
+);
 
 /** Returns the reason for the refusal if the last of `frames` is one. */
 const refusalIn = (frames: readonly Frame[]): string | undefined => {

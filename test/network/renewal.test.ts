@@ -193,49 +193,57 @@ test('a handshake in progress is restarted with the renewed certificate', TIMEOU
   }
 });
 
-test('the parties can move to a new CA one after the other, trusting both CAs in between', TIMEOUT, async () => {
-  const { cluster, alice, bob } = await linked();
-  const other = await TestAuthority.create('the next authority');
-  const both = `${cluster.authority.cert}\n${other.cert}`;
-  for (const [node, name] of [
-    [alice, 'alice'],
-    [bob, 'bob'],
-  ] as const)
-    await node.transport.renew({ ...cluster.credentials(name), ca: both });
-  const next = { alice: await issue('alice', 10, other), bob: await issue('bob', 11, other) };
-  await alice.transport.renew({ ...next.alice, ca: both });
-  await sees(bob, 'alice', next.alice.expires);
-  await bob.transport.renew(next.bob);
-  await sees(alice, 'bob', next.bob.expires);
-  await alice.transport.renew(next.alice);
-  await Promise.all([alice.ready(), bob.ready()]);
-  assert.deepEqual([alice.lost, bob.lost], [[], []]);
-  // A certificate from the old CA is refused from here on.
-  await bob.transport.renew({ ...cluster.credentials('bob'), ca: both });
-  await alice.until(() => /not signed by the cluster's CA/.test(alice.transport.problems.bob ?? ''));
-  await closeAll(alice, bob);
-});
+test(
+  'the parties can move to a new CA one after the other, trusting both CAs in between',
+  TIMEOUT,
+  async () => {
+    const { cluster, alice, bob } = await linked();
+    const other = await TestAuthority.create('the next authority');
+    const both = `${cluster.authority.cert}\n${other.cert}`;
+    for (const [node, name] of [
+      [alice, 'alice'],
+      [bob, 'bob'],
+    ] as const)
+      await node.transport.renew({ ...cluster.credentials(name), ca: both });
+    const next = { alice: await issue('alice', 10, other), bob: await issue('bob', 11, other) };
+    await alice.transport.renew({ ...next.alice, ca: both });
+    await sees(bob, 'alice', next.alice.expires);
+    await bob.transport.renew(next.bob);
+    await sees(alice, 'bob', next.bob.expires);
+    await alice.transport.renew(next.alice);
+    await Promise.all([alice.ready(), bob.ready()]);
+    assert.deepEqual([alice.lost, bob.lost], [[], []]);
+    // A certificate from the old CA is refused from here on.
+    await bob.transport.renew({ ...cluster.credentials('bob'), ca: both });
+    await alice.until(() => /not signed by the cluster's CA/.test(alice.transport.problems.bob ?? ''));
+    await closeAll(alice, bob);
+  },
+);
 
-test('a party with an expired certificate cannot connect until it renews, and both sides report why', TIMEOUT, async () => {
-  for (const [name, peerName] of [
-    ['alice', 'bob'],
-    ['bob', 'alice'],
-  ] as const) {
-    const cluster = await two.moved();
-    const dates = { notBefore: daysFromNow(-3), notAfter: daysFromNow(-1) };
-    const credentials = await cluster.authority.issue([name], dates);
-    const node = await TestNode.start(cluster, name, { credentials });
-    const peer = await TestNode.start(cluster, peerName);
-    await node.until(() =>
-      /this party's certificate has expired/.test(node.transport.problems[peerName] ?? ''),
-    );
-    await peer.until(() => / certificate has expired/.test(peer.transport.problems[name] ?? ''));
-    await node.transport.renew(await issue(name, 10));
-    await Promise.all([node.ready(), peer.ready()]);
-    assert.deepEqual([node.transport.problems, peer.transport.problems], [{}, {}]);
-    await closeAll(node, peer);
-  }
-});
+test(
+  'a party with an expired certificate cannot connect until it renews, and both sides report why',
+  TIMEOUT,
+  async () => {
+    for (const [name, peerName] of [
+      ['alice', 'bob'],
+      ['bob', 'alice'],
+    ] as const) {
+      const cluster = await two.moved();
+      const dates = { notBefore: daysFromNow(-3), notAfter: daysFromNow(-1) };
+      const credentials = await cluster.authority.issue([name], dates);
+      const node = await TestNode.start(cluster, name, { credentials });
+      const peer = await TestNode.start(cluster, peerName);
+      await node.until(() =>
+        /this party's certificate has expired/.test(node.transport.problems[peerName] ?? ''),
+      );
+      await peer.until(() => / certificate has expired/.test(peer.transport.problems[name] ?? ''));
+      await node.transport.renew(await issue(name, 10));
+      await Promise.all([node.ready(), peer.ready()]);
+      assert.deepEqual([node.transport.problems, peer.transport.problems], [{}, {}]);
+      await closeAll(node, peer);
+    }
+  },
+);
 
 test(
   "a connection is closed when the peer's certificate expires, and that certificate cannot reconnect",

@@ -149,19 +149,23 @@ test('refuses a certificate that is valid for servers only', TIMEOUT, async () =
   await assertRefused('purpose', { credentials });
 });
 
-test('refuses a name that is not in the cluster, or that appears only as the common name', TIMEOUT, async () => {
-  await assertRefused('no-name', { credentials: await cluster.authority.issue(['mallory']) });
-  await assertRefused('no-name', {
-    credentials: await cluster.authority.issue(['mallory'], { commonName: 'charlie' }),
-  });
-  await assertRefused('no-name', {
-    credentials: await cluster.authority.issue([], { commonName: 'charlie' }),
-  });
-  await assertRefused('no-name', {
-    credentials: await cluster.authority.issue(['*', '*.charlie', 'charlie.*']),
-  });
-  await assertRefused('no-name', { credentials: await cluster.authority.issue(['x, DNS:charlie, y']) });
-});
+test(
+  'refuses a name that is not in the cluster, or that appears only as the common name',
+  TIMEOUT,
+  async () => {
+    await assertRefused('no-name', { credentials: await cluster.authority.issue(['mallory']) });
+    await assertRefused('no-name', {
+      credentials: await cluster.authority.issue(['mallory'], { commonName: 'charlie' }),
+    });
+    await assertRefused('no-name', {
+      credentials: await cluster.authority.issue([], { commonName: 'charlie' }),
+    });
+    await assertRefused('no-name', {
+      credentials: await cluster.authority.issue(['*', '*.charlie', 'charlie.*']),
+    });
+    await assertRefused('no-name', { credentials: await cluster.authority.issue(['x, DNS:charlie, y']) });
+  },
+);
 
 test('refuses a certificate with the names of two parties', TIMEOUT, async () => {
   await assertRefused('several-names', { credentials: await cluster.authority.issue(['charlie', 'bob']) });
@@ -275,27 +279,31 @@ test(
   },
 );
 
-test("reports a refusal that follows the peer's hello, even if its reason is unknown to this version", TIMEOUT, async () => {
-  const moved = await cluster.moved();
-  const node = await TestNode.start(moved, 'alice');
-  const cases = [
-    [encodeRefusal('superseded'), `the peer refuses this party: ${REFUSALS.superseded}`],
-    [
-      new Uint8Array(Buffer.from('reason of the future')),
-      'the peer refuses this party: for an unknown reason',
-    ],
-  ] as const;
-  for (const [body, problem] of cases) {
-    await call({
-      port: moved.port('alice'),
-      credentials: moved.credentials('charlie'),
-      frames: [hello(), { kind: 'refusal', body }],
-    });
-    await node.until(() => node.transport.problems.charlie === `connection lost: ${problem}`);
-  }
-  assert.deepEqual(node.lost, []);
-  await closeAll(node);
-});
+test(
+  "reports a refusal that follows the peer's hello, even if its reason is unknown to this version",
+  TIMEOUT,
+  async () => {
+    const moved = await cluster.moved();
+    const node = await TestNode.start(moved, 'alice');
+    const cases = [
+      [encodeRefusal('superseded'), `the peer refuses this party: ${REFUSALS.superseded}`],
+      [
+        new Uint8Array(Buffer.from('reason of the future')),
+        'the peer refuses this party: for an unknown reason',
+      ],
+    ] as const;
+    for (const [body, problem] of cases) {
+      await call({
+        port: moved.port('alice'),
+        credentials: moved.credentials('charlie'),
+        frames: [hello(), { kind: 'refusal', body }],
+      });
+      await node.until(() => node.transport.problems.charlie === `connection lost: ${problem}`);
+    }
+    assert.deepEqual(node.lost, []);
+    await closeAll(node);
+  },
+);
 
 test('closing drops unauthenticated connections that are still in their handshake', TIMEOUT, async () => {
   const moved = await cluster.moved();

@@ -39,21 +39,25 @@ for (const [self, peer, why] of [
   ['charlie', 'alice', 'as now'],
   ['bob', 'charlie', 'where cluster.json lists charlie first'],
 ] as const)
-  test(`reports the version mismatch when ${self} of version 0.1.0 dials ${peer}, ${why}`, TIMEOUT, async () => {
-    const cluster = await TestCluster.create(['alice', 'bob', 'charlie']);
-    const node = await TestNode.start(cluster, peer);
-    const old = await dialRaw(cluster, self, peer, helloOf(self));
-    const { message, hint, ...rest } = disagreementWith(self);
-    await assert.rejects(node.ready(), { ...rest, message, hint });
-    assert.equal(node.transport.problems[self], `${message}: ${hint}`);
-    // Close this side immediately, as an exiting process would. The other side must still have received this
-    // side's version.
-    await closeAll(node);
-    await old.closed;
-    const [answer] = old.received;
-    assert.ok(answer?.kind === 'hello');
-    assert.equal(helloVersion(answer.body), TRANSPORT_VERSION);
-  });
+  test(
+    `reports the version mismatch when ${self} of version 0.1.0 dials ${peer}, ${why}`,
+    TIMEOUT,
+    async () => {
+      const cluster = await TestCluster.create(['alice', 'bob', 'charlie']);
+      const node = await TestNode.start(cluster, peer);
+      const old = await dialRaw(cluster, self, peer, helloOf(self));
+      const { message, hint, ...rest } = disagreementWith(self);
+      await assert.rejects(node.ready(), { ...rest, message, hint });
+      assert.equal(node.transport.problems[self], `${message}: ${hint}`);
+      // Close this side immediately, as an exiting process would. The other side must still have received this
+      // side's version.
+      await closeAll(node);
+      await old.closed;
+      const [answer] = old.received;
+      assert.ok(answer?.kind === 'hello');
+      assert.equal(helloVersion(answer.body), TRANSPORT_VERSION);
+    },
+  );
 
 test('reports the version mismatch when charlie dials bob of version 0.1.0', TIMEOUT, async () => {
   const cluster = await TestCluster.create(['bob', 'charlie']);

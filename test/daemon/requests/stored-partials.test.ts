@@ -173,32 +173,38 @@ onKeys('a restarted initiator remembers the attempt that it has abandoned', asyn
   assert.equal(payments.sharesOf('charlie').size, 1);
 });
 
-onKeys('a request that expires after the initiator released its partial signature is undecided', async (payments) => {
-  const payment = await cutOff(payments, 'bob', 'alice', 'bob');
-  await waitsToFinish(payments, payment);
-  payments.clock.pass(ABSENT_MILLIS);
-  const { initiator } = payments.daemons.at('alice').daemon;
-  assert.equal(initiator.find(payment.id)?.state, 'running');
-  assert.throws(() => initiator.cancel(payment.id), /too late/);
-  payments.clock.pass(REQUEST_MILLIS);
-  await assertFails(payments, payment, 'undecided', /could not be finished: .* no connection to bob/);
-  await payments.start('bob');
-  await payments.rest();
-  assert.deepEqual(payments.logs(payment), ['signing undecided', 'failed', '']);
-  assert.deepEqual(payments.sums(), [1, 0, 0]);
-});
+onKeys(
+  'a request that expires after the initiator released its partial signature is undecided',
+  async (payments) => {
+    const payment = await cutOff(payments, 'bob', 'alice', 'bob');
+    await waitsToFinish(payments, payment);
+    payments.clock.pass(ABSENT_MILLIS);
+    const { initiator } = payments.daemons.at('alice').daemon;
+    assert.equal(initiator.find(payment.id)?.state, 'running');
+    assert.throws(() => initiator.cancel(payment.id), /too late/);
+    payments.clock.pass(REQUEST_MILLIS);
+    await assertFails(payments, payment, 'undecided', /could not be finished: .* no connection to bob/);
+    await payments.start('bob');
+    await payments.rest();
+    assert.deepEqual(payments.logs(payment), ['signing undecided', 'failed', '']);
+    assert.deepEqual(payments.sums(), [1, 0, 0]);
+  },
+);
 
-onKeys('if all parties are receivers, an initiator that has released its partial signature keeps its quorum', async (payments) => {
-  const killed = payments.killAt('bob', sends('bob', SHARE));
-  const payment = await payments.pay('all');
-  await killed;
-  await until(() => payments.logs(payment)[0] === 'signing', 'alice has given her share');
-  await waitsToFinish(payments, payment);
-  payments.clock.pass(ABSENT_MILLIS);
-  await payments.start('bob');
-  await payments.rest();
-  assert.deepEqual(payments.logs(payment), ['signing done', 'signing done', '']);
-});
+onKeys(
+  'if all parties are receivers, an initiator that has released its partial signature keeps its quorum',
+  async (payments) => {
+    const killed = payments.killAt('bob', sends('bob', SHARE));
+    const payment = await payments.pay('all');
+    await killed;
+    await until(() => payments.logs(payment)[0] === 'signing', 'alice has given her share');
+    await waitsToFinish(payments, payment);
+    payments.clock.pass(ABSENT_MILLIS);
+    await payments.start('bob');
+    await payments.rest();
+    assert.deepEqual(payments.logs(payment), ['signing done', 'signing done', '']);
+  },
+);
 
 onKeys(
   'the only receiver can cancel until the other partial signatures arrive, and then counts nothing',
@@ -264,7 +270,7 @@ onKeys(
 );
 
 for (const stop of ['rejection', 'rejection that only the gate sees', 'freeze'])
-  onKeys(`a share is not sent again after a ${stop}`, async (payments) => {
+  onKeys(`a partial signature is not sent again after a ${stop}`, async (payments) => {
     const payment = await cutOff(payments, 'alice', 'bob');
     const bob = payments.daemons.at('bob');
     const act = (): void => {
@@ -370,16 +376,19 @@ onKeys(
   },
 );
 
-onKeys('a receiver that is restored from an old copy leaves the request undecided at the initiator', async (payments) => {
-  await payments.end(await payments.pay());
-  await payments.rest();
-  const restore = imageOf(payments, 'bob');
-  const payment = await cutOff(payments, 'bob', 'alice', 'bob');
-  restore();
-  await payments.start('bob');
-  await assertFails(payments, payment, 'undecided', /bob has no stored partial/);
-  assert.equal(payments.sharesOf('alice').size, 1);
-});
+onKeys(
+  'a receiver that is restored from an old copy leaves the request undecided at the initiator',
+  async (payments) => {
+    await payments.end(await payments.pay());
+    await payments.rest();
+    const restore = imageOf(payments, 'bob');
+    const payment = await cutOff(payments, 'bob', 'alice', 'bob');
+    restore();
+    await payments.start('bob');
+    await assertFails(payments, payment, 'undecided', /bob has no stored partial/);
+    assert.equal(payments.sharesOf('alice').size, 1);
+  },
+);
 
 onKeys(
   'a wrong partial signature fails the request, and the only receiver does not count its amount',
@@ -402,7 +411,7 @@ onKeys(
 
 for (const victim of ['alice', 'bob'])
   onKeys(
-    `a request counts once when ${victim} is killed between its sum and its record`,
+    `a request is counted once if ${victim} is killed between the spend totals and the audit record`,
     async (payments) => {
       const killed = new Promise<void>((resolve) =>
         atCounting(payments.daemons.at(victim), (count) => {

@@ -134,7 +134,9 @@ test('a request that one approver rejects is not signed', { skip: NO_BROWSER }, 
   await again;
 });
 
-test('one approver freezes a key at all parties, and two approvers lift the freeze', { skip: NO_BROWSER }, async () => {
+test('one approver freezes a key at all parties, and two approvers lift the freeze', {
+  skip: NO_BROWSER,
+}, async () => {
   const [ann, ben, cleo] = people as [Approver, Approver, Approver];
   await visit(cleo, 'charlie');
   await cleo.goTo('Keys');
@@ -179,7 +181,9 @@ test('a holder outside the proposed quorum shows the request, with its note as p
   assert.deepEqual(faults, []);
 });
 
-test('paging and search reach each of many open requests, and each can be approved', { skip: NO_BROWSER }, async () => {
+test('paging and search reach each of many open requests, and each can be approved', {
+  skip: NO_BROWSER,
+}, async () => {
   const ann = people[0]!;
   const { page } = ann;
   const results: Promise<unknown>[] = [];

@@ -15,7 +15,9 @@ const [NAME, RULE, NOTE, REASON] = [
   'Неверная сумма 🤷‍♀️',
 ];
 
-test('non-English names, titles, notes and reasons appear the same in the console and in commands', { skip: NO_BROWSER }, async () => {
+test('non-English names, titles, notes and reasons appear the same in the console and in commands', {
+  skip: NO_BROWSER,
+}, async () => {
   const team = await Team.start();
   const { daemons } = team;
   await team.install({

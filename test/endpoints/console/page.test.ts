@@ -35,7 +35,9 @@ before(async () => {
   await daemons.startAll();
 });
 
-test('requests appear with their full content, and disappear when they end, without a reload', { skip: NO_BROWSER }, async () => {
+test('requests appear with their full content, and disappear when they end, without a reload', {
+  skip: NO_BROWSER,
+}, async () => {
   const page = await openPage(await newBrowser(), await linkOf('bob'), faults);
   await page.getByText('No requests are open.').waitFor();
   assert.equal(new URL(page.url()).hash, '', 'the secret of the link is not kept');
@@ -63,7 +65,9 @@ test('requests appear with their full content, and disappear when they end, with
   assert.deepEqual(faults, []);
 });
 
-test('a deletion request explains what will be lost, and the key then shows its deletion date', { skip: NO_BROWSER }, async () => {
+test('a deletion request explains what will be lost, and the key then shows its deletion date', {
+  skip: NO_BROWSER,
+}, async () => {
   const page = await openPage(await newBrowser(), await linkOf('bob'), faults);
   const asked = daemons.request('alice', 'delete', { key: 'releases' });
   await page.getByRole('heading', { name: /^The deletion of the key releases, 30 days after/ }).waitFor();
@@ -107,7 +111,9 @@ test('a narrow window needs no horizontal scrolling', { skip: NO_BROWSER }, asyn
   assert.deepEqual(faults, []);
 });
 
-test('when a sign-in link is used twice, both windows explain what happened', { skip: NO_BROWSER }, async () => {
+test('when a sign-in link is used twice, both windows explain what happened', {
+  skip: NO_BROWSER,
+}, async () => {
   const link = await linkOf('bob');
   const first = await openPage(await newBrowser(), link, faults);
   await first.getByRole('heading', { name: 'Requests' }).waitFor();

@@ -123,7 +123,9 @@ async function carryThrough(title: RegExp, isInForce: (text: string) => boolean)
   return read;
 }
 
-test('rules are shown as sentences, with a bar for the remainder of each limit', { skip: NO_BROWSER }, async () => {
+test('rules are shown as sentences, with a bar for the remainder of each limit', {
+  skip: NO_BROWSER,
+}, async () => {
   await ann.goTo('Approvers and rules');
   await ann.page
     .getByText(/^Spending ETH on Ethereum .* up to 2 ETH in 24 hours, needs no human approval/)
@@ -155,7 +157,9 @@ test('a recipient that was added through the form can be paid', { skip: NO_BROWS
   await pay(1, BOLT);
 });
 
-test("the forms add a token, and a contract from a compiler's artifact file", { skip: NO_BROWSER }, async () => {
+test("the forms add a token, and a contract from a compiler's artifact file", {
+  skip: NO_BROWSER,
+}, async () => {
   await fillIn('Add a token', { Symbol: 'USDC', Address: TOKEN, Decimals: '6' });
   await click('Preview change');
   await carryThrough(/dds the token USDC on Ethereum/, (text) => text.includes(TOKEN));

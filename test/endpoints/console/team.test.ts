@@ -62,66 +62,74 @@ test('each page has its own URL, which works with reload and the Back button', B
   await ann.goTo('Requests');
 });
 
-test('a payment is shown readably, and one of 200 approvers approves it through a sign-in link', BROWSER, async () => {
-  const { page } = ann;
-  const ended = team.pay(1_250_000_500_000n, PAYEE, '=SUM(A1) für Müller, 12000 €');
-  const mine = page.getByRole('region', { name: 'Waiting for me' });
-  const title = `A payment of 1,250,000.5 USDC to ${PAYEE} (Acme Ltd) on Ethereum`;
-  await mine.getByRole('heading', { name: title }).waitFor();
-  await mine.getByText('=SUM(A1) für Müller, 12000 €').waitFor();
-  await mine.getByText('12345', { exact: true }).waitFor();
-  await mine.getByText('key treasury').waitFor();
-  const address = mine.locator('h3 .address');
-  assert.equal(await address.locator('span').count(), 11);
-  await address.click();
-  assert.equal(await page.evaluate('getSelection().toString()'), PAYEE);
-  await assertUsable(page);
-  await ann.decide('Approve', /1,250,000.5/);
-  await page.getByRole('region', { name: 'Waiting for others' }).getByText('ann approved').waitFor();
-  const decided = page.getByRole('listitem').filter({ hasText: 'ann approved' });
-  assert.deepEqual(await decided.getByRole('button').allTextContents(), ['Reject…']);
-  // The status message covers the header until the next touch.
-  await page.locator('.news:not(:empty)').waitFor();
-  await page.getByRole('heading', { name: 'Requests', level: 1 }).click();
-  assert.equal(await page.locator('.news').textContent(), '');
+test(
+  'a payment is shown readably, and one of 200 approvers approves it through a sign-in link',
+  BROWSER,
+  async () => {
+    const { page } = ann;
+    const ended = team.pay(1_250_000_500_000n, PAYEE, '=SUM(A1) für Müller, 12000 €');
+    const mine = page.getByRole('region', { name: 'Waiting for me' });
+    const title = `A payment of 1,250,000.5 USDC to ${PAYEE} (Acme Ltd) on Ethereum`;
+    await mine.getByRole('heading', { name: title }).waitFor();
+    await mine.getByText('=SUM(A1) für Müller, 12000 €').waitFor();
+    await mine.getByText('12345', { exact: true }).waitFor();
+    await mine.getByText('key treasury').waitFor();
+    const address = mine.locator('h3 .address');
+    assert.equal(await address.locator('span').count(), 11);
+    await address.click();
+    assert.equal(await page.evaluate('getSelection().toString()'), PAYEE);
+    await assertUsable(page);
+    await ann.decide('Approve', /1,250,000.5/);
+    await page.getByRole('region', { name: 'Waiting for others' }).getByText('ann approved').waitFor();
+    const decided = page.getByRole('listitem').filter({ hasText: 'ann approved' });
+    assert.deepEqual(await decided.getByRole('button').allTextContents(), ['Reject…']);
+    // The status message covers the header until the next touch.
+    await page.locator('.news:not(:empty)').waitFor();
+    await page.getByRole('heading', { name: 'Requests', level: 1 }).click();
+    assert.equal(await page.locator('.news').textContent(), '');
 
-  await ben.open((await team.daemons.order('bob', 'console', {})).link);
-  await ben.page.getByRole('button', { name: 'Approve' }).click();
-  await ben.page.getByRole('button', { name: 'Approve with passkey' }).click();
-  await ben.page.getByLabel('Your name').waitFor();
-  await assertUsable(ben.page);
-  await sayName(ben);
-  assert.equal(await ended, 'done');
-  assert.deepEqual(faults, []);
-});
+    await ben.open((await team.daemons.order('bob', 'console', {})).link);
+    await ben.page.getByRole('button', { name: 'Approve' }).click();
+    await ben.page.getByRole('button', { name: 'Approve with passkey' }).click();
+    await ben.page.getByLabel('Your name').waitFor();
+    await assertUsable(ben.page);
+    await sayName(ben);
+    assert.equal(await ended, 'done');
+    assert.deepEqual(faults, []);
+  },
+);
 
-test('a rejection can have a reason, and a real letter looks different from its escape sequence', BROWSER, async () => {
-  const ended = [
-    team.sign('text', 'Müller'),
-    team.sign('text', 'M\\u{fc}ller'),
-    team.pay(7_000_000n, STRANGER),
-  ];
-  const { page } = ann;
-  await page.getByText('(not in any list)').waitFor();
-  await ann.decide('Reject', /^The text "M\\u\{fc\}ller"$/, 'no \\u{fc}');
-  await ann.decide('Approve', /^The text "Müller"$/);
-  assert.deepEqual(await Promise.all(ended.slice(0, 2)), ['done', 'REJECTED']);
-  await page
-    .getByRole('heading', { name: /^The text/ })
-    .first()
-    .waitFor({ state: 'detached' });
-  await page.getByRole('button', { name: 'Reject' }).click();
-  await assertUsable(page);
-  await page.keyboard.press('Escape');
+test(
+  'a rejection can have a reason, and a real letter looks different from its escape sequence',
+  BROWSER,
+  async () => {
+    const ended = [
+      team.sign('text', 'Müller'),
+      team.sign('text', 'M\\u{fc}ller'),
+      team.pay(7_000_000n, STRANGER),
+    ];
+    const { page } = ann;
+    await page.getByText('(not in any list)').waitFor();
+    await ann.decide('Reject', /^The text "M\\u\{fc\}ller"$/, 'no \\u{fc}');
+    await ann.decide('Approve', /^The text "Müller"$/);
+    assert.deepEqual(await Promise.all(ended.slice(0, 2)), ['done', 'REJECTED']);
+    await page
+      .getByRole('heading', { name: /^The text/ })
+      .first()
+      .waitFor({ state: 'detached' });
+    await page.getByRole('button', { name: 'Reject' }).click();
+    await assertUsable(page);
+    await page.keyboard.press('Escape');
 
-  const request = ben.page.getByRole('listitem').filter({ hasText: '7 USDC' });
-  await request.getByRole('button', { name: 'Reject' }).click();
-  await ben.page.getByLabel('Reason').fill('Empfänger unbekannt');
-  await ben.page.keyboard.press('Enter');
-  await sayName(ben);
-  assert.equal(await ended[2], 'REJECTED');
-  assert.deepEqual(faults, []);
-});
+    const request = ben.page.getByRole('listitem').filter({ hasText: '7 USDC' });
+    await request.getByRole('button', { name: 'Reject' }).click();
+    await ben.page.getByLabel('Reason').fill('Empfänger unbekannt');
+    await ben.page.keyboard.press('Enter');
+    await sayName(ben);
+    assert.equal(await ended[2], 'REJECTED');
+    assert.deepEqual(faults, []);
+  },
+);
 
 /** Opens the history at this query, and returns the titles of its rows. */
 async function found(page: Page, query: Record<string, string>): Promise<string[]> {
@@ -147,30 +155,34 @@ test('the history can be searched by time, key, approver, recipient, state and t
   assert.deepEqual(faults, []);
 });
 
-test("the details of an ended request show its requester, its content and each approver's decision", BROWSER, async () => {
-  const { page } = ann;
-  const steps = page.getByRole('region', { name: 'What happened' }).getByRole('listitem');
-  await page.getByRole('link', { name: '7 USDC' }).click();
-  await steps.filter({ hasText: 'ben rejected' }).getByText('Empfänger unbekannt').waitFor();
-  await page.goBack();
-  assert.equal(await page.getByRole('searchbox').inputValue(), 'empfänger');
-  await page.getByRole('searchbox').fill('acme');
-  await page.keyboard.press('Enter');
-  await page.getByRole('link', { name: 'Acme Ltd' }).click();
-  await page.getByRole('region', { name: 'What approvers saw' }).getByText('für Müller').waitFor();
-  assert.deepEqual(await steps.locator('p:first-child').allTextContents(), [
-    'alice submitted the request',
-    'ann approved',
-    'ben approved',
-    'Allowed by the rule payments',
-    'Signed by alice and bob, for alice',
-  ]);
-  await assertUsable(page);
-  await found(page, { text: 'ller', state: 'rejected' });
-  await page.getByRole('table').getByRole('link').click();
-  await steps.getByText('no \\u{5c}u{fc}').waitFor();
-  assert.deepEqual(faults, []);
-});
+test(
+  "the details of an ended request show its requester, its content and each approver's decision",
+  BROWSER,
+  async () => {
+    const { page } = ann;
+    const steps = page.getByRole('region', { name: 'What happened' }).getByRole('listitem');
+    await page.getByRole('link', { name: '7 USDC' }).click();
+    await steps.filter({ hasText: 'ben rejected' }).getByText('Empfänger unbekannt').waitFor();
+    await page.goBack();
+    assert.equal(await page.getByRole('searchbox').inputValue(), 'empfänger');
+    await page.getByRole('searchbox').fill('acme');
+    await page.keyboard.press('Enter');
+    await page.getByRole('link', { name: 'Acme Ltd' }).click();
+    await page.getByRole('region', { name: 'What approvers saw' }).getByText('für Müller').waitFor();
+    assert.deepEqual(await steps.locator('p:first-child').allTextContents(), [
+      'alice submitted the request',
+      'ann approved',
+      'ben approved',
+      'Allowed by the rule payments',
+      'Signed by alice and bob, for alice',
+    ]);
+    await assertUsable(page);
+    await found(page, { text: 'ller', state: 'rejected' });
+    await page.getByRole('table').getByRole('link').click();
+    await steps.getByText('no \\u{5c}u{fc}').waitFor();
+    assert.deepEqual(faults, []);
+  },
+);
 
 test('the CSV download of a search equals the output of `history --csv`', BROWSER, async () => {
   const { page } = ann;
