@@ -10,12 +10,12 @@ import { requestOperation, schemasOf } from '../endpoints/control/operations.js'
 import type { EventSink } from '../party/events.js';
 import { noteField } from '../party/operations/fields.js';
 import type { OperationName, OrderOf } from '../party/operations/table.js';
-import { idempotencyKeyField } from '../service/lasting-schemas.js';
+import { idempotencyKeyField } from '../service/durable-schemas.js';
 import type { OperationResult } from '../service/schemas.js';
 import { askingFlagOf } from './asking.js';
 import { warnOfMissingBackups } from './backup-warnings.js';
 import { findDaemon, whenDaemonIsUp } from './daemon.js';
-import { detach, requestLasting } from './lasting.js';
+import { detach, requestDurable } from './durable.js';
 import type { SharedOptions } from './options.js';
 import type { FindKey, PartyAccess, PartyKeys } from './party-keys.js';
 import { WaitingTeller } from './waiting.js';
@@ -63,7 +63,7 @@ function keysAt(socket: string, access: PartyAccess): PartyKeys {
       };
       return idempotencyKey === undefined
         ? await requestOperation({ ...client, emit }, name, order, asking)
-        : await requestLasting({ client: { ...client, emit }, name, order, asking }, access);
+        : await requestDurable({ client: { ...client, emit }, name, order, asking }, access);
     },
     findKey: findKeyAt(client),
   };

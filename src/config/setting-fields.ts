@@ -30,7 +30,7 @@ export const periodField = millisField(
 );
 
 /** Like {@link periodField}, but also accepts `forever` and zero. */
-export const keepingField = millisField(
+export const retentionField = millisField(
   (text) =>
     /^for ?ever$/.test(text) ? Number.POSITIVE_INFINITY : /^0[smhd]?$/.test(text) ? 0 : parsePeriod(text),
   `write "forever", "0d" or for example "90d", at most "${MAX_PERIOD_DAYS}d"`,

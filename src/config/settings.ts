@@ -28,11 +28,11 @@ import { eventsField, notificationsSchema, refuseInlineUrl } from './notificatio
 import { GRAVE } from './operations.js';
 import {
   durationField,
-  keepingField,
   millisField,
   type Output,
   pathField,
   periodField,
+  retentionField,
   systemText,
 } from './setting-fields.js';
 
@@ -174,7 +174,7 @@ export const settingsSchema = (folder: string) =>
       .describe(
         'how long the result and the idempotency key of a durable request are kept after it finishes',
       ),
-    keepMessages: keepingField
+    keepMessages: retentionField
       .prefault('forever')
       .describe(
         'how long the messages of a request that approvers have decided on are kept, encrypted: `"forever"`, a time such as `"90d"`, ' +

@@ -183,8 +183,8 @@ export function assemble(parts: DaemonParts): Assembled {
  * exited. Durable requests get no such record, because they continue after the restart.
  */
 export const cutOff = (self: PartyName, unfinished: ReadonlyMap<string, UnfinishedRequest>): AuditEvent[] =>
-  [...unfinished].flatMap(([id, { hasBegun, isCommitted, lasts, request }]): AuditEvent[] => {
-    if (lasts) return [];
+  [...unfinished].flatMap(([id, { hasBegun, isCommitted, isDurable, request }]): AuditEvent[] => {
+    if (isDurable) return [];
     const others = hasBegun ? (request.receivers ?? []).filter((name) => name !== self) : [];
     const reason = 'the daemon ended before the request was done';
     // Only this party's own request ends with an unknown outcome here. That state is final, and a peer must

@@ -41,8 +41,8 @@ import { Recovery } from './keys/recovery.js';
 import { Holdings } from './lots/holdings.js';
 import { RefreshPreviews } from './lots/refresh-previews.js';
 import { PoolRefiller } from './presignatures/refiller.js';
+import { DurableRequests } from './requests/durable/durable-requests.js';
 import { Initiator } from './requests/initiator.js';
-import { LastingRequests } from './requests/lasting/lasting-requests.js';
 import type { Caller, OwnRequest } from './requests/own-request.js';
 import { type FailureListener, Participant } from './requests/participant.js';
 import { Reviews } from './requests/reviews.js';
@@ -64,7 +64,7 @@ export interface DaemonOptions {
 
 export class Daemon implements Disposable {
   readonly initiator: Initiator;
-  readonly lasting: LastingRequests;
+  readonly durable: DurableRequests;
   readonly participant: Participant;
   readonly reviews: Reviews;
   readonly exchange: ApprovalExchange;
@@ -91,7 +91,7 @@ export class Daemon implements Disposable {
       used: (kind, count) => this.#refiller.used(kind, count),
       deferred: (own) => this.reviews.review(own.request.id),
     });
-    this.lasting = new LastingRequests(context, this);
+    this.durable = new DurableRequests(context, this);
     this.coverage = new BackupCoverage(context);
     this.backups = new BackupKeeper({
       context,
@@ -148,7 +148,7 @@ export class Daemon implements Disposable {
   /** Records the request and asks the participants for approval. See {@link Initiator.open}. */
   open(request: ValidRequest, caller: Caller): OwnRequest {
     const ends: Caller['ends'] = (end) => {
-      this.lasting.ended(request, end);
+      this.durable.ended(request, end);
       caller.ends?.(end);
     };
     this.reviews.opened();
@@ -234,7 +234,7 @@ export class Daemon implements Disposable {
     this.confirmations.linkUp(peer);
     this.deletions.linkUp(peer);
     this.initiator.answers.linkUp(peer);
-    this.lasting.linkUp();
+    this.durable.linkUp();
     this.participant.linkUp(peer);
     this.#refiller.look();
   }
@@ -283,7 +283,7 @@ export class Daemon implements Disposable {
     });
     this.#refiller[Symbol.dispose]();
     this.backups[Symbol.dispose]();
-    this.lasting.stop();
+    this.durable.stop();
     this.initiator.stop(reason);
     this.participant.stop(reason);
   }
@@ -332,7 +332,7 @@ export class Daemon implements Disposable {
       this.reviews.opened();
       await this.participant.request(from, body);
     },
-    lasting: (from, body) => this.participant.keep(from, toHex(body.id)),
+    lasting: (from, body) => this.participant.makeDurable(from, toHex(body.id)),
     recall: (from, body) => this.participant.recall(from, toHex(body.id)),
     recalled: (from, body) => this.initiator.answers.recalled(from, toHex(body.id)),
     withdrawn: (from, body) => this.initiator.answers.withdrawn(from, toHex(body.id), body),

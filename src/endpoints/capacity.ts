@@ -35,7 +35,7 @@ export async function capacityOf({
   const { store, policyApprovals, backups } = context;
   const rules = policyApprovals.file.policy?.rules ?? [];
   const capacity: Capacity = {
-    ...daemon.lasting.usage(),
+    ...daemon.durable.usage(),
     ...daemon.initiator.usage(),
     clients: { used: clients.all.length, limit: MAX_CLIENTS },
     client_keys: largest(

@@ -187,7 +187,7 @@ class Server implements ServiceControl {
     this.#schedule = scheduleOf(endpointContext.service, (reason) =>
       logger.warn({ reason }, 'refresh by schedule'),
     );
-    await daemon.lasting.resume(endpointContext.service.clients);
+    await daemon.durable.resume(endpointContext.service.clients);
     for await (const endpoint of openEndpoints(settings, endpointContext)) this.#endpoints.push(endpoint);
     this.#party.prepareSetups(1);
     becomeService(this);

@@ -158,7 +158,7 @@ export class Service {
    */
   async request(id: string): Promise<LastingRequest> {
     checkId(id);
-    return lastingOf(await this.#endpoint.request(id));
+    return durableOf(await this.#endpoint.request(id));
   }
 
   /** Lists the durable requests, oldest first. Over HTTPS, lists only the requests of this client. */
@@ -171,7 +171,7 @@ export class Service {
         ...filter,
         after: all.at(-1)?.id ?? filter.after,
       });
-      all.push(...requests.map(lastingOf));
+      all.push(...requests.map(durableOf));
       if (!more) return all;
     }
   }
@@ -387,10 +387,10 @@ function signaturesOf({ signatures }: Signed): Signature[] {
 }
 
 /** Copies only the fields of a durable request, and drops the other fields of the daemon's response. */
-function lastingOf(request: LastingRequest): LastingRequest {
+function durableOf(request: LastingRequest): LastingRequest {
   const { id, state, operation, summary, key, client, note, idempotencyKey, since, ended, until } = request;
-  const lasting = { id, state, operation, summary, key, client, note, idempotencyKey, since, ended, until };
-  return request.transaction === undefined ? lasting : { ...lasting, transaction: request.transaction };
+  const durable = { id, state, operation, summary, key, client, note, idempotencyKey, since, ended, until };
+  return request.transaction === undefined ? durable : { ...durable, transaction: request.transaction };
 }
 
 /** Converts a message to an item of the API call. `path` is the derivation path of the signing key. */

@@ -80,14 +80,14 @@ const progress = z.union([
   z.object({ request: requestId, state: z.string().optional() }),
 ]);
 const detached = z.object({ request: requestId, state });
-const lastingRequest = z.object({
+const durableRequest = z.object({
   ...{ id: requestId, state, operation: z.string(), summary: z.string(), since: z.string() },
   ...{ key: text, client: text, note: text, idempotencyKey: text, ended: text, until: text },
   transaction: z
     .looseObject({ hash: z.string(), nonce: z.number(), state: z.enum(TRANSACTION_STATES) })
     .optional(),
 });
-const lastingList = z.object({ requests: z.array(lastingRequest), more: z.literal(true).optional() });
+const durableList = z.object({ requests: z.array(durableRequest), more: z.literal(true).optional() });
 const cancelled = z.object({ event: z.literal('cancelled') });
 const failure = z.looseObject({
   code: z.enum(Object.keys(ERROR_CODES) as ErrorCode[]),
@@ -193,11 +193,11 @@ export class HttpsEndpoint implements Endpoint {
   }
 
   request(id: string, signal?: AbortSignal): Promise<LastingRequest> {
-    return this.#ask(lastingRequest, { method: 'POST', path: '/v1/request-state', body: { id }, signal });
+    return this.#ask(durableRequest, { method: 'POST', path: '/v1/request-state', body: { id }, signal });
   }
 
-  requests(filter: RequestFilter): Promise<z.output<typeof lastingList>> {
-    return this.#ask(lastingList, { method: 'POST', path: '/v1/lasting-requests', body: filter });
+  requests(filter: RequestFilter): Promise<z.output<typeof durableList>> {
+    return this.#ask(durableList, { method: 'POST', path: '/v1/lasting-requests', body: filter });
   }
 
   cancel(id: string, reason: string | undefined): Promise<unknown> {
@@ -208,7 +208,7 @@ export class HttpsEndpoint implements Endpoint {
    * Polls until the request has ended. `lasts` says whether the request is durable. A daemon of version 0.2
    * has no durable requests, and can be recognised by the missing `state` in its response.
    */
-  #waitFor(id: string, signal: AbortSignal | undefined, lasts: boolean): Promise<Signed> {
+  #waitFor(id: string, signal: AbortSignal | undefined, isDurable: boolean): Promise<Signed> {
     let seconds = WAIT_SECONDS.usual;
     const ask = async (): Promise<Signed | undefined> => {
       const path = `/v1/requests/${id}?wait=${seconds}`;
@@ -217,11 +217,11 @@ export class HttpsEndpoint implements Endpoint {
     };
     return keepAsking(id, ask, {
       signal,
-      awayMillis: lasts ? AWAY_MILLIS : PROXY_AWAY_MILLIS,
-      hint: lasts
+      awayMillis: isDurable ? AWAY_MILLIS : PROXY_AWAY_MILLIS,
+      hint: isDurable
         ? WAIT_AGAIN
         : 'repeat the call: within ten minutes of its end, the daemon answers with that request',
-      isLost: (error) => lostAnswers.has(error) || (lasts && busyAnswers.has(error)),
+      isLost: (error) => lostAnswers.has(error) || (isDurable && busyAnswers.has(error)),
       away: () => {
         seconds = WAIT_SECONDS.short;
       },

@@ -1,6 +1,6 @@
 /** The SDK's transport for the control socket, which calls a daemon with the operator's permissions. */
 import { runCommand } from '../endpoints/control/client.js';
-import { resultOfEnded, waitForEnd } from '../endpoints/control/lasting.js';
+import { resultOfEnded, waitForEnd } from '../endpoints/control/durable.js';
 import { detachOperation, requestOperation } from '../endpoints/control/operations.js';
 import { type Endpoint, WAIT_AGAIN } from './endpoint.js';
 

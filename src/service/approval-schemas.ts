@@ -6,8 +6,8 @@
 import { z } from 'zod';
 import { receivedDecisionSchema } from '../approvals/assertion.js';
 import { firstUse, passkeyField, personField } from '../approvals/people-fields.js';
+import { requestIdField as id } from './durable-schemas.js';
 import { earlierRejections } from './history-schemas.js';
-import { requestIdField as id } from './lasting-schemas.js';
 
 const party = z.string();
 const parties = z.array(party);

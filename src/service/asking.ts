@@ -5,10 +5,10 @@
 import type { z } from 'zod';
 import { compiled } from '../core/codec.js';
 import type { Daemon } from '../daemon/daemon.js';
-import type { Keeping } from '../daemon/requests/lasting/lasting-requests.js';
+import type { DurableOptions } from '../daemon/requests/durable/durable-requests.js';
 import type { OwnRequest } from '../daemon/requests/own-request.js';
 import { type Order, orderSchema } from './clients/clients.js';
-import { askingSchema } from './lasting-schemas.js';
+import { askingSchema } from './durable-schemas.js';
 import { parse } from './parse.js';
 import type { Asker, OpenOrder } from './parts.js';
 
@@ -31,19 +31,23 @@ export function splitOrder(sent: object): { readonly asking: Asking; readonly fi
  * Returns the options that are stored with a durable request. `order` is the call after the operation's
  * schema has parsed it.
  */
-export const keepingOf = (
-  { owner, repetition, lasting }: Asker,
+export const durableOptionsOf = (
+  { owner, repetition, durable }: Asker,
   { timeout }: Asking,
   order: object,
-): Keeping => ({
+): DurableOptions => ({
   owner,
   repetition,
-  orders: lasting?.orders,
+  orders: durable?.orders,
   timeout,
-  backup: (order as Pick<Keeping, 'backup'>).backup,
+  backup: (order as Pick<DurableOptions, 'backup'>).backup,
 });
 
-export const openOrder = ({ lasting }: Daemon, own: OwnRequest, keeping: Keeping): OpenOrder => ({
+export const openOrder = (
+  { durable }: Daemon,
+  own: OwnRequest,
+  durableOptions: DurableOptions,
+): OpenOrder => ({
   progress: own,
-  keep: () => lasting.keep(own, keeping),
+  makeDurable: () => durable.makeDurable(own, durableOptions),
 });

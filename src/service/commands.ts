@@ -28,9 +28,9 @@ import {
   describeWholeRequest,
   describeWithKeyName,
 } from './describe.js';
+import { cancel, listAllDurable, requestState } from './durable.js';
 import { freezeByOperator, giveFreeze } from './freezes.js';
 import { keptRequest, searchHistory } from './history.js';
-import { cancel, listAllLasting, requestState } from './lasting.js';
 import { findRequest, idBeginningWith, idsBeginningWith, listRequests } from './open-requests.js';
 import { parse } from './parse.js';
 import type { ServiceParts, User } from './parts.js';
@@ -103,7 +103,7 @@ const HANDLERS: { readonly [N in CommandName]: Handler<N> } = {
   'waits-for': waitsFor,
   'request-state': requestState,
   cancel,
-  'lasting-requests': listAllLasting,
+  'lasting-requests': listAllDurable,
   async forget({ context: { self, store }, daemon }, { key }, { signal }) {
     const stored = chooseKey(store, key);
     await daemon.confirmations.forget(stored, signal);

@@ -36,7 +36,7 @@ export function recognise(
   content: Order,
   { owner, authorise }: Asker,
 ): Recognised {
-  const first = daemon.lasting.repeated(owner, { idempotencyKey });
+  const first = daemon.durable.repeated(owner, { idempotencyKey });
   const asSent = hashOf(name, content);
   if (first?.facts.orders.includes(asSent)) return { id: first.id };
   if (first?.facts.orders.length === 0)

@@ -44,10 +44,10 @@ export function findRequest(
 }
 
 /** The ids of the open and durable requests that begin with `digits`. */
-export function idsBeginningWith({ initiator, participant, lasting }: Daemon, digits: string): string[] {
+export function idsBeginningWith({ initiator, participant, durable }: Daemon, digits: string): string[] {
   const open = [...initiator.list(), ...participant.list()].map(({ request }) => request);
   const ids = new Set<string>();
-  for (const requests of [open, lasting.after()])
+  for (const requests of [open, durable.after()])
     for (const { id } of requests) if (id.startsWith(digits)) ids.add(id);
   return [...ids];
 }

@@ -4,7 +4,7 @@
 import type { ManualApprovals } from '../daemon/approvals/manual-approvals.js';
 import type { DaemonContext, PublicContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
-import type { Repetition } from '../daemon/requests/lasting/store.js';
+import type { Repetition } from '../daemon/requests/durable/store.js';
 import type { Caller, OwnRequest } from '../daemon/requests/own-request.js';
 import type { ReadMessage } from '../party/operations/operation.js';
 import type { OperationName } from '../party/operations/table.js';
@@ -66,7 +66,7 @@ export interface Asker extends User, Pick<Caller, 'maker'> {
    */
   readonly repetition?: Repetition | undefined;
   /** Set if the request is durable from the start. `orders` holds the hashes of the call. */
-  readonly lasting?: { readonly orders: readonly string[] } | undefined;
+  readonly durable?: { readonly orders: readonly string[] } | undefined;
 }
 
 /** A request that has been submitted to the parties. */
@@ -90,5 +90,5 @@ export interface Asked<N extends OperationName> {
 export interface OpenOrder {
   readonly progress: Pick<OwnRequest, 'state' | 'isRefusedByRules' | 'isCommitted'>;
   /** Makes the request durable. Returns whether the request is still open. */
-  keep(): boolean;
+  makeDurable(): boolean;
 }

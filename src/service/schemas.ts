@@ -11,9 +11,9 @@ import { keyField } from '../party/operations/fields.js';
 import { madeBackupField, resultHead, sharingFields } from '../party/operations/results.js';
 import { APPROVAL_COMMANDS } from './approval-schemas.js';
 import { newClient } from './clients/clients-file.js';
+import { DURABLE_COMMANDS, requestIdField as id } from './durable-schemas.js';
 import { FREEZE_COMMANDS } from './freeze-schemas.js';
 import { earlierRejections, historyCommands } from './history-schemas.js';
-import { requestIdField as id, LASTING_COMMANDS } from './lasting-schemas.js';
 import { SETUP_COMMANDS } from './setup-schemas.js';
 import { keyList, network, publicKey, solana, status } from './status-schemas.js';
 import { WAITING_COMMANDS } from './waiting-schemas.js';
@@ -198,7 +198,7 @@ export const COMMANDS = {
       messages: z.array(messageDescription),
     }),
   },
-  ...LASTING_COMMANDS,
+  ...DURABLE_COMMANDS,
   ...WAITING_COMMANDS,
   ...historyCommands(id, messageDescription),
   /** Creates a single-use sign-in link for the console, or an invitation for `person` to enrol a passkey. */

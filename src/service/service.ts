@@ -5,7 +5,7 @@
  * - This file has the class through which endpoints call the daemon.
  * - `commands.ts` runs the commands that need no other party. `schemas.ts` defines their input and results.
  * - `way-of-request.ts` runs an operation on keys, and `way-of-lot.ts` runs a batch operation.
- * - `ask-lasting.ts`, `idempotency.ts` and `lasting.ts` handle durable requests.
+ * - `ask-durable.ts`, `idempotency.ts` and `durable.ts` handle durable requests.
  * - `describe.ts` builds the descriptions of keys, requests and the daemon's status.
  * - `clients/` handles applications and their permissions, and `ethereum/` fills in and sends transactions.
  */
@@ -19,10 +19,10 @@ import type { EventSink } from '../party/events.js';
 import { sign } from '../party/operations/sign.js';
 import type { OperationName } from '../party/operations/table.js';
 import type { Sharing } from '../protocol/key-share.js';
-import { askLasting, isToLast } from './ask-lasting.js';
+import { askDurable, isToLast } from './ask-durable.js';
 import { runCommand } from './commands.js';
-import { notKept, undecided } from './lasting.js';
-import type { Detached } from './lasting-schemas.js';
+import { notKept, undecided } from './durable.js';
+import type { Detached } from './durable-schemas.js';
 import { parse } from './parse.js';
 import type { Asked, Asker, OpenOrder, PublicParts, ServiceParts, User } from './parts.js';
 import type { CommandName, CommandResult } from './schemas.js';
@@ -65,7 +65,7 @@ export class Service implements PublicParts {
     // A caller would mistake an error of these two commands for the end of the request. So a storage failure
     // is reported as `UNDECIDED`.
     const isOfRequest = (name === 'request-state' || name === 'cancel') && 'id' in order;
-    return isOfRequest ? result.catch(undecided(this.daemon.lasting.entry(String(order.id))?.id)) : result;
+    return isOfRequest ? result.catch(undecided(this.daemon.durable.entry(String(order.id))?.id)) : result;
   }
 
   /**
@@ -74,13 +74,13 @@ export class Service implements PublicParts {
    */
   ask<N extends OperationName>(name: N, order: object, asker: Asker): Promise<Asked<N>> {
     if (!isToLast(order)) return this.#ask(name, order, asker);
-    return askLasting(this.#parts, name, order, asker, (lasting) => this.#ask(name, order, lasting)).catch(
+    return askDurable(this.#parts, name, order, asker, (durable) => this.#ask(name, order, durable)).catch(
       (cause: unknown) => {
         const key = 'idempotencyKey' in order ? order.idempotencyKey : undefined;
         throw afterStorageFailure(
           cause,
           typeof key === 'string'
-            ? this.daemon.lasting.idOf(asker.owner, { idempotencyKey: key })
+            ? this.daemon.durable.idOf(asker.owner, { idempotencyKey: key })
             : undefined,
         );
       },
@@ -89,8 +89,8 @@ export class Service implements PublicParts {
 
   /** Builds the response to a call with `detach`, whose request has the given id. */
   async detached(id: string): Promise<Detached> {
-    const entry = this.daemon.lasting.entry(id);
-    const state = entry && this.daemon.lasting.stateOf(entry);
+    const entry = this.daemon.durable.entry(id);
+    const state = entry && this.daemon.durable.stateOf(entry);
     await this.context.synced().catch(undecided(id));
     if (state === undefined) throw notKept();
     return { event: 'detached', party: this.context.self, id, state };
@@ -124,7 +124,7 @@ export class Service implements PublicParts {
           open === undefined ||
           open.progress.isCommitted ||
           ['done', 'undecided'].includes(open.progress.state) ||
-          this.daemon.lasting.entry(id)
+          this.daemon.durable.entry(id)
             ? id
             : undefined;
         this.context.synced().then(

@@ -13,9 +13,9 @@ type Parts = Pick<PublicParts, 'context' | 'daemon'>;
 export const successorKey = (id: string): string => `in-place-of-${id}`;
 
 /** Returns the id of the request that has replaced the request `id`, if there is one. */
-export function successorOf({ daemon: { lasting } }: Parts, id: string): string | undefined {
-  const owner = lasting.entry(id)?.owner;
-  return owner === undefined ? undefined : lasting.repeated(owner, { idempotencyKey: successorKey(id) })?.id;
+export function successorOf({ daemon: { durable } }: Parts, id: string): string | undefined {
+  const owner = durable.entry(id)?.owner;
+  return owner === undefined ? undefined : durable.repeated(owner, { idempotencyKey: successorKey(id) })?.id;
 }
 
 /**
@@ -23,7 +23,7 @@ export function successorOf({ daemon: { lasting } }: Parts, id: string): string 
  * could arrive after the request is withdrawn but before its successor exists, and would be lost.
  */
 export const turnToEnd = ({ context, daemon }: Parts, owner: string, id: string): Promise<Disposable> =>
-  daemon.lasting.turnOf(owner, { order: `end ${id}` }, context.signal);
+  daemon.durable.turnOf(owner, { order: `end ${id}` }, context.signal);
 
 /**
  * Cancels the request `id` and its successors. Throws `USAGE` if one of them is unknown, or can no longer be
@@ -34,10 +34,10 @@ export async function cancelWithSuccessors(
   id: string,
   reason: string | undefined,
 ): Promise<void> {
-  const { lasting } = parts.daemon;
-  const owner = lasting.entry(id)?.owner;
+  const { durable } = parts.daemon;
+  const owner = durable.entry(id)?.owner;
   using _turn = owner === undefined ? undefined : await turnToEnd(parts, owner, id);
-  await lasting.cancel(id, reason).catch((cause: unknown) => stopSending(parts, id, asMpcError(cause)));
+  await durable.cancel(id, reason).catch((cause: unknown) => stopSending(parts, id, asMpcError(cause)));
   const next = successorOf(parts, id);
   if (next !== undefined) await cancelWithSuccessors(parts, next, reason);
 }
@@ -53,7 +53,7 @@ function stopSending({ context, daemon }: Parts, id: string, tooLate: MpcError):
   if (tooLate.code !== 'USAGE' || !ordered?.head.sends) throw tooLate;
   if (isOpen(ordered) || isPending(ordered)) store.stop(ordered);
   const { state, hash, nonce, offered } = ordered.head;
-  if (state === 'withdrawn' || (!offered && daemon.lasting.entry(id)?.state === 'done')) return;
+  if (state === 'withdrawn' || (!offered && daemon.durable.entry(id)?.state === 'done')) return;
   if (state === undefined && isOpen(ordered))
     throw new MpcError('USAGE', `${tooLate.message}; the daemon will not send the transaction`, tooLate);
   if (!isPending(ordered)) throw tooLate;

@@ -6,7 +6,7 @@ import { MpcError } from '../core/errors.js';
 import type { DaemonContext } from '../daemon/context.js';
 import type { OwnRequest } from '../daemon/requests/own-request.js';
 import { notDone } from '../daemon/requests/request-errors.js';
-import type { limitsSchema } from './lasting-schemas.js';
+import type { limitsSchema } from './durable-schemas.js';
 import type { ServiceParts } from './parts.js';
 
 type Context = Pick<DaemonContext, 'self' | 'clock' | 'isUp'>;
@@ -35,7 +35,7 @@ export class TimeLimits implements Disposable {
         const error = errorOf(formatDuration(millis), this.#own, context);
         if (error === undefined) return;
         // A durable request ignores the caller's signal, so it must be ended through the initiator.
-        if (this.#own?.lasts) daemon.initiator.giveUp(this.#own.request.id, error);
+        if (this.#own?.isDurable) daemon.initiator.giveUp(this.#own.request.id, error);
         else this.#ending?.abort(error);
       };
       this.#timers.push(context.clock.after(millis, giveUp));
@@ -49,7 +49,7 @@ export class TimeLimits implements Disposable {
    */
   watch(own: OwnRequest): (() => void) | undefined {
     this.#own = own;
-    if (own.lasts) {
+    if (own.isDurable) {
       // Detach from the caller's signal, which could keep a connection in memory for as long as the request
       // is open.
       this.#ending?.[Symbol.dispose]();

@@ -3,7 +3,7 @@
  * table in `schemas.ts`.
  */
 import { z } from 'zod';
-import { requestIdField as id } from './lasting-schemas.js';
+import { requestIdField as id } from './durable-schemas.js';
 
 const party = z.string();
 

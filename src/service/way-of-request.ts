@@ -6,7 +6,7 @@ import { compiled } from '../core/codec.js';
 import { commandEvent } from '../party/one-shot.js';
 import type { Requester } from '../party/operations/operation.js';
 import { type OperationName, operationOf } from '../party/operations/table.js';
-import { keepingOf, openOrder, splitOrder } from './asking.js';
+import { durableOptionsOf, openOrder, splitOrder } from './asking.js';
 import { describeOutcome } from './describe.js';
 import { parse } from './parse.js';
 import type { Asker, OpenOrder, ServiceParts } from './parts.js';
@@ -51,18 +51,20 @@ export async function wayOfRequest<N extends OperationName>(
   const backupTarget = target && (() => target);
   limits.signal.throwIfAborted();
   // A durable request must outlive its caller, so it does not use the caller's signal.
-  const signal = asker.lasting ? context.signal : limits.signal;
+  const signal = asker.durable ? context.signal : limits.signal;
   const caller = { emit, signal, backupTarget, privateKey, maker };
-  const keeping = keepingOf(asker, asking, order);
-  const own = asker.lasting ? daemon.lasting.open(request, caller, keeping) : daemon.open(request, caller);
+  const durableOptions = durableOptionsOf(asker, asking, order);
+  const own = asker.durable
+    ? daemon.durable.open(request, caller, durableOptions)
+    : daemon.open(request, caller);
   const endLimits = limits.watch(own);
-  asked(request.id, openOrder(daemon, own, keeping));
+  asked(request.id, openOrder(daemon, own, durableOptions));
 
   // 5. Sign, or run the other operation, once all have approved. If a party fails, another quorum is asked.
   const running = daemon.run(own).finally(endLimits);
   // The journal stores the outcome of a durable request, including an error, so the error can be ignored
   // here.
-  if (asker.lasting) return void running.catch(() => {});
+  if (asker.durable) return void running.catch(() => {});
 
   // 6. Answer. Omit the locations of backups from a client's result.
   const answer = running.then((outcome) => {

@@ -17,7 +17,7 @@ import { freePort } from '../network/node.js';
 import { TestClock } from '../support/daemons/clock.js';
 import type { TestDaemon } from '../support/daemons/daemons.js';
 import { DaemonsWithKey, hasRequests, nobody } from '../support/daemons/daemons.js';
-import { APPROVED, LastingPair, orderOf } from '../support/daemons/lasting.js';
+import { APPROVED, DurablePair, orderOf } from '../support/daemons/durable.js';
 import { until } from '../support/until.js';
 
 const two = new DaemonsWithKey(['alice', 'bob'], 2);
@@ -45,7 +45,7 @@ async function whileFailing<T>(
   }
 }
 
-function breakLog(pair: LastingPair, method: 'append' | 'syncInBackground' = 'syncInBackground'): void {
+function breakLog(pair: DurablePair, method: 'append' | 'syncInBackground' = 'syncInBackground'): void {
   const { audit, journal } = pair.alice;
   audit[method] = () => {
     journal.sync();
@@ -68,13 +68,13 @@ async function healthOf({ context }: TestDaemon): Promise<number> {
   return status;
 }
 
-async function restart(pair: LastingPair): Promise<void> {
+async function restart(pair: DurablePair): Promise<void> {
   pair.daemons.kill('alice');
   await pair.start();
 }
 
 test('a peer whose disk hangs is replaced, and is chosen again when its disk works', async () => {
-  const pair = await LastingPair.of(three);
+  const pair = await DurablePair.of(three);
   const clock = new TestClock();
   await pair.daemons.start('charlie');
   pair.daemons.kill('bob');
@@ -118,7 +118,7 @@ test('a suspended process does not report its disk as stalled, and a flapping pe
 });
 
 test('a request can be cancelled, and stays readable, when no file descriptor is free', async () => {
-  const pair = await LastingPair.of(two);
+  const pair = await DurablePair.of(two);
   const { id } = await pair.ask(ORDER);
   await hasRequests(pair.bob, 1);
   await whileFailing('openSync', 'EMFILE', () => pair.run('cancel', { id }, nobody()));
@@ -127,7 +127,7 @@ test('a request can be cancelled, and stays readable, when no file descriptor is
 });
 
 test('a read error is never stored as the result, and callers get the id of the request', async () => {
-  const pair = await LastingPair.of(two);
+  const pair = await DurablePair.of(two);
   const { id } = await pair.ask(ORDER);
   await hasRequests(pair.bob, 1);
   const unknown = { code: 'UNDECIDED', requestId: id };
@@ -142,21 +142,21 @@ test('a read error is never stored as the result, and callers get the id of the 
   });
   pair.daemons.kill('alice');
   await pair.start({ resumes: false });
-  await whileFailing('readSync', 'EIO', () => pair.alice.daemon.lasting.resume());
+  await whileFailing('readSync', 'EIO', () => pair.alice.daemon.durable.resume());
   pair.decide(APPROVED);
   assert.equal((await pair.endOf(id)).state, 'done');
   assert.equal((await pair.ask(ORDER)).id, id);
 });
 
 test('the daemon exits if a decoder cannot be loaded', async (t) => {
-  const pair = await LastingPair.of(two);
+  const pair = await DurablePair.of(two);
   t.mock.method(pair.alice.daemon.initiator, 'read', () => import('./missing.js' as string));
   await assert.rejects(pair.ask(ORDER));
   assert.match(pair.alice.faults[0]!.message, /a module cannot be loaded/);
 });
 
 test('an I/O error is not mistaken for a missing or invalid file, or for a damaged key', async () => {
-  const { daemons, key } = await LastingPair.of(two);
+  const { daemons, key } = await DurablePair.of(two);
   daemons.kill('alice');
   using store = await daemons.homes.open('alice');
   const file = join(store.folder, 'keystore.json');
@@ -172,7 +172,7 @@ test('an I/O error is not mistaken for a missing or invalid file, or for a damag
 
 for (const method of ['append', 'syncInBackground'] as const)
   test(`a durable request that survives a failure of ${method} is reported as UNDECIDED, with its id`, async () => {
-    const pair = await LastingPair.of(two);
+    const pair = await DurablePair.of(two);
     breakLog(pair, method);
     const error: MpcError = await pair.detach(orderOf('pay')).then(assert.fail, (thrown) => thrown);
     const { code, request = '' } = describeError(error);
@@ -183,7 +183,7 @@ for (const method of ['append', 'syncInBackground'] as const)
   });
 
 test('a storage failure gives UNDECIDED for a request that is made durable, and FILE for one that is not', async () => {
-  const pair = await LastingPair.of(two);
+  const pair = await DurablePair.of(two);
   const session = pair.sessionOf(pair.addClient('shop'));
   const request = await session.ask('sign', orderOf('pay'));
   breakLog(pair);

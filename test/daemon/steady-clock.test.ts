@@ -9,7 +9,7 @@ import { Service } from '#src/service/service.js';
 import type { Journal } from '#src/storage/journal/journal.js';
 import { TestClock } from '../support/daemons/clock.js';
 import { type DaemonSettings, DaemonsWithKey, hasRequests, nobody } from '../support/daemons/daemons.js';
-import { orderOf } from '../support/daemons/lasting.js';
+import { orderOf } from '../support/daemons/durable.js';
 import { settled } from '../support/settled.js';
 import { until } from '../support/until.js';
 
@@ -201,8 +201,8 @@ test('a start with a wrong clock expires no waiting request, but a confirmed tim
     Object.assign(ahead, { alice: atAlice, bob: 60 });
     const [alice, bob] = [await start('alice'), await start('bob')];
     await settled();
-    assert.ok(alice.daemon.lasting.isOpen(id) && bob.context.audit.unfinished().has(id));
+    assert.ok(alice.daemon.durable.isOpen(id) && bob.context.audit.unfinished().has(id));
     await set(days, days);
-    await until(() => alice.daemon.lasting.entry(id)?.state === state, state);
+    await until(() => alice.daemon.durable.entry(id)?.state === state, state);
   }
 });

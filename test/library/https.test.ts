@@ -121,10 +121,10 @@ test('waiting for approvals survives proxy failures, but only for a limited time
 });
 
 test('waiting for a durable request survives a busy daemon, and stops when the request ends', async () => {
-  const lasting = json(202, { request: 'abc', state: 'waiting' });
+  const durable = json(202, { request: 'abc', state: 'waiting' });
   const error = { code: 'UNREACHABLE', message: 'too many' };
-  assert.equal(await signWith([lasting, json(503, error), signed]), 2n);
-  await assert.rejects(signWith([lasting, json(503, { ...error, state: 'failed' }), signed]), error);
+  assert.equal(await signWith([durable, json(503, error), signed]), 2n);
+  await assert.rejects(signWith([durable, json(503, { ...error, state: 'failed' }), signed]), error);
 });
 
 test('listing requests fetches all pages', async () => {

@@ -5,10 +5,10 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { fromHex } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
-import { Catalogue } from '#src/daemon/requests/lasting/catalogue.js';
+import { Catalogue } from '#src/daemon/requests/durable/catalogue.js';
 import { policyWith } from '../support/approvals/people.js';
 import { DaemonsWithKey, failure, hasRequests, nobody } from '../support/daemons/daemons.js';
-import { APPROVED, LastingPair, orderOf } from '../support/daemons/lasting.js';
+import { APPROVED, DurablePair, orderOf } from '../support/daemons/durable.js';
 import { until } from '../support/until.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob'], 2);
@@ -16,13 +16,13 @@ after(() => shared[Symbol.dispose]());
 
 const TEN_MINUTES = 600_000;
 
-function rename({ alice: { keystore }, key }: LastingPair, name: string): void {
+function rename({ alice: { keystore }, key }: DurablePair, name: string): void {
   const keyId = fromHex(key)!;
   keystore.changeTerms(keyId, { ...keystore.key(keyId)!.terms, name });
 }
 
 test('calls with the same idempotency key and content are one request, whatever their spelling and timing', async () => {
-  const pair = await LastingPair.of(shared);
+  const pair = await DurablePair.of(shared);
   rename(pair, 'treasury');
   const order = orderOf('pay', { key: 'treasury', idempotencyKey: 'invoice 17' });
   const forms = [
@@ -48,7 +48,7 @@ test('calls with the same idempotency key and content are one request, whatever 
 });
 
 test("rejects an idempotency key that is reused with other content, and keeps each client's keys separate", async () => {
-  const pair = await LastingPair.of(shared);
+  const pair = await DurablePair.of(shared);
   const order = orderOf('pay', { idempotencyKey: 'a' });
   const { id } = await pair.ask(order);
   for (const other of [orderOf('more'), { note: 'x' }, { quorum: ['alice', 'bob'] }])
@@ -65,7 +65,7 @@ test("rejects an idempotency key that is reused with other content, and keeps ea
 });
 
 test('an idempotency key stays bound to a failed request, but a call that is refused early does not use it up', async (context) => {
-  const pair = await LastingPair.of(shared);
+  const pair = await DurablePair.of(shared);
   const order = orderOf('pay', { idempotencyKey: 'a' });
   await assert.rejects(pair.ask({ ...order, key: 'nothing' }), { code: 'USAGE' });
   await assert.rejects(pair.ask({ ...order, items: [{ kind: 'text', message: 'eA==' }] }), { code: 'USAGE' });
@@ -89,7 +89,7 @@ test('an idempotency key stays bound to a failed request, but a call that is ref
 });
 
 test('names invalid fields, and never makes an import durable', async () => {
-  const pair = await LastingPair.of(shared);
+  const pair = await DurablePair.of(shared);
   const deep = JSON.parse(`${'['.repeat(100)}${']'.repeat(100)}`);
   for (const [more, message] of [
     [{ idempotencyKey: '' }, /idempotencyKey cannot be used/],
@@ -109,11 +109,11 @@ test('names invalid fields, and never makes an import durable', async () => {
   assert.equal(pair.made, 0);
   const { id, open, outcome } = await pair.ask(order, 'import');
   outcome.catch(() => {});
-  assert.deepEqual([open?.keep(), pair.alice.daemon.lasting.entry(id)], [true, undefined]);
+  assert.deepEqual([open?.makeDurable(), pair.alice.daemon.durable.entry(id)], [true, undefined]);
 });
 
 test('a note reaches the approvers unchanged', async () => {
-  const pair = await LastingPair.of(shared);
+  const pair = await DurablePair.of(shared);
   const note = `=cmd|<b>\u001b[2J\n${'ü'.repeat(487)}`;
   await pair.detach(orderOf('pay', { note }));
   await hasRequests(pair.bob, 1);
@@ -121,7 +121,7 @@ test('a note reaches the approvers unchanged', async () => {
 });
 
 test('without an idempotency key, a request whose id was returned is durable and answers repeats for ten minutes', async () => {
-  const pair = await LastingPair.of(shared);
+  const pair = await DurablePair.of(shared);
   const shop = pair.addClient('shop');
   const ask = (message: string) => pair.sessionOf(shop).ask('sign', orderOf(message));
   const [told, untold] = [await ask('told'), await ask('untold')];
@@ -140,7 +140,7 @@ test('without an idempotency key, a request whose id was returned is durable and
 });
 
 test('a client over its quota gets an error instead of an id, and its request ends', async (context) => {
-  const pair = await LastingPair.of(shared);
+  const pair = await DurablePair.of(shared);
   const session = pair.sessionOf(pair.addClient('shop'));
   const full = new MpcError('UNREACHABLE', 'no room');
   context.mock.method(Catalogue.prototype, 'checkQuota', () => {
@@ -161,7 +161,7 @@ for (const [whose, detach] of [
 ] as const)
   test(`a refusal by the rules of ${whose} is not reused after the rules have changed${detach ? ', if detached' : ''}`, async () => {
     const rule = { name: 'small', operation: 'sign', approvals: 0 };
-    const pair = await LastingPair.of(
+    const pair = await DurablePair.of(
       shared,
       whose === 'alice' ? { policy: policyWith({ ...rule, kind: 'text' }) } : {},
     );
@@ -195,7 +195,7 @@ for (const [whose, detach] of [
   });
 
 test("an operator's rejection is returned again, even after a change of the rules or a restart", async () => {
-  const pair = await LastingPair.of(shared);
+  const pair = await DurablePair.of(shared);
   pair.decide({ decision: 'rejected', by: 'user', reason: 'no' });
   const shop = pair.addClient('shop');
   const rejected = async (order: object): Promise<string> => {

@@ -133,10 +133,10 @@ const setsBack = ({ plan }: Run, party?: PartyName): boolean =>
 
 /** A user who was told that their request lasts gets one end from every later daemon, and the audit log has the same. */
 function* storedEnds(run: Run): Iterable<string> {
-  for (const { party, id, lasts, ends } of run.users.asked) {
-    if (!lasts || party === run.plan.liar || setsBack(run, party)) continue;
+  for (const { party, id, lasts: isDurable, ends } of run.users.asked) {
+    if (!isDurable || party === run.plan.liar || setsBack(run, party)) continue;
     const { life, disk } = run.machines.get(party)!;
-    const stored = life?.daemon.lasting.find(id!);
+    const stored = life?.daemon.durable.find(id!);
     const told = new Set([...ends, stored].map((each) => JSON.stringify([each?.state, each?.end])));
     if (stored?.end === undefined || ends.length === 0)
       yield `the lasting request ${id} of ${party} has no stored end`;
@@ -203,8 +203,8 @@ function* leftovers({ honest }: Run): Iterable<string> {
     const { daemon, context } = life;
     if (daemon.initiator.list().length > 0) yield `${self} still has requests of its own`;
     for (const { request } of daemon.participant.list()) yield `${self} still has the request ${request.id}`;
-    for (const { id } of daemon.lasting.after())
-      if (daemon.lasting.isOpen(id)) yield `${self} still has ${id} open in its journal`;
+    for (const { id } of daemon.durable.after())
+      if (daemon.durable.isOpen(id)) yield `${self} still has ${id} open in its journal`;
     for (const id of context.journal.table('shares of signatures', z.unknown()).keys())
       yield `${self} still has a stored share of ${id}`;
     for (const id of context.policyApprovals.waiting)

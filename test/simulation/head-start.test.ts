@@ -23,7 +23,7 @@ async function roundTripsOf(distant: Distant, asked: Asked): Promise<number> {
 for (const signers of [2, 3])
   test(`a lone signature of ${signers} signers takes two round trips, also if it lasts or is for all`, async () => {
     await using distant = await Distant.start({ signers });
-    for (const manner of [{}, { lastsAfter: 0 }, { lastsAfter: 10 }, { isForAll: true }]) {
+    for (const manner of [{}, { durableAfter: 0 }, { durableAfter: 10 }, { isForAll: true }]) {
       assert.equal(await roundTripsOf(distant, distant.ask(manner)), 2);
       await distant.pass(2_000);
     }
@@ -105,7 +105,7 @@ test('many rejections after head starts leave no warning', async () => {
 test('after a rejection another quorum signs', async () => {
   await using distant = await Distant.start();
   distant.decides.set('bob', { after: 0, rejects: true });
-  const asked = distant.ask({ lastsAfter: 0 });
+  const asked = distant.ask({ durableAfter: 0 });
   await roundTripsOf(distant, asked);
   assert.equal(earlyBegins(distant), 1);
   assert.deepEqual(distant.recordsOf('bob', asked), ['requested', 'lasting', 'decided']);
@@ -114,7 +114,7 @@ test('after a rejection another quorum signs', async () => {
 test('a slow approval holds no key, and the request waits as any other', async () => {
   await using distant = await Distant.start({ signers: 3 });
   distant.decides.set('carol', { after: 20_000 });
-  const asked = distant.ask({ lastsAfter: 0 });
+  const asked = distant.ask({ durableAfter: 0 });
   await distant.pass(500);
   const { daemon, context } = distant.at('alice');
   const own = daemon.initiator.find(asked.id!)!;
@@ -163,7 +163,7 @@ test('a hello is no approval: the initiator makes no share before all have answe
     says: (sent) => (isAnswer(sent as Uint8Array) ? [] : [sent]),
     hears: (bytes) => bytes,
   });
-  const asked = distant.ask({ lastsAfter: 0 });
+  const asked = distant.ask({ durableAfter: 0 });
   await distant.pass(900);
   assert.equal(earlyBegins(distant), 1);
   assert.equal(distant.at('alice').context.partials.attemptOf(asked.id!), undefined);
@@ -255,7 +255,7 @@ for (const curve of ['Ed25519', 'BIP-340'] as const) {
       return await roundTripsOf(distant, distant.ask({ ...manner, quorum: ['alice', 'bob'] }));
     };
     const without = await tripsOf();
-    for (const manner of [{}, { lastsAfter: 0 }, { lastsAfter: 10 }, { isForAll: true }])
+    for (const manner of [{}, { durableAfter: 0 }, { durableAfter: 10 }, { isForAll: true }])
       assert.equal(await tripsOf(manner), without - 1);
   });
 
@@ -271,7 +271,7 @@ for (const curve of ['Ed25519', 'BIP-340'] as const) {
       says: (sent) => (isAnswer(sent as Uint8Array) ? [] : [sent]),
       hears,
     });
-    const asked = distant.ask({ lastsAfter: 0 });
+    const asked = distant.ask({ durableAfter: 0 });
     await distant.pass(900);
     assert.equal(distant.said('alice', 'begin').at(-1)!.early, true);
     assert.ok(rounds.includes('hello') && !rounds.includes('nonces'), rounds.join());
@@ -283,7 +283,7 @@ for (const curve of ['Ed25519', 'BIP-340'] as const) {
     await using distant = await Distant.start({ curve });
     const before = earlyBegins(distant);
     distant.decides.set('bob', { after: 0, rejects: true });
-    const asked = distant.ask({ lastsAfter: 0 });
+    const asked = distant.ask({ durableAfter: 0 });
     await roundTripsOf(distant, asked);
     assert.equal(earlyBegins(distant), before + 1);
     assert.deepEqual(distant.recordsOf('bob', asked), ['requested', 'lasting', 'decided']);

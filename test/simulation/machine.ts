@@ -195,7 +195,7 @@ export class Machine {
       const life = this.#serve(end);
       this.life = life;
       this.#options.watcher?.started(this, life);
-      void life.daemon.lasting.resume();
+      void life.daemon.durable.resume();
     });
   }
 

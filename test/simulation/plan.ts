@@ -35,7 +35,7 @@ export interface Manner {
   /** Otherwise the user goes away after `millis`. */
   readonly isPatient: boolean;
   /** After so many milliseconds the request becomes a lasting one; 0: from its first moment. */
-  readonly lastsAfter: number | undefined;
+  readonly durableAfter: number | undefined;
   /** Whether all signers get the signature. */
   readonly isForAll: boolean;
 }
@@ -132,7 +132,7 @@ export function planOf(seed: number, curve = curveOf(seed)): Plan {
           ...{ ...when, kind, operation },
           count: operation === 'sign' && dice.oneIn(5) ? 2 + dice.below(6) : 1,
           isPatient: !dice.oneIn(5),
-          lastsAfter: dice.pick([undefined, undefined, 0, 0, 0, 1 + dice.below(2_000)]),
+          durableAfter: dice.pick([undefined, undefined, 0, 0, 0, 1 + dice.below(2_000)]),
           isForAll: dice.oneIn(4),
           avoidsLiar: dice.oneIn(2),
         };
@@ -187,7 +187,7 @@ export function briskPlanOf(seed: number, curve = curveOf(seed)): Plan {
     ...{ kind: 'ask', operation: 'sign', at: at + after, count, millis: dice.below(1_000) },
     party: dice.oneIn(6) ? dice.pick(plan.parties) : party,
     isPatient: !dice.oneIn(8),
-    lastsAfter: dice.pick([undefined, undefined, 0, 0, 1 + dice.below(200)]),
+    durableAfter: dice.pick([undefined, undefined, 0, 0, 1 + dice.below(200)]),
     isForAll: dice.oneIn(4),
     avoidsLiar: dice.oneIn(2),
   });

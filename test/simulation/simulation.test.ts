@@ -6,8 +6,8 @@ import type { Secret } from '#src/core/bytes.js';
 import { PresignaturePool } from '#src/daemon/presignatures/pool.js';
 import { Recorder } from '#src/daemon/recorder.js';
 import { DormantRequests } from '#src/daemon/requests/dormant-requests.js';
+import { DurableRequests } from '#src/daemon/requests/durable/durable-requests.js';
 import { KeyLock } from '#src/daemon/requests/key-lock.js';
-import { LastingRequests } from '#src/daemon/requests/lasting/lasting-requests.js';
 import { PeerAnswers } from '#src/daemon/requests/peer-answers.js';
 import { StoredPartials } from '#src/daemon/requests/stored-partials.js';
 import { MAX_CANCELLATIONS, UnloggedCancellations } from '#src/daemon/requests/unlogged-cancellations.js';
@@ -166,12 +166,12 @@ describe('a story finds', () => {
     KeyLock.prototype,
     'release',
   );
-  finds('an end that is not stored', /has no stored end/, leaving, LastingRequests.prototype, 'ended');
+  finds('an end that is not stored', /has no stored end/, leaving, DurableRequests.prototype, 'ended');
   finds(
     'a stored end that the log contradicts',
     /in the journal of alice/,
     signed,
-    LastingRequests.prototype,
+    DurableRequests.prototype,
     'ended',
   );
   finds(

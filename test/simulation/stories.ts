@@ -6,7 +6,7 @@ type Cue = NonNullable<Step['cue']>;
 
 const ASK: Step & { readonly kind: 'ask' } = {
   ...{ kind: 'ask', operation: 'sign', party: 'alice', at: 3_000, millis: 0, count: 1 },
-  ...{ isPatient: true, lastsAfter: 0, isForAll: false, avoidsLiar: false },
+  ...{ isPatient: true, durableAfter: 0, isForAll: false, avoidsLiar: false },
 };
 
 /** `party` is killed `at` so many milliseconds after `cue`, and stays away for `millis`. */
@@ -87,10 +87,10 @@ export const STORIES = {
     stop('cancel', 'alice', 'begin', 2_000),
   ),
   'a link breaks when one of two receivers has the signature': story({
-    steps: [{ ...ASK, lastsAfter: undefined, isForAll: true }, cut('alice', 'bob', 'done')],
+    steps: [{ ...ASK, durableAfter: undefined, isForAll: true }, cut('alice', 'bob', 'done')],
   }),
   'a signer is killed when its share has arrived': story({
-    steps: [{ ...ASK, lastsAfter: undefined }, kill('bob', 'done', 0, 1_000)],
+    steps: [{ ...ASK, durableAfter: undefined }, kill('bob', 'done', 0, 1_000)],
   }),
   'a refresh is cut off': story({
     steps: [{ ...ASK, operation: 'refresh' }, kill('bob', 'begin', 0, 1_000)],

@@ -2,7 +2,7 @@
 import { whenAborted } from '#src/core/abort-signal.js';
 import { toHex } from '#src/core/bytes.js';
 import { asMpcError, MpcError, type PartyName } from '#src/core/errors.js';
-import type { LastingRequest } from '#src/daemon/requests/lasting/store.js';
+import type { DurableRequest } from '#src/daemon/requests/durable/store.js';
 import type { OwnRequest } from '#src/daemon/requests/own-request.js';
 import type { Outcome } from '#src/party/operations/operation.js';
 import { operationOf } from '#src/party/operations/table.js';
@@ -25,7 +25,7 @@ export interface Asked {
   /** Whether the user was told that the request lasts. */
   lasts: boolean;
   /** The stored ends that the user was told of, once by each daemon. */
-  readonly ends: LastingRequest[];
+  readonly ends: DurableRequest[];
   /** Whether the user has gone or has tried to cancel. */
   isGivenUp: boolean;
 }
@@ -66,7 +66,7 @@ export class Users {
     const ended = (result: Partial<Asked>): void => {
       const { error } = result;
       // Whoever asked a machine that has ended learns nothing. Neither does a stop end a lasting request.
-      if (life.end.signal.aborted || life.daemon.lasting.isOpen(asked.id ?? '')) return;
+      if (life.end.signal.aborted || life.daemon.durable.isOpen(asked.id ?? '')) return;
       Object.assign(asked, result);
       this.#world.tell(
         party,
@@ -88,14 +88,14 @@ export class Users {
     if (machine.life === undefined) return;
     const { daemon, context, end } = machine.life;
     const open = this.asked.filter(
-      ({ id = '' }) => daemon.initiator.find(id) !== undefined || daemon.lasting.isOpen(id),
+      ({ id = '' }) => daemon.initiator.find(id) !== undefined || daemon.durable.isOpen(id),
     );
     if (open.length === 0) return;
     const asked = this.#world.dice.pick(open);
     asked.isGivenUp = true;
     this.#world.tell(machine.self, `cancels ${asked.id}`);
     const cancel = async (id: string): Promise<void> => {
-      await daemon.lasting.cancel(id);
+      await daemon.durable.cancel(id);
       await context.synced();
       if (end.signal.aborted) return;
       this.#witness.stopped(machine, id, 'cancellation');
@@ -114,12 +114,12 @@ export class Users {
 
   async #carryOut(life: Life, asked: Asked, options: AskOptions): Promise<Outcome> {
     const { context, daemon, clock } = life;
-    const { isPatient = true, millis = 0, lastsAfter, isForAll, quorum } = options;
+    const { isPatient = true, millis = 0, durableAfter, isForAll, quorum } = options;
     const key = this.#key;
     const user = new AbortController();
     if (!isPatient)
       clock.after(millis, () => {
-        asked.isGivenUp ||= !daemon.lasting.isOpen(asked.id ?? '');
+        asked.isGivenUp ||= !daemon.durable.isOpen(asked.id ?? '');
         user.abort(new MpcError('INTERRUPTED', 'the user has gone'));
       });
     const orders = {
@@ -136,8 +136,8 @@ export class Users {
       const request = await daemon.read(content);
       asked.id = request.id;
       const caller = { emit: () => {}, signal: user.signal };
-      const own = lastsAfter === 0 ? daemon.lasting.open(request, caller) : daemon.open(request, caller);
-      if (lastsAfter !== undefined) this.#world.after(lastsAfter, () => this.#keep(life, asked, own));
+      const own = durableAfter === 0 ? daemon.durable.open(request, caller) : daemon.open(request, caller);
+      if (durableAfter !== undefined) this.#world.after(durableAfter, () => this.#keep(life, asked, own));
       return await daemon.run(own);
     } finally {
       // As src/service/commands.ts does.
@@ -153,14 +153,14 @@ export class Users {
       this.#follow(life, asked);
     };
     unlessEnded(end, () => {
-      if (!end.signal.aborted && daemon.lasting.keep(own)) context.synced().then(told, () => {});
+      if (!end.signal.aborted && daemon.durable.makeDurable(own)) context.synced().then(told, () => {});
     });
   }
 
   /** Waits for the stored end, as long as this daemon lives. */
   #follow({ daemon, context, end }: Life, asked: Asked): void {
     const follow = async (): Promise<void> => {
-      const stored = await daemon.lasting.wait(asked.id!);
+      const stored = await daemon.durable.wait(asked.id!);
       await context.synced();
       if (!end.signal.aborted && stored?.end !== undefined) asked.ends.push(stored);
     };

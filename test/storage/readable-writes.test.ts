@@ -10,7 +10,7 @@ import { MAX_POLICY_BYTES } from '#src/approvals/policy.js';
 import { Secret } from '#src/core/bytes.js';
 import { PolicyFile } from '#src/daemon/approvals/policy-file.js';
 import { encodeRequest, MAX_APPROVALS } from '#src/daemon/control-messages.js';
-import { contentOf } from '#src/daemon/requests/lasting/store.js';
+import { contentOf } from '#src/daemon/requests/durable/store.js';
 import { Freezer } from '#src/party/freezes/freezer.js';
 import {
   Freezes,

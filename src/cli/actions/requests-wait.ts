@@ -9,13 +9,13 @@ import { formatDuration } from '../../core/duration.js';
 import { ERROR_CODES, type ErrorCode, MpcError, throwIfAborted } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
 import { runCommand } from '../../endpoints/control/client.js';
-import { type RequestFacts, resultOfEnded } from '../../endpoints/control/lasting.js';
+import { type RequestFacts, resultOfEnded } from '../../endpoints/control/durable.js';
 import { signatureEvent } from '../../party/one-message.js';
 import { warnOfMissingBackups } from '../backup-warnings.js';
 import { askDaemon, whenDaemonIsUp } from '../daemon.js';
 import { findKeyAt } from '../daemon-or-store.js';
+import { doneLines, follow } from '../durable.js';
 import { endedRequests, findRequest, printEnded } from '../find-request.js';
-import { doneLines, follow } from '../lasting.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
 import type { FindKey, PartyAccess } from '../party-keys.js';
@@ -24,7 +24,7 @@ import { type Format, signatureWriter, signedWriter, type Writer } from '../sign
 import { tellResult } from '../ui.js';
 import { WaitingTeller } from '../waiting.js';
 import { backupLines } from './backup-place.js';
-import { findLasting } from './requests-lasting.js';
+import { findDurable } from './requests-durable.js';
 
 interface WaitOptions extends SharedOptions {
   readonly format?: Format;
@@ -42,15 +42,15 @@ export async function wait(digits: string, options: WaitOptions, context: Comman
       const { client, id, request } = await whenDaemonIsUp(access, async (socket) => {
         const client = { socket, signal: context.signal };
         const { id } = await findRequest(digits, options, context);
-        const isLasting = (await findLasting(id, options, context)) !== undefined;
+        const isDurable = (await findDurable(id, options, context)) !== undefined;
         // If a full id is unknown, ask the daemon for it anyway, so that the user gets the daemon's error
         // message.
-        const isKnown = isLasting || id !== digits || (await isOpenOrEnded(id, options, context));
+        const isKnown = isDurable || id !== digits || (await isOpenOrEnded(id, options, context));
         return {
           client,
           id,
           request:
-            isLasting || !isKnown
+            isDurable || !isKnown
               ? await runCommand(client, 'request-state', { id, messages: true })
               : undefined,
         };

@@ -17,7 +17,7 @@ import { earlierRejectionLines } from '../earlier-rejections.js';
 import { findRequest, printEnded } from '../find-request.js';
 import { type CommandContext, LISTED_REQUESTS, type SharedOptions } from '../options.js';
 import { askerOf, noteLines, printJson, printLine } from '../ui.js';
-import { findLasting, printLasting } from './requests-lasting.js';
+import { findDurable, printDurable } from './requests-durable.js';
 
 interface FromOptions extends SharedOptions {
   readonly from?: PartyName;
@@ -89,9 +89,9 @@ export async function show(digits: string, options: SharedOptions, context: Comm
     if (error instanceof MpcError && error.code === 'USAGE') return undefined;
     throw error;
   });
-  const lasting = await findLasting(id, options, context);
-  if (lasting !== undefined && (found === undefined || lasting.ended !== undefined))
-    return options.json ? printJson(lasting) : await printLasting(lasting, options, context);
+  const durable = await findDurable(id, options, context);
+  if (durable !== undefined && (found === undefined || durable.ended !== undefined))
+    return options.json ? printJson(durable) : await printDurable(durable, options, context);
   if (found === undefined)
     throw new MpcError('USAGE', 'there is no open request with that id, and no durable one of this party', {
       hint: `list the open requests: ecdsa-mpc requests; or see what became of it: ecdsa-mpc audit show --request ${id.slice(0, 16)}`,
@@ -99,11 +99,11 @@ export async function show(digits: string, options: SharedOptions, context: Comm
   // Add `state` at the top level, so that a script that polls a durable request finds it in the same place
   // before and after the request finishes.
   if (options.json)
-    return printJson({ ...found, state: lasting?.state, idempotencyKey: lasting?.idempotencyKey });
+    return printJson({ ...found, state: durable?.state, idempotencyKey: durable?.idempotencyKey });
   requestLines({ ...found.request, contents: [], more: undefined, cut: undefined }, options).forEach(
     printLine,
   );
-  if (lasting !== undefined) printLine('  durable: survives restarts until it finishes or is cancelled');
+  if (durable !== undefined) printLine('  durable: survives restarts until it finishes or is cancelled');
   for (const { kind, path, summary, fields, grave } of found.messages) {
     printLine(`  ${kind}${path === undefined ? '' : `, signed by the derived key ${path}`}`);
     if (found.messages.length > 1) graveLines(grave, '    ').forEach(printLine);

@@ -17,7 +17,7 @@ import { STATE_NAMES, stateFilter } from '../state-option.js';
 import { formatOption, outOption } from './sign.js';
 
 const actions = () => import('../actions/requests.js');
-const lastingActions = () => import('../actions/requests-lasting.js');
+const durableActions = () => import('../actions/requests-durable.js');
 
 const EXAMPLES = `  $ ecdsa-mpc requests --self bob
   9c41…e07b
@@ -67,9 +67,9 @@ export function requestsCommand(program: Command, context: CommandContext): Comm
     .action(async (id: string | undefined, _options, self: Command) => {
       const state = stateOf();
       const options = self.optsWithGlobals<RequestsOptions>();
-      const isLasting = options.lasting === true || options.key !== undefined || state !== undefined;
-      checkFlags(id, isLasting, options);
-      if (isLasting) return await (await lastingActions()).listLasting(state, options, context);
+      const isDurable = options.lasting === true || options.key !== undefined || state !== undefined;
+      checkFlags(id, isDurable, options);
+      if (isDurable) return await (await durableActions()).listDurable(state, options, context);
       if (id === undefined) return await (await actions()).list(options, context);
       if (options.wait) return await (await import('../actions/requests-wait.js')).wait(id, options, context);
       await (await actions()).show(id, options, context);
@@ -80,7 +80,7 @@ export function requestsCommand(program: Command, context: CommandContext): Comm
 /** Throws `USAGE` for flags that would have no effect. */
 function checkFlags(
   id: string | undefined,
-  isLasting: boolean,
+  isDurable: boolean,
   { from, wait, format, out, state }: RequestsOptions,
 ): void {
   if (state !== undefined && !/[/.]/.test(state) && !existsSync(state))
@@ -93,7 +93,7 @@ function checkFlags(
     });
   if (!wait && (format !== undefined || out !== undefined))
     throw new MpcError('USAGE', '--format and --out are for the result of a request', { hint: 'add --wait' });
-  if (isLasting && (id !== undefined || from !== undefined))
+  if (isDurable && (id !== undefined || from !== undefined))
     throw new MpcError('USAGE', "--lasting, --state and --key list this party's own requests", {
       hint: 'leave out the id and --from',
     });
@@ -109,7 +109,7 @@ function cancelCommand(context: CommandContext): Command {
     .argument('<id>', 'request id, or a prefix of it', digitsOption)
     .option('--reason <text>', 'reason shown to the other parties')
     .action(async (id: string, _options, self: Command) =>
-      (await lastingActions()).cancel(id, self.optsWithGlobals(), context),
+      (await durableActions()).cancel(id, self.optsWithGlobals(), context),
     );
   return addExamples(command, '  $ ecdsa-mpc requests cancel ID --self alice --reason "wrong amount"');
 }

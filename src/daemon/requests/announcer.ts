@@ -80,7 +80,7 @@ class Quota {
     );
   }
 
-  keep(own: OwnRequest): void {
+  makeDurable(own: OwnRequest): void {
     const asker = askerOf(own);
     this.kept.set(asker, (this.kept.get(asker) ?? new Set()).add(own));
   }
@@ -120,7 +120,7 @@ export class Announcer {
     const isNext = this.#context.isUp(peer) && (!quota.isFull || own.notified.has(peer));
     const found = isNext ? quota.take(own) : undefined;
     if (found === 'taken') this.#send(own, peer, quota);
-    else quota.keep(own);
+    else quota.makeDurable(own);
     if (found === 'full') quota.isFull = true;
   }
 
@@ -144,7 +144,7 @@ export class Announcer {
     this.#quotas.get(peer)?.nextSlice?.[Symbol.dispose]();
     this.#quotas.delete(peer);
     const quota = this.#quotaAt(peer);
-    for (const own of asked) quota.keep(own);
+    for (const own of asked) quota.makeDurable(own);
   }
 
   /**
@@ -203,7 +203,7 @@ export class Announcer {
     const { id, content } = own.quorumTracker.asked.get(peer)!;
     quota.drop(own);
     own.sentTo(peer);
-    post(peer, 'request', { content, lasts: own.lasts, toAll: own.quorumTracker.isToAll });
+    post(peer, 'request', { content, lasts: own.isDurable, toAll: own.quorumTracker.isToAll });
     if (own.approvalsWantedBy.length > 0)
       post(peer, 'approvals-wanted', { id: own.id, by: [...own.approvalsWantedBy] });
     this.#context.statements.share(peer, id);

@@ -103,7 +103,7 @@ export class AttemptPartials {
    * these requests.
    */
   #put(partial: 'stored' | 'given'): number {
-    const count = this.#owners.filter(({ lasts }) => lasts).length;
+    const count = this.#owners.filter(({ isDurable }) => isDurable).length;
     if (count === 0) return 0;
     const signing = this.#signing;
     invariant(signing !== undefined, 'shares were given before they were made');
@@ -111,7 +111,7 @@ export class AttemptPartials {
     const presignatures = partsOf(this.#requests, signing.presignatures);
     const partials = partsOf(this.#requests, signing.partials);
     for (const [i, owner] of this.#owners.entries()) {
-      if (!owner.lasts) continue;
+      if (!owner.isDurable) continue;
       const own = {
         ...signing,
         digests: digests[i]!,

@@ -272,7 +272,7 @@ export class Chooser {
    * If there is no replacement, this returns false, and either ends the request or, with `mayWait`, first
    * waits for disconnected parties.
    */
-  #hasProposal(own: OwnRequest, mayWait = own.lasts): boolean {
+  #hasProposal(own: OwnRequest, mayWait = own.isDurable): boolean {
     const { isUp, clock } = this.#context;
     const { quorumTracker } = own;
     const { obstacle } = quorumTracker;
@@ -284,7 +284,7 @@ export class Chooser {
     if (own.cutOff !== undefined) this.giveUpCutOff(own);
     // After a failure, a durable request may move to a quorum that is not connected, and wait for it. After a
     // refusal, it waits only briefly (below), in case the other parties are just restarting.
-    const later = own.lasts ? quorumTracker.among(() => true) : undefined;
+    const later = own.isDurable ? quorumTracker.among(() => true) : undefined;
     const other =
       quorumTracker.among(isUp) ?? (STATES[obstacle.by ?? 'end'] === 'failed' ? later : undefined);
     if (other !== undefined) {
@@ -292,7 +292,7 @@ export class Chooser {
       this.#propose(own, other);
       return true;
     }
-    if (own.lasts && this.askAgain(own)) return this.#hasProposal(own, mayWait);
+    if (own.isDurable && this.askAgain(own)) return this.#hasProposal(own, mayWait);
     if (mayWait && later !== undefined)
       own.startTimer('absent', () =>
         clock.after(ABSENT_MILLIS, () => {

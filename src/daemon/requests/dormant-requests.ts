@@ -23,8 +23,8 @@ export class DormantRequests implements Disposable {
   constructor(context: Context) {
     const { self, audit, clock } = context;
     this.#context = context;
-    for (const [id, { request, lasts }] of audit.unfinished()) {
-      if (!lasts || request.from === self) continue;
+    for (const [id, { request, isDurable }] of audit.unfinished()) {
+      if (!isDurable || request.from === self) continue;
       const expire = (): void =>
         this.fail(id, new MpcError('TIMEOUT', `${request.from} has not come back in time`), 'expired');
       const time = expiryOf({ made: request.made ?? 0 }, context);

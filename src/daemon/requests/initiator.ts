@@ -161,7 +161,7 @@ export class Initiator {
       ),
     );
     try {
-      if (caller.lasts || caller.isResumed) this.keep(id);
+      if (caller.isDurable || caller.isResumed) this.makeDurable(id);
       else own.followCaller();
       this.#tell(own, requestEvent(self, request));
       if (caller.isResumed) this.#resume(own);
@@ -177,12 +177,12 @@ export class Initiator {
   }
 
   /** Makes the open request `id` durable, so that it survives its caller and restarts of the daemons. */
-  keep(id: string): void {
+  makeDurable(id: string): void {
     const { audit, record, post } = this.#context;
     const own = this.#own.get(id);
-    if (own === undefined || own.lasts || own.hasEnded) return;
+    if (own === undefined || own.isDurable || own.hasEnded) return;
     own.makeDurable();
-    if (!audit.unfinished().get(id)?.lasts) record({ event: 'lasting', id });
+    if (!audit.unfinished().get(id)?.isDurable) record({ event: 'lasting', id });
     for (const peer of own.notified) post(peer, 'lasting', { id: own.id });
   }
 
@@ -444,7 +444,7 @@ export class Initiator {
    */
   #fail(own: OwnRequest, thrown: MpcError): MpcError {
     const { ending, quorumTracker } = own;
-    if (own.lasts && ending !== undefined && ending.state === undefined)
+    if (own.isDurable && ending !== undefined && ending.state === undefined)
       return asMpcError(afterStorageFailure(ending.error, own.request.id));
     // Any operation other than signing has an unknown outcome after the gate. Signing needs no such rule,
     // because its error already shows whether the partial signature was released.

@@ -40,7 +40,7 @@ export class OpenRequest {
   readonly condition = new Condition();
   readonly #over = new AbortController();
   #step: Step;
-  #lasts = false;
+  #isDurable = false;
   #partialSignature: PartialSignatureState = 'none';
   #hasCommitRecord = false;
   #ending: Ending | undefined;
@@ -60,8 +60,8 @@ export class OpenRequest {
   }
 
   /** Whether the request is durable, so that it survives restarts of the daemons. */
-  get lasts(): boolean {
-    return this.#lasts;
+  get isDurable(): boolean {
+    return this.#isDurable;
   }
 
   get partialSignature(): PartialSignatureState {
@@ -126,7 +126,7 @@ export class OpenRequest {
   }
 
   makeDurable(): void {
-    this.#lasts = true;
+    this.#isDurable = true;
   }
 
   wantApprovals(parties: readonly PartyName[]): void {

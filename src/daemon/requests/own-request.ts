@@ -41,7 +41,7 @@ export interface Caller {
   /** Aborted when the caller disconnects or gives up. This does not end a durable request. */
   readonly signal: AbortSignal;
   /** Whether the request is durable from the start. */
-  readonly lasts?: boolean | undefined;
+  readonly isDurable?: boolean | undefined;
   /** Whether this is a durable request that is resumed after a restart. */
   readonly isResumed?: boolean | undefined;
   /** Called just before the final state is recorded. */
@@ -236,7 +236,7 @@ export class OwnRequest extends OpenRequest implements Disposable {
     this.#notified.delete(peer);
     this.#awaited?.delete(peer);
     this.quorumTracker.forgetAnswer(peer);
-    if (this.lasts && this.quorumTracker.withheld.get(peer)?.by === undefined)
+    if (this.isDurable && this.quorumTracker.withheld.get(peer)?.by === undefined)
       this.quorumTracker.readmit(peer);
   }
 

@@ -92,7 +92,10 @@ export class Participant implements Disposable {
    * Handles a `request` message. It is a new request, a proposal of another quorum, or a repetition after one
    * of the two parties has lost the other.
    */
-  async request(from: PartyName, { content, lasts, toAll = false }: ControlBody<'request'>): Promise<void> {
+  async request(
+    from: PartyName,
+    { content, lasts: isDurable, toAll = false }: ControlBody<'request'>,
+  ): Promise<void> {
     const asked = describeRequest(from, content);
     const ending = this.find(asked.id);
     if (ending?.ending !== undefined) {
@@ -105,16 +108,16 @@ export class Participant implements Disposable {
     const known = this.find(asked.id);
     const open = known ?? this.#open(this.#requests.lots.adopt(asked), toAll);
     if (open === undefined) return;
-    if (lasts) this.#requests.keep(open);
+    if (isDurable) this.#requests.makeDurable(open);
     if (known !== undefined) return this.#askedAgain(known, asked);
     this.#consider(open);
     this.#context.statements.retry(asked.id);
   }
 
   /** Makes the request `id` of `from` durable at this party. */
-  keep(from: PartyName, id: string): void {
+  makeDurable(from: PartyName, id: string): void {
     const open = this.#requests.of(from, id);
-    if (open !== undefined) this.#requests.keep(open);
+    if (open !== undefined) this.#requests.makeDurable(open);
   }
 
   /**
@@ -162,7 +165,7 @@ export class Participant implements Disposable {
    */
   end(from: PartyName, id: string, told: ControlBody<'end'>): string | undefined {
     const open = this.#requests.of(from, id);
-    if (told.state === 'cancelled' && open?.lasts !== false) this.#cancellations.add(from, id);
+    if (told.state === 'cancelled' && open?.isDurable !== false) this.#cancellations.add(from, id);
     if (open === undefined) {
       const key = this.dormant.find(id)?.request.key;
       this.dormant.end(from, id, told);
@@ -275,7 +278,7 @@ export class Participant implements Disposable {
    * some of them while it was disconnected.
    */
   linkUp(peer: PartyName): void {
-    const open = this.list().filter(({ request, lasts }) => lasts && request.from === peer);
+    const open = this.list().filter(({ request, isDurable }) => isDurable && request.from === peer);
     const ids = [...open.map(({ id }) => id), ...this.dormant.idsOf(peer).map((id) => fromHex(id)!)];
     for (let at = 0; at < ids.length; at += MAX_PENDING)
       this.#context.post(peer, 'pending', { ids: ids.slice(at, at + MAX_PENDING) });
@@ -286,7 +289,7 @@ export class Participant implements Disposable {
     this.#losses.set(peer, (this.#losses.get(peer) ?? 0) + 1);
     for (const open of this.list()) {
       if (open.request.from !== peer) continue;
-      if (!open.lasts) this.#requests.end(open, { error });
+      if (!open.isDurable) this.#requests.end(open, { error });
       open.batch?.abort(error);
       this.attempts.release(open);
       // Accept any attempt number again. After a restart, the peer derives the numbers from its clock, which

@@ -249,7 +249,7 @@ export class PeerAnswers {
     const { post } = this.#context;
     const { id, step: state } = own;
     invariant(isEnd(state), 'peers were told the end of an open request');
-    const others = !own.lasts
+    const others = !own.isDurable
       ? []
       : own.caller.isResumed
         ? this.#peersUp()

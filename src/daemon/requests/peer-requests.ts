@@ -86,7 +86,7 @@ export class PeerRequests {
     if (open.step !== 'received') return;
     if (!audit.unfinished().has(open.request.id)) recordRequested(this.#context, open.request);
     open.recorded();
-    if (open.lasts) this.keep(open);
+    if (open.isDurable) this.makeDurable(open);
     emit(requestEvent(self, open.request));
   }
 
@@ -94,7 +94,7 @@ export class PeerRequests {
    * Makes the request durable, so that it survives restarts. A request that is already ending is left as it
    * is, because its final state would otherwise never be recorded.
    */
-  keep(open: PeerRequest): void {
+  makeDurable(open: PeerRequest): void {
     // A batch operation and its requests are never durable at a participant. When the batch operation ends,
     // its requests must end too, and a restart must not separate them.
     if (isLot(open.request.operation.name) || open.request.facts.lot !== undefined) return;
@@ -102,7 +102,7 @@ export class PeerRequests {
     const { audit, record } = this.#context;
     const { id } = open.request;
     open.makeDurable();
-    if (audit.unfinished().get(id)?.lasts === false) record({ event: 'lasting', id });
+    if (audit.unfinished().get(id)?.isDurable === false) record({ event: 'lasting', id });
   }
 
   /** Ends the request, and aborts its running attempt. */
@@ -129,7 +129,7 @@ export class PeerRequests {
     const isLogged = this.#context.audit.unfinished().has(request.id);
     // Record nothing if the request is not open in the audit log, or if it is durable and only a daemon has
     // stopped. A durable request continues after the restart.
-    if (!isLogged || (open.lasts && ending.state === undefined)) this.remove(open);
+    if (!isLogged || (open.isDurable && ending.state === undefined)) this.remove(open);
     else if (told?.state === 'done' && open.isApproved && isLot(request.operation.name))
       this.close(open, 'done', { event: 'done', id: request.id });
     else if (hasTakenEffect(this.#context, request.id, request.content))

@@ -182,7 +182,7 @@ export class Scheduler {
         const isStalled = [own.self, ...own.peers].some((name) => this.#context.disks.isStalled(name));
         if (
           isStalled &&
-          own.lasts &&
+          own.isDurable &&
           !own.isCommitted &&
           ['TIMEOUT', 'PEER_ABORTED'].includes(asMpcError(error).code)
         )
@@ -193,7 +193,7 @@ export class Scheduler {
           own.halveBatch();
           continue;
         }
-        if (isLoss(error) && !own.lasts) losses += 1;
+        if (isLoss(error) && !own.isDurable) losses += 1;
         const next = losses > MAX_LOSSES ? undefined : nextMode(own.mode, error, request);
         if (next === undefined) throw error;
         own.retryAs(next);
@@ -251,10 +251,10 @@ export class Scheduler {
       : undefined;
   }
 
-  #queueOf({ request, mode, lasts }: OwnRequest): Queue {
+  #queueOf({ request, mode, isDurable }: OwnRequest): Queue {
     // Durable requests get their own queue, so that other requests need not wait until partial signatures are
     // written to disk.
-    const name = `${sessionKindOf(request)} ${mode} ${lasts}`;
+    const name = `${sessionKindOf(request)} ${mode} ${isDurable}`;
     const known = this.#queues.get(name);
     if (known !== undefined) return known;
     // Discard unused queues. Clients choose the key, the quorum and the receivers, so the map could otherwise

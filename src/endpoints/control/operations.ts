@@ -5,7 +5,7 @@ import { MpcError } from '../../core/errors.js';
 import { printable } from '../../core/untrusted.js';
 import { signOrder, signResult } from '../../party/operations/sign-schemas.js';
 import type { OperationName, OrderOf } from '../../party/operations/table.js';
-import { type Detached, detachedSchema } from '../../service/lasting-schemas.js';
+import { type Detached, detachedSchema } from '../../service/durable-schemas.js';
 import type { OperationResult } from '../../service/schemas.js';
 import { ask, type ClientOptions } from './client.js';
 

@@ -13,7 +13,7 @@ import type { AnyRequest } from '../../daemon/requests/validate-request.js';
 import { hashFields, messageFields, SignatureTeller } from '../../party/one-message.js';
 import { isOperation, type OperationName } from '../../party/operations/table.js';
 import { isCommand } from '../../service/commands.js';
-import type { Detached } from '../../service/lasting-schemas.js';
+import type { Detached } from '../../service/durable-schemas.js';
 import { findRequest, listRequests } from '../../service/open-requests.js';
 import { notUnderstood } from '../../service/parse.js';
 import type { User } from '../../service/parts.js';

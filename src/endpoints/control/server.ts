@@ -3,7 +3,7 @@
  * user only.
  *
  * This folder contains both sides of that socket. `orders.ts` executes the commands. `client.ts`,
- * `operations.ts` and `lasting.ts` are the client side. `socket.ts` and `location.ts` create, check and find
+ * `operations.ts` and `durable.ts` are the client side. `socket.ts` and `location.ts` create, check and find
  * the socket file.
  *
  * A client sends its command as one line of JSON. The daemon responds with lines of JSON: progress events,

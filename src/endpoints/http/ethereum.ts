@@ -150,7 +150,7 @@ export class EthereumEndpoint {
   #pauseFor(request: string): number {
     const { daemon, context } = this.#options.context.service;
     const now = context.clock.now().getTime();
-    const age = now - (daemon.lasting.find(request)?.facts.since ?? now);
+    const age = now - (daemon.durable.find(request)?.facts.since ?? now);
     return Math.min(Math.max(1, Math.round((age - FOUNDRY_MILLIS) / 2_000)), MAX_PAUSE_SECONDS);
   }
 }

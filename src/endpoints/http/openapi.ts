@@ -6,7 +6,7 @@ import { keyField } from '../../party/operations/fields.js';
 import { itemOrder } from '../../party/operations/sign.js';
 import { operationOf } from '../../party/operations/table.js';
 import { clientBackupField, clientBackupOrder } from '../../service/clients/backups.js';
-import { askingSchema, idempotencyKeyField } from '../../service/lasting-schemas.js';
+import { askingSchema, idempotencyKeyField } from '../../service/durable-schemas.js';
 import { operationResult } from '../../service/operation-result.js';
 import { COMMANDS, type CommandName } from '../../service/schemas.js';
 import { transactionField } from '../../storage/audit/fields.js';

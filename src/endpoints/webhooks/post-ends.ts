@@ -1,7 +1,7 @@
 /** Connects the clients' webhooks to the daemon's durable requests. */
 import { asciiJson } from '../../core/untrusted.js';
 import type { TransportLogger } from '../../network/log.js';
-import { describeLasting } from '../../service/lasting.js';
+import { describeDurable } from '../../service/durable.js';
 import type { PublicParts } from '../../service/parts.js';
 import { Webhooks } from './webhooks.js';
 
@@ -10,23 +10,23 @@ import { Webhooks } from './webhooks.js';
  * the requests are resumed, so that no result is missed.
  */
 export function postEnds(
-  { context, daemon: { lasting }, clients }: PublicParts,
+  { context, daemon: { durable }, clients }: PublicParts,
   logger: TransportLogger,
 ): Webhooks {
   const webhooks = new Webhooks({
     context,
     clients,
     find(id) {
-      const request = lasting.find(id);
+      const request = durable.find(id);
       if (request?.end === undefined) return undefined;
       return {
-        body: asciiJson(describeLasting(context.self, request, { isForClient: true })),
+        body: asciiJson(describeDurable(context.self, request, { isForClient: true })),
         at: request.end.at,
       };
     },
     warn: (client, reason) => logger.warn({ client, reason }, 'webhook'),
   });
-  lasting.onEnd(({ owner, id, until }) => {
+  durable.onEnd(({ owner, id, until }) => {
     if (owner !== undefined) webhooks.tell(owner, id, until);
   });
   return webhooks;

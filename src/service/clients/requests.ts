@@ -43,7 +43,7 @@ export interface ClientRequest<N extends OperationName = OperationName> {
   /** Returns the result, or undefined if the request has not ended within `millis` milliseconds. */
   within(clock: Clock, millis: number): Promise<OperationResult<N> | undefined>;
   /** Makes the request durable. Returns true if the request is still open or was already durable. */
-  keep(): boolean;
+  makeDurable(): boolean;
 }
 
 /** The hash and size of a call. The hash is used to recognise a repetition of the call. */
@@ -93,8 +93,8 @@ class RecentRequest<N extends OperationName = OperationName> implements ClientRe
     return typeof this.#open === 'object' && this.#open.progress.isRefusedByRules;
   }
 
-  keep(): boolean {
-    return typeof this.#open === 'object' && this.#open.keep();
+  makeDurable(): boolean {
+    return typeof this.#open === 'object' && this.#open.makeDurable();
   }
 
   get outcome(): Promise<OperationResult<N>> {
@@ -208,7 +208,7 @@ export class ClientRequests {
       return await made;
     }
     const request = (await same) as ClientRequest<N>;
-    if (!request.keep())
+    if (!request.makeDurable())
       await request.outcome.catch((error: unknown) => {
         if (asMpcError(error).code !== 'REJECTED') throw error;
       });

@@ -10,7 +10,7 @@ import { notWaiting } from '../../daemon/approvals/manual-approvals.js';
 import { printId } from '../../protocol/key-share.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import { isCommand } from '../commands.js';
-import { listLasting, notKept } from '../lasting.js';
+import { listDurable, notKept } from '../durable.js';
 import type { ListedRequest } from '../open-requests.js';
 import { parse } from '../parse.js';
 import { COMMANDS, type CommandName, type CommandResult } from '../schemas.js';
@@ -73,7 +73,7 @@ const COMMAND_RIGHTS: { readonly [N in CommandName]: CommandRight<N> | typeof NE
   // The next three commands apply only to the client's own requests.
   'request-state': { needs: 'nothing', answer: ownRequestState },
   cancel: { needs: 'nothing', answer: cancelOwn },
-  'lasting-requests': { needs: 'nothing', answer: listOwnLasting },
+  'lasting-requests': { needs: 'nothing', answer: listOwnDurable },
   status: { needs: 'status', answer: async (view, asked, run) => view.status(await run(asked)) },
   requests: { needs: 'requests', answer: listRequests },
   approve: { needs: 'approve', answer: approve },
@@ -217,8 +217,8 @@ function listRequests(view: ClientView, asked: Order): CommandResult<'requests'>
 /** The longest time for which a client's `request-state` call waits for the request to end. */
 export const MAX_WAIT_MILLIS = 60_000;
 
-const isOwnLasting = ({ service, client }: ClientView, id: string): boolean =>
-  service.daemon.lasting.entry(id)?.owner === client.accessKeyId;
+const isOwnDurable = ({ service, client }: ClientView, id: string): boolean =>
+  service.daemon.durable.entry(id)?.owner === client.accessKeyId;
 
 function ownRequestState(
   view: ClientView,
@@ -226,7 +226,7 @@ function ownRequestState(
   run: Run<'request-state'>,
 ): Promise<CommandResult<'request-state'>> {
   const { id, wait = 0, messages } = parse(COMMANDS['request-state'].order, asked);
-  if (!isOwnLasting(view, id)) throw notKept();
+  if (!isOwnDurable(view, id)) throw notKept();
   return run({ id, wait: Math.min(wait, MAX_WAIT_MILLIS), messages });
 }
 
@@ -235,19 +235,19 @@ function ownRequestState(
  */
 function cancelOwn(view: ClientView, asked: Order, run: Run<'cancel'>): Promise<CommandResult<'cancel'>> {
   const order = parse(COMMANDS.cancel.order, asked);
-  const { lasting, initiator } = view.service.daemon;
+  const { durable, initiator } = view.service.daemon;
   const isOwn =
-    lasting.entry(order.id) === undefined
+    durable.entry(order.id) === undefined
       ? initiator.find(order.id)?.request.facts.client === view.client.name
-      : isOwnLasting(view, order.id);
+      : isOwnDurable(view, order.id);
   if (!isOwn) throw notKept();
   return run(order);
 }
 
-async function listOwnLasting(view: ClientView, asked: Order): Promise<CommandResult<'lasting-requests'>> {
+async function listOwnDurable(view: ClientView, asked: Order): Promise<CommandResult<'lasting-requests'>> {
   const { key, ...order } = parse(COMMANDS['lasting-requests'].order, asked);
   const keyId = key === undefined ? undefined : printId(view.key(key).keyId);
-  const page = listLasting(view.service, { ...order, key: keyId, owner: view.client.accessKeyId });
+  const page = listDurable(view.service, { ...order, key: keyId, owner: view.client.accessKeyId });
   await view.service.context.synced();
   return page;
 }

@@ -17,9 +17,9 @@ import { printId } from '../../protocol/key-share.js';
 import type { ListedKey, PublicStore, StoredKey } from '../../storage/keystore/keystore.js';
 import { splitOrder } from '../asking.js';
 import { describeFrozen } from '../describe-frozen.js';
+import { recentDurable, undecided } from '../durable.js';
 import { transactionsOf } from '../ethereum/transaction-store.js';
 import { sorted } from '../idempotency.js';
-import { recentLasting, undecided } from '../lasting.js';
 import { parse } from '../parse.js';
 import type { Asked, Asker, User } from '../parts.js';
 import type { DescribedSignature, OperationResult } from '../schemas.js';
@@ -27,9 +27,9 @@ import type { Service } from '../service.js';
 import { successorOf } from '../successors.js';
 import { type Client, keyNamed, kindsOf, type Order, orderSchema } from './clients.js';
 import { dryRun } from './dry-run.js';
+import { DurableClientRequest } from './durable-request.js';
 import { identifyKind } from './identify.js';
 import { KeyLabels } from './key-labels.js';
-import { LastingClientRequest } from './lasting-request.js';
 import { checkPaths } from './paths.js';
 import {
   type Announced,
@@ -128,7 +128,7 @@ export class ClientSession {
    * rejection of any predecessor also rejects the new request.
    */
   async signInPlaceOf(predecessors: string[] | undefined, asked: Order): Promise<ClientRequest<'sign'>> {
-    return await this.#askLasting('sign', asked, {
+    return await this.#askDurable('sign', asked, {
       authorise: (order) => permitted(this.#view, 'sign', order),
       predecessors,
     });
@@ -165,7 +165,7 @@ export class ClientSession {
       return await request.within(this.clock, millis);
     } catch (error) {
       // When the daemon stops, the wait for a durable request fails, but the request itself stays open.
-      if (this.#context.service.daemon.lasting.isOpen(request.id)) return undefined;
+      if (this.#context.service.daemon.durable.isOpen(request.id)) return undefined;
       throw error;
     }
   }
@@ -181,7 +181,8 @@ export class ClientSession {
     const result = await this.answerTo(request, millis);
     if (result !== undefined) return result;
     const { daemon, context } = this.#context.service;
-    if (daemon.lasting.entry(request.id) === undefined && !request.keep()) return await request.outcome;
+    if (daemon.durable.entry(request.id) === undefined && !request.makeDurable())
+      return await request.outcome;
     await context.synced().catch(undecided(request.id));
     return undefined;
   }
@@ -204,8 +205,8 @@ export class ClientSession {
   request(id: string): ClientRequest | undefined {
     const { service, requests } = this.#context;
     const { accessKeyId } = this.client;
-    return service.daemon.lasting.entry(id)?.owner === accessKeyId
-      ? this.#lasting(id)
+    return service.daemon.durable.entry(id)?.owner === accessKeyId
+      ? this.#durableRequests(id)
       : requests.find(accessKeyId, id);
   }
 
@@ -218,7 +219,7 @@ export class ClientSession {
    */
   latest(request: ClientRequest): ClientRequest {
     const next = successorOf(this.#context.service, request.id);
-    return next === undefined ? request : this.latest(this.#lasting(next));
+    return next === undefined ? request : this.latest(this.#durableRequests(next));
   }
 
   /**
@@ -286,7 +287,7 @@ export class ClientSession {
   ): Promise<ClientRequest<N>> {
     const { service, requests } = this.#context;
     const { accessKeyId } = this.client;
-    if (asked.idempotencyKey !== undefined) return await this.#askLasting(operation, asked, { authorise });
+    if (asked.idempotencyKey !== undefined) return await this.#askDurable(operation, asked, { authorise });
     // Authorise first, because a repeated call needs permission too. The authorised call has the full key id,
     // so a repetition is recognised whether it names the key by name or by id.
     const order = authorise(asked);
@@ -300,12 +301,12 @@ export class ClientSession {
     // Version 0.3.0 stored requests under the hash of the call without sorting its fields, so look for that
     // hash too.
     const asSent = { order: repeatable({ operation, order: { ...order, detach: undefined }, label }).hash };
-    const lasting =
-      recentLasting(service, accessKeyId, asker.repetition) ?? recentLasting(service, accessKeyId, asSent);
-    const found = lasting && this.#lasting<N>(lasting.id);
+    const durable =
+      recentDurable(service, accessKeyId, asker.repetition) ?? recentDurable(service, accessKeyId, asSent);
+    const found = durable && this.#durableRequests<N>(durable.id);
     if (asking.detach) {
       const request =
-        found ?? (await requests.detach(accessKeyId, same, () => this.#askLasting(operation, order, asker)));
+        found ?? (await requests.detach(accessKeyId, same, () => this.#askDurable(operation, order, asker)));
       await service.context.synced().catch(undecided(request.id));
       return request;
     }
@@ -322,14 +323,14 @@ export class ClientSession {
     });
   }
 
-  async #askLasting<N extends OperationName>(
+  async #askDurable<N extends OperationName>(
     operation: N,
     order: Order,
     asker: Pick<Asker, 'authorise' | 'repetition' | 'predecessors'>,
   ): Promise<ClientRequest<N>> {
     using user = this.#user();
     const { id } = await this.#askService(operation, order, { ...user, ...asker });
-    return this.#lasting(id);
+    return this.#durableRequests(id);
   }
 
   #askService<N extends OperationName>(operation: N, order: Order, asker: Asker): Promise<Asked<N>> {
@@ -339,8 +340,8 @@ export class ClientSession {
     return service.ask(operation, order, { ...asker, maker, checkRead, owner: this.client.accessKeyId });
   }
 
-  #lasting<N extends OperationName>(id: string): ClientRequest<N> {
-    return new LastingClientRequest(this.#context.service, this.client.name, id);
+  #durableRequests<N extends OperationName>(id: string): ClientRequest<N> {
+    return new DurableClientRequest(this.#context.service, this.client.name, id);
   }
 
   get #store(): PublicStore {

@@ -7,7 +7,7 @@ import { fromHex } from '../../core/bytes.js';
 import { asMpcError, MpcError, type MpcErrorDetails } from '../../core/errors.js';
 import { signatureOf } from '../../crypto/signatures/described.js';
 import type { Order } from '../clients/clients.js';
-import { resultOfLasting } from '../lasting.js';
+import { resultOfDurable } from '../durable.js';
 import type { PublicParts } from '../parts.js';
 import type { Account, EthereumKind } from './accounts.js';
 
@@ -77,7 +77,7 @@ export async function signedBy(
   { request, client, kind, message }: Signing,
   signal: AbortSignal,
 ): Promise<string> {
-  const result = await resultOfLasting(parts, request, { client, signal, hasOwnKeys: false }).catch(
+  const result = await resultOfDurable(parts, request, { client, signal, hasOwnKeys: false }).catch(
     (cause: unknown) => {
       const { code, message: what, hint } = asMpcError(cause);
       throw new RequestError(request, { code, message: what, hint });

@@ -27,7 +27,7 @@ import { afterStorageFailure } from '../../daemon/requests/request-errors.js';
 import { MAX_PREDECESSORS } from '../../storage/audit/fields.js';
 import { INTERNAL } from '../clients/client-errors.js';
 import { ClientSession, type ClientsContext } from '../clients/session.js';
-import { notKept } from '../lasting.js';
+import { notKept } from '../durable.js';
 import { successorKey, turnToEnd } from '../successors.js';
 import type { Account } from './accounts.js';
 import type { ChainNode, SharedNode } from './chain-node.js';
@@ -106,14 +106,14 @@ export class Transactions {
   #resume(ordered: OrderedTransaction): void {
     const { owner, idempotencyKey, sends, hash, state, offered } = ordered.head;
     if (state === undefined && (isOpen(ordered) || (sends && hash !== undefined))) {
-      const lasting = this.#service.daemon.lasting.repeated(owner, { idempotencyKey });
+      const durable = this.#service.daemon.durable.repeated(owner, { idempotencyKey });
       // Restore the request id, and upgrade entries from version 0.3.0. That version sent a transaction as
       // soon as it was signed, so a completed request counts as offered. It stored only the hash once a node
       // had the transaction.
-      if (lasting !== undefined)
+      if (durable !== undefined)
         this.#store.change(ordered, {
-          request: lasting.id,
-          offered: offered ?? lasting.state === 'done',
+          request: durable.id,
+          offered: offered ?? durable.state === 'done',
           state: hash === undefined ? undefined : 'sent',
         });
     }
@@ -326,9 +326,9 @@ export class Transactions {
       if (!isOpen(ordered)) return;
       // The error may be only a failed read of the journal. That must not drop a payment that is signed or
       // may still be signed, so try again in those cases.
-      const { lasting } = this.#service.daemon;
-      const isWaiting = lasting.isOpen(ordered.request);
-      const isSigned = lasting.entry(ordered.request)?.state === 'done';
+      const { durable } = this.#service.daemon;
+      const isWaiting = durable.isOpen(ordered.request);
+      const isSigned = durable.entry(ordered.request)?.state === 'done';
       if (!isWaiting && (!isSigned || tries === 1)) return await this.#fail(ordered, asMpcError(cause));
       await pause(clock, TICK_MILLIS, signal);
       return await this.#carryOut(ordered, isWaiting ? tries : tries - 1);
@@ -381,14 +381,14 @@ export class Transactions {
 
   async #fail(ordered: OrderedTransaction, cause: MpcError): Promise<void> {
     const { request } = ordered;
-    const lasting = this.#service.daemon.lasting.find(request);
-    if (cause.code === 'BUG' || lasting?.state === 'done') this.#options.warn(cause);
+    const durable = this.#service.daemon.durable.find(request);
+    if (cause.code === 'BUG' || durable?.state === 'done') this.#options.warn(cause);
     const error = {
       code: cause.code,
       message: cause.code === 'BUG' ? INTERNAL : cause.message,
       hint: cause.hint,
     };
-    const isByRules = lasting?.end?.isByRules === true;
+    const isByRules = durable?.end?.isByRules === true;
     this.#store.change(ordered, { ended: this.#now }, { request, error, isByRules });
     await this.#closeGap(ordered.head);
   }
@@ -399,10 +399,10 @@ export class Transactions {
    */
   async #overtaken(ordered: OrderedTransaction, { nonce, hash, isSame }: NonceUse): Promise<void> {
     const { request } = ordered;
-    const { lasting } = this.#service.daemon;
+    const { durable } = this.#service.daemon;
     using _ending = await turnToEnd(this.#service, ordered.head.owner, request);
     // The transaction may have been moved to another nonce during the wait above.
-    if (ordered.request !== request || BigInt(ordered.head.nonce) !== nonce || !lasting.isOpen(request))
+    if (ordered.request !== request || BigInt(ordered.head.nonce) !== nonce || !durable.isOpen(request))
       return;
     const reason = `${hash === undefined ? 'another transaction' : `the transaction ${hash}`} has used its nonce ${nonce}`;
     const error = {
@@ -414,7 +414,7 @@ export class Transactions {
       hash !== undefined && isSame && ordered.head.sends
         ? this.#store.change(ordered, { ended: this.#now, replacedBy: hash, spedUp: true }, { result: hash })
         : this.#store.change(ordered, { ended: this.#now }, { request, error, isByRules: false });
-    ordered.moving = lasting.cancel(request, reason).then(end, () => {});
+    ordered.moving = durable.cancel(request, reason).then(end, () => {});
     await ordered.moving;
   }
 
@@ -428,7 +428,7 @@ export class Transactions {
     using _turn = await this.#turnOf(account);
     const all = this.#store.activeOf(account);
     const isWaiting = ({ request }: OrderedTransaction): boolean =>
-      daemon.lasting.isOpen(request) && daemon.lasting.stateOf(daemon.lasting.entry(request)!) === 'waiting';
+      daemon.durable.isOpen(request) && daemon.durable.stateOf(daemon.durable.entry(request)!) === 'waiting';
     const [last] = all
       .filter((each) => each.head.nonceIs === 'movable' && isWaiting(each))
       .filter(({ head: { predecessors = [] } }) => predecessors.length < MAX_PREDECESSORS)
@@ -452,7 +452,7 @@ export class Transactions {
     const { request, head } = ordered;
     const reason = `it asks again with the nonce ${nonce}, which has become free`;
     try {
-      await this.#service.daemon.lasting.cancel(request, reason);
+      await this.#service.daemon.durable.cancel(request, reason);
     } catch {
       return;
     }

@@ -69,7 +69,7 @@ export interface UnfinishedRequest {
   /** The fields that this party decoded from the messages, if the log records them. */
   readonly read?: AuditEventOf<'facts'> | undefined;
   /** Whether the request is durable, and so survives restarts of the daemons. */
-  readonly lasts: boolean;
+  readonly isDurable: boolean;
   /** The approvals and rejections by approvers. */
   readonly approvals: readonly AuditEventOf<'approval'>[];
   /** Whether this party may have released its partial signature. */
@@ -85,7 +85,7 @@ interface Open extends UnfinishedRequest {
   rule?: string | undefined;
   rules?: string[] | undefined;
   read?: UnfinishedRequest['read'];
-  lasts: boolean;
+  isDurable: boolean;
   isCommitted: boolean;
   hasBegun: boolean;
   readonly facts: Facts;
@@ -178,7 +178,7 @@ export class RequestTracker {
         rule,
         rules,
         read,
-        lasts,
+        isDurable,
         approvals,
       }): AuditEvent[] => [
         {
@@ -189,7 +189,7 @@ export class RequestTracker {
           by,
           rule,
           rules,
-          lasts: lasts || undefined,
+          lasts: isDurable || undefined,
           committed: (isCommitted && !hasBegun) || undefined,
         },
         ...(read === undefined ? [] : [read]),
@@ -256,7 +256,7 @@ export class RequestTracker {
     // A durable request may have an unknown outcome even without a `signing` record. If the initiator's state
     // folder was restored from an old image, a peer may report that the initiator already released its
     // partial signature.
-    if (event.event === 'undecided' && (open.lasts || open.isCommitted)) return undefined;
+    if (event.event === 'undecided' && (open.isDurable || open.isCommitted)) return undefined;
     if (event.event === 'committed' && operation === SIGN) return `is committed, and ${id} asks for ${SIGN}`;
     if (event.event === 'done' && open.isCommitted && operation !== SIGN && event.signatures === undefined)
       return undefined;
@@ -305,7 +305,7 @@ export class RequestTracker {
     if (event.event === 'approval') {
       open.approvals.push(event);
       if (event.decision === 'rejected') this.#rejected(open.request, event);
-    } else if (event.event === 'lasting') open.lasts = true;
+    } else if (event.event === 'lasting') open.isDurable = true;
     else if (event.event === 'facts') open.read = event;
     else if (event.event === 'committed') takeGate(event, open);
     else if (event.event === 'proposed') {
@@ -362,7 +362,7 @@ export class RequestTracker {
       by: carried?.by,
       rule: carried?.rule,
       rules: carried?.rules,
-      lasts: carried?.lasts ?? false,
+      isDurable: carried?.lasts ?? false,
       hasBegun: carried?.signing ?? false,
       isCommitted: carried?.committed ?? carried?.signing ?? false,
       approvals: [],

@@ -29,15 +29,15 @@ import {
 } from '../../support/corpus/ethereum.js';
 import type { Message } from '../../support/corpus/message.js';
 import { assertAgreement, DaemonsWithKey, nobody } from '../../support/daemons/daemons.js';
-import { LastingPair } from '../../support/daemons/lasting.js';
+import { DurablePair } from '../../support/daemons/durable.js';
 import { PAYEE as ADDRESS, ann, ben, descriptorOf, psbtOf, shared } from '../../support/input/psbts.js';
 import { until } from '../../support/until.js';
 
 const made = new DaemonsWithKey(['alice', 'bob'], 2, curveByName('secp256k1'));
 after(() => made[Symbol.dispose]());
 
-async function start(): Promise<LastingPair> {
-  const pair = await LastingPair.of(made, { facts: true });
+async function start(): Promise<DurablePair> {
+  const pair = await DurablePair.of(made, { facts: true });
   for (const { keystore } of [pair.alice, pair.bob]) {
     const [{ keyId, terms }] = keystore.list() as [ReturnType<typeof keystore.list>[number]];
     keystore.changeTerms(keyId, { ...terms, kinds: ['ethereum', 'ethereum-typed-data', 'bitcoin'] });
@@ -46,7 +46,7 @@ async function start(): Promise<LastingPair> {
 }
 
 /** Restarts both daemons. If `fields` is given, they start with an approval policy that has these fields. */
-async function restart(pair: LastingPair, fields?: object): Promise<void> {
+async function restart(pair: DurablePair, fields?: object): Promise<void> {
   const policy = fields && { policy: JSON.stringify({ ...policyFile(), ...fields }) };
   await until(() => pair.bob.daemon.participant.list().length === 0, 'nothing is open at bob');
   await pair.bob.context.synced();
@@ -58,7 +58,7 @@ async function restart(pair: LastingPair, fields?: object): Promise<void> {
 const orderOf = ({ kind, message }: Message) => ({
   items: [{ kind, message: Buffer.from(message).toString('base64') }],
 });
-const sign = async (pair: LastingPair, message: Message) => (await pair.ask(orderOf(message))).outcome;
+const sign = async (pair: DurablePair, message: Message) => (await pair.ask(orderOf(message))).outcome;
 
 test('decodes payments of the multisig wallets in the approval policy, and requires other-scripts for them', async () => {
   const pair = await start();

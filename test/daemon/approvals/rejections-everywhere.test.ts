@@ -160,7 +160,7 @@ async function moved(daemons: Daemons, first: Request): Promise<Request> {
   const alice = daemons.at('alice').daemon;
   const cancelled = failure(alice.ask(first, nobody()));
   const id = await waitingAt(daemons.at('bob'));
-  await alice.lasting.cancel(id);
+  await alice.durable.cancel(id);
   await cancelled;
   await hasRequests(daemons.at('bob'), 0);
   return { ...first, nonce: first.nonce.with(15, first.nonce[15]! ^ 1), predecessors: [id] } as Request;

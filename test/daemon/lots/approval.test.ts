@@ -161,7 +161,7 @@ test('an operator who withdraws the approval of a batch also ends the requests t
     () => alice.daemon.participant.list().find(({ request, isApproved }) => request.facts.lot && isApproved),
     'the approved request',
   );
-  assert.equal(part.lasts, false);
+  assert.equal(part.isDurable, false);
   alice.daemon.participant.withdraw(lot.own.request.id);
   assert.deepEqual([part.state, alice.daemon.participant.list()], ['rejected', []]);
   await lot.end();

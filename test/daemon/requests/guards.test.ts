@@ -163,7 +163,7 @@ test('an approval does not count after its party has received another proposal',
 test('a durable request that needs exclusive use of its key survives the shutdown of a peer', async () => {
   const { daemons, sharing } = await shared.make();
   const [{ daemon }, bob] = [await daemons.start('alice'), await daemons.start('bob')];
-  const own = daemon.open(await daemon.read(refreshContent(sharing)), { ...nobody(), lasts: true });
+  const own = daemon.open(await daemon.read(refreshContent(sharing)), { ...nobody(), isDurable: true });
   const outcome = daemon.run(own);
   outcome.catch(() => {});
   await until(() => own.quorumTracker.approvals.has('bob'), 'the approval of bob');

@@ -101,7 +101,7 @@ test('a policy change that took effect just before a crash is resumed as done', 
   const { daemons, alice, bob } = await start();
   const { id, ended } = await propose(alice, {});
   const { content } = alice.daemon.initiator.find(id)!.request;
-  alice.daemon.initiator.keep(id);
+  alice.daemon.initiator.makeDurable(id);
   alice.context.policyApprovals.watchers.add(() => queueMicrotask(() => daemons.kill('alice')));
   await Promise.all([failure(ended), approve(id, alice, bob)]);
   const { daemon } = await daemons.start('alice');

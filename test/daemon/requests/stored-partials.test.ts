@@ -446,7 +446,7 @@ onKeys(
     await lock.reserve('the test', 'alice', context.signal, () => {});
     const [other, kept] = [await payments.pay('alice', false), await payments.pay('alice', false)];
     await until(() => daemon.initiator.list().every(({ isApproved }) => isApproved), 'both are approved');
-    daemon.initiator.keep(kept.id);
+    daemon.initiator.makeDurable(kept.id);
     const killed = payments.killAt('bob', sends('bob', SHARE));
     lock.release('the test');
     await killed;

@@ -91,7 +91,7 @@ test('a proposal changes nothing until it is approved, and the audit logs name i
     daemons.at(self).context.policyApprovals.file.policy!.text.includes('Acme');
   await until(() => bob.context.policyApprovals.isWaiting(id), 'the proposal waits at bob');
   assert.ok(!daemons.homes.parties.some(hasPayee));
-  assert.ok(alice.daemon.lasting.find(id));
+  assert.ok(alice.daemon.durable.find(id));
   await approveAt(alice, bob);
   await until(() => daemons.homes.parties.every(hasPayee), 'the payee at all parties');
   assert.match(recordsOf(daemons, 'bob').join(), /Proposed by cleo at the console of alice/);

@@ -48,7 +48,7 @@ async function stateAfter({ to, data }: Call): Promise<string> {
     account,
   );
   await chain.mined(hash as viem.Hex);
-  const { id } = [...pair.alice.daemon.lasting.after()].at(-1)!;
+  const { id } = [...pair.alice.daemon.durable.after()].at(-1)!;
   return await until(async () => {
     const { state } = (await pair.stateOf(id)).transaction!;
     return state === 'sent' ? undefined : state;

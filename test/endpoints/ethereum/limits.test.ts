@@ -5,8 +5,8 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { MAX_ANSWER_BYTES } from '#src/endpoints/http/ethereum/node.js';
 import { Accounts } from '#src/service/ethereum/accounts.js';
+import { APPROVED } from '../../support/daemons/durable.js';
 import { JsonRpcEndpoint, PAYEE, REJECTED } from '../../support/daemons/json-rpc.js';
-import { APPROVED } from '../../support/daemons/lasting.js';
 import { until } from '../../support/until.js';
 
 const endpoint = await JsonRpcEndpoint.open();

@@ -17,8 +17,8 @@ import { storedSchema, transactionsOf } from '#src/service/ethereum/transaction-
 import { transactionField } from '#src/storage/audit/fields.js';
 import { CSV_HEAD, csvRows } from '#src/storage/history/csv.js';
 import { nobody } from '../../support/daemons/daemons.js';
+import { APPROVED } from '../../support/daemons/durable.js';
 import { CHAIN, JsonRpcEndpoint, PAYEE, REJECTED, type Way } from '../../support/daemons/json-rpc.js';
-import { APPROVED } from '../../support/daemons/lasting.js';
 import { startAnvil } from '../../support/programs/anvil.js';
 import { until } from '../../support/until.js';
 
@@ -98,7 +98,7 @@ const pay = (value: number, fields: object = {}, way: Way = {}) =>
     ...way,
   });
 const store = () => transactionsOf(pair.alice.context);
-const lastId = () => [...pair.alice.daemon.lasting.after()].at(-1)!.id;
+const lastId = () => [...pair.alice.daemon.durable.after()].at(-1)!.id;
 const transactionOf = async (id: string) => (await pair.stateOf(id)).transaction!;
 const becomes = (id: string, state: string) =>
   ticking(async () => (await transactionOf(id))?.state === state, `the state ${state}`);

@@ -7,8 +7,8 @@ import { Transaction } from 'ethers';
 import { FOUNDRY_MILLIS } from '#src/endpoints/http/ethereum.js';
 import { HEAD_START_MILLIS } from '#src/service/ethereum/nonces.js';
 import { nobody } from '../../support/daemons/daemons.js';
+import { APPROVED } from '../../support/daemons/durable.js';
 import { type Answer, JsonRpcEndpoint, PAYEE, REJECTED, type Way } from '../../support/daemons/json-rpc.js';
-import { APPROVED } from '../../support/daemons/lasting.js';
 import { until } from '../../support/until.js';
 
 const endpoint = await JsonRpcEndpoint.open();

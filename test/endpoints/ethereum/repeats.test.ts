@@ -5,8 +5,8 @@ import assert from 'node:assert/strict';
 import { beforeEach, test } from 'node:test';
 import { HEAD_START_MILLIS } from '#src/service/ethereum/nonces.js';
 import { PROMPT_MILLIS } from '#src/service/ethereum/repeats.js';
+import { APPROVED } from '../../support/daemons/durable.js';
 import { type Answer, JsonRpcEndpoint, PAYEE, REJECTED, type Way } from '../../support/daemons/json-rpc.js';
-import { APPROVED } from '../../support/daemons/lasting.js';
 import { until } from '../../support/until.js';
 
 const endpoint = await JsonRpcEndpoint.open();

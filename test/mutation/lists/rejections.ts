@@ -60,7 +60,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a request is resumed after the rejection that the log has of it',
-    file: 'daemon/requests/lasting/resuming',
+    file: 'daemon/requests/durable/resuming',
     edits: [['ended !== undefined', 'false']],
     test: 'simulation/simulation',
     named: 'nothing is wrong when',

@@ -211,13 +211,13 @@ const endless = defineJob(import.meta.url, 'arrival test endless', async (_input
   while (!aborted()) await new Promise(setImmediate);
 });
 
-const lasting = defineJob(import.meta.url, 'arrival test lasting', async (_input: null) => {
+const durable = defineJob(import.meta.url, 'arrival test lasting', async (_input: null) => {
   for (let turn = 0; turn < 20; turn += 1) await new Promise(setImmediate);
 });
 
 for (const [job, toTheEnd] of [
   [endless, false],
-  [lasting, true],
+  [durable, true],
 ] as const)
   test(`a session that fails has ended when its ${toTheEnd ? 'lasting' : 'endless'} work has`, async () => {
     const ending = new AbortController();

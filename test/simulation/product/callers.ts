@@ -76,7 +76,7 @@ export async function ask(cluster: Cluster, asked: Call): Promise<Answer> {
     id = request.id;
     cluster.note({ type: 'accepted', party, call, id });
     asked.accepted?.(id);
-    answer = site.running?.daemon.lasting.entry(id)
+    answer = site.running?.daemon.durable.entry(id)
       ? await storedEnd(cluster, site, id)
       : await site.call(() => request.outcome).then(() => DONE);
   } catch (cause) {

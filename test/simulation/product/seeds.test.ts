@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import { Recovery } from '#src/daemon/keys/recovery.js';
-import { LastingRequests } from '#src/daemon/requests/lasting/lasting-requests.js';
+import { DurableRequests } from '#src/daemon/requests/durable/durable-requests.js';
 import { Prohibitions } from '#src/daemon/statements/prohibitions.js';
 import type { Statement } from '#src/daemon/statements/statement.js';
 import { Statements } from '#src/daemon/statements/statements.js';
@@ -108,7 +108,7 @@ describe('random seeds find', () => {
   finds('a rejection that is accepted and dropped', 'G5 prohibition', 'reject', dropping('rejection', true));
   finds('a freeze that does not reach the peers', 'G5 permanence', 'freeze', dropping('freeze'));
   finds('an idempotency key that is forgotten', 'G6 once', 'repeat', (mock) =>
-    mock.method(LastingRequests.prototype, 'repeated', nothing),
+    mock.method(DurableRequests.prototype, 'repeated', nothing),
   );
   finds('approvals that do not reach the peers', 'G8 progress', 'reshare', dropping('approval'));
 });

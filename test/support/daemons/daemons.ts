@@ -223,7 +223,7 @@ export class Daemons {
         peer.daemon.linkUp(self);
       });
     this.#running.set(self, started);
-    if (settings.resumes) await daemon.lasting.resume(clients);
+    if (settings.resumes) await daemon.durable.resume(clients);
     return started;
   }
 

@@ -14,7 +14,7 @@ import { TestAuthority } from '../network/certs.js';
 import { TestNode } from '../network/chain-node.js';
 import { until } from '../until.js';
 import { DaemonsWithKey } from './daemons.js';
-import { APPROVED, LastingPair } from './lasting.js';
+import { APPROVED, DurablePair } from './durable.js';
 
 /** The chain with a node, and one without. */
 export const [CHAIN, BARE_CHAIN] = [1, 10];
@@ -54,14 +54,14 @@ export class JsonRpcEndpoint {
   #accounts = 0;
 
   private constructor(
-    readonly pair: LastingPair,
+    readonly pair: DurablePair,
     readonly node: TestNode,
     private readonly authority: TestAuthority,
   ) {}
 
   static async open(): Promise<JsonRpcEndpoint> {
     const shared = new DaemonsWithKey(['alice', 'bob'], 2, curveByName('secp256k1'));
-    const pair = await LastingPair.of(shared);
+    const pair = await DurablePair.of(shared);
     const endpoint = new JsonRpcEndpoint(pair, await TestNode.start(CHAIN), await TestAuthority.create());
     pair.daemons.kill('bob');
     await pair.daemons.start('bob', {
@@ -170,7 +170,7 @@ export class JsonRpcEndpoint {
 
   /** The ids of alice's open requests, the oldest first. */
   get openNow(): string[] {
-    return [...this.pair.alice.daemon.lasting.after()]
+    return [...this.pair.alice.daemon.durable.after()]
       .filter(({ until }) => until === undefined)
       .map(({ id }) => id);
   }

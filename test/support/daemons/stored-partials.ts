@@ -122,9 +122,9 @@ export class Payments implements Disposable {
     return { id: describeRequest('alice', content).id, content, ends: [] };
   }
 
-  async pay(receiver?: string, lasts = true): Promise<Payment> {
+  async pay(receiver?: string, isDurable = true): Promise<Payment> {
     const payment = this.payment(receiver);
-    await this.#ask(payment, { lasts });
+    await this.#ask(payment, { lasts: isDurable });
     return payment;
   }
 

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { storedGroupSchema } from '#src/approvals/replacements.js';
 import { earlierRejectionSchema } from '#src/daemon/history/earlier-rejections.js';
 import { keptSchema } from '#src/daemon/history/kept-requests.js';
-import { endedSchema, openSchema } from '#src/daemon/requests/lasting/store.js';
+import { endedSchema, openSchema } from '#src/daemon/requests/durable/store.js';
 import { entrySchema, givenUpSchema } from '#src/daemon/requests/stored-partials.js';
 import { relayedRejection } from '#src/daemon/statements/decisions.js';
 import { entrySchema as prohibitionEntry } from '#src/daemon/statements/prohibition-entry.js';

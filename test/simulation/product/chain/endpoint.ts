@@ -67,13 +67,13 @@ export class Endpoint {
   started(party: string, running: Running): void {
     if (party !== this.party) return;
     const { daemon, end } = running;
-    const [read, resume] = [daemon.read.bind(daemon), daemon.lasting.resume.bind(daemon.lasting)];
+    const [read, resume] = [daemon.read.bind(daemon), daemon.durable.resume.bind(daemon.durable)];
     daemon.read = (content) => {
       for (const { kind, message } of content.operation === 'sign' ? content.items : [])
         if (kind === 'ethereum') this.orders.register(message);
       return read(content);
     };
-    daemon.lasting.resume = async () => {
+    daemon.durable.resume = async () => {
       await resume();
       if (!end.signal.aborted) this.#open(running);
     };

@@ -76,7 +76,7 @@ export type StoredOpen = z.output<typeof openSchema>;
 export type StoredEnd = z.output<typeof endSchema>;
 
 /** A durable request, open or ended. */
-export interface LastingRequest extends Entry, Omit<StoredOpen, 'content'> {
+export interface DurableRequest extends Entry, Omit<StoredOpen, 'content'> {
   readonly content?: Uint8Array | undefined;
   readonly end?: StoredEnd;
 }
@@ -97,7 +97,7 @@ export const contentOf = (encoded: Uint8Array): Request => decodeAs(requestSchem
 export const errorOf = ({ error }: StoredEnd): MpcError | undefined =>
   error && new MpcError(error.code, error.message, error);
 
-export class LastingStore {
+export class DurableStore {
   readonly catalogue: Catalogue;
   /**
    * Open entries of requests that also have a stored result. They remain if the daemon crashed between
@@ -127,7 +127,7 @@ export class LastingStore {
   }
 
   /** Reads a request from disk. Throws `FILE` if it is damaged. */
-  read(entry: Entry): LastingRequest | undefined {
+  read(entry: Entry): DurableRequest | undefined {
     const stored = (entry.until === undefined ? this.#open : this.#ended).get(labelOf(entry));
     return stored && { ...entry, ...stored };
   }
@@ -162,7 +162,7 @@ export class LastingStore {
    * Stores the result of an open request, to be kept until the time `until`. The caller must then
    * {@link close} the open entry.
    */
-  end(open: Entry, state: RequestState, end: StoredEnd, until: number, endedAt = end.at): LastingRequest {
+  end(open: Entry, state: RequestState, end: StoredEnd, until: number, endedAt = end.at): DurableRequest {
     // Tolerate a damaged request, because it must be possible to end it, too.
     const asked = this.#open.getIfIntact(labelOf(open));
     const facts = asked?.facts ?? {

@@ -21,7 +21,7 @@ import { notDone, timedOut } from '../request-errors.js';
 import type { ValidRequest } from '../validate-request.js';
 import type { Entry } from './catalogue.js';
 import { type Failure, lostEnd } from './healing.js';
-import { contentOf, type LastingStore } from './store.js';
+import { contentOf, type DurableStore } from './store.js';
 
 /** The part of the daemon that opens and runs this party's requests. */
 export interface Asking {
@@ -45,7 +45,7 @@ type Deadline = (() => Disposable) | undefined;
 export interface ResumingOptions {
   readonly context: DaemonContext;
   readonly daemon: Asking;
-  readonly store: LastingStore;
+  readonly store: DurableStore;
   /** Ends a durable request, whether it has been resumed or not. */
   readonly end: (id: string, failure: Failure) => void;
   /** Returns the callbacks that give a client access to a key which it has asked to create. */

@@ -8,13 +8,13 @@ import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { fromHex } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
-import { Catalogue, type Entry, entryOf, labelOf } from '#src/daemon/requests/lasting/catalogue.js';
-import { LastingRequests } from '#src/daemon/requests/lasting/lasting-requests.js';
+import { Catalogue, type Entry, entryOf, labelOf } from '#src/daemon/requests/durable/catalogue.js';
+import { DurableRequests } from '#src/daemon/requests/durable/durable-requests.js';
 import { handleOrder } from '#src/endpoints/control/orders.js';
 import { Clients } from '#src/service/clients/clients.js';
 import { decisionAt, policyWith, TWO_PEOPLE, waitingAt } from '../../support/approvals/people.js';
 import { assertAgreement, DaemonsWithKey, hasRequests, nobody } from '../../support/daemons/daemons.js';
-import { APPROVED, LastingPair, orderOf } from '../../support/daemons/lasting.js';
+import { APPROVED, DurablePair, orderOf } from '../../support/daemons/durable.js';
 import { countHeld } from '../../support/secrets/collected.js';
 import { until } from '../../support/until.js';
 
@@ -23,10 +23,10 @@ after(() => shared[Symbol.dispose]());
 
 const DAY = 86_400_000;
 
-const lastEvent = (pair: LastingPair, id: string): string | undefined => pair.records(id).at(-1)?.event;
+const lastEvent = (pair: DurablePair, id: string): string | undefined => pair.records(id).at(-1)?.event;
 
 test('a durable request continues under its id after a restart, and its result is kept for keepResults', async () => {
-  const pair = await LastingPair.of(shared);
+  const pair = await DurablePair.of(shared);
   const caller = new AbortController();
   const { id } = await pair.ask(orderOf('pay', { detach: true, note: 'invoice 17' }), 'sign', caller.signal);
   caller.abort(new MpcError('INTERRUPTED', 'the client has gone'));
@@ -47,7 +47,7 @@ test('a durable request continues under its id after a restart, and its result i
 });
 
 test('a detached request keeps no reference to its API call or its caller', async () => {
-  const pair = await LastingPair.of(shared);
+  const pair = await DurablePair.of(shared);
   const detach = async (): Promise<WeakRef<object>[]> => {
     const order = { do: 'sign', ...orderOf('pay', { detach: true, timeout: 60_000 }) };
     const user = { ...nobody(), emit: () => {} };
@@ -61,7 +61,7 @@ test('a detached request keeps no reference to its API call or its caller', asyn
 
 test('passkey approvals still count after a restart', async () => {
   const policy = policyWith(TWO_PEOPLE);
-  const pair = await LastingPair.of(shared, { policy });
+  const pair = await DurablePair.of(shared, { policy });
   pair.daemons.kill('bob');
   await pair.startBob(policy);
   const id = await pair.detach(orderOf('pay'));
@@ -73,7 +73,7 @@ test('passkey approvals still count after a restart', async () => {
 });
 
 test('neither the id nor the result is returned before the journal has it on disk', async (context) => {
-  const pair = await LastingPair.of(shared);
+  const pair = await DurablePair.of(shared);
   const { journal } = pair.alice;
   const sync = journal.syncInBackground.bind(journal);
   let release: (() => void) | undefined;
@@ -95,7 +95,7 @@ test('neither the id nor the result is returned before the journal has it on dis
   void outcome.then(() => (isGiven = true));
   pair.decide(APPROVED);
   await until(() => {
-    if (!pair.alice.daemon.lasting.isOpen(id)) return true;
+    if (!pair.alice.daemon.durable.isOpen(id)) return true;
     release?.();
     return false;
   }, 'the end');
@@ -105,7 +105,7 @@ test('neither the id nor the result is returned before the journal has it on dis
 });
 
 test("the caller's timeout ends a durable request, even after a restart", async () => {
-  const pair = await LastingPair.of(shared);
+  const pair = await DurablePair.of(shared);
   const soon = await pair.detach(orderOf('1', { timeout: 1 }));
   const [over, later] = [
     await pair.detach(orderOf('2', { timeout: 20_000 })),
@@ -126,7 +126,7 @@ test("the caller's timeout ends a durable request, even after a restart", async 
 });
 
 test("after a restart, a refresh uses the caller's backup destination, and a client gets access to its new key", async () => {
-  const pair = await LastingPair.of(shared);
+  const pair = await DurablePair.of(shared);
   const folder = pair.daemons.homes.folderOf('alice');
   const { publicKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   const to = String(publicKey.export({ type: 'spki', format: 'pem' }));
@@ -146,7 +146,7 @@ test("after a restart, a refresh uses the caller's backup destination, and a cli
 });
 
 test('a request that is not valid any more after a restart fails with the reason', async () => {
-  const pair = await LastingPair.of(shared);
+  const pair = await DurablePair.of(shared);
   const id = await pair.detach(orderOf('pay'));
   const { keystore } = pair.alice;
   const keyId = fromHex(pair.key)!;
@@ -160,7 +160,7 @@ test('a request that is not valid any more after a restart fails with the reason
 });
 
 test('a request that is in the journal but not in the audit log continues', async () => {
-  const pair = await LastingPair.of(shared);
+  const pair = await DurablePair.of(shared);
   const id = await pair.detach(orderOf('pay'));
   await pair.restart(() => pair.cutLog('requested'));
   pair.decide(APPROVED);
@@ -169,7 +169,7 @@ test('a request that is in the journal but not in the audit log continues', asyn
 });
 
 test('a final state that is in the journal but not in the audit log is recorded at startup', async () => {
-  const pair = await LastingPair.of(shared);
+  const pair = await DurablePair.of(shared);
   const [withdrawn, signed] = [await pair.detach(orderOf('1')), await pair.detach(orderOf('2'))];
   await pair.run('cancel', { id: withdrawn }, nobody());
   await pair.restart(() => pair.cutLog('failed'));
@@ -192,7 +192,7 @@ test('a final state that is in the journal but not in the audit log is recorded 
 });
 
 test('a request that has ended in the audit log is not resumed from an old journal', async (context) => {
-  const pair = await LastingPair.of(shared);
+  const pair = await DurablePair.of(shared);
   const [withdrawn, signed] = [await pair.detach(orderOf('1')), await pair.detach(orderOf('2'))];
   const setBack = pair.copyJournal();
   await pair.run('cancel', { id: withdrawn }, nobody());
@@ -200,7 +200,7 @@ test('a request that has ended in the audit log is not resumed from an old journ
   await pair.endOf(signed);
   await pair.restart(setBack, { resumes: false });
   const { mock } = context.mock.method(pair.alice.daemon, 'read');
-  await pair.alice.daemon.lasting.resume();
+  await pair.alice.daemon.durable.resume();
   assert.deepEqual(
     [(await pair.stateOf(withdrawn)).state, (await pair.stateOf(signed)).state],
     ['cancelled', 'undecided'],
@@ -209,7 +209,7 @@ test('a request that has ended in the audit log is not resumed from an old journ
 });
 
 test('a request that is durable in the audit log but missing from the journal ends at all parties', async () => {
-  const pair = await LastingPair.of(shared);
+  const pair = await DurablePair.of(shared);
   const setBack = pair.copyJournal();
   const id = await pair.detach(orderOf('pay'));
   await hasRequests(pair.bob, 1);
@@ -220,11 +220,11 @@ test('a request that is durable in the audit log but missing from the journal en
 });
 
 test('listeners are notified of each result, and again at startup if a crash may have prevented that', async () => {
-  const pair = await LastingPair.of(shared);
+  const pair = await DurablePair.of(shared);
   const [first, second] = [await pair.detach(orderOf('1')), await pair.detach(orderOf('2'))];
   const { daemon, context } = pair.alice;
   const heard: string[] = [];
-  daemon.lasting.onEnd(({ id, state }) => {
+  daemon.durable.onEnd(({ id, state }) => {
     heard.push(`${id} ${state}`);
     if (id === second) throw new MpcError('FILE', 'a crash');
   });
@@ -232,7 +232,7 @@ test('listeners are notified of each result, and again at startup if a crash may
   daemon.initiator.cancel(second);
   await until(() => heard.length === 2, 'both ends');
   const start = async (): Promise<void> => {
-    const next = new LastingRequests(context, daemon);
+    const next = new DurableRequests(context, daemon);
     next.onEnd(({ id, state }) => heard.push(`${id} ${state} again`));
     await next.resume();
   };
@@ -242,7 +242,7 @@ test('listeners are notified of each result, and again at startup if a crash may
 });
 
 test('the requests of a removed client are cancelled, even after a restart or a crash', async () => {
-  const pair = await LastingPair.of(shared);
+  const pair = await DurablePair.of(shared);
   const ids: string[] = [];
   for (const name of ['now', 'crashed', 'stays'])
     ids.push((await pair.sessionOf(pair.addClient(name)).ask('sign', orderOf(name, { detach: true }))).id);
@@ -259,7 +259,7 @@ test('the requests of a removed client are cancelled, even after a restart or a 
 });
 
 test('while requests are being resumed, repeated calls, cancellations and new requests all work', async (context) => {
-  const pair = await LastingPair.of(shared);
+  const pair = await DurablePair.of(shared);
   const orders = ['1', '2', '3'].map((each) => orderOf(each, { idempotencyKey: each }));
   const ids: string[] = [];
   for (const order of orders) ids.push((await pair.ask(order)).id);
@@ -271,7 +271,7 @@ test('while requests are being resumed, repeated calls, cancellations and new re
   context.mock
     .method(daemon, 'read')
     .mock.mockImplementationOnce((content) => held.then(() => read(content)));
-  const resumed = daemon.lasting.resume();
+  const resumed = daemon.durable.resume();
   const repeated = await pair.ask(orders[2]!);
   assert.equal(repeated.id, ids[2]);
   for (const id of ids.slice(0, 2)) await pair.run('cancel', { id }, nobody());

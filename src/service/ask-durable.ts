@@ -6,12 +6,12 @@
 import { isLot } from '../config/operations.js';
 import { formatDuration } from '../core/duration.js';
 import { MpcError } from '../core/errors.js';
-import { mayLast } from '../daemon/requests/lasting/lasting-requests.js';
+import { mayLast } from '../daemon/requests/durable/durable-requests.js';
 import type { EventSink } from '../party/events.js';
 import type { OperationName } from '../party/operations/table.js';
 import { splitOrder } from './asking.js';
+import { resultOfDurable, undecided } from './durable.js';
 import { recognise } from './idempotency.js';
-import { resultOfLasting, undecided } from './lasting.js';
 import type { Asked, Asker, ServiceParts } from './parts.js';
 import type { OperationResult } from './schemas.js';
 
@@ -27,7 +27,7 @@ export const isToLast = (order: object): boolean =>
  * Throws `USAGE` for an import or a batch operation, and `DISAGREEMENT` if the idempotency key was used for a
  * different call. Errors of `ask` are passed on.
  */
-export async function askLasting<N extends OperationName>(
+export async function askDurable<N extends OperationName>(
   parts: ServiceParts,
   name: N,
   sent: object,
@@ -37,19 +37,19 @@ export async function askLasting<N extends OperationName>(
   const { context, daemon } = parts;
   const { owner, signal } = asker;
   const { asking, fields } = splitOrder(sent);
-  if (!mayLast(name)) throw neverLasts();
-  if (isLot(name)) throw lotNeverLasts();
+  if (!mayLast(name)) throw neverDurableError();
+  if (isLot(name)) throw durableBatchOperationError();
   const key = asking.idempotencyKey;
   const repetition = key === undefined ? asker.repetition : { idempotencyKey: key };
 
-  using _turn = repetition && (await daemon.lasting.turnOf(owner, repetition, signal));
+  using _turn = repetition && (await daemon.durable.turnOf(owner, repetition, signal));
   const found =
     key === undefined
       ? { orders: [] }
       : recognise(parts, name, key, { ...fields, note: asking.note || undefined }, asker);
   const events = relayTo(asker.emit);
   const { id } =
-    'id' in found ? found : await ask({ ...asker, emit: events.emit, repetition, lasting: found });
+    'id' in found ? found : await ask({ ...asker, emit: events.emit, repetition, durable: found });
   await context.synced().catch(undecided(id));
   if (asking.detach) events.close();
 
@@ -86,7 +86,7 @@ async function outcomeOf(
   asker: Asker,
   millis: number | undefined,
 ): Promise<OperationResult> {
-  const result = await resultOfLasting(parts, id, asker, millis);
+  const result = await resultOfDurable(parts, id, asker, millis);
   if (result !== undefined) return result;
   const hint = `repeat the call with its idempotency key, or wait for the result: ecdsa-mpc requests ${id} --wait`;
   if (millis === undefined || parts.context.signal.aborted || asker.signal.aborted)
@@ -98,7 +98,7 @@ async function outcomeOf(
   });
 }
 
-const neverLasts = (): MpcError =>
+const neverDurableError = (): MpcError =>
   new MpcError(
     'USAGE',
     'an import cannot be detached or have an idempotency key: its private key is never stored',
@@ -107,7 +107,7 @@ const neverLasts = (): MpcError =>
     },
   );
 
-const lotNeverLasts = (): MpcError =>
+const durableBatchOperationError = (): MpcError =>
   new MpcError('USAGE', 'a batch operation cannot be detached or have an idempotency key', {
     hint: 'leave both out; if the command is interrupted, repeat it: it processes only the remaining keys',
   });

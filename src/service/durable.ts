@@ -7,18 +7,18 @@ import { describeError, MpcError, type PartyName } from '../core/errors.js';
 import { jsonOf } from '../core/json.js';
 import {
   contentOf,
+  type DurableRequest,
   errorOf,
-  type LastingRequest,
   type Repetition,
-} from '../daemon/requests/lasting/store.js';
+} from '../daemon/requests/durable/store.js';
 import { afterStorageFailure } from '../daemon/requests/request-errors.js';
 import type { RequestState } from '../daemon/requests/states.js';
 import { chooseKey } from '../party/choose-key.js';
 import { printId } from '../protocol/key-share.js';
 import { INTERNAL } from './clients/client-errors.js';
 import { REMEMBERED_MILLIS } from './clients/requests.js';
+import { type DurableDescription, MAX_LISTED } from './durable-schemas.js';
 import { transactionsOf } from './ethereum/transaction-store.js';
-import { type LastingDescription, MAX_LISTED } from './lasting-schemas.js';
 import type { PublicParts, User } from './parts.js';
 import type { CommandOrder, CommandResult, OperationResult } from './schemas.js';
 import { withoutOtherKeys } from './stored-texts.js';
@@ -49,7 +49,7 @@ export const undecided =
 const timeOf = (millis: number | undefined): string | undefined =>
   millis === undefined ? undefined : new Date(millis).toISOString();
 
-const describeHead = ({ id, state, key, until, facts, end }: LastingRequest): LastingDescription => ({
+const describeHead = ({ id, state, key, until, facts, end }: DurableRequest): DurableDescription => ({
   id,
   state,
   operation: facts.operation,
@@ -65,9 +65,9 @@ const describeHead = ({ id, state, key, until, facts, end }: LastingRequest): La
 });
 
 /** Builds the result of `request-state`. */
-export function describeLasting(
+export function describeDurable(
   party: PartyName,
-  request: LastingRequest,
+  request: DurableRequest,
   { isForClient, messages }: Telling,
 ): CommandResult<'request-state'> {
   const error = toldError(request, isForClient);
@@ -92,7 +92,7 @@ export function describeLasting(
 
 function toldResult(
   party: PartyName,
-  { facts, end }: LastingRequest,
+  { facts, end }: DurableRequest,
   isForClient: boolean,
 ): OperationResult | undefined {
   if (end?.result === undefined) return undefined;
@@ -106,7 +106,7 @@ function toldResult(
  * caller chooses its own idempotency keys, which a JSON-RPC client does not.
  */
 function toldError(
-  { end, facts, state }: LastingRequest,
+  { end, facts, state }: DurableRequest,
   isForClient: boolean,
   hasOwnKeys = true,
 ): MpcError | undefined {
@@ -135,7 +135,7 @@ function withNewKeyHint({ code, message, hint, culprits }: MpcError): MpcError {
  * Returns undefined if the request is still open when `millis` milliseconds have passed, when the caller
  * disconnects, or when the daemon stops.
  */
-export async function resultOfLasting(
+export async function resultOfDurable(
   { context, daemon }: Parts,
   id: string,
   {
@@ -145,7 +145,7 @@ export async function resultOfLasting(
   }: Partial<Pick<User, 'client' | 'signal'>> & { readonly hasOwnKeys?: boolean },
   millis?: number,
 ): Promise<OperationResult | undefined> {
-  const request = await daemon.lasting
+  const request = await daemon.durable
     .wait(id, { signal, millis })
     .finally(context.synced)
     .catch(undecided(id));
@@ -160,17 +160,17 @@ export async function resultOfLasting(
  * open, or must have ended recently with signatures or a rejection. A refusal by the rules is not reused, so
  * the rules evaluate the repeated call again.
  */
-export function recentLasting(
+export function recentDurable(
   { context, daemon }: Parts,
   owner: string | undefined,
   repetition: Repetition | undefined,
 ): { readonly id: string } | undefined {
-  const request = repetition && daemon.lasting.repeated(owner, repetition);
+  const request = repetition && daemon.durable.repeated(owner, repetition);
   if (request?.end === undefined) return request;
   const { at, isByRules, error } = request.end;
   const isSigned = toldResult(context.self, request, false)?.signatures !== undefined;
   const isAnswer = isSigned || (error?.code === 'REJECTED' && !isByRules);
-  return isAnswer && daemon.lasting.millisSinceEnd(request.id, at) < REMEMBERED_MILLIS ? request : undefined;
+  return isAnswer && daemon.durable.millisSinceEnd(request.id, at) < REMEMBERED_MILLIS ? request : undefined;
 }
 
 export const notKept = (): MpcError =>
@@ -183,9 +183,9 @@ export async function requestState(
   { id, wait = 0, messages }: CommandOrder<'request-state'>,
   { client, signal }: User,
 ): Promise<CommandResult<'request-state'>> {
-  const request = await daemon.lasting.wait(id, { signal, millis: wait });
+  const request = await daemon.durable.wait(id, { signal, millis: wait });
   if (request === undefined) throw notKept();
-  const described = describeLasting(context.self, request, { isForClient: client !== undefined, messages });
+  const described = describeDurable(context.self, request, { isForClient: client !== undefined, messages });
   return { ...described, transaction: transactionsOf(context).describe(id) };
 }
 
@@ -214,22 +214,22 @@ export interface Listing {
  * Returns one page of durable requests. Throws `USAGE` if `after` is not the id of a request in the owner's
  * list.
  */
-export function listLasting(
-  { context, daemon: { lasting } }: Parts,
+export function listDurable(
+  { context, daemon: { durable } }: Parts,
   { owner, state, key, after, transactions = owner !== undefined }: Listing,
 ): CommandResult<'lasting-requests'> {
-  const last = after === undefined ? undefined : lasting.entry(after);
+  const last = after === undefined ? undefined : durable.entry(after);
   if (after !== undefined && (last === undefined || (owner !== undefined && last.owner !== owner)))
     throw new MpcError('USAGE', '`after` is not the id of a request in this list', {
       hint: 'give the id of the last request on the previous page; if its result has expired, start again without `after`',
     });
-  const requests: LastingDescription[] = [];
+  const requests: DurableDescription[] = [];
   const page = { event: 'lasting-requests', party: context.self, requests } as const;
-  for (const entry of lasting.after(last)) {
+  for (const entry of durable.after(last)) {
     if ((owner !== undefined && entry.owner !== owner) || (key !== undefined && entry.key !== key)) continue;
-    if (state !== undefined && lasting.stateOf(entry) !== state) continue;
+    if (state !== undefined && durable.stateOf(entry) !== state) continue;
     if (requests.length === MAX_LISTED) return { ...page, more: true };
-    const request = lasting.find(entry.id);
+    const request = durable.find(entry.id);
     if (request !== undefined)
       requests.push({
         ...describeHead(request),
@@ -243,12 +243,12 @@ export function listLasting(
  * Lists the durable requests for the operator. A full key id is accepted even if no such key is stored,
  * because a key's requests are kept after the key is erased.
  */
-export function listAllLasting(
+export function listAllDurable(
   parts: Parts,
   { key, ...order }: CommandOrder<'lasting-requests'>,
 ): CommandResult<'lasting-requests'> {
   const isId = key === undefined || /^[0-9a-f]{32}$/.test(key);
-  return listLasting(parts, {
+  return listDurable(parts, {
     ...order,
     key: isId ? key : printId(chooseKey(parts.context.store, key).keyId),
   });

@@ -11,7 +11,7 @@ import type { AuditEvent } from '../../../storage/audit/record.js';
 import type { UnfinishedRequest } from '../../../storage/audit/request-tracker.js';
 import type { EndState } from '../states.js';
 import { failureRecord } from '../validate-request.js';
-import { errorOf, type LastingRequest } from './store.js';
+import { type DurableRequest, errorOf } from './store.js';
 
 /** The final state and error of a request that has no result. */
 export interface Failure {
@@ -50,7 +50,7 @@ export function lostEnd(id: string, operation: string, end: FinalEnd): Failure {
 export function missingRecord(
   id: string,
   logged: UnfinishedRequest,
-  stored: LastingRequest | undefined,
+  stored: DurableRequest | undefined,
 ): AuditEvent {
   const isSigning = logged.request.operation === 'sign';
   const result = stored?.end?.result;
@@ -64,7 +64,7 @@ export function missingRecord(
   return failureRecord(id, error, logged.isCommitted ? 'undecided' : state);
 }
 
-function failureOf(stored: LastingRequest | undefined): Failure {
+function failureOf(stored: DurableRequest | undefined): Failure {
   const error = stored?.end && errorOf(stored.end);
   if (stored !== undefined && error !== undefined) return { state: stored.state as Failure['state'], error };
   if (stored === undefined)

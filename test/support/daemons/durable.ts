@@ -33,7 +33,7 @@ export const orderOf = (message: string, more: object = {}): Order => ({
 /** How long a client waits before it is told to come back. */
 const ANSWER_MILLIS = 10_000;
 
-export class LastingPair {
+export class DurablePair {
   /** How far alice's time of day is ahead. */
   ahead = 0;
   /** Whether alice tells her clients at once to come back. */
@@ -56,9 +56,9 @@ export class LastingPair {
   ) {}
 
   /** `settings` are those of alice. Bob decides nothing yet. */
-  static async of(shared: DaemonsWithKey, settings: DaemonSettings = {}): Promise<LastingPair> {
+  static async of(shared: DaemonsWithKey, settings: DaemonSettings = {}): Promise<DurablePair> {
     const { daemons, sharing } = await shared.make();
-    const pair = new LastingPair(daemons, printId(sharing.keyId), settings);
+    const pair = new DurablePair(daemons, printId(sharing.keyId), settings);
     await pair.startBob();
     await pair.start();
     return pair;

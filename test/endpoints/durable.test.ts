@@ -14,7 +14,7 @@ import { repeatable } from '#src/service/clients/requests.js';
 import { ClientSession } from '#src/service/clients/session.js';
 import { freePort, HOST } from '../network/node.js';
 import { DaemonsWithKey, hasRequests, nobody } from '../support/daemons/daemons.js';
-import { APPROVED, LastingPair, orderOf } from '../support/daemons/lasting.js';
+import { APPROVED, DurablePair, orderOf } from '../support/daemons/durable.js';
 import { TestAuthority } from '../support/network/certs.js';
 
 const shared = new DaemonsWithKey(['alice', 'bob'], 2);
@@ -36,7 +36,7 @@ type Call = (line: string, body?: object, headers?: Readonly<Record<string, stri
 
 /** Starts an HTTPS endpoint for alice's current daemon. It must be called again after a restart. */
 async function serve(
-  { context }: LastingPair,
+  { context }: DurablePair,
   failed: (error: Error) => void = assert.fail,
 ): Promise<(client: Client) => Call> {
   const port = await freePort();
@@ -71,7 +71,7 @@ async function serve(
 const brief = ({ status, state, code }: Answer): string => [status, state, code].filter(Boolean).join(' ');
 
 test('a request that got status 202 survives a restart, and only its own client can see it', async () => {
-  const pair = await LastingPair.of(shared);
+  const pair = await DurablePair.of(shared);
   const [shop, bank] = [pair.addClient('shop'), pair.addClient('bank')];
   pair.isImpatient = true;
   const { request: id, ...first } = await (await serve(pair))(shop)('POST /v1/sign', orderOf('pay'));
@@ -105,7 +105,7 @@ test('a request that got status 202 survives a restart, and only its own client 
 });
 
 test('the Idempotency-Key header identifies a request, and reusing it with other content is a conflict', async () => {
-  const pair = await LastingPair.of(shared);
+  const pair = await DurablePair.of(shared);
   pair.decide(APPROVED);
   const call = (await serve(pair))(pair.addClient('shop'));
   const sign = (order: object, key: string) => call('POST /v1/sign', order, { 'Idempotency-Key': key });
@@ -121,7 +121,7 @@ test('the Idempotency-Key header identifies a request, and reusing it with other
 });
 
 test('a request signature must cover the Idempotency-Key header', async () => {
-  const pair = await LastingPair.of(shared);
+  const pair = await DurablePair.of(shared);
   const shop = pair.addClient('shop');
   const call = (await serve(pair))(shop);
   const credentials = { accessKeyId: shop.accessKeyId, secretAccessKey: secretText(shop) };
@@ -143,7 +143,7 @@ test('a request signature must cover the Idempotency-Key header', async () => {
 });
 
 test('parses the unit of wait, and rejects a query that would be misinterpreted', async ({ mock }) => {
-  const pair = await LastingPair.of(shared);
+  const pair = await DurablePair.of(shared);
   const call = (await serve(pair))(pair.addClient('shop'));
   const { request: id } = await call('POST /v1/sign', orderOf('1', { detach: true }));
   const waiting = mock.method(ClientSession.prototype, 'answerTo', async () => undefined);
@@ -176,7 +176,7 @@ test('parses the unit of wait, and rejects a query that would be misinterpreted'
 });
 
 test("a client can cancel its request, and each error includes the request's state", async () => {
-  const pair = await LastingPair.of(shared);
+  const pair = await DurablePair.of(shared);
   const call = (await serve(pair))(pair.addClient('shop'));
   const other = (await serve(pair))(pair.addClient('bank'));
   const { request: id } = await call('POST /v1/sign', orderOf('1', { detach: true }));
@@ -213,7 +213,7 @@ test("a client can cancel its request, and each error includes the request's sta
 });
 
 test('repeated calls share one request, even if they are concurrent or differ in their wait options', async () => {
-  const pair = await LastingPair.of(shared);
+  const pair = await DurablePair.of(shared);
   const call = (await serve(pair))(pair.addClient('shop'));
   pair.decide(APPROVED);
   const signed = async (order: object): Promise<unknown> => {
@@ -247,7 +247,7 @@ test('repeated calls share one request, even if they are concurrent or differ in
 });
 
 test('setting the clock forward does not turn a repeated call into a new request', async ({ mock }) => {
-  const pair = await LastingPair.of(shared);
+  const pair = await DurablePair.of(shared);
   const session = new ClientSession(pair.context, pair.addClient('shop'));
   pair.decide(APPROVED);
   const order = { items: [{ message: 'aGk=' }], detach: true };
@@ -258,18 +258,18 @@ test('setting the clock forward does not turn a repeated call into a new request
 });
 
 test('repeating a call with detach makes the open request durable', async () => {
-  const pair = await LastingPair.of(shared);
+  const pair = await DurablePair.of(shared);
   const call = (await serve(pair))(pair.addClient('shop'));
   const plain = call('POST /v1/sign', orderOf('pay'));
   await hasRequests(pair.bob, 1);
   const { request: id } = await call('POST /v1/sign', orderOf('pay', { detach: true }));
-  assert.ok(pair.alice.daemon.lasting.isOpen(id!));
+  assert.ok(pair.alice.daemon.durable.isOpen(id!));
   await call(`DELETE /v1/requests/${id}`);
   assert.equal((await plain).code, 'INTERRUPTED');
 });
 
 test('a repeated call joins a request that version 0.3.0 stored', async () => {
-  const pair = await LastingPair.of(shared);
+  const pair = await DurablePair.of(shared);
   const shop = pair.addClient('shop');
   const order = { timeout: 60_000, key: printId(shop.keys[0]!), items: [{ kind: 'bytes', message: 'aGk=' }] };
   const { id } = await pair.context.service.ask(
@@ -290,7 +290,7 @@ test('a repeated call joins a request that version 0.3.0 stored', async () => {
 });
 
 test('a client learns that an internal error ended its request, but gets no details', async () => {
-  const pair = await LastingPair.of(shared);
+  const pair = await DurablePair.of(shared);
   const faults: Error[] = [];
   const call = (await serve(pair, (error) => faults.push(error)))(pair.addClient('shop'));
   const { request: id = '' } = await call('POST /v1/sign', orderOf('1', { detach: true }));
@@ -304,7 +304,7 @@ test('a client learns that an internal error ended its request, but gets no deta
 });
 
 test('stopping the daemon does not report a durable request as failed', async () => {
-  const pair = await LastingPair.of(shared);
+  const pair = await DurablePair.of(shared);
   const call = (await serve(pair))(pair.addClient('shop'));
   const waiting = [{}, { idempotencyKey: 'a' }].map((more) => call('POST /v1/sign', orderOf('kept', more)));
   const plain = call('POST /v1/sign', orderOf('plain'));
@@ -314,7 +314,7 @@ test('stopping the daemon does not report a durable request as failed', async ()
   const isKept = (message: Uint8Array): boolean => Buffer.from(message).toString() === 'kept';
   const kept = daemon.initiator
     .list()
-    .find(({ lasts, request }) => !lasts && isKept(request.messages[0]!.message));
+    .find(({ isDurable, request }) => !isDurable && isKept(request.messages[0]!.message));
   assert.equal((await call(`GET /v1/requests/${kept?.request.id}`)).status, 202);
   daemon.stop();
   assert.equal(brief(await plain), '503 failed INTERRUPTED');
@@ -328,7 +328,7 @@ test('stopping the daemon does not report a durable request as failed', async ()
 });
 
 test('a client lists its own durable requests, filtered by state and key, one page at a time', async () => {
-  const pair = await LastingPair.of(shared);
+  const pair = await DurablePair.of(shared);
   const [shop, bank] = [pair.addClient('shop', ['sign', 'keygen']), pair.addClient('bank')];
   const detach = async (client: Client, n: number): Promise<string> =>
     (await pair.sessionOf(client).ask('sign', orderOf(`${n}`, { detach: true }))).id;

@@ -6,7 +6,7 @@ import { anyOf } from '../core/abort-signal.js';
 import { formatDuration } from '../core/duration.js';
 import { MpcError, type PartyName } from '../core/errors.js';
 import type { ClientOptions } from '../endpoints/control/client.js';
-import { type RequestFacts, resultOfEnded, waitForEnd } from '../endpoints/control/lasting.js';
+import { type RequestFacts, resultOfEnded, waitForEnd } from '../endpoints/control/durable.js';
 import { type Asking, detachOperation, requestOperation } from '../endpoints/control/operations.js';
 import { AWAY_MILLIS } from '../endpoints/keep-asking.js';
 import type { EventSink } from '../party/events.js';
@@ -62,7 +62,7 @@ export async function detach<N extends OperationName>(
 /**
  * Submits an operation with an idempotency key, and waits for its result, even across restarts of the daemon.
  */
-export async function requestLasting<N extends OperationName>(
+export async function requestDurable<N extends OperationName>(
   { client, name, order, asking }: Ordered<N>,
   access: PartyAccess,
 ): Promise<OperationResult<N>> {

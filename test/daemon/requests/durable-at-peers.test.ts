@@ -44,8 +44,8 @@ const lastOf = (daemons: Daemons, self: PartyName, event: string): Record<string
     .map((line) => JSON.parse(line))
     .at(-1);
 
-const lasting = ({ daemon }: TestDaemon, content: Request) =>
-  daemon.ask(content, { ...nobody(), lasts: true });
+const durable = ({ daemon }: TestDaemon, content: Request) =>
+  daemon.ask(content, { ...nobody(), isDurable: true });
 
 /**
  * Resumes a request that the daemon's state folder does not contain, as happens after an old copy was
@@ -57,7 +57,7 @@ const resumed = ({ daemon }: TestDaemon, content: Request) =>
 test('passkey approvals survive a restart of the participant that received them', async () => {
   const { daemons, sharing } = await shared.make();
   const [alice, first] = [await daemons.start('alice', { policy }), await daemons.start('bob', { policy })];
-  const asked = lasting(alice, signContent(sharing));
+  const asked = durable(alice, signContent(sharing));
   const id = await waitingAt(first);
   first.context.statements.decide(id, decisionAt(first, 'bea', id));
   first.audit.sync();
@@ -105,7 +105,7 @@ test('approvers can decide while the initiator is down, and the request is signe
   await daemons.startAll({ policy });
   const [bob, charlie] = [daemons.at('bob'), daemons.at('charlie')];
   const content = signContent(sharing, ANY);
-  const cutOff = failure(lasting(daemons.at('alice'), content));
+  const cutOff = failure(durable(daemons.at('alice'), content));
   const id = await waitingAt(bob);
   await waitingAt(charlie);
   daemons.kill('alice');
@@ -121,7 +121,7 @@ test('a holder that was down learns the result, and records no failure', async (
   const { daemons, sharing } = await shared.make();
   await daemons.startAll({ policy });
   const [alice, bob] = [daemons.at('alice'), daemons.at('bob')];
-  const asked = lasting(alice, signContent(sharing, ANY));
+  const asked = durable(alice, signContent(sharing, ANY));
   const id = await waitingAt(daemons.at('charlie'));
   daemons.at('charlie').audit.sync();
   daemons.kill('charlie');
@@ -148,12 +148,13 @@ test('a restarted participant records a request as expired if its initiator does
 test('stopping a participant leaves durable requests open, and ends the others', async () => {
   const { daemons, sharing } = await shared.make();
   const bob = await daemons.start('bob', { approval: undecided });
-  for (const lasts of [true, false]) await send(bob, 'request', { content: signContent(sharing), lasts });
+  for (const isDurable of [true, false])
+    await send(bob, 'request', { content: signContent(sharing), lasts: isDurable });
   await until(() => bob.audit.unfinished().size === 2, 'the records');
   bob.daemon.stop();
   await bob.daemon.settled(AbortSignal.timeout(60_000));
   assert.deepEqual(
-    [...bob.audit.unfinished().values()].map(({ lasts }) => lasts),
+    [...bob.audit.unfinished().values()].map(({ isDurable }) => isDurable),
     [true],
   );
 });
@@ -225,7 +226,7 @@ test('a request survives a freeze and restarts, and is signed after the freeze i
   const { daemons, sharing } = await shared.make();
   await daemons.startAll({ policy });
   const content = signContent(sharing);
-  const cutOff = failure(lasting(daemons.at('alice'), content));
+  const cutOff = failure(durable(daemons.at('alice'), content));
   const id = await waitingAt(daemons.at('bob'));
   const freeze = (on: boolean): void => {
     for (const self of ['alice', 'bob']) freezeByOperator(daemons.at(self).context.keys, { on }, new Date());

@@ -28,8 +28,8 @@ import type { Entry, Limits } from './catalogue.js';
 import { type Failure, lostEnd, missingRecord } from './healing.js';
 import { type Asking, Resuming } from './resuming.js';
 import {
-  type LastingRequest,
-  LastingStore,
+  type DurableRequest,
+  DurableStore,
   nameOf,
   type Repetition,
   type StoredEnd,
@@ -37,7 +37,7 @@ import {
 } from './store.js';
 
 /** The details of the API call that are stored with a durable request. */
-export interface Keeping extends Pick<StoredOpen, 'timeout' | 'backup'> {
+export interface DurableOptions extends Pick<StoredOpen, 'timeout' | 'backup'> {
   /** The access key id of the client. Missing if the caller is the operator. */
   readonly owner?: string | undefined;
   readonly repetition?: Repetition | undefined;
@@ -58,11 +58,11 @@ export interface Owners<Client> {
  */
 export const mayLast = (operation: OperationName): boolean => operationOf(operation).privateKey === undefined;
 
-export class LastingRequests {
+export class DurableRequests {
   readonly #context: DaemonContext;
   readonly #daemon: Asking;
-  readonly #store: LastingStore;
-  readonly #listeners: ((ended: LastingRequest) => void)[] = [];
+  readonly #store: DurableStore;
+  readonly #listeners: ((ended: DurableRequest) => void)[] = [];
   /** The callbacks that wait for a request to end, by request id. */
   readonly #waiting = new Map<string, Set<() => void>>();
   /** The locks of {@link turnOf}, by the hash that identifies a repeated API call. */
@@ -75,7 +75,7 @@ export class LastingRequests {
   constructor(context: DaemonContext, daemon: Asking, limits?: Limits) {
     this.#context = context;
     this.#daemon = daemon;
-    this.#store = new LastingStore(context, limits);
+    this.#store = new DurableStore(context, limits);
     whenAborted(context.signal, () => {
       for (const id of [...this.#waiting.keys()]) this.#wake(id);
     });
@@ -86,7 +86,7 @@ export class LastingRequests {
    * the daemon crashes at that moment, the listener is called again at the next start. It must therefore be
    * registered before {@link resume}.
    */
-  onEnd(listener: (ended: LastingRequest) => void): void {
+  onEnd(listener: (ended: DurableRequest) => void): void {
     this.#listeners.push(listener);
   }
 
@@ -122,12 +122,12 @@ export class LastingRequests {
    * Opens a request that is durable from the start. See {@link Asking.open}. Throws `UNREACHABLE` if the
    * owner's quota is used up.
    */
-  open(request: ValidRequest, caller: Caller, keeping: Keeping = {}): OwnRequest {
+  open(request: ValidRequest, caller: Caller, durableOptions: DurableOptions = {}): OwnRequest {
     invariant(mayLast(request.operation.name), 'a request with a private key was to last');
     caller.signal.throwIfAborted();
-    const entry = this.#add(request, keeping);
+    const entry = this.#add(request, durableOptions);
     try {
-      return this.#daemon.open(request, { ...caller, signal: this.#context.signal, lasts: true });
+      return this.#daemon.open(request, { ...caller, signal: this.#context.signal, isDurable: true });
     } catch (error) {
       try {
         this.#store.remove(entry);
@@ -146,20 +146,20 @@ export class LastingRequests {
    * the caller must wait for the request to end instead. That happens if the request is already ending, or if
    * the owner's quota is used up, in which case the request is ended here unless it has passed the gate.
    */
-  keep(own: OwnRequest, keeping: Keeping = {}): boolean {
+  makeDurable(own: OwnRequest, durableOptions: DurableOptions = {}): boolean {
     const { initiator } = this.#daemon;
     const { id, operation } = own.request;
-    if (own.lasts) return true;
+    if (own.isDurable) return true;
     if (own.hasEnded || own.ending !== undefined) return false;
     if (!mayLast(operation.name)) return true;
     try {
-      this.#add(own.request, keeping);
+      this.#add(own.request, durableOptions);
     } catch (error) {
       if (!(error instanceof MpcError && error.code === 'UNREACHABLE')) throw error;
       if (!own.isCommitted) initiator.giveUp(id, error);
       return false;
     }
-    initiator.keep(id);
+    initiator.makeDurable(id);
     return true;
   }
 
@@ -212,7 +212,7 @@ export class LastingRequests {
   /**
    * Reads the durable request `id`, whether it is open or has ended. Throws `FILE` if the journal is damaged.
    */
-  find(id: string): LastingRequest | undefined {
+  find(id: string): DurableRequest | undefined {
     return this.#read(this.entry(id));
   }
 
@@ -220,7 +220,7 @@ export class LastingRequests {
    * Reads the latest request of `owner` that has the same idempotency key or the same API call. Throws
    * `UNDECIDED` if that request exists but cannot be read.
    */
-  repeated(owner: string | undefined, repetition: Repetition): LastingRequest | undefined {
+  repeated(owner: string | undefined, repetition: Repetition): DurableRequest | undefined {
     const id = this.idOf(owner, repetition);
     try {
       return id === undefined ? undefined : this.find(id);
@@ -257,7 +257,7 @@ export class LastingRequests {
    * Waits until the request has ended, and returns it. Returns it while it is still open if `patience.millis`
    * have passed, `patience.signal` is aborted, or the daemon exits.
    */
-  async wait(id: string, patience: Patience = {}): Promise<LastingRequest | undefined> {
+  async wait(id: string, patience: Patience = {}): Promise<DurableRequest | undefined> {
     if (this.isOpen(id)) await this.#untilEnded(id, patience);
     return this.find(id);
   }
@@ -299,7 +299,7 @@ export class LastingRequests {
       this.#keepEnd(id, state, failedEnd(error));
     }
     for (const [id, logged] of [...audit.unfinished()])
-      if (logged.request.from === self && logged.lasts && !this.isOpen(id))
+      if (logged.request.from === self && logged.isDurable && !this.isOpen(id))
         record(missingRecord(id, logged, this.find(id)));
   }
 
@@ -314,12 +314,12 @@ export class LastingRequests {
     return [...this.after()].filter(({ until }) => until === undefined);
   }
 
-  #read(entry: Entry | undefined): LastingRequest | undefined {
+  #read(entry: Entry | undefined): DurableRequest | undefined {
     const request = entry && this.#store.read(entry);
     return request && { ...request, state: this.stateOf(request) };
   }
 
-  #add(request: ValidRequest, { owner, repetition, orders = [], timeout, backup }: Keeping): Entry {
+  #add(request: ValidRequest, { owner, repetition, orders = [], timeout, backup }: DurableOptions): Entry {
     const { id, made, content, operation } = request;
     const { summary, client, note, key } = request.facts;
     const idempotencyKey =
@@ -380,7 +380,7 @@ export class LastingRequests {
    * Notifies the listeners, and only then deletes the open entry from the journal. If that entry still exists
    * at the next start, the listeners may have missed the result, and are notified again.
    */
-  #tell(open: Entry, ended: LastingRequest | undefined): void {
+  #tell(open: Entry, ended: DurableRequest | undefined): void {
     if (ended !== undefined) for (const listener of this.#listeners) listener(ended);
     this.#store.close(open);
   }

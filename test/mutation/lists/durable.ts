@@ -1,15 +1,15 @@
 /** What keeps a lasting request from being lost, from being carried out twice, and from reaching another client. */
 import type { Mutant } from '../mutant.js';
 
-const DAEMON = 'daemon/requests/lasting';
+const DAEMON = 'daemon/requests/durable';
 const REQUESTS = `${DAEMON}/lasting-requests`;
 const IDEMPOTENCY = 'service/idempotency';
-const HTTPS = 'endpoints/lasting';
+const HTTPS = 'endpoints/durable';
 
 export const mutants: readonly Mutant[] = [
   {
     name: 'a result is given out before it is on the disk',
-    file: 'service/lasting',
+    file: 'service/durable',
     edits: [['.finally(context.synced)', '']],
     test: DAEMON,
     named: 'neither the id nor the result',
@@ -117,14 +117,14 @@ export const mutants: readonly Mutant[] = [
   },
   {
     name: 'a client lists the requests of others',
-    file: 'service/lasting',
+    file: 'service/durable',
     edits: [['entry.owner !== owner', 'false']],
     test: HTTPS,
     named: 'a client lists its own lasting requests',
   },
   {
     name: 'a stored rejection names the rules for other keys',
-    file: 'service/lasting',
+    file: 'service/durable',
     edits: [['? withoutOtherKeys(error, end?.isByRules)', '? error']],
     test: HTTPS,
     named: 'a client cancels its request',

@@ -7,7 +7,7 @@ import { MpcError } from '../../core/errors.js';
 import { transactionLines } from '../../core/sent-transaction.js';
 import { folded, legible, quoted } from '../../core/untrusted.js';
 import type { RequestState } from '../../daemon/requests/states.js';
-import type { LastingDescription } from '../../service/lasting-schemas.js';
+import type { DurableDescription } from '../../service/durable-schemas.js';
 import type { CommandResult } from '../../service/schemas.js';
 import { briefSummary } from '../brief.js';
 import { askDaemon, wholeId } from '../daemon.js';
@@ -22,13 +22,13 @@ interface CancelOptions extends SharedOptions {
   readonly reason?: string;
 }
 
-export async function listLasting(
+export async function listDurable(
   state: string | undefined,
   options: ListOptions,
   context: CommandContext,
 ): Promise<void> {
   const filter = { state: state?.toLowerCase() as RequestState | undefined, key: options.key };
-  const requests: LastingDescription[] = [];
+  const requests: DurableDescription[] = [];
   let page: CommandResult<'lasting-requests'>;
   do {
     page = await askDaemon(
@@ -42,7 +42,7 @@ export async function listLasting(
   if (options.json) return printJson({ ...page, requests });
   if (requests.length === 0) printLine('no requests');
   for (const request of await shortened(requests, options, context))
-    lastingLines(page.party, request).forEach(printLine);
+    durableLines(page.party, request).forEach(printLine);
 }
 
 export async function cancel(digits: string, options: CancelOptions, context: CommandContext): Promise<void> {
@@ -56,7 +56,7 @@ export async function cancel(digits: string, options: CancelOptions, context: Co
  * Returns this party's durable request with the given id, whether it is open or finished. Returns undefined
  * if there is none.
  */
-export async function findLasting(
+export async function findDurable(
   id: string,
   options: SharedOptions,
   context: CommandContext,
@@ -69,14 +69,14 @@ export async function findLasting(
   }
 }
 
-export async function printLasting(
+export async function printDurable(
   found: CommandResult<'request-state'>,
   options: SharedOptions,
   context: CommandContext,
 ): Promise<void> {
   const { id, party, result, error } = found;
   for (const request of await shortened([found], options, context))
-    lastingLines(party, request).forEach(printLine);
+    durableLines(party, request).forEach(printLine);
   if (error !== undefined)
     folded(legible(error.message, 1000), `  ${error.code}: `, '    > ').forEach(printLine);
   if (result !== undefined) printLine(`  for the result: ecdsa-mpc requests ${id} --wait --self ${party}`);
@@ -87,10 +87,10 @@ export async function printLasting(
  * summaries are unchanged.
  */
 async function shortened(
-  requests: readonly LastingDescription[],
+  requests: readonly DurableDescription[],
   options: SharedOptions,
   context: CommandContext,
-): Promise<readonly LastingDescription[]> {
+): Promise<readonly DurableDescription[]> {
   if (options.verbose) return requests;
   const names = new Map<string | undefined, string | undefined>();
   // The daemon lists keys in the order of their ids. Going through the requests in the same order lets one
@@ -107,7 +107,7 @@ async function shortened(
   }));
 }
 
-function lastingLines(from: string, request: LastingDescription): string[] {
+function durableLines(from: string, request: DurableDescription): string[] {
   const { id, client, summary, idempotencyKey, state, since, ended, until } = request;
   return [
     id,

@@ -3,12 +3,12 @@ import type { Clock } from '../../core/clock.js';
 import { MpcError } from '../../core/errors.js';
 import type { RequestState } from '../../daemon/requests/states.js';
 import type { OperationName } from '../../party/operations/table.js';
-import { resultOfLasting } from '../lasting.js';
+import { resultOfDurable } from '../durable.js';
 import type { PublicParts } from '../parts.js';
 import type { OperationResult } from '../schemas.js';
 import type { ClientRequest } from './requests.js';
 
-export class LastingClientRequest<N extends OperationName = OperationName> implements ClientRequest<N> {
+export class DurableClientRequest<N extends OperationName = OperationName> implements ClientRequest<N> {
   constructor(
     private readonly parts: PublicParts,
     /** The name of the client. */
@@ -17,9 +17,9 @@ export class LastingClientRequest<N extends OperationName = OperationName> imple
   ) {}
 
   get state(): RequestState | undefined {
-    const { lasting } = this.parts.daemon;
-    const entry = lasting.entry(this.id);
-    return entry && lasting.stateOf(entry);
+    const { durable } = this.parts.daemon;
+    const entry = durable.entry(this.id);
+    return entry && durable.stateOf(entry);
   }
 
   get outcome(): Promise<OperationResult<N>> {
@@ -33,12 +33,12 @@ export class LastingClientRequest<N extends OperationName = OperationName> imple
     return this.#result(millis);
   }
 
-  keep(): boolean {
+  makeDurable(): boolean {
     return true;
   }
 
   #result(millis?: number): Promise<OperationResult<N> | undefined> {
-    const result = resultOfLasting(this.parts, this.id, { client: this.client }, millis);
+    const result = resultOfDurable(this.parts, this.id, { client: this.client }, millis);
     return result as Promise<OperationResult<N> | undefined>;
   }
 }

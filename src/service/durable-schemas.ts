@@ -52,7 +52,7 @@ const state = z.enum(REQUEST_STATES);
 export const detachedSchema = z.strictObject({ event: z.literal('detached'), party, id, state });
 export type Detached = z.output<typeof detachedSchema>;
 
-const lastingRequest = z.strictObject({
+const durableRequest = z.strictObject({
   id,
   state,
   operation: z.string(),
@@ -70,12 +70,12 @@ const lastingRequest = z.strictObject({
   /** For an `eth_sendTransaction` request: the transaction, once it is signed. */
   transaction: transactionField.optional(),
 });
-export type LastingDescription = z.output<typeof lastingRequest>;
+export type DurableDescription = z.output<typeof durableRequest>;
 
 /** The maximum number of requests in one result of `lasting-requests`. */
 export const MAX_LISTED = 100;
 
-export const LASTING_COMMANDS = {
+export const DURABLE_COMMANDS = {
   /**
    * Returns the state of a durable request, with its result or error. The command succeeds even if the
    * request has failed.
@@ -91,7 +91,7 @@ export const LASTING_COMMANDS = {
     result: z.strictObject({
       event: z.literal('request-state'),
       party,
-      ...lastingRequest.shape,
+      ...durableRequest.shape,
       /** The parties that executed the request. */
       parties: z.array(party).optional(),
       /** The operation's `result` event. */
@@ -139,7 +139,7 @@ export const LASTING_COMMANDS = {
     result: z.strictObject({
       event: z.literal('lasting-requests'),
       party,
-      requests: z.array(lastingRequest),
+      requests: z.array(durableRequest),
       /** Set when further requests follow. */
       more: z.literal(true).optional(),
     }),
