@@ -68,7 +68,7 @@ interface RefillerListeners {
 }
 
 /** A batch of presignatures that is being created, with the controller that aborts it. */
-interface Batch {
+interface PresignatureBatch {
   readonly id: string;
   readonly quorum: readonly PartyName[];
   readonly stop: AbortController;
@@ -79,11 +79,11 @@ export class PoolRefiller implements Disposable {
   readonly #listeners: RefillerListeners;
   readonly #over = new AbortController();
   /** The batches that are being created for this party. */
-  readonly #own = new Set<Batch>();
+  readonly #own = new Set<PresignatureBatch>();
   /**
    * The batches for each peer. Only the first {@link MAX_PIPELINE_DEPTH} of a peer run, and the rest wait.
    */
-  readonly #helping = new Map<PartyName, readonly Batch[]>();
+  readonly #helping = new Map<PartyName, readonly PresignatureBatch[]>();
   readonly #condition = new Condition();
   /** The number of consecutive failed refills of each pool. */
   readonly #failures = new Map<string, number>();
@@ -224,7 +224,7 @@ export class PoolRefiller implements Disposable {
     this.#context.pool.dropHeld(owner, names);
   }
 
-  #helpingFor(peer: PartyName): readonly Batch[] {
+  #helpingFor(peer: PartyName): readonly PresignatureBatch[] {
     return this.#helping.get(peer) ?? [];
   }
 
@@ -338,7 +338,7 @@ export class PoolRefiller implements Disposable {
   async #presign(
     owner: PartyName,
     kind: PresignatureKind,
-    batch: Batch,
+    batch: PresignatureBatch,
     count: number,
     begin?: () => void,
   ): Promise<readonly Presignature[]> {

@@ -90,7 +90,7 @@ export class Chooser {
     if (withheld.by !== undefined && !quorumTracker.withheld.has(peer)) this.#failed(peer);
     quorumTracker.withhold(peer, withheld);
     own.headStart?.callOff();
-    if (own.peers.includes(peer)) own.batch?.abort(withheld.error);
+    if (own.peers.includes(peer)) own.group?.abort(withheld.error);
   }
 
   /**

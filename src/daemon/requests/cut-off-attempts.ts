@@ -58,7 +58,7 @@ export class CutOffAttempts {
       this.#chooser.giveUpCutOff(own);
       return own.breaks < MAX_BREAKS ? 'now' : undefined;
     }
-    if (!mayPass && own.batchSize > 1) own.halveBatch();
+    if (!mayPass && own.groupSize > 1) own.halveGroup();
     else if (!mayPass) own.countBreak();
     this.#chooser.finish(own, own.cutOff ?? this.#requestOf(own, stored));
     if (error.code === 'TIMEOUT' && this.#chooser.withoutCutOff(own) !== undefined)
@@ -95,7 +95,7 @@ export class CutOffAttempts {
     try {
       const request = this.#requestOf(own, stored);
       own.storePartialSignature('stored');
-      own.batch?.abort(new BusyError('an earlier attempt at a request can be finished'));
+      own.group?.abort(new BusyError('an earlier attempt at a request can be finished'));
       this.#chooser.finish(own, request);
     } catch (cause) {
       own.end({ error: asMpcError(cause), state: 'failed' });

@@ -11,7 +11,7 @@ import { MpcError } from '../../core/errors.js';
 import type { Outcome } from '../../party/operations/operation.js';
 import type { DaemonContext } from '../context.js';
 import { failureToTell } from '../control-messages.js';
-import { Batch, type OpenRequest } from './open-request.js';
+import { type OpenRequest, SessionGroup } from './open-request.js';
 import type { ValidRequest } from './validate-request.js';
 
 /** An approval counts as immediate if it arrives within this time. */
@@ -34,7 +34,7 @@ export class HeadStart {
   /** The number of the attempt and its outcomes. Set once `begin` has been sent. */
   #session: { readonly attempt: number; readonly outcomes: Promise<readonly Outcome[]> } | undefined;
   /** Set when all parties have approved. */
-  #running: Batch | undefined;
+  #running: SessionGroup | undefined;
 
   constructor(context: Context, own: OpenRequest, request: ValidRequest) {
     this.#context = context;
@@ -93,7 +93,7 @@ export class HeadStart {
   }
 
   async #run(outcomes: Promise<readonly Outcome[]>): Promise<Outcome> {
-    using running = new Batch([this.#own], 'running', this.#context.signal);
+    using running = new SessionGroup([this.#own], 'running', this.#context.signal);
     whenAborted(running.signal, (reason) => this.#stop.abort(reason));
     this.#running = running;
     this.#stopWaiting();

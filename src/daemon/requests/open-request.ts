@@ -46,8 +46,8 @@ export class OpenRequest {
   #ending: Ending | undefined;
   #attemptNumber = 0;
   #attempts = 0;
-  #batch: Batch | undefined;
-  #batchSize = 0;
+  #group: SessionGroup | undefined;
+  #groupSize = 0;
   #approvalsWantedBy = NOBODY;
 
   constructor(id: string, step: Step) {
@@ -81,13 +81,13 @@ export class OpenRequest {
     return this.#attempts;
   }
 
-  get batch(): Batch | undefined {
-    return this.#batch;
+  get group(): SessionGroup | undefined {
+    return this.#group;
   }
 
   /** The number of requests in the session group of the latest attempt. */
-  get batchSize(): number {
-    return this.#batchSize;
+  get groupSize(): number {
+    return this.#groupSize;
   }
 
   /** The parties that still lack approvals, although other parties have approved the request. */
@@ -109,7 +109,7 @@ export class OpenRequest {
   }
 
   get isRunning(): boolean {
-    return this.#batch !== undefined && this.#step !== 'reserving';
+    return this.#group !== undefined && this.#step !== 'reserving';
   }
 
   /**
@@ -154,10 +154,10 @@ export class OpenRequest {
     this.#partialSignature = 'none';
   }
 
-  joinBatch(batch: Batch, step: 'reserving' | 'running', size: number): void {
+  joinGroup(group: SessionGroup, step: 'reserving' | 'running', size: number): void {
     this.move(step);
-    this.#batch = batch;
-    this.#batchSize = size;
+    this.#group = group;
+    this.#groupSize = size;
   }
 
   passGate(isSigning: boolean): void {
@@ -170,8 +170,8 @@ export class OpenRequest {
    * Removes the request from its session group. The request then waits again, unless it has ended, or has
    * released a partial signature that is not stored and so cannot be sent again.
    */
-  leaveBatch(): void {
-    this.#batch = undefined;
+  leaveGroup(): void {
+    this.#group = undefined;
     if (!this.hasEnded && (this.#step !== 'released' || this.#partialSignature === 'given'))
       this.move('waiting');
   }
@@ -181,7 +181,7 @@ export class OpenRequest {
     if (this.signal.aborted) return;
     this.#ending = ending;
     this.#over.abort(ending.error);
-    this.#batch?.left(ending.error);
+    this.#group?.left(ending.error);
   }
 
   /** Ends the request, but lets a running attempt finish. */
@@ -263,7 +263,7 @@ export const isPastInDoubt = (clock: Clock, time: number): boolean =>
 export const DOUBT_MILLIS = 1_000;
 
 /** A session group: requests that run in the same session. They stay in the group until it is disposed. */
-export class Batch implements Disposable {
+export class SessionGroup implements Disposable {
   readonly #requests: readonly OpenRequest[];
   readonly #ending: CombinedSignal;
   readonly #step: Step;
@@ -273,7 +273,7 @@ export class Batch implements Disposable {
     this.#ending = anyOf(signal);
     this.#requests = requests;
     this.#step = step;
-    for (const request of requests) request.joinBatch(this, step, requests.length);
+    for (const request of requests) request.joinGroup(this, step, requests.length);
   }
 
   get signal(): AbortSignal {
@@ -296,7 +296,7 @@ export class Batch implements Disposable {
 
   [Symbol.dispose](): void {
     this.#ending[Symbol.dispose]();
-    for (const request of this.#requests) request.leaveBatch();
+    for (const request of this.#requests) request.leaveGroup();
   }
 }
 

@@ -4,7 +4,7 @@ import type { Outcome } from '../../party/operations/operation.js';
 import type { ControlBody } from '../control-messages.js';
 import { AttemptGate } from './gate.js';
 import type { HeadStart } from './head-start.js';
-import { Batch } from './open-request.js';
+import { SessionGroup } from './open-request.js';
 import type { InitiatorContext, Mode, OwnRequest } from './own-request.js';
 import { runOperation } from './run-operation.js';
 import { countSignatures } from './validate-request.js';
@@ -22,28 +22,28 @@ interface Options {
  */
 export async function beginAttempt(
   context: InitiatorContext,
-  batch: readonly OwnRequest[],
+  group: readonly OwnRequest[],
   mode: Mode | 'again',
   { presigned, headStart }: Options = {},
 ): Promise<readonly Outcome[]> {
   const { post, pool, synced } = context;
-  const [{ request, peers, caller }] = batch as readonly [OwnRequest];
-  const requests = batch.map((own) => own.request);
+  const [{ request, peers, caller }] = group as readonly [OwnRequest];
+  const requests = group.map((own) => own.request);
   const exclusive = mode === 'exclusive';
   const isAgain = mode === 'again';
-  using running = headStart ? undefined : new Batch(batch, 'running', context.signal);
+  using running = headStart ? undefined : new SessionGroup(group, 'running', context.signal);
   const { signal } = headStart ?? running!;
   // Run the gate's early checks before sending `begin`. If they failed afterwards, the peers would be left
   // waiting in a session, with their amounts reserved.
-  using gate = new AttemptGate(context, requests, { owners: batch, isAgain, signal });
+  using gate = new AttemptGate(context, requests, { owners: group, isAgain, signal });
   const kind =
     mode === 'prepared'
       ? request.operation.presignatures?.(request.content, request.participants)
       : undefined;
   const presignatures = kind ? pool.take(kind, countSignatures(requests)) : [];
   const named = presignatures.map(({ binding }) => binding.sid);
-  if (mode === 'prepared' && named.length === 0) for (const own of batch) own.retryAs('shared');
-  const attempts = batch.map((own) => ({ id: own.id, attempt: own.beginAttempt() }));
+  if (mode === 'prepared' && named.length === 0) for (const own of group) own.retryAs('shared');
+  const attempts = group.map((own) => ({ id: own.id, attempt: own.beginAttempt() }));
   const parties = [...request.participants.parties];
   const begin: ControlBody<'begin'> = { requests: attempts, parties, exclusive, presignatures: named };
   if (isAgain) begin.again = true;
@@ -59,11 +59,11 @@ export async function beginAttempt(
     presignatures,
     signal,
     tellCallers: (event) => {
-      for (const own of batch) own.caller.emit(event);
+      for (const own of group) own.caller.emit(event);
     },
     opened: headStart && ((signal) => headStart.approved(signal)),
     presigned,
-    done: (i, outcome) => batch[i]!.conclude({ state: 'done', outcome, parties }),
+    done: (i, outcome) => group[i]!.conclude({ state: 'done', outcome, parties }),
     backupTarget: caller.backupTarget,
     privateKey: caller.privateKey,
     maker: caller.maker,

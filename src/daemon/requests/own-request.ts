@@ -91,7 +91,7 @@ export class OwnRequest extends OpenRequest implements Disposable {
   /** The quorum that was last reported to the caller. */
   #shownQuorum: readonly PartyName[] | undefined;
   #queue: Queue | undefined;
-  #batchLimit = MAX_ITEMS;
+  #groupLimit = MAX_ITEMS;
   #mode: Mode;
   #turn = 0;
   readonly #notified = new Set<PartyName>();
@@ -144,8 +144,8 @@ export class OwnRequest extends OpenRequest implements Disposable {
   }
 
   /** The maximum number of requests in a session group that includes this request. */
-  get batchLimit(): number {
-    return this.#batchLimit;
+  get groupLimit(): number {
+    return this.#groupLimit;
   }
 
   get mode(): Mode {
@@ -303,8 +303,8 @@ export class OwnRequest extends OpenRequest implements Disposable {
    * Limits the request's next session group to half the size of its last one. Called when a session has
    * failed, possibly because of another request in it.
    */
-  halveBatch(): void {
-    this.#batchLimit = this.batchSize >> 1;
+  halveGroup(): void {
+    this.#groupLimit = this.groupSize >> 1;
   }
 
   countBreak(): void {

@@ -290,7 +290,7 @@ export class Participant implements Disposable {
     for (const open of this.list()) {
       if (open.request.from !== peer) continue;
       if (!open.isDurable) this.#requests.end(open, { error });
-      open.batch?.abort(error);
+      open.group?.abort(error);
       this.attempts.release(open);
       // Accept any attempt number again. After a restart, the peer derives the numbers from its clock, which
       // may have been set back.

@@ -83,7 +83,7 @@ export class PeerAnswers {
     for (const own of asked) {
       own.losePeer(peer);
       own.headStart?.callOff();
-      if (own.peers.includes(peer)) own.batch?.abort(error);
+      if (own.peers.includes(peer)) own.group?.abort(error);
       // A request within a batch operation cannot continue, because the peer has lost its approval of the
       // batch operation.
       if (own.request.facts.lot !== undefined) own.endAfterAttempt({ error, state: 'failed' });
@@ -153,7 +153,7 @@ export class PeerAnswers {
     this.#noteSpeed(own, from, false);
     own.quorumTracker.lacksApprovals(from);
     own.headStart?.callOff();
-    if (own.peers.includes(from)) own.batch?.abort(new BusyError(`a request waits for approvers at ${from}`));
+    if (own.peers.includes(from)) own.group?.abort(new BusyError(`a request waits for approvers at ${from}`));
     this.#chooser.askAll(own);
     this.#chooser.consider(own);
   }
@@ -162,8 +162,8 @@ export class PeerAnswers {
   reserved(from: PartyName, id: string, { turn, answer }: ControlBody<'reserved'>): void {
     const own = this.#own.get(id);
     if (!own?.reservedAt(from, turn)) return;
-    if (answer === 'busy') own.batch?.abort(new BusyError(`another operation comes first at ${from}`));
-    if (answer === 'unknown') own.batch?.abort(unknown(from));
+    if (answer === 'busy') own.group?.abort(new BusyError(`another operation comes first at ${from}`));
+    if (answer === 'unknown') own.group?.abort(unknown(from));
     own.condition.changed();
   }
 
@@ -171,7 +171,7 @@ export class PeerAnswers {
   failed(from: PartyName, id: string, { attempt, ...told }: ControlBody<'failed'>): void {
     const own = this.#own.get(id);
     if (attempt !== own?.attemptNumber || !own.peers.includes(from)) return;
-    if (own.isRunning) own.batch?.abort(failureAt(from, told));
+    if (own.isRunning) own.group?.abort(failureAt(from, told));
     else own.headStart?.callOff();
   }
 

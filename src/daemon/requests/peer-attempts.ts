@@ -12,7 +12,7 @@ import { causeOf } from './cut-off-attempts.js';
 import { AttemptGate } from './gate.js';
 import { HEAD_START_MILLIS } from './head-start.js';
 import { BusyError } from './key-lock.js';
-import { Batch, isPastInDoubt } from './open-request.js';
+import { isPastInDoubt, SessionGroup } from './open-request.js';
 import type { ParticipantContext, PeerRequest } from './peer-request.js';
 import { notBegunInTime, type PeerRequests } from './peer-requests.js';
 import { runOperation } from './run-operation.js';
@@ -51,7 +51,7 @@ export class PeerAttempts {
     if (!on) return this.release(open);
     open.wantKey(true);
     const { signal } = open;
-    const expired = (): void => open.batch?.abort(new BusyError(`${from} has locked the key for too long`));
+    const expired = (): void => open.group?.abort(new BusyError(`${from} has locked the key for too long`));
     try {
       await open.condition.until(() => !open.isRunning, signal);
       if (!open.wantsKey || !this.#requests.has(open)) return;
@@ -116,7 +116,7 @@ export class PeerAttempts {
     const open = this.#requests.of(from, id);
     if (open === undefined || attempt < open.attemptNumber) return;
     open.continueAfter(attempt);
-    open.batch?.abort(failureAt(from, told));
+    open.group?.abort(failureAt(from, told));
     open.condition.changed();
   }
 
@@ -126,15 +126,15 @@ export class PeerAttempts {
     { requests, parties, exclusive, presignatures, again, early }: ControlBody<'begin'>,
   ): Promise<void> {
     const { locks, signal, post, synced } = this.#context;
-    const batch = requests.map(({ id, attempt }) => this.#enter(from, toHex(id), attempt));
-    for (const open of batch) await open.condition.until(() => !open.isRunning, open.signal);
-    const given = again ? [] : batch.filter((open) => open.partialSignature === 'given');
+    const group = requests.map(({ id, attempt }) => this.#enter(from, toHex(id), attempt));
+    for (const open of group) await open.condition.until(() => !open.isRunning, open.signal);
+    const given = again ? [] : group.filter((open) => open.partialSignature === 'given');
     for (const { request } of given) this.tellGiven(from, request.id);
     if (given.length > 0) throw tooLate();
-    const valid = batch.map((open, i) => this.#approvedFor(open, requests[i]!.attempt, parties));
+    const valid = group.map((open, i) => this.#approvedFor(open, requests[i]!.attempt, parties));
     checkTogether(valid, exclusive);
-    const running = new Batch(batch, 'running', signal);
-    for (const [i, open] of batch.entries()) open.runWith(valid[i]!);
+    const running = new SessionGroup(group, 'running', signal);
+    for (const [i, open] of group.entries()) open.runWith(valid[i]!);
     const [{ id, facts }] = valid as [ValidRequest];
     const lock = locks.of(facts.key);
     try {
@@ -146,7 +146,7 @@ export class PeerAttempts {
         return synced();
       };
       using gate = new AttemptGate(this.#context, valid, {
-        owners: batch,
+        owners: group,
         isAgain: again === true,
         signal: running.signal,
         deferred,
@@ -161,21 +161,21 @@ export class PeerAttempts {
         // callback makes the operation count as running only once the session has opened.
         opened: early && !exclusive ? () => undefined : undefined,
 
-        done: (i) => batch[i]!.close('done'),
+        done: (i) => group[i]!.close('done'),
       });
-      for (const open of batch) if (open.hasEnded) this.#requests.close(open, 'done');
+      for (const open of group) if (open.hasEnded) this.#requests.close(open, 'done');
     } catch (cause) {
       const error = asMpcError(cause);
       // If a released partial signature is not stored, record the unknown outcome now. Whatever the initiator
       // reports later, this party's users must learn that somebody may have the signatures.
-      const unstored = batch.filter((open) => open.partialSignature !== 'given');
+      const unstored = group.filter((open) => open.partialSignature !== 'given');
       if (error.code === 'UNDECIDED') for (const open of unstored) this.#requests.fail(open, error);
       // If a partial signature is stored, report the underlying error. The initiator uses it to decide
       // whether a session with the stored partial signatures could succeed.
-      throw unstored.length < batch.length ? causeOf(error) : error;
+      throw unstored.length < group.length ? causeOf(error) : error;
     } finally {
       running[Symbol.dispose]();
-      for (const open of batch) this.#leave(open);
+      for (const open of group) this.#leave(open);
     }
   }
 
@@ -188,7 +188,7 @@ export class PeerAttempts {
     if (!open?.isApproved) throw notApproved();
     if (!open.admitAttempt(number)) throw tooLate();
     // Abort any earlier attempt, because the initiator has already abandoned it.
-    open.batch?.abort(new MpcError('PEER_ABORTED', 'the initiator has begun another attempt'));
+    open.group?.abort(new MpcError('PEER_ABORTED', 'the initiator has begun another attempt'));
     return open;
   }
 

@@ -14,7 +14,7 @@ import { BATCH } from '../presignatures/pipeline-depth.js';
 import type { CutOffAttempts } from './cut-off-attempts.js';
 import { AT_ONCE_MILLIS, HeadStart } from './head-start.js';
 import { BusyError, type KeyLock } from './key-lock.js';
-import { Batch } from './open-request.js';
+import { SessionGroup } from './open-request.js';
 import { beginAttempt } from './own-attempts.js';
 import type { InitiatorContext, Mode, OwnRequest, Queue } from './own-request.js';
 import { RequestQueue } from './request-queue.js';
@@ -187,10 +187,10 @@ export class Scheduler {
           ['TIMEOUT', 'PEER_ABORTED'].includes(asMpcError(error).code)
         )
           continue;
-        if (own.batchSize > 1 && isRefusal(error)) {
+        if (own.groupSize > 1 && isRefusal(error)) {
           // Another request in the session may have caused the refusal. Retry in groups of half the size to
           // isolate it.
-          own.halveBatch();
+          own.halveGroup();
           continue;
         }
         if (isLoss(error) && !own.isDurable) losses += 1;
@@ -303,18 +303,18 @@ export class Scheduler {
       using _lock = await locks.of(facts.key).share(signal);
       using _place = await this.#places.enter(signal);
       await queue.serve(
-        (waiting) => batchOf(waiting, ready()),
-        (batch) => {
+        (waiting) => groupOf(waiting, ready()),
+        (group) => {
           const began = clock.millis();
           const presigned = (): void => {
             if (kind !== undefined)
-              pipelineDepth.took(countSignatures(batch.map((own) => own.request)), clock.millis() - began);
+              pipelineDepth.took(countSignatures(group.map((own) => own.request)), clock.millis() - began);
             // Let the next session create its presignatures while this one signs.
             turn?.[Symbol.dispose]();
             next();
           };
-          const outcomes = beginAttempt(this.#context, batch, mode, { presigned });
-          this.#began(batch);
+          const outcomes = beginAttempt(this.#context, group, mode, { presigned });
+          this.#began(group);
           if (width > 1) next();
           return outcomes;
         },
@@ -324,11 +324,11 @@ export class Scheduler {
   }
 
   /** Updates the statistics after a session for these approved requests has begun. */
-  #began(batch: readonly OwnRequest[]): void {
-    const requests = batch.map((own) => own.request);
+  #began(group: readonly OwnRequest[]): void {
+    const requests = group.map((own) => own.request);
     const [{ operation, content, participants }] = requests as [ValidRequest];
     const kind = operation.presignatures?.(content, participants);
-    if (operation.together !== undefined) this.#lastSize = batch.length;
+    if (operation.together !== undefined) this.#lastSize = group.length;
     if (kind !== undefined) this.#listeners.used(kind, countSignatures(requests));
   }
 
@@ -390,9 +390,9 @@ export class Scheduler {
   /** Asks all participants to reserve the key, and then takes this party's exclusive lock on it. */
   async #lockExclusively(own: OwnRequest, lock: KeyLock): Promise<Disposable> {
     const { id } = own.request;
-    using reserving = new Batch([own], 'reserving', this.#context.signal);
+    using reserving = new SessionGroup([own], 'reserving', this.#context.signal);
     const { signal } = reserving;
-    await lock.reserve(id, this.#context.self, signal, () => own.batch?.abort(keptWaiting(own.awaited)));
+    await lock.reserve(id, this.#context.self, signal, () => own.group?.abort(keptWaiting(own.awaited)));
     own.beginReservation();
     for (const peer of own.peers)
       this.#context.post(peer, 'reserve', { id: own.id, turn: own.turn, on: true });
@@ -425,13 +425,13 @@ export class Scheduler {
  * request, it selects as many requests as they cover. Otherwise it selects as many as one session can create
  * presignatures for.
  */
-function batchOf(waiting: readonly OwnRequest[], ready: number): readonly OwnRequest[] {
+function groupOf(waiting: readonly OwnRequest[], ready: number): readonly OwnRequest[] {
   const [first] = waiting as readonly [OwnRequest];
   const room = signaturesOf(first.request) <= ready ? Math.min(ready, MAX_ITEMS) : MAX_ITEMS;
   let [count, most] = [0, MAX_ITEMS];
   const end = waiting.findIndex((own, i) => {
     count += signaturesOf(own.request);
-    most = Math.min(most, own.batchLimit);
+    most = Math.min(most, own.groupLimit);
     return count > room || i >= most;
   });
   return end < 0 ? waiting : waiting.slice(0, end);

@@ -188,7 +188,7 @@ export const mutants: readonly Mutant[] = [
     name: 'a request is not checked against keys and files again',
     file: 'daemon/requests/gate',
     edits: [['operation.participants(content, this.#context);', ';']],
-    test: 'daemon/requests/batches',
+    test: 'daemon/requests/session-groups',
     named: 'does not take part in any more',
   },
   {
