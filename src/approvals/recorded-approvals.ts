@@ -5,9 +5,9 @@
  * claim.
  */
 
-import { isForPeopleOnly, isLot, ruleOperationOf } from '../config/operations.js';
+import { isBatchOperation, isForPeopleOnly, ruleOperationOf } from '../config/operations.js';
 import { asMpcError, type PartyName } from '../core/errors.js';
-import { isInLot } from '../storage/audit/lot-tree.js';
+import { isInBatchOperation } from '../storage/audit/batch-merkle-tree.js';
 import type { AuditEventOf, AuditRecord } from '../storage/audit/record.js';
 import { RecordedIds } from '../storage/audit/recorded-ids.js';
 import { checkPersonalApproval, checkRejection, liftingsIn, type PersonalApproval } from './assertion.js';
@@ -151,7 +151,7 @@ export class RecordedApprovals {
       case 'decided':
         if (record.decision === 'approved') {
           if (open !== undefined) open.isApproved = true;
-          return this.#faultOfLot(open) ?? this.#faultOfDecision(record, open);
+          return this.#problemOfBatchOperation(open) ?? this.#faultOfDecision(record, open);
         }
         this.#open.delete(record.id);
         return undefined;
@@ -234,17 +234,20 @@ export class RecordedApprovals {
    * Checks a request that relies on the approval of a batch operation. The batch operation must include the
    * request, and must still be open and approved.
    */
-  #faultOfLot(open: Open | undefined): string | undefined {
+  #problemOfBatchOperation(open: Open | undefined): string | undefined {
     if (open?.request.lot === undefined) return undefined;
-    const { id, from, operation, lot: lotId, lotProof = [] } = open.request;
-    const lot = this.#open.get(lotId);
-    if (!lot?.isApproved || lot.rejectedBy !== undefined)
-      return `approves ${id} by the batch ${lotId}, which is not approved, or has ended`;
-    const { request } = lot;
-    const isOfKind = isLot(request.operation) && ruleOperationOf(request.operation) === operation;
-    return isOfKind && request.from === from && hasId(lot) && isInLot(id, lotProof, request.items?.[0])
+    const { id, from, operation, lot: batchOperationId, lotProof: membershipProof = [] } = open.request;
+    const batchOperation = this.#open.get(batchOperationId);
+    if (!batchOperation?.isApproved || batchOperation.rejectedBy !== undefined)
+      return `approves ${id} by the batch ${batchOperationId}, which is not approved, or has ended`;
+    const { request } = batchOperation;
+    const isOfKind = isBatchOperation(request.operation) && ruleOperationOf(request.operation) === operation;
+    return isOfKind &&
+      request.from === from &&
+      hasId(batchOperation) &&
+      isInBatchOperation(id, membershipProof, request.items?.[0])
       ? undefined
-      : `approves ${id} by the batch ${lotId}, which does not name it`;
+      : `approves ${id} by the batch ${batchOperationId}, which does not name it`;
   }
 
   /**

@@ -58,14 +58,14 @@ function messageTexts(message: Message, payee: string | undefined): string[] {
 const factLines = (facts: Facts, indent: string): string[] =>
   namedValues(facts).flatMap(([name, value]) => indented(printable(`${name}: ${value}`, WHOLE), indent));
 
-function decisionsText({ people = [], rule, rules, lot }: Entry): string {
+function decisionsText({ people = [], rule, rules, lot: batchOperation }: Entry): string {
   const names = (wanted: string): string =>
     people.flatMap(({ person, decision }) => (decision === wanted ? [person] : [])).join(', ');
   const [approved, rejected] = [names('approved'), names('rejected')];
   return [
     approved && `approved by ${approved}`,
     rejected && `rejected by ${rejected}`,
-    lot && `in the batch ${lot.slice(0, 16)}`,
+    batchOperation && `in the batch ${batchOperation.slice(0, 16)}`,
     rules ? `rules ${rules.join(' and ')}` : rule && `rule ${rule}`,
   ]
     .filter(Boolean)

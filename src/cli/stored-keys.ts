@@ -12,8 +12,8 @@ import { manifestsOf } from '../party/backups/manifests.js';
 import { checkDue, chooseKey } from '../party/choose-key.js';
 import { CommandLog } from '../party/key-log.js';
 import { KeyRing } from '../party/key-ring.js';
+import type { BatchOperationParams } from '../party/operations/batch-operation.js';
 import { needsDaemon } from '../party/operations/fields.js';
-import type { LotOrder } from '../party/operations/lot.js';
 import { fingerprint } from '../protocol/backup/recipient.js';
 import { recipientFromText } from '../protocol/backup/trustees-file.js';
 import { WorkerPool } from '../protocol/compute/pool.js';
@@ -127,7 +127,10 @@ export async function withStoredKeys<T>(
           );
         const outcome =
           name === 'refresh-all'
-            ? await (await import('../party/lots/one-shot.js')).refreshAllOnce(order as LotOrder, party)
+            ? await (await import('../party/batch-operations/one-shot.js')).refreshAllOnce(
+                order as BatchOperationParams,
+                party,
+              )
             : await (await import('../party/one-shot.js')).runOneShot(name, order, party);
         for (const { message } of autoBackup?.failures.values() ?? [])
           process.stderr.write(`warning: a backup failed: ${terminalSafe(message)}\n`);

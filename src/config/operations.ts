@@ -37,7 +37,7 @@ interface Row {
   readonly bypass: string | null;
 }
 
-const LOT = { hasKey: false, keyName: 'kept', draft: null, unseen: null, bypass: null } as const;
+const BATCH_OPERATION = { hasKey: false, keyName: 'kept', draft: null, unseen: null, bypass: null } as const;
 
 const ROWS = {
   sign: {
@@ -118,8 +118,8 @@ const ROWS = {
     unseen: null,
     bypass: null,
   },
-  'refresh-all': { ...LOT, needsPerson: false, judgedAs: 'refresh' },
-  'reshare-all': { ...LOT, needsPerson: true, judgedAs: 'reshare' },
+  'refresh-all': { ...BATCH_OPERATION, needsPerson: false, judgedAs: 'refresh' },
+  'reshare-all': { ...BATCH_OPERATION, needsPerson: true, judgedAs: 'reshare' },
 } as const satisfies Record<string, Row>;
 
 export type OperationName = keyof typeof ROWS;
@@ -142,7 +142,7 @@ export const isForPeopleOnly = (operation: string): boolean =>
   OPERATION_ROWS[operation as OperationName]?.judgedAs === 'approvals';
 
 /** Whether the operation is a batch operation, in which one approval covers many requests. */
-export const isLot = (operation: string): operation is 'refresh-all' | 'reshare-all' =>
+export const isBatchOperation = (operation: string): operation is 'refresh-all' | 'reshare-all' =>
   ruleOperationOf(operation) !== operation && !isForPeopleOnly(operation);
 
 export const RULE_OPERATIONS = OPERATION_NAMES.filter(

@@ -4,7 +4,7 @@
  * contains a secret.
  */
 import type { ErrorCode, ErrorDescription, PartyName } from '../core/errors.js';
-import type { LotKeyEvent } from './lots/lot-key.js';
+import type { BatchKeyEvent } from './batch-operations/batch-key.js';
 
 /** The steps of the ceremony, in order. */
 export const STEPS = [
@@ -29,7 +29,7 @@ export type StepName = (typeof STEPS)[number];
 export type StepMillis = Partial<Record<StepName | 'connect' | 'total', number>>;
 
 export type PartyEvent =
-  | LotKeyEvent
+  | BatchKeyEvent
   /**
    * `backup setup` has chosen a recovery key (`recipient`) other than the one that a recovery had recorded
    * (`noted`). Both are fingerprints.

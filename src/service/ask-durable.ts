@@ -3,7 +3,7 @@
  * repeated call joins the request of the first call.
  */
 
-import { isLot } from '../config/operations.js';
+import { isBatchOperation } from '../config/operations.js';
 import { formatDuration } from '../core/duration.js';
 import { MpcError } from '../core/errors.js';
 import { mayLast } from '../daemon/requests/durable/durable-requests.js';
@@ -38,7 +38,7 @@ export async function askDurable<N extends OperationName>(
   const { owner, signal } = asker;
   const { asking, fields } = splitOrder(sent);
   if (!mayLast(name)) throw neverDurableError();
-  if (isLot(name)) throw durableBatchOperationError();
+  if (isBatchOperation(name)) throw durableBatchOperationError();
   const key = asking.idempotencyKey;
   const repetition = key === undefined ? asker.repetition : { idempotencyKey: key };
 

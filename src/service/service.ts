@@ -4,13 +4,13 @@
  *
  * - This file has the class through which endpoints call the daemon.
  * - `commands.ts` runs the commands that need no other party. `schemas.ts` defines their input and results.
- * - `way-of-request.ts` runs an operation on keys, and `way-of-lot.ts` runs a batch operation.
+ * - `way-of-request.ts` runs an operation on keys, and `handle-batch-operation.ts` runs a batch operation.
  * - `ask-durable.ts`, `idempotency.ts` and `durable.ts` handle durable requests.
  * - `describe.ts` builds the descriptions of keys, requests and the daemon's status.
  * - `clients/` handles applications and their permissions, and `ethereum/` fills in and sends transactions.
  */
 
-import { isLot } from '../config/operations.js';
+import { isBatchOperation } from '../config/operations.js';
 import { asMpcError } from '../core/errors.js';
 import { afterStorageFailure } from '../daemon/requests/request-errors.js';
 import type { ValidRequest } from '../daemon/requests/validate-request.js';
@@ -23,10 +23,10 @@ import { askDurable, isToLast } from './ask-durable.js';
 import { runCommand } from './commands.js';
 import { notKept, undecided } from './durable.js';
 import type { Detached } from './durable-schemas.js';
+import { handleBatchOperation } from './handle-batch-operation.js';
 import { parse } from './parse.js';
 import type { Asked, Asker, OpenOrder, PublicParts, ServiceParts, User } from './parts.js';
 import type { CommandName, CommandResult } from './schemas.js';
-import { wayOfLot } from './way-of-lot.js';
 import { requester, wayOfRequest } from './way-of-request.js';
 
 /**
@@ -134,8 +134,8 @@ export class Service implements PublicParts {
       };
       const emit = this.#afterSync(asker.emit);
       const outcome = this.#onRecord<unknown>(
-        isLot(name)
-          ? wayOfLot(this.#parts, name, order, { ...asker, emit }, asked)
+        isBatchOperation(name)
+          ? handleBatchOperation(this.#parts, name, order, { ...asker, emit }, asked)
           : wayOfRequest(this.#parts, name, order, { ...asker, emit }, asked),
         () => survivor(),
       );

@@ -4,7 +4,7 @@
  */
 import { MpcError } from '../core/errors.js';
 
-export const oldLotTitle = (summary: string): string => summary.split('. Keys: ')[0]!;
+export const oldBatchTitle = (summary: string): string => summary.split('. Keys: ')[0]!;
 
 /**
  * Matches a refusal of the form `TITLE: REASONS; …` if it may mention a rule for other keys. That is the case

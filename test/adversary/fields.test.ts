@@ -95,8 +95,8 @@ test('every file that declares rounds has its place in the table', () => {
     'cli/ceremony/ceremony.ts',
     // Its round has no secret and no proof: test/daemon/freezes/resharing.test.ts falsifies it.
     'party/freezes/carry.ts',
-    // Its round has only a party's own word on its keys: test/daemon/lots/processes.test.ts runs it.
-    'party/lots/one-shot.ts',
+    // Its round has only a party's own word on its keys: test/daemon/batch-operations/processes.test.ts runs it.
+    'party/batch-operations/one-shot.ts',
     // Only daemons run its rounds: test/daemon/approvals/gate-records.test.ts falsifies them.
     'party/operations/majority.ts',
     'party/operations/terms.ts',

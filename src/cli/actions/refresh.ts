@@ -4,10 +4,10 @@ import type { CommandContext } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
 import { tellResult } from '../ui.js';
 import { backupLines, backupOf } from './backup-place.js';
-import { isForAll, type LotOptions, performLot } from './lot.js';
+import { type BatchOperationOptions, isForAll, performBatchOperation } from './batch-operation.js';
 
-export async function refresh(options: LotOptions, context: CommandContext): Promise<void> {
-  if (isForAll(options)) return await performLot('refresh-all', () => ({}), options, context);
+export async function refresh(options: BatchOperationOptions, context: CommandContext): Promise<void> {
+  if (isForAll(options)) return await performBatchOperation('refresh-all', () => ({}), options, context);
   const self = requireSelf(options);
   await asParty(self, options, async (emit) => {
     const order = { key: options.key, backup: backupOf(options) };

@@ -7,9 +7,9 @@ import { type CommandContext, parseJson } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
 import { tellResult } from '../ui.js';
 import { backupLines, backupOf } from './backup-place.js';
-import { isForAll, type LotOptions, performLot } from './lot.js';
+import { type BatchOperationOptions, isForAll, performBatchOperation } from './batch-operation.js';
 
-interface ReshareOptions extends LotOptions {
+interface ReshareOptions extends BatchOperationOptions {
   readonly policy?: string;
   readonly lost?: string[];
   readonly replace?: string[];
@@ -18,7 +18,8 @@ interface ReshareOptions extends LotOptions {
 }
 
 export async function reshare(options: ReshareOptions, context: CommandContext): Promise<void> {
-  if (isForAll(options)) return await performLot('reshare-all', () => changesOf(options), options, context);
+  if (isForAll(options))
+    return await performBatchOperation('reshare-all', () => changesOf(options), options, context);
   const self = requireSelf(options);
   await asParty(self, options, async (emit) => {
     const order = { key: options.key, ...changesOf(options), backup: backupOf(options) };

@@ -4,7 +4,7 @@ import { Command } from 'commander';
 import { withAskingOptions } from '../asking.js';
 import { addExamples } from '../help.js';
 import { type CommandContext, keyOption, withBackupOptions } from '../options.js';
-import { withLotOptions } from './lot.js';
+import { withBatchOperationOptions } from './batch-operation.js';
 
 const EXAMPLES = `  $ ecdsa-mpc refresh --self alice --backup-to recovery-alice.pub.pem --backup-out alice-epoch-1.backup
   …
@@ -28,5 +28,5 @@ export function refreshCommand(context: CommandContext): Command {
     .action(async (_options, self: Command) =>
       (await import('../actions/refresh.js')).refresh(self.optsWithGlobals(), context),
     );
-  return addExamples(withAskingOptions(withBackupOptions(withLotOptions(command))), EXAMPLES);
+  return addExamples(withAskingOptions(withBackupOptions(withBatchOperationOptions(command))), EXAMPLES);
 }

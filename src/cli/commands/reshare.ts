@@ -4,7 +4,7 @@ import { Command } from 'commander';
 import { withAskingOptions } from '../asking.js';
 import { addExamples } from '../help.js';
 import { type CommandContext, keyOption, withBackupOptions } from '../options.js';
-import { listOption, withLotOptions } from './lot.js';
+import { listOption, withBatchOperationOptions } from './batch-operation.js';
 
 const EXAMPLES = `  $ ecdsa-mpc reshare --self alice --key treasury --policy '{"threshold":2,"of":["alice","erin","frank"]}'
   …
@@ -33,5 +33,5 @@ export function reshareCommand(context: CommandContext): Command {
     .action(async (_options, self: Command) =>
       (await import('../actions/reshare.js')).reshare(self.optsWithGlobals(), context),
     );
-  return addExamples(withAskingOptions(withBackupOptions(withLotOptions(command))), EXAMPLES);
+  return addExamples(withAskingOptions(withBackupOptions(withBatchOperationOptions(command))), EXAMPLES);
 }

@@ -17,7 +17,7 @@
  * - `exchange.ts` and `offers.ts` keep the approval policy in sync with the peers.
  */
 
-import { type Grave, isLot, ruleOperationOf } from '../../config/operations.js';
+import { type Grave, isBatchOperation, ruleOperationOf } from '../../config/operations.js';
 import type { ApprovalCommand, ApprovalRule } from '../../config/settings.js';
 import { GRAVE_READING_NAMES, graveOf } from '../../content/grave.js';
 import { Semaphore } from '../../core/condition.js';
@@ -68,7 +68,8 @@ export function approvalOf(rule: ApprovalRule, options: ApprovalOptions): Approv
     // A hook that was not written for batch operations might approve one without understanding it. So unless
     // `approveAlso` lists `lots`, accept the batch operation itself here. The hook is then asked about each
     // key separately.
-    if (isLot(request.operation) && !allowed.has('lots')) return { decision: 'approved', by: 'rule' };
+    if (isBatchOperation(request.operation) && !allowed.has('lots'))
+      return { decision: 'approved', by: 'rule' };
     return await decide(knowsGrave ? request : withBasicFacts(request), signal);
   };
 }
@@ -84,7 +85,7 @@ function whyPerson(
   if (!allowed.has('digests') && messages.some(({ kind }) => kind === 'digest'))
     return 'raw digests need the approval of a person here';
   if (
-    !allowed.has(isLot(operation) ? ruleOperationOf(operation) : operation) &&
+    !allowed.has(isBatchOperation(operation) ? ruleOperationOf(operation) : operation) &&
     !operationOf(operation).autoMayApprove
   )
     return `${operation} needs the approval of a person here`;

@@ -12,7 +12,7 @@ import {
   type Judgement,
   judge,
 } from '../../approvals/rules.js';
-import { judgeLot } from '../lots/judge-lot.js';
+import { judgeBatchOperation } from '../batch-operations/judge.js';
 import type { ApprovalRequest } from './approval-request.js';
 import { personRefusal, policyRefusal, type Refusal } from './why-not.js';
 
@@ -58,7 +58,7 @@ export function verdictOf(inputs: VerdictInputs): Verdict {
     inputs;
   const judgeWith = (circumstances: Circumstances): Judgement => {
     const judgeOne = (one: JudgedRequest): Judgement => judge(policy, one, approvals, circumstances);
-    return request.keys ? judgeLot(request, judgeOne) : judgeOne({ ...request, ...key });
+    return request.keys ? judgeBatchOperation(request, judgeOne) : judgeOne({ ...request, ...key });
   };
   const strict = judgeWith({ now, replaced, suspended, spent: spentOrReserved ?? spent });
   if (rejection !== undefined) return { is: 'deny', refusal: personRefusal(rejection), judgement: strict };

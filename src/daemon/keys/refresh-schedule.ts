@@ -16,8 +16,8 @@ import { inForce, isPending } from '../../party/sharings.js';
 import { printId } from '../../protocol/key-share.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
 import { nameOf } from '../../storage/keystore/terms.js';
+import type { RefreshPreview } from '../batch-operations/refresh-previews.js';
 import type { PublicContext } from '../context.js';
-import type { RefreshPreview } from '../lots/refresh-previews.js';
 
 const DAY_MILLIS = 86_400_000;
 

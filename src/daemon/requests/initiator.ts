@@ -196,7 +196,9 @@ export class Initiator {
       // Wait here, and not inside the calls below. Thousands of requests may wait for days, and those calls
       // would hold several kilobytes for each.
       while (!own.isApproved && !own.signal.aborted) await own.condition.next();
-      const outcome = await (own.caller.runLot ? this.#carryOutLot(own) : this.#carryOut(own));
+      const outcome = await (own.caller.runBatchOperation
+        ? this.#executeBatchOperation(own)
+        : this.#carryOut(own));
       this.#chooser.succeeded(own);
       this.#tellEnd(own);
       return outcome;
@@ -278,7 +280,12 @@ export class Initiator {
    */
   reviewed(id: string): Reviewed | undefined {
     const own = this.#own.get(id);
-    if (own?.step !== 'waiting' || own.ending || own.isReleased || (own.caller.runLot && own.isApproved))
+    if (
+      own?.step !== 'waiting' ||
+      own.ending ||
+      own.isReleased ||
+      (own.caller.runBatchOperation && own.isApproved)
+    )
       return undefined;
     return {
       request: own.toReview,
@@ -409,11 +416,11 @@ export class Initiator {
     this.#tell(own, { event: 'decision', party: self, id, ...recorded(decided) });
   }
 
-  async #carryOutLot(own: OwnRequest): Promise<Outcome> {
+  async #executeBatchOperation(own: OwnRequest): Promise<Outcome> {
     // Remove the batch operation from the scheduler. Otherwise the daemon would count as busy throughout, and
     // would create no presignatures between the keys.
     this.#scheduler.remove(own);
-    await own.caller.runLot!(own);
+    await own.caller.runBatchOperation!(own);
     own.signal.throwIfAborted();
     const parties = own.request.participants.parties;
     this.#record(own, { state: 'done', outcome: {}, parties }, { event: 'done', id: own.request.id });

@@ -194,7 +194,7 @@ export class OpenRequest {
    * Ends the request because its batch operation has ended. A running attempt may finish, unless the batch
    * operation was rejected before this request passed the gate.
    */
-  endWithLot(ending: Ending): void {
+  endWithBatchOperation(ending: Ending): void {
     if (ending.state === 'rejected' && !this.isCommitted) this.end(ending);
     else this.endAfterAttempt(ending.state === 'done' ? { error: ending.error, state: 'failed' } : ending);
   }

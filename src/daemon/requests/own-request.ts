@@ -53,7 +53,7 @@ export interface Caller {
   /** Callbacks that are notified of the key that the request creates. */
   readonly maker?: RunContext['maker'];
   /** Executes an approved batch operation, which has no session of its own. */
-  readonly runLot?: ((lot: OwnRequest) => Promise<void>) | undefined;
+  readonly runBatchOperation?: ((batchOperation: OwnRequest) => Promise<void>) | undefined;
 }
 
 /**

@@ -106,7 +106,7 @@ export class Participant implements Disposable {
     // Do not answer while stopping. The initiator sends the request again when this party is back.
     if (this.#isStopping) return;
     const known = this.find(asked.id);
-    const open = known ?? this.#open(this.#requests.lots.adopt(asked), toAll);
+    const open = known ?? this.#open(this.#requests.batchOperations.adopt(asked), toAll);
     if (open === undefined) return;
     if (isDurable) this.#requests.makeDurable(open);
     if (known !== undefined) return this.#askedAgain(known, asked);
@@ -234,7 +234,7 @@ export class Participant implements Disposable {
       return undefined;
     // A running batch operation is not reviewed as a whole, because the request for each of its keys is
     // evaluated separately.
-    if (this.#requests.lots.hasBegun(open.request)) return undefined;
+    if (this.#requests.batchOperations.hasStarted(open.request)) return undefined;
     return {
       request: open.valid,
       isApproved: open.isApproved,
@@ -405,7 +405,8 @@ export class Participant implements Disposable {
       // The operator or the approval hook is asked only if the proposed quorum includes this party.
       if (policyApprovals.decides(valid.operation.name) || valid.participants.parties.includes(self)) {
         const deciding =
-          this.#requests.lots.decisionOn(valid) ?? this.#options.approval(approvalRequest(valid), signal);
+          this.#requests.batchOperations.decisionOn(valid) ??
+          this.#options.approval(approvalRequest(valid), signal);
         this.#tellIfWaiting(open);
         // Wake a `begin` that arrived together with the request, so that it stops waiting if the decision
         // needs an approver.
@@ -536,7 +537,7 @@ export class Participant implements Disposable {
   #approved(open: PeerRequest, isForAny: boolean, reason = ''): void {
     const { quorum, receiver } = open.request.facts;
     open.decide(isForAny || quorum === undefined || receiver === undefined ? 'any' : quorum);
-    this.#requests.lots.approved(open.request);
+    this.#requests.batchOperations.approved(open.request);
     this.#answer(open, reason);
     this.#takeNext(open);
   }

@@ -149,7 +149,7 @@ export class PeerAnswers {
     const own = this.#own.get(id);
     // Ignore this for a running batch operation, because the request for each of its keys is evaluated
     // separately.
-    if (!awaitsAnswer(own, from) || (own.caller.runLot && own.isApproved)) return;
+    if (!awaitsAnswer(own, from) || (own.caller.runBatchOperation && own.isApproved)) return;
     this.#noteSpeed(own, from, false);
     own.quorumTracker.lacksApprovals(from);
     own.headStart?.callOff();

@@ -2,7 +2,7 @@
  * Takes part in the attempts that peers begin for their requests. An attempt runs only if this party has
  * approved the request for the parties of that attempt.
  */
-import { isLot } from '../../config/operations.js';
+import { isBatchOperation } from '../../config/operations.js';
 import { equalBytes, fromHex, toHex } from '../../core/bytes.js';
 import { asMpcError, invariant, MpcError, type PartyName } from '../../core/errors.js';
 import type { Presignature } from '../../protocol/presign.js';
@@ -44,7 +44,7 @@ export class PeerAttempts {
       this.#context.post(from, 'reserved', { id: idBytes, turn, answer });
     // Only a request that was approved here may block other operations. A batch operation may not: it needs
     // no key itself, and it can be approved without the approval hook having seen it.
-    if (!open?.isApproved || isLot(open.request.operation.name)) {
+    if (!open?.isApproved || isBatchOperation(open.request.operation.name)) {
       if (on) reply('unknown');
       return;
     }

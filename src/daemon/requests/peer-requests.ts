@@ -2,15 +2,15 @@
  * The list of the open requests of peers. It enforces each peer's quota, and writes the first and the last
  * audit record of each request.
  */
-import { isLot } from '../../config/operations.js';
+import { isBatchOperation } from '../../config/operations.js';
 import { Condition } from '../../core/condition.js';
 import { formatDuration } from '../../core/duration.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
 import type { AuditEvent } from '../../storage/audit/record.js';
 import { hasTakenEffect } from '../approvals/majority-inputs.js';
+import { PeerBatchOperations } from '../batch-operations/peer-batch-operations.js';
 import { type ControlBody, hasRoom, type Load, MAX_REASON } from '../control-messages.js';
-import { PeerLots } from '../lots/peer-lots.js';
 import { at, expiryOf } from './open-request.js';
 import { PeerPacing } from './peer-pacing.js';
 import { type ParticipantContext, PeerRequest } from './peer-request.js';
@@ -21,7 +21,7 @@ import { type AnyRequest, failureRecord, requestEvent } from './validate-request
 
 export class PeerRequests {
   readonly pacing: PeerPacing;
-  readonly lots: PeerLots;
+  readonly batchOperations: PeerBatchOperations;
   readonly #context: ParticipantContext;
   readonly #open = new Map<string, PeerRequest>();
   readonly #loads = new Map<PartyName, Load>();
@@ -35,7 +35,7 @@ export class PeerRequests {
   constructor(context: ParticipantContext) {
     this.#context = context;
     this.pacing = new PeerPacing(context.clock);
-    this.lots = new PeerLots(context);
+    this.batchOperations = new PeerBatchOperations(context);
   }
 
   list(): readonly PeerRequest[] {
@@ -97,7 +97,7 @@ export class PeerRequests {
   makeDurable(open: PeerRequest): void {
     // A batch operation and its requests are never durable at a participant. When the batch operation ends,
     // its requests must end too, and a restart must not separate them.
-    if (isLot(open.request.operation.name) || open.request.facts.lot !== undefined) return;
+    if (isBatchOperation(open.request.operation.name) || open.request.facts.lot !== undefined) return;
     if (open.ending !== undefined) return;
     const { audit, record } = this.#context;
     const { id } = open.request;
@@ -125,12 +125,12 @@ export class PeerRequests {
   settle(open: PeerRequest): void {
     const { ending, reportedEnd: told, request } = open;
     if (ending === undefined || open.isRunning || !this.has(open)) return;
-    this.#endLot(request, ending);
+    this.#endBatchOperation(request, ending);
     const isLogged = this.#context.audit.unfinished().has(request.id);
     // Record nothing if the request is not open in the audit log, or if it is durable and only a daemon has
     // stopped. A durable request continues after the restart.
     if (!isLogged || (open.isDurable && ending.state === undefined)) this.remove(open);
-    else if (told?.state === 'done' && open.isApproved && isLot(request.operation.name))
+    else if (told?.state === 'done' && open.isApproved && isBatchOperation(request.operation.name))
       this.close(open, 'done', { event: 'done', id: request.id });
     else if (hasTakenEffect(this.#context, request.id, request.content))
       this.close(open, 'done', effectRecord(request.id, open.isCommitted));
@@ -146,7 +146,7 @@ export class PeerRequests {
     open.close('rejected');
     this.remove(open);
     open.end(ending);
-    this.#endLot(open.request, ending);
+    this.#endBatchOperation(open.request, ending);
     this.pacing.failed(open.request);
   }
 
@@ -175,7 +175,7 @@ export class PeerRequests {
     if (event !== undefined) record(event);
     // Count a success only for a request that this party has approved and that is not a batch operation. The
     // initiator's claim alone must not earn it more allowance.
-    if (done && open.isApproved && !isLot(operation.name)) this.pacing.succeeded(open.request);
+    if (done && open.isApproved && !isBatchOperation(operation.name)) this.pacing.succeeded(open.request);
     else if (!done) this.pacing.failed(open.request);
     this.remove(open);
     const failure = error && { code: error.code, reason: legible(error.message, MAX_REASON) };
@@ -202,11 +202,11 @@ export class PeerRequests {
   /**
    * If the request is a batch operation, ends its open requests. Its approval then covers no further request.
    */
-  #endLot(request: AnyRequest, ending: Ending): void {
-    for (const id of this.lots.ended(request)) {
+  #endBatchOperation(request: AnyRequest, ending: Ending): void {
+    for (const id of this.batchOperations.ended(request)) {
       const part = this.#open.get(id);
       if (part?.request.facts.lot !== request.id) continue;
-      part.endWithLot(ending);
+      part.endWithBatchOperation(ending);
       this.settle(part);
     }
   }

@@ -19,7 +19,7 @@ export function recordRequested(
   { record, store }: Pick<DaemonContext, 'record' | 'store'>,
   request: AnyRequest,
 ): void {
-  const { id, made, content, operation, facts, lotProof } = request;
+  const { id, made, content, operation, facts, lotProof: membershipProof } = request;
   // Unlike `key`, `list` does not throw for a damaged key.
   const [stored] = facts.key === undefined ? [] : store.list([fromHex(facts.key)!]);
   // Take the name of a new key from the request itself. `nameAfter` gives only names that rules evaluate, and
@@ -36,7 +36,7 @@ export function recordRequested(
     keyName,
     newName,
     lot: facts.lot,
-    lotProof,
+    lotProof: membershipProof,
   });
 }
 

@@ -7,8 +7,8 @@ import type { MpcError, PartyName } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
 import { formatPolicy } from '../../crypto/access/policy.js';
 import { checkReleased, lossesOf } from '../../party/backups/losses.js';
+import type { BatchEntry } from '../../party/batch-operations/entry.js';
 import type { PartyEvent } from '../../party/events.js';
-import type { LotEntry } from '../../party/lots/entry.js';
 import { hashFields } from '../../party/one-message.js';
 import { NotHolderError, refused, timeOf } from '../../party/operations/fields.js';
 import type {
@@ -66,14 +66,18 @@ export function describeRequest(from: PartyName, content: Request): AnyRequest {
 }
 
 /** Returns the entries of a batch operation, or undefined for any other request. */
-export const entriesOf = (content: Request): readonly LotEntry[] | undefined =>
+export const entriesOf = (content: Request): readonly BatchEntry[] | undefined =>
   'entries' in content ? content.entries : undefined;
 
 /** Returns a copy of the request that is marked as part of the batch operation with the id `lot`. */
-export const inLot = <R extends AnyRequest>(request: R, lot: string, lotProof: string[]): R => ({
+export const inBatchOperation = <R extends AnyRequest>(
+  request: R,
+  batchOperation: string,
+  membershipProof: string[],
+): R => ({
   ...request,
-  facts: { ...request.facts, lot },
-  lotProof,
+  facts: { ...request.facts, lot: batchOperation },
+  lotProof: membershipProof,
 });
 
 /** The fields of a request that the audit log records, and from which its id is computed. */
@@ -243,7 +247,7 @@ export const sessionKindOf = ({ id, operation, facts: { key, quorum, receivers }
  */
 export function approvalRequest(request: ValidRequest): ApprovalRequest {
   const { id, from, content, operation, facts, shownAt, messages } = request;
-  const { summary, client, note, lot, key, quorum, receivers } = facts;
+  const { summary, client, note, lot: batchOperation, key, quorum, receivers } = facts;
   return {
     id,
     from,
@@ -253,7 +257,7 @@ export function approvalRequest(request: ValidRequest): ApprovalRequest {
     summary,
     key,
     name: operation.nameAfter(content),
-    lot,
+    lot: batchOperation,
     keys: entriesOf(content)?.map((entry) => ({ key: toHex(entry.key), name: entry.name ?? undefined })),
     parties: shownAt,
     quorum,

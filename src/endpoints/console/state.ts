@@ -18,8 +18,8 @@ import type { CommandResult, RequestDescription, Status } from '../../service/sc
 import type { Service } from '../../service/service.js';
 import type { AuditRecord } from '../../storage/audit/record.js';
 import type { Awaited } from './awaited.js';
+import { withBatchTitle } from './batch-title.js';
 import { hasOwnEscapes, shownJson } from './escapes.js';
-import { withLotTitle } from './lot-title.js';
 import { pageOf, type View } from './paging.js';
 import { type Progress, progressOf } from './progress.js';
 
@@ -152,7 +152,7 @@ function show(service: Service, listed: ListedRequest): ShownRequest {
   const explanation = explanationOf(service, described);
   return {
     ...described,
-    contents: described.contents.map((summary) => withLotTitle(described.operation, summary, first?.title)),
+    contents: described.contents.map((summary) => withBatchTitle(described.operation, summary, first?.title)),
     marks: described.cut && first?.gist ? [] : summaryMarks(first?.summary, first?.marks),
     note: note && legibleLines(note),
     earlierRejections: described.earlierRejections?.map((each) => ({

@@ -161,7 +161,7 @@ export const request = {
   newName: keyName.optional(),
   /**
    * The id of the batch operation whose approval covers the request. `lotProof` is the Merkle proof that the
-   * request belongs to it. See lot-tree.ts.
+   * request belongs to it. See batch-merkle-tree.ts.
    */
   lot: digest.optional(),
   lotProof: z.array(digest).max(16).optional(),

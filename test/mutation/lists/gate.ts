@@ -97,7 +97,7 @@ export const mutants: readonly Mutant[] = [
     name: 'a running batch goes back to waiting',
     file: 'daemon/requests/participant',
     edits: [['this.#requests.lots.hasBegun(open.request)', 'false']],
-    test: 'daemon/lots/approval',
+    test: 'daemon/batch-operations/approval',
     named: 'has begun does not go back',
   },
   {
@@ -118,7 +118,7 @@ export const mutants: readonly Mutant[] = [
     name: "the gate ignores a batch's rejection",
     file: 'daemon/requests/gate',
     edits: [['(facts.lot && decisions.rejectionOf(facts.lot))', 'undefined']],
-    test: 'daemon/lots/approval',
+    test: 'daemon/batch-operations/approval',
     named: 'whose batch is rejected',
   },
 ];

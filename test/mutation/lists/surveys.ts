@@ -3,8 +3,8 @@ import type { Edit, Mutant } from '../mutant.js';
 
 type Row = readonly [name: string, file: string, edit: Edit, named: string];
 
-const HOLDINGS = 'daemon/lots/holdings';
-const LEFTOVERS = 'daemon/lots/leftovers';
+const HOLDINGS = 'daemon/batch-operations/holdings';
+const LEFTOVERS = 'daemon/batch-operations/leftovers';
 const SCHEDULE = 'daemon/keys/refresh-schedule';
 
 const REMOVAL: readonly Row[] = [
@@ -29,7 +29,7 @@ const REMOVAL: readonly Row[] = [
   ],
   [
     'a key that is to be deleted is skipped',
-    'party/lots/choose-keys',
+    'party/batch-operations/choose-keys',
     ['!needsRemoval(listed)', 'true'],
     'is to be deleted',
   ],
@@ -64,6 +64,6 @@ const mutantsOf = (rows: readonly Row[], test: string): Mutant[] =>
   rows.map(([name, file, edit, named]) => ({ name, file, edits: [edit], test, named }));
 
 export const mutants: readonly Mutant[] = [
-  ...mutantsOf(REMOVAL, 'daemon/lots/removal'),
-  ...mutantsOf(SCHEDULED, 'daemon/lots/scheduled'),
+  ...mutantsOf(REMOVAL, 'daemon/batch-operations/removal'),
+  ...mutantsOf(SCHEDULED, 'daemon/batch-operations/scheduled'),
 ];

@@ -5,7 +5,7 @@
 
 import type { z } from 'zod';
 import { encode, type Plain } from '#src/core/codec.js';
-import { entryBytes } from '#src/party/lots/entry.js';
+import { entryBytes } from '#src/party/batch-operations/entry.js';
 import { REQUESTS } from '../../support/daemons/control-messages.js';
 import type { Dice } from '../world.js';
 import { encodedIn, type Fields, isFields, type Seen } from './seen.js';

@@ -170,7 +170,7 @@ export class Observer {
       .findLast(({ id }) => trace.last('requested', { id, key }))?.id;
   }
 
-  #requested({ id, from, operation, key, lot, items }: AuditEventOf<'requested'>): void {
+  #requested({ id, from, operation, key, lot: batchOperation, items }: AuditEventOf<'requested'>): void {
     const cluster = this.#cluster;
     const message = cluster.messages.get(items?.[0]?.split(' ')[1] ?? '');
     if (cluster.trace.last('requested', { id }) === undefined)
@@ -180,7 +180,7 @@ export class Observer {
         id,
         operation,
         key: key && cluster.nameOf(key),
-        batch: lot,
+        batch: batchOperation,
         message,
       });
   }

@@ -1,8 +1,8 @@
 /** The rounds of all protocols. protocol/released-protocol.test.ts checks that none is missing. */
 import { parsePolicy } from '#src/crypto/access/policy.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
+import { round as lotRound } from '#src/party/batch-operations/one-shot.js';
 import { round as freezesRound } from '#src/party/freezes/carry.js';
-import { round as lotRound } from '#src/party/lots/one-shot.js';
 import { numberRound, storedRound } from '#src/party/operations/terms.js';
 import { agreeOnSharingRounds } from '#src/protocol/agree-on-sharing.js';
 import { dkgRounds } from '#src/protocol/dkg.js';

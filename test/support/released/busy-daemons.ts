@@ -13,7 +13,7 @@ import { fileURLToPath } from 'node:url';
 import { SETTINGS_FILE } from '#src/config/settings.js';
 import { systemClock } from '#src/core/clock.js';
 import { lossesOf } from '#src/party/backups/losses.js';
-import { UnfinishedLot } from '#src/party/lots/unfinished.js';
+import { UnfinishedBatchOperation } from '#src/party/batch-operations/unfinished.js';
 import { growingFolderOnDisk } from '#src/storage/files/growing-folder.js';
 import { Journal } from '#src/storage/journal/journal.js';
 import { freePort } from '../../network/node.js';
@@ -92,11 +92,11 @@ export async function insideOf(state: string, party: string): Promise<object> {
     const table = journal.table(name, schema);
     return [name, table.keys().filter((key) => table.get(key) !== undefined)];
   });
-  const lot = new UnfinishedLot(store, new Date(), false);
+  const batchOperation = new UnfinishedBatchOperation(store, new Date(), false);
   const { keys, trusted, folder } = lossesOf(store);
   return {
     journal: Object.fromEntries(tables),
-    renewedInLot: store.list().flatMap((key) => (lot.whyDone(key) ? [key.terms.name] : [])),
+    renewedInLot: store.list().flatMap((key) => (batchOperation.whyDone(key) ? [key.terms.name] : [])),
     losses: { keys, trusted, folder },
   };
 }
@@ -247,7 +247,7 @@ export async function recordBusyDaemons(daemons: DaemonProcesses, folder: string
   await daemons.stop('alice');
   {
     using store = await openKeystore(daemons.stateOf('alice'));
-    new UnfinishedLot(store, new Date(), false).begin();
+    new UnfinishedBatchOperation(store, new Date(), false).begin();
   }
   await daemons.startAll();
   await daemons.request('alice', 'refresh', { key: 'schnorr' });

@@ -112,14 +112,14 @@ const step = (tone: Tone, what: Part, when: string | undefined, reason?: Part): 
 const strong = (text: string): HTMLElement => element('strong', {}, text);
 
 function steps(told: Story): Part {
-  const { since, lot, people, by, rule, rules = rule === undefined ? [] : [rule] } = told;
+  const { since, lot: batchOperation, people, by, rule, rules = rule === undefined ? [] : [rule] } = told;
   const decider = by && `Decided at this party by ${DECIDERS[by] ?? by}`;
   return [
     step('plain', [strong(askerOf(told)), ' submitted the request'], since),
-    lot &&
+    batchOperation &&
       step(
         'plain',
-        ['Part of ', element('a', { href: addressOf(`history/${lot}`) }, 'a batch operation')],
+        ['Part of ', element('a', { href: addressOf(`history/${batchOperation}`) }, 'a batch operation')],
         undefined,
       ),
     people.map(({ person, decision, time, reason }) =>

@@ -16,8 +16,8 @@ import { operationOf } from '../../../party/operations/table.js';
 import { transactionsOf } from '../../../service/ethereum/transaction-store.js';
 import type { Entry } from '../../../storage/history/entry.js';
 import { actionText, type Message, namedValues, payeesOf } from '../../../storage/history/words.js';
+import { withBatchTitle } from '../batch-title.js';
 import { hasOwnEscapes } from '../escapes.js';
-import { withLotTitle } from '../lot-title.js';
 
 /** One row of the history list. */
 export interface Row
@@ -121,7 +121,7 @@ export function rowOf(
   const [first, ...others] = kept?.messages ?? [];
   const more = others.length === 0 ? '' : `, and ${countOf(others.length, 'more message')}`;
   const { summary, marks } = first
-    ? { ...first, summary: withLotTitle(operation, first.summary, first.title) + more }
+    ? { ...first, summary: withBatchTitle(operation, first.summary, first.title) + more }
     : withMarks({ summary: kept?.summary ?? titleOf(context, entry, payee?.toLowerCase()), fields: [] });
   return {
     id,

@@ -6,10 +6,10 @@ import { resolve } from 'node:path';
 import { countOf } from '../../content/kind.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { folded, terminalSafe } from '../../core/untrusted.js';
+import type { BatchKeyEvent } from '../../party/batch-operations/batch-key.js';
 import type { EventSink } from '../../party/events.js';
-import type { LotKeyEvent } from '../../party/lots/lot-key.js';
+import type { BatchOperationName } from '../../party/operations/batch-operation.js';
 import type { HolderChanges } from '../../party/operations/holder-changes.js';
-import type { LotName } from '../../party/operations/lot.js';
 import { runOperation } from '../daemon-or-store.js';
 import type { CommandContext, SharedOptions } from '../options.js';
 import { asParty, requireSelf } from '../party-command.js';
@@ -17,7 +17,7 @@ import { tellResult } from '../ui.js';
 import { withSelf } from '../with-self.js';
 import { backupOf, type NewShareOptions } from './backup-place.js';
 
-export interface LotOptions extends SharedOptions, NewShareOptions {
+export interface BatchOperationOptions extends SharedOptions, NewShareOptions {
   readonly key?: string;
   readonly all?: boolean;
   readonly except?: readonly string[];
@@ -25,7 +25,7 @@ export interface LotOptions extends SharedOptions, NewShareOptions {
 }
 
 /** Whether the command applies to all keys. Throws `USAGE` for an invalid combination of flags. */
-export function isForAll({ all, key, except, again }: LotOptions): boolean {
+export function isForAll({ all, key, except, again }: BatchOperationOptions): boolean {
   if (all && key !== undefined)
     throw new MpcError('USAGE', '--all cannot be combined with --key', { hint: 'give one of the two' });
   if (!all && (except !== undefined || again))
@@ -33,10 +33,10 @@ export function isForAll({ all, key, except, again }: LotOptions): boolean {
   return all === true;
 }
 
-export async function performLot(
-  name: LotName,
+export async function performBatchOperation(
+  name: BatchOperationName,
   changes: () => HolderChanges,
-  options: LotOptions,
+  options: BatchOperationOptions,
   context: CommandContext,
 ): Promise<void> {
   const self = requireSelf(options);
@@ -62,7 +62,7 @@ export async function performLot(
   await asParty(self, options, body, process.stderr);
 }
 
-const labelOf = ({ name, keyId }: LotKeyEvent): string => name ?? keyId ?? 'a damaged key';
+const labelOf = ({ name, keyId }: BatchKeyEvent): string => name ?? keyId ?? 'a damaged key';
 
 class Progress {
   readonly #self: PartyName;
@@ -71,7 +71,7 @@ class Progress {
    * The latest event of each key, indexed by the key id. A key whose id is unknown is indexed by its
    * position.
    */
-  readonly #keys = new Map<string | number, LotKeyEvent>();
+  readonly #keys = new Map<string | number, BatchKeyEvent>();
   #total = 0;
   #over = 0;
   #lastReason: string | undefined;
@@ -85,7 +85,7 @@ class Progress {
     return this.#keys.size > 0;
   }
 
-  take(event: LotKeyEvent): void {
+  take(event: BatchKeyEvent): void {
     const { keyId = this.#keys.size, state, reason } = event;
     const hasWaited = this.#keys.get(keyId)?.state === 'waiting';
     this.#keys.set(keyId, event);
@@ -141,8 +141,8 @@ class Progress {
 /** Escapes and wraps a text for the terminal, because a reason may contain text from peers. */
 const lines = (text: string): string[] => folded(terminalSafe(text), '', '  > ');
 
-function byReason(events: readonly LotKeyEvent[]): (readonly [LotKeyEvent, readonly LotKeyEvent[]])[] {
-  const groups = new Map<string | undefined, LotKeyEvent[]>();
+function byReason(events: readonly BatchKeyEvent[]): (readonly [BatchKeyEvent, readonly BatchKeyEvent[]])[] {
+  const groups = new Map<string | undefined, BatchKeyEvent[]>();
   for (const event of events) {
     if (!groups.has(event.reason)) groups.set(event.reason, []);
     groups.get(event.reason)!.push(event);

@@ -15,16 +15,16 @@ import { withCommandGate } from '../command-gate.js';
 import { CommandLog } from '../key-log.js';
 import { KeyRing } from '../key-ring.js';
 import { ONE_SHOT, type OneShotOptions } from '../one-shot.js';
-import type { LotOrder, LotOutcome } from '../operations/lot.js';
+import type { BatchOperationOutcome, BatchOperationParams } from '../operations/batch-operation.js';
 import type { Participants } from '../operations/operation.js';
 import { refresh } from '../operations/refresh.js';
 import { type Party, withParty } from '../party.js';
 import { listOf, openSession } from '../session.js';
 import { backupsOf, chooseKeys } from './choose-keys.js';
-import { type LotKey, lotKeyOf, Tally } from './tally.js';
+import { type BatchKey, batchKeyOf, Tally } from './tally.js';
 
 interface Planned {
-  readonly key: LotKey & { readonly keyId: string };
+  readonly key: BatchKey & { readonly keyId: string };
   readonly request: ReturnType<typeof refresh.requestOf>;
   readonly participants: Participants;
   /**
@@ -57,13 +57,16 @@ export const round = directRound({
   maxBytes: OFFER_BYTES * MAX_OFFERED + 16,
 });
 
-export async function refreshAllOnce(order: LotOrder, options: OneShotOptions): Promise<LotOutcome> {
+export async function refreshAllOnce(
+  order: BatchOperationParams,
+  options: OneShotOptions,
+): Promise<BatchOperationOutcome> {
   const { cluster, self, store, emit, signal, autoBackup } = options;
   const tally = new Tally(self, emit);
   const backupTarget = backupsOf(order, self)?.backupTarget;
   const { keys, unfinished } = chooseKeys(order, options, clock.now(), tally);
   const planned = keys.flatMap((stored): Planned[] => {
-    const key = { ...lotKeyOf(stored), keyId: printId(stored.keyId) };
+    const key = { ...batchKeyOf(stored), keyId: printId(stored.keyId) };
     try {
       const request = refresh.requestOf({ key: key.keyId }, { cluster, store, clock, random: randomBytes });
       const participants = refresh.participants(request, options);

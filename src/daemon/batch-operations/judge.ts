@@ -10,7 +10,7 @@ import type { ApprovalRequest } from '../approvals/approval-request.js';
  * Uses the key names that the batch operation claims. This is safe because, before processing a key, each
  * holder compares the name with its own and evaluates the request again.
  */
-export function judgeLot(
+export function judgeBatchOperation(
   { from, client, operation, parties, keys = [] }: ApprovalRequest,
   judge: (request: JudgedRequest) => Judgement,
 ): Judgement {

@@ -3,14 +3,14 @@
  * operation, and then each key gets a request of its own.
  */
 import { asMpcError, MpcError, type PartyName } from '../core/errors.js';
-import { leaveStillHeld, leaveUnheld } from '../daemon/lots/leftovers.js';
-import { type Planning, planLot } from '../daemon/lots/plan-lot.js';
-import { runLot } from '../daemon/lots/run-lot.js';
+import { leaveStillHeld, leaveUnheld } from '../daemon/batch-operations/leftovers.js';
+import { type Planning, planBatchOperation } from '../daemon/batch-operations/plan.js';
+import { runBatchOperation } from '../daemon/batch-operations/run.js';
 import type { OwnRequest } from '../daemon/requests/own-request.js';
-import { backupsOf } from '../party/lots/choose-keys.js';
-import { Tally } from '../party/lots/tally.js';
+import { backupsOf } from '../party/batch-operations/choose-keys.js';
+import { Tally } from '../party/batch-operations/tally.js';
+import type { BatchOperationName, BatchOperationParams } from '../party/operations/batch-operation.js';
 import { askedBy } from '../party/operations/fields.js';
-import type { LotName, LotOrder } from '../party/operations/lot.js';
 import { operationOf } from '../party/operations/table.js';
 import { splitOrder } from './asking.js';
 import { describeOutcome } from './describe.js';
@@ -24,19 +24,19 @@ import { requester } from './way-of-request.js';
  * Calls `asked` with the id of the batch operation, or with an empty id if no key needs to be processed.
  * Throws if any key remains unprocessed.
  */
-export async function wayOfLot(
+export async function handleBatchOperation(
   parts: ServiceParts,
-  name: LotName,
+  name: BatchOperationName,
   sent: object,
   asker: Asker,
   asked: (id: string) => void,
-): Promise<OperationResult<LotName>> {
+): Promise<OperationResult<BatchOperationName>> {
   const { context, daemon } = parts;
   const { emit } = asker;
   const { asking, fields } = splitOrder(sent);
   using limits = new TimeLimits({ timeout: asking.timeout }, asker.signal, parts);
   const { signal } = limits;
-  const order = parse<LotOrder>(operationOf(name).order, asker.authorise(fields));
+  const order = parse<BatchOperationParams>(operationOf(name).order, asker.authorise(fields));
   const backups = backupsOf(order, context.self);
   if (backups !== undefined) context.backups.check(backups);
   const tally = new Tally(context.self, emit);
@@ -48,7 +48,7 @@ export async function wayOfLot(
   // Create the nonce first, because it holds the creation time. The batch operation is then older than its
   // requests for single keys, and so expires before them.
   const head = askedBy(planning.requester);
-  const { planned, unfinished, removal, omitted } = await planLot(planning);
+  const { planned, unfinished, removal, omitted } = await planBatchOperation(planning);
   if (order.keys === undefined) leaveUnheld(planning, removal);
   if (planned.length > 0)
     try {
@@ -59,7 +59,11 @@ export async function wayOfLot(
       });
       unfinished?.begin();
       const run = { context, daemon, planned, tally, backupTarget: backups?.backupTarget };
-      const own = daemon.open(request, { emit, signal, runLot: (lot: OwnRequest) => runLot(lot, run) });
+      const own = daemon.open(request, {
+        emit,
+        signal,
+        runBatchOperation: (batchOperation: OwnRequest) => runBatchOperation(batchOperation, run),
+      });
       const endLimits = limits.watch(own);
       asked(request.id);
       await daemon.run(own).finally(endLimits);

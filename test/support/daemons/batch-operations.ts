@@ -1,27 +1,27 @@
 /** Lots at daemons in memory: as the operator orders them, and as a dishonest initiator might use them. */
 import { join } from 'node:path';
 import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
-import { entryOf } from '#src/daemon/lots/entry-of.js';
+import { entryOf } from '#src/daemon/batch-operations/entry-of.js';
 import type { OwnRequest } from '#src/daemon/requests/own-request.js';
+import type { BatchEntry } from '#src/party/batch-operations/entry.js';
 import type { PartyEvent } from '#src/party/events.js';
-import type { LotEntry } from '#src/party/lots/entry.js';
+import type { BatchOperationName, BatchOperationParams } from '#src/party/operations/batch-operation.js';
 import { askedBy } from '#src/party/operations/fields.js';
-import type { LotName, LotOrder } from '#src/party/operations/lot.js';
 import type { Request } from '#src/party/operations/table.js';
+import { handleBatchOperation } from '#src/service/handle-batch-operation.js';
 import type { ServiceParts } from '#src/service/parts.js';
-import { wayOfLot } from '#src/service/way-of-lot.js';
 import { AUDIT_FILE } from '#src/storage/audit/log.js';
 import { verifyLogs } from '#src/storage/audit/verify.js';
 import { type Daemons, nobody, type TestDaemon } from './daemons.js';
 
-export function orderLot(
+export function submitBatchOperation(
   { context, daemon }: TestDaemon,
-  name: LotName,
-  order: LotOrder = {},
+  name: BatchOperationName,
+  order: BatchOperationParams = {},
   emit: (event: PartyEvent) => void = () => {},
 ) {
   const asker = { ...nobody(), emit, authorise: <T>(whole: T): T => whole };
-  return wayOfLot(
+  return handleBatchOperation(
     { context, daemon } as ServiceParts,
     name,
     { ...order, connectTimeout: 1 },
@@ -31,20 +31,20 @@ export function orderLot(
 }
 
 /** Asks for a lot of these requests, and runs none of them. The lot stays open until `end` is called. */
-export async function openLot(
+export async function openBatchOperation(
   { context, daemon }: TestDaemon,
-  operation: LotName,
+  operation: BatchOperationName,
   requests: readonly Request[],
-  forge: (entry: LotEntry) => LotEntry = (entry) => entry,
+  forge: (entry: BatchEntry) => BatchEntry = (entry) => entry,
 ): Promise<{ readonly own: OwnRequest; readonly end: () => Promise<unknown> }> {
-  const entries: LotEntry[] = [];
+  const entries: BatchEntry[] = [];
   for (const content of requests) entries.push(forge(entryOf(await daemon.read(content), context.store)));
   let finish = (): void => {};
   const finished = new Promise<void>((resolve) => {
     finish = resolve;
   });
   const request = await daemon.read({ operation, ...askedBy(context), entries });
-  const own = daemon.open(request, { ...nobody(), runLot: () => finished });
+  const own = daemon.open(request, { ...nobody(), runBatchOperation: () => finished });
   const ran = daemon.run(own).catch((error: unknown) => error);
   const end = (): Promise<unknown> => {
     finish();

@@ -10,7 +10,7 @@ import { hash } from '../../core/transcript.js';
 /** Hashes two nodes. The tag ensures that an inner node cannot be mistaken for a request id. */
 const nodeOf = (one: string, other: string): string => toHex(hash('lot', [one, other].toSorted()));
 
-export class LotTree {
+export class BatchMerkleTree {
   /** The levels of the tree, from the ids up to the root. A node without a sibling moves up unchanged. */
   readonly #levels: (readonly string[])[];
 
@@ -37,5 +37,5 @@ export class LotTree {
 }
 
 /** Whether `proof` leads from the request `id` to the root in `item`, the item of a batch operation. */
-export const isInLot = (id: string, proof: readonly string[], item = ''): boolean =>
+export const isInBatchOperation = (id: string, proof: readonly string[], item = ''): boolean =>
   item.startsWith(`lot ${proof.reduce((node, sibling) => nodeOf(node, sibling), id)} `);

@@ -5,10 +5,11 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { MpcError, type PartyName } from '#src/core/errors.js';
 import type { Approval } from '#src/daemon/approvals/approval-request.js';
-import type { LotOrder } from '#src/party/operations/lot.js';
+import type { BatchOperationParams } from '#src/party/operations/batch-operation.js';
 import { possibleHolders } from '#src/party/operations/reshare.js';
 import type { Request } from '#src/party/operations/table.js';
 import { printId } from '#src/protocol/key-share.js';
+import { openBatchOperation, submitBatchOperation } from '../../support/daemons/batch-operations.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import {
   always,
@@ -20,7 +21,6 @@ import {
   undecided,
 } from '../../support/daemons/daemons.js';
 import { HOLDERS, type Holders, HoldersOfKey } from '../../support/daemons/holders.js';
-import { openLot, orderLot } from '../../support/daemons/lots.js';
 import { until } from '../../support/until.js';
 
 const shared = new HoldersOfKey();
@@ -32,8 +32,8 @@ const FORCE = { remove: ['dave'], lost: ['dave'] };
 const WITHOUT_ALICE = { policy: { threshold: 2, of: ['bob', 'charlie', 'dave'] } };
 
 const start = (settings: DaemonSettings = {}): Promise<Holders> => shared.start(settings, ALL);
-const remove = (holders: Holders, order: LotOrder = REMOVE) =>
-  orderLot(holders.at('alice'), 'reshare-all', order);
+const remove = (holders: Holders, order: BatchOperationParams = REMOVE) =>
+  submitBatchOperation(holders.at('alice'), 'reshare-all', order);
 const idOf = ({ sharing }: Holders): string => printId(sharing.keyId);
 
 async function stop({ daemons }: Holders, self: PartyName): Promise<void> {
@@ -74,7 +74,7 @@ async function withhold(holders: Holders, from: PartyName, content: Request): Pr
   holders.rule = () => undefined;
 }
 
-async function withInterrupted(change: LotOrder = { add: ['dave'] }): Promise<Holders> {
+async function withInterrupted(change: BatchOperationParams = { add: ['dave'] }): Promise<Holders> {
   const holders = await start();
   await withhold(holders, 'alice', holders.request('alice', 'reshare', change));
   return holders;
@@ -98,7 +98,7 @@ function gate(operation: string) {
   return { approval, open };
 }
 
-const ORDERS: Record<string, LotOrder> = {
+const ORDERS: Record<string, BatchOperationParams> = {
   '--remove': REMOVE,
   '--replace': { replace: [['dave', 'charlie']] },
   '--policy': { policy: { threshold: 2, of: HOLDERS } },
@@ -195,12 +195,12 @@ test('takes an approved resharing into account even if it exists only in the aud
 
 test('an approved batch that would add dave makes the key part of the removal', async () => {
   const holders = await start({ approval: async () => ({ decision: 'approved', by: 'user' }) });
-  const lot = await openLot(holders.at('bob'), 'reshare-all', [
+  const batchOperation = await openBatchOperation(holders.at('bob'), 'reshare-all', [
     holders.request('bob', 'reshare', { add: ['dave'] }),
   ]);
   await settled();
   assert.equal((await remove(holders)).done, 1);
-  await lot.end();
+  await batchOperation.end();
 });
 
 test('dave is removed from a key that is to be deleted, since the deletion can be cancelled', async () => {
@@ -230,7 +230,7 @@ test('reports a key that only peers share with dave, by the first half of its id
   const prefix = printId(sharing!.keyId).slice(0, 16);
   assert.equal((await failure(remove(holders))).message, `1 of 1 key is left: ${prefix}`);
   await remove(holders, { ...REMOVE, except: [prefix] });
-  await orderLot(holders.at('bob'), 'reshare-all', REMOVE);
+  await submitBatchOperation(holders.at('bob'), 'reshare-all', REMOVE);
   await remove(holders);
 });
 

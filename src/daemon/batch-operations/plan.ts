@@ -3,19 +3,29 @@
  * for which no request can be created does not block the other keys.
  *
  * This folder contains the daemon's side of batch operations. At the initiator, this file plans a batch,
- * `run-lot.ts` runs it, and `leftovers.ts` reports the keys that it cannot process. At a participant,
- * `peer-lots.ts` tracks the approved batches. `judge-lot.ts` applies the approval policy to a batch.
+ * `run.ts` runs it, and `leftovers.ts` reports the keys that it cannot process. At a participant,
+ * `peer-batch-operations.ts` tracks the approved batches. `judge.ts` applies the approval policy to a batch.
  * `holdings.ts` and `refresh-previews.ts` query the peers before a batch starts.
  */
 import { setImmediate } from 'node:timers/promises';
 import { pause } from '../../core/clock.js';
 import { asMpcError, MpcError, type PartyName } from '../../core/errors.js';
-import { changesHolders, chooseKeys, lostOf, whyUnchanged } from '../../party/lots/choose-keys.js';
-import { entryBytes, type LotEntry, MAX_LOT_BYTES, MAX_LOT_KEYS } from '../../party/lots/entry.js';
-import { type LotKey, lotKeyOf, type Tally } from '../../party/lots/tally.js';
-import type { UnfinishedLot } from '../../party/lots/unfinished.js';
+import {
+  changesHolders,
+  chooseKeys,
+  lostOf,
+  whyUnchanged,
+} from '../../party/batch-operations/choose-keys.js';
+import {
+  type BatchEntry,
+  entryBytes,
+  MAX_BATCH_OPERATION_BYTES,
+  MAX_BATCH_OPERATION_KEYS,
+} from '../../party/batch-operations/entry.js';
+import { type BatchKey, batchKeyOf, type Tally } from '../../party/batch-operations/tally.js';
+import type { UnfinishedBatchOperation } from '../../party/batch-operations/unfinished.js';
+import type { BatchOperationName, BatchOperationParams } from '../../party/operations/batch-operation.js';
 import { changesAmong, removedBy } from '../../party/operations/holder-changes.js';
-import type { LotName, LotOrder } from '../../party/operations/lot.js';
 import type { Requester } from '../../party/operations/operation.js';
 import { refresh } from '../../party/operations/refresh.js';
 import { reshare } from '../../party/operations/reshare.js';
@@ -30,16 +40,16 @@ import { entryOf } from './entry-of.js';
 import type { Removal } from './holdings.js';
 
 export interface PlannedKey {
-  readonly key: LotKey;
+  readonly key: BatchKey;
   readonly content: Request;
-  readonly entry: LotEntry;
+  readonly entry: BatchEntry;
 }
 
 export interface Planning {
   readonly context: DaemonContext;
   readonly daemon: Daemon;
-  readonly name: LotName;
-  readonly order: LotOrder;
+  readonly name: BatchOperationName;
+  readonly order: BatchOperationParams;
   readonly requester: Requester;
   readonly tally: Tally;
   readonly signal: AbortSignal;
@@ -49,7 +59,7 @@ export interface Planning {
 
 export interface Plan {
   readonly planned: readonly PlannedKey[];
-  readonly unfinished: UnfinishedLot | undefined;
+  readonly unfinished: UnfinishedBatchOperation | undefined;
   readonly removal: Removal;
   /**
    * The keys that the command excludes with `--except`: their ids, or id prefixes for keys that only peers
@@ -66,7 +76,7 @@ const LOOK_MILLIS = 100;
  * Selects the keys of the batch operation, and creates their requests. Keys that are skipped or cannot be
  * processed are reported to the tally.
  */
-export async function planLot(planning: Planning): Promise<Plan> {
+export async function planBatchOperation(planning: Planning): Promise<Plan> {
   const { context, daemon, order, tally, signal } = planning;
   const removed = removedBy(order, context.cluster);
   // Wait for the peers first, because their reports determine which keys a removal covers.
@@ -85,14 +95,14 @@ export async function planLot(planning: Planning): Promise<Plan> {
   );
   if (removed.length === 0) await linked(planning, keys);
   const planned: PlannedKey[] = [];
-  let room = MAX_LOT_BYTES;
+  let room = MAX_BATCH_OPERATION_BYTES;
   // Sort the keys by name, because approvers see them in this order.
   const { compare } = new Intl.Collator('en', { numeric: true });
   for (const stored of keys.toSorted((one, other) => compare(nameOf(one), nameOf(other)))) {
     // Yield to the event loop, so that signing continues while a large batch is planned.
     await setImmediate();
     signal.throwIfAborted();
-    const key = lotKeyOf(stored);
+    const key = batchKeyOf(stored);
     try {
       const reason = removal.concerns(stored)
         ? undefined
@@ -105,7 +115,7 @@ export async function planLot(planning: Planning): Promise<Plan> {
       const entry = entryOf(await daemon.initiator.read(content), context.store);
       checkReady(planning, entry);
       room -= entryBytes(entry).length + 4;
-      if (planned.length === MAX_LOT_KEYS || room < 0) throw full();
+      if (planned.length === MAX_BATCH_OPERATION_KEYS || room < 0) throw full();
       planned.push({ key, content, entry });
       tally.waits(key);
     } catch (cause) {
@@ -149,7 +159,7 @@ function requestFor({ name, order, requester }: Planning, stored: StoredKey, rem
  * Throws `UNREACHABLE` if a party of this key is not connected. The batch needs the approval of all its
  * parties, so one unreachable party would block all keys.
  */
-function checkReady({ context: { self, isUp } }: Planning, { parties }: LotEntry): void {
+function checkReady({ context: { self, isUp } }: Planning, { parties }: BatchEntry): void {
   const culprits = parties.filter((name) => name !== self && !isUp(name));
   if (culprits.length > 0)
     throw new MpcError('UNREACHABLE', `${culprits.join(', ')} cannot be reached`, {
@@ -161,7 +171,7 @@ function checkReady({ context: { self, isUp } }: Planning, { parties }: LotEntry
 const full = (): MpcError =>
   new MpcError(
     'USAGE',
-    `the batch is full: it can hold ${MAX_LOT_KEYS} keys, or fewer with very many holders`,
+    `the batch is full: it can hold ${MAX_BATCH_OPERATION_KEYS} keys, or fewer with very many holders`,
     {
       hint: 'run the command again for the next batch',
     },

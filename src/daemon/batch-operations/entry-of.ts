@@ -4,7 +4,7 @@
  */
 import { namesOf } from '../../approvals/key-names.js';
 import { fromHex } from '../../core/bytes.js';
-import type { LotEntry } from '../../party/lots/entry.js';
+import type { BatchEntry } from '../../party/batch-operations/entry.js';
 import { refused } from '../../party/operations/fields.js';
 import type { Keystore } from '../../storage/keystore/keystore.js';
 import type { ValidRequest } from '../requests/validate-request.js';
@@ -17,7 +17,7 @@ export function entryOf(
   { id, content, operation, participants }: ValidRequest,
   store: Keystore,
   toldName: string | null = null,
-): LotEntry {
+): BatchEntry {
   if (content.operation !== 'refresh' && content.operation !== 'reshare')
     throw refused(`a batch operation cannot contain a request for ${content.operation}`);
   const key = content.operation === 'refresh' ? content.key : content.sharing.keyId;

@@ -3,16 +3,16 @@ import { countOf } from '../../content/kind.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { printId } from '../../protocol/key-share.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
-import type { LotOutcome } from '../operations/lot.js';
+import type { BatchOperationOutcome } from '../operations/batch-operation.js';
 import type { BackupOutcome } from '../operations/operation.js';
-import type { LotKeyEvent } from './lot-key.js';
+import type { BatchKeyEvent } from './batch-key.js';
 
-export interface LotKey {
+export interface BatchKey {
   readonly keyId?: string | undefined;
   readonly name?: string | undefined;
 }
 
-export const lotKeyOf = ({ keyId, terms }: Pick<ListedKey, 'keyId' | 'terms'>): LotKey => ({
+export const batchKeyOf = ({ keyId, terms }: Pick<ListedKey, 'keyId' | 'terms'>): BatchKey => ({
   keyId: printId(keyId),
   name: terms.name ?? undefined,
 });
@@ -22,14 +22,14 @@ const MAX_NAMED = 20;
 
 export class Tally {
   readonly #party: PartyName;
-  readonly #emit: (event: LotKeyEvent) => void;
-  readonly #waiting = new Set<LotKey>();
-  readonly #left: (readonly [LotKey, MpcError])[] = [];
+  readonly #emit: (event: BatchKeyEvent) => void;
+  readonly #waiting = new Set<BatchKey>();
+  readonly #left: (readonly [BatchKey, MpcError])[] = [];
   #done = 0;
   #skipped = 0;
   readonly #handled = new Set<string>();
 
-  constructor(party: PartyName, emit: (event: LotKeyEvent) => void) {
+  constructor(party: PartyName, emit: (event: BatchKeyEvent) => void) {
     this.#party = party;
     this.#emit = emit;
   }
@@ -39,22 +39,22 @@ export class Tally {
     return this.#handled;
   }
 
-  waits(key: LotKey): void {
+  waits(key: BatchKey): void {
     this.#waiting.add(key);
     this.#tell(key, { state: 'waiting' });
   }
 
-  done(key: LotKey, { sharing: { epoch, parties }, backup }: BackupOutcome): void {
+  done(key: BatchKey, { sharing: { epoch, parties }, backup }: BackupOutcome): void {
     this.#done += 1;
     this.#tell(key, { state: 'done', epoch, parties, backup: backup?.file });
   }
 
-  skip(key: LotKey, reason: string): void {
+  skip(key: BatchKey, reason: string): void {
     this.#skipped += 1;
     this.#tell(key, { state: 'skipped', reason });
   }
 
-  leave(key: LotKey, error: MpcError): void {
+  leave(key: BatchKey, error: MpcError): void {
     this.#left.push([key, error]);
     this.#tell(key, { state: 'left', reason: error.message, code: error.code, hint: error.hint });
   }
@@ -65,7 +65,7 @@ export class Tally {
   }
 
   /** Returns the counts. Throws the error of {@link failure} if any key has failed. */
-  outcome(): LotOutcome {
+  outcome(): BatchOperationOutcome {
     const error = this.failure();
     if (error !== undefined) throw error;
     return { done: this.#done, skipped: this.#skipped };
@@ -88,7 +88,7 @@ export class Tally {
     });
   }
 
-  #tell(key: LotKey, what: Omit<LotKeyEvent, 'event' | 'party'>): void {
+  #tell(key: BatchKey, what: Omit<BatchKeyEvent, 'event' | 'party'>): void {
     if (what.state !== 'waiting') this.#waiting.delete(key);
     if (what.state !== 'skipped' && key.keyId !== undefined) this.#handled.add(key.keyId);
     this.#emit({ event: 'lot-key', party: this.#party, ...key, ...what });

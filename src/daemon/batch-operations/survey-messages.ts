@@ -1,7 +1,7 @@
 /** The control messages with which an initiator surveys its peers before a batch operation (docs/security/protocol.md §12). */
 import { z } from 'zod';
 import { bytesField } from '../../core/codec.js';
-import { MAX_LOT_KEYS } from '../../party/lots/entry.js';
+import { MAX_BATCH_OPERATION_KEYS } from '../../party/batch-operations/entry.js';
 import { anyPartiesField, keyIdField } from '../../party/operations/fields.js';
 
 /**
@@ -36,14 +36,14 @@ export const SURVEY_SCHEMAS = {
     ),
   }),
   /** Asks how the receiver would decide on a request from the sender to refresh each of these keys. */
-  'refresh-preview': z.strictObject({ id, keys: z.array(keyIdField).max(MAX_LOT_KEYS) }),
+  'refresh-preview': z.strictObject({ id, keys: z.array(keyIdField).max(MAX_BATCH_OPERATION_KEYS) }),
   /**
    * The answer to `refresh-preview`: one verdict per key, in the same order. `hasBatchHook` is true if an
    * approval hook decides on whole batch operations, in which case the verdicts cannot predict its decision.
    */
   'refresh-preview-answer': z.strictObject({
     id,
-    verdicts: z.array(verdict).max(MAX_LOT_KEYS),
+    verdicts: z.array(verdict).max(MAX_BATCH_OPERATION_KEYS),
     hasBatchHook: z.boolean(),
   }),
 } as const;

@@ -3,19 +3,24 @@
  * each request that the batch lists. It covers each request only once, and only while the batch is open.
  */
 import { toHex } from '../../core/bytes.js';
-import { isSameEntry, type LotEntry } from '../../party/lots/entry.js';
+import { type BatchEntry, isSameEntry } from '../../party/batch-operations/entry.js';
+import { treeOf } from '../../party/operations/batch-operation.js';
 import { refused } from '../../party/operations/fields.js';
-import { treeOf } from '../../party/operations/lot.js';
-import type { LotTree } from '../../storage/audit/lot-tree.js';
+import type { BatchMerkleTree } from '../../storage/audit/batch-merkle-tree.js';
 import type { Decision } from '../approvals/approval-request.js';
 import type { ParticipantContext } from '../requests/peer-request.js';
-import { type AnyRequest, entriesOf, inLot, type ValidRequest } from '../requests/validate-request.js';
+import {
+  type AnyRequest,
+  entriesOf,
+  inBatchOperation,
+  type ValidRequest,
+} from '../requests/validate-request.js';
 import { entryOf } from './entry-of.js';
 
 interface Covered {
-  readonly lot: string;
-  readonly entry: LotEntry;
-  readonly tree: LotTree;
+  readonly batchOperation: string;
+  readonly entry: BatchEntry;
+  readonly tree: BatchMerkleTree;
   readonly place: number;
   isUsed: boolean;
 }
@@ -26,7 +31,7 @@ interface Covered {
  */
 const nameOf = (from: string, id: string): string => `${from} ${id}`;
 
-export class PeerLots {
+export class PeerBatchOperations {
   readonly #context: Pick<ParticipantContext, 'audit' | 'store' | 'policyApprovals'>;
   readonly #covered = new Map<string, Covered>();
 
@@ -38,13 +43,14 @@ export class PeerLots {
    * Called when this party has approved a request. If it is a batch operation, registers the requests that it
    * lists.
    */
-  approved({ id: lot, from, content }: AnyRequest): void {
+  approved({ id: batchOperation, from, content }: AnyRequest): void {
     const entries = entriesOf(content);
     if (entries === undefined) return;
     const tree = treeOf(entries);
     for (const [place, entry] of entries.entries()) {
       const name = nameOf(from, toHex(entry.id));
-      if (!this.#covered.has(name)) this.#covered.set(name, { lot, entry, tree, place, isUsed: false });
+      if (!this.#covered.has(name))
+        this.#covered.set(name, { batchOperation, entry, tree, place, isUsed: false });
     }
   }
 
@@ -60,7 +66,7 @@ export class PeerLots {
     // skips the check that refuses requests too old for the audit log to remember.
     if (asked.operation.name !== (covered.entry.resharing === null ? 'refresh' : 'reshare')) return asked;
     covered.isUsed = true;
-    return inLot(asked, covered.lot, covered.tree.proofOf(covered.place));
+    return inBatchOperation(asked, covered.batchOperation, covered.tree.proofOf(covered.place));
   }
 
   /**
@@ -70,20 +76,20 @@ export class PeerLots {
    */
   decisionOn(request: ValidRequest): Decision | undefined {
     const { audit, store, policyApprovals } = this.#context;
-    const { lot } = request.facts;
-    if (lot === undefined) return undefined;
+    const { lot: batchOperation } = request.facts;
+    if (batchOperation === undefined) return undefined;
     const entry = this.#covered.get(nameOf(request.from, request.id))?.entry;
     if (entry === undefined || !isSameEntry(entry, entryOf(request, store, entry.name)))
       throw refused(
         `the batch showed a different name or different holders for the key than ${store.party} has`,
       );
-    const by = audit.unfinished().get(lot)?.by;
+    const by = audit.unfinished().get(batchOperation)?.by;
     const isSeen = (by === 'user' || by === 'command') && !policyApprovals.decides(request.operation.name);
     return isSeen ? { decision: 'approved', by } : undefined;
   }
 
   /** Whether the request is a batch operation of which at least one listed request has arrived. */
-  hasBegun({ from, content }: AnyRequest): boolean {
+  hasStarted({ from, content }: AnyRequest): boolean {
     return entriesOf(content)?.some(({ id }) => this.#covered.get(nameOf(from, toHex(id)))?.isUsed) ?? false;
   }
 
@@ -91,11 +97,11 @@ export class PeerLots {
    * Called when a request has ended. If it is a batch operation, unregisters its entries, and returns the ids
    * of the listed requests that had arrived.
    */
-  ended({ id: lot, from, content }: AnyRequest): readonly string[] {
+  ended({ id: batchOperation, from, content }: AnyRequest): readonly string[] {
     return (entriesOf(content) ?? []).flatMap((entry) => {
       const id = toHex(entry.id);
       const covered = this.#covered.get(nameOf(from, id));
-      if (covered?.lot !== lot) return [];
+      if (covered?.batchOperation !== batchOperation) return [];
       this.#covered.delete(nameOf(from, id));
       return covered.isUsed ? [id] : [];
     });

@@ -6,7 +6,7 @@ import type { ErrorCode, PartyName } from '../../core/errors.js';
  * always followed by another event for that key. When a party is being removed, a `skipped` key can later be
  * reported as `left`.
  */
-export interface LotKeyEvent {
+export interface BatchKeyEvent {
   readonly event: 'lot-key';
   readonly party: PartyName;
   /**

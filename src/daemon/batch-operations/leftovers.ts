@@ -1,10 +1,10 @@
 /** Finds keys that a batch operation cannot process, and because of which it must not report success. */
 import { partiesOf } from '../../config/cluster.js';
 import { MpcError } from '../../core/errors.js';
-import { lotKeyOf } from '../../party/lots/tally.js';
+import { batchKeyOf } from '../../party/batch-operations/tally.js';
 import { printId } from '../../protocol/key-share.js';
 import type { Removal } from './holdings.js';
-import type { Planning } from './plan-lot.js';
+import type { Planning } from './plan.js';
 import { prefixOf } from './survey-messages.js';
 
 /** The maximum number of keys that are listed because of one peer's unverified report. */
@@ -39,7 +39,7 @@ export function leaveStillHeld(
   for (const key of store.list())
     if (!handled.has(prefixOf(printId(key.keyId))) && removal.concerns(key))
       tally.leave(
-        lotKeyOf(key),
+        batchKeyOf(key),
         new MpcError('DISAGREEMENT', `${who} may have got a share while the batch was open`, {
           hint: 'run the command again',
         }),

@@ -7,7 +7,7 @@ export const listOption = (text: string, earlier: readonly string[] = []): strin
   ...text.split(',').map((item) => item.trim()),
 ];
 
-export const withLotOptions = (command: Command): Command =>
+export const withBatchOperationOptions = (command: Command): Command =>
   command
     .option(
       '--all',

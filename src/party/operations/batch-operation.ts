@@ -1,7 +1,7 @@
 /**
  * A batch operation lets the parties approve the refresh or resharing of many keys at once
  * (docs/security/protocol.md §12). It lists an ordinary request for each key, and has no session of its own.
- * daemon/lots runs it.
+ * daemon/batch-operations runs it.
  */
 import { z } from 'zod';
 import { partiesOf } from '../../config/cluster.js';
@@ -10,16 +10,21 @@ import { toHex } from '../../core/bytes.js';
 import { MpcError } from '../../core/errors.js';
 import { allOf } from '../../crypto/access/policy.js';
 import { curveByName } from '../../crypto/curve/curve.js';
-import { LotTree } from '../../storage/audit/lot-tree.js';
+import { BatchMerkleTree } from '../../storage/audit/batch-merkle-tree.js';
 import { backupField } from '../backups/backup-field.js';
-import { entryField, type LotEntry, MAX_LOT_KEYS, readEntries } from '../lots/entry.js';
+import {
+  type BatchEntry,
+  entryField,
+  MAX_BATCH_OPERATION_KEYS,
+  readEntries,
+} from '../batch-operations/entry.js';
 import { askedFields, keyField, refused } from './fields.js';
 import { gated } from './gate.js';
 import { holderFields } from './holder-changes.js';
 import type { KeyHolder, OrderedOperation, Outcome, Participants, ReadMessage } from './operation.js';
 import { resultOf } from './results.js';
 
-const keysField = z.array(keyField.unwrap()).max(MAX_LOT_KEYS).optional();
+const keysField = z.array(keyField.unwrap()).max(MAX_BATCH_OPERATION_KEYS).optional();
 
 const refreshOrder = z.strictObject({
   /** The keys to process. The default is all keys of this party. */
@@ -31,31 +36,31 @@ const refreshOrder = z.strictObject({
   backups: z.strictObject({ to: backupField.shape.to, folder: backupField.shape.file }).optional(),
 });
 const reshareOrder = refreshOrder.extend(holderFields);
-export type LotOrder = z.output<typeof reshareOrder>;
+export type BatchOperationParams = z.output<typeof reshareOrder>;
 
-export type LotName = 'refresh-all' | 'reshare-all';
+export type BatchOperationName = 'refresh-all' | 'reshare-all';
 
-const requestOf = <N extends LotName>(name: N) =>
+const requestOf = <N extends BatchOperationName>(name: N) =>
   z.strictObject({
     operation: z.literal(name),
     ...askedFields,
-    entries: z.array(entryField).min(1).max(MAX_LOT_KEYS),
+    entries: z.array(entryField).min(1).max(MAX_BATCH_OPERATION_KEYS),
   });
 const [refreshRequest, reshareRequest] = [requestOf('refresh-all'), requestOf('reshare-all')];
-export type LotRequest = z.output<typeof refreshRequest | typeof reshareRequest>;
+export type BatchOperationRequest = z.output<typeof refreshRequest | typeof reshareRequest>;
 
-export interface LotOutcome extends Outcome {
+export interface BatchOperationOutcome extends Outcome {
   readonly done: number;
   readonly skipped: number;
 }
 
-const result = resultOf({ done: z.int(), skipped: z.int() }, ({ done, skipped }: LotOutcome) => ({
+const result = resultOf({ done: z.int(), skipped: z.int() }, ({ done, skipped }: BatchOperationOutcome) => ({
   done,
   skipped,
 }));
 
-export const treeOf = (entries: readonly LotEntry[]): LotTree =>
-  new LotTree(entries.map(({ id }) => toHex(id)));
+export const treeOf = (entries: readonly BatchEntry[]): BatchMerkleTree =>
+  new BatchMerkleTree(entries.map(({ id }) => toHex(id)));
 
 const shared = {
   makesShares: false,
@@ -67,7 +72,7 @@ const shared = {
     throw new MpcError('BUG', 'a batch operation must be built from the requests for its keys');
   },
 
-  participants({ operation, entries }: LotRequest, { cluster, store }: KeyHolder): Participants {
+  participants({ operation, entries }: BatchOperationRequest, { cluster, store }: KeyHolder): Participants {
     const isSound =
       entries.every(({ resharing }) => (resharing === null) === (operation === 'refresh-all')) &&
       new Set(entries.map(({ key }) => toHex(key))).size === entries.length;
@@ -80,7 +85,7 @@ const shared = {
     return { parties, curve: curveByName('P-256'), policy: allOf(parties), hasSetup: false };
   },
 
-  async read({ entries }: LotRequest, { store }: KeyHolder): Promise<readonly ReadMessage[]> {
+  async read({ entries }: BatchOperationRequest, { store }: KeyHolder): Promise<readonly ReadMessage[]> {
     const reading = readEntries(entries, store);
     return [{ kind: 'lot', path: [], message: new Uint8Array(), ...reading, facts: {}, digests: [] }];
   },
@@ -108,7 +113,11 @@ export const refreshAll: OrderedOperation<
   }),
 };
 
-export const reshareAll: OrderedOperation<LotOrder, z.output<typeof reshareRequest>, typeof result> = {
+export const reshareAll: OrderedOperation<
+  BatchOperationParams,
+  z.output<typeof reshareRequest>,
+  typeof result
+> = {
   ...shared,
   name: 'reshare-all',
   words: 'give many keys other holders',

@@ -21,8 +21,8 @@ import { keyIdField, keyNameField, partiesField } from '../operations/fields.js'
 import { holderRows, outsidersOf, resharingFields } from '../operations/reshare.js';
 
 /** The maximum number of keys in one batch operation, and the maximum total size of their entries. */
-export const MAX_LOT_KEYS = 1_000;
-export const MAX_LOT_BYTES = 1_000_000;
+export const MAX_BATCH_OPERATION_KEYS = 1_000;
+export const MAX_BATCH_OPERATION_BYTES = 1_000_000;
 
 const entrySchema = z.strictObject({
   /**
@@ -38,16 +38,16 @@ const entrySchema = z.strictObject({
   /** The parameters of the resharing. Null for a refresh. */
   resharing: z.strictObject(resharingFields).nullable(),
 });
-export type LotEntry = z.output<typeof entrySchema>;
+export type BatchEntry = z.output<typeof entrySchema>;
 
-export const entryBytes = (entry: LotEntry): Uint8Array => encodeAs(entrySchema, entry);
+export const entryBytes = (entry: BatchEntry): Uint8Array => encodeAs(entrySchema, entry);
 
 /**
  * Each entry is encoded separately as a byte string, because the number of values in one message is limited.
  */
 export const entryField = decodedField((bytes) => decodeAs(entrySchema, bytes, 32_768), entryBytes);
 
-export const isSameEntry = (one: LotEntry, other: LotEntry): boolean =>
+export const isSameEntry = (one: BatchEntry, other: BatchEntry): boolean =>
   equalBytes(entryBytes(one), entryBytes(other));
 
 /**
@@ -68,7 +68,7 @@ export function unlessDamaged(
   }
 }
 
-const nameIn = ({ name, key }: LotEntry): string => name ?? printId(key);
+const nameIn = ({ name, key }: BatchEntry): string => name ?? printId(key);
 
 /** Describes a signing policy in words, such as `2 of alice, bob, charlie`. */
 const wordsOf = (policy: Policy): string => policyWords(formatPolicy(policy));
@@ -76,10 +76,10 @@ const wordsOf = (policy: Policy): string => policyWords(formatPolicy(policy));
 /** A group of keys that all undergo the same change. */
 interface Group {
   readonly rows: readonly Field[];
-  readonly entries: LotEntry[];
+  readonly entries: BatchEntry[];
 }
 
-function groupsOf(entries: readonly LotEntry[], store: Keystore): readonly Group[] {
+function groupsOf(entries: readonly BatchEntry[], store: Keystore): readonly Group[] {
   const groups = new Map<string, Group>();
   for (const entry of entries) {
     const { key, before, parties, resharing } = entry;
@@ -100,14 +100,14 @@ function groupsOf(entries: readonly LotEntry[], store: Keystore): readonly Group
 }
 
 function groupText({ entries }: Group): string {
-  const [{ before, resharing }] = entries as [LotEntry];
+  const [{ before, resharing }] = entries as [BatchEntry];
   const [now, after] = [wordsOf(before), resharing && wordsOf(resharing.policy)];
   const then = after === null ? '' : `, then by ${after === now ? 'the same' : after}`;
   const lost = resharing?.lost.length ? `, lost: ${resharing.lost.join(', ')}` : '';
   return `${countOf(entries.length, 'key')} held by ${now}${then}${lost}`;
 }
 
-const keyRow = ({ key, name, epoch }: LotEntry): Field => ({
+const keyRow = ({ key, name, epoch }: BatchEntry): Field => ({
   name: name === null ? 'key' : `key ${name}`,
   value: `${printId(key)}, epoch ${epoch}`,
 });
@@ -117,7 +117,7 @@ const keyRow = ({ key, name, epoch }: LotEntry): Field => ({
  * truncate it.
  */
 export function readEntries(
-  entries: readonly LotEntry[],
+  entries: readonly BatchEntry[],
   store: Keystore,
 ): { readonly title: string; readonly summary: string; readonly fields: readonly Field[] } {
   const groups = groupsOf(entries, store);

@@ -28,7 +28,7 @@ export const noteSchema = z.strictObject({
 });
 type Note = z.output<typeof noteSchema>;
 
-export class UnfinishedLot {
+export class UnfinishedBatchOperation {
   readonly #folder: SecretFolder;
   readonly #note: Note;
   readonly #isNew: boolean;

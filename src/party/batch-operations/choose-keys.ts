@@ -9,14 +9,14 @@ import type { ListedKey, StoredKey } from '../../storage/keystore/keystore.js';
 import { backupStem } from '../backups/auto-backup.js';
 import { type BackupTarget, newTarget } from '../backups/stored-backup.js';
 import { chooseKey } from '../choose-key.js';
+import type { BatchOperationParams } from '../operations/batch-operation.js';
 import { checkChanges, lostBy, policyAfter } from '../operations/holder-changes.js';
-import type { LotOrder } from '../operations/lot.js';
 import type { BackupInputs, KeyHolder } from '../operations/operation.js';
 import { knownOf, outsidersOf, possibleHolders } from '../operations/reshare.js';
 import { inForce } from '../sharings.js';
 import { unlessDamaged } from './entry.js';
-import { lotKeyOf, type Tally } from './tally.js';
-import { UnfinishedLot } from './unfinished.js';
+import { batchKeyOf, type Tally } from './tally.js';
+import { UnfinishedBatchOperation } from './unfinished.js';
 
 export interface ChosenKeys {
   /** The selected keys, sorted by id. */
@@ -27,7 +27,7 @@ export interface ChosenKeys {
    * Tracks the progress, so that an interrupted run can be resumed. Set only if the command changes no
    * holders and names no keys.
    */
-  readonly unfinished: UnfinishedLot | undefined;
+  readonly unfinished: UnfinishedBatchOperation | undefined;
 }
 
 /**
@@ -38,7 +38,7 @@ export interface ChosenKeys {
  * That removal is still needed, because the deletion can be cancelled.
  */
 export function chooseKeys(
-  order: LotOrder,
+  order: BatchOperationParams,
   party: KeyHolder,
   now: Date,
   tally: Tally,
@@ -68,34 +68,38 @@ export function chooseKeys(
   for (const listed of all) {
     const id = printId(listed.keyId);
     if (only?.has(id) === false) continue;
-    if (except.has(id)) tally.skip(lotKeyOf(listed), 'named by --except');
+    if (except.has(id)) tally.skip(batchKeyOf(listed), 'named by --except');
     else if (listed.terms.state === 'pending-deletion' && !needsRemoval(listed))
-      tally.skip(lotKeyOf(listed), 'to be deleted');
-    else keys.push(...unlessDamaged(store, listed.keyId, (fault) => tally.leave(lotKeyOf(listed), fault)));
+      tally.skip(batchKeyOf(listed), 'to be deleted');
+    else keys.push(...unlessDamaged(store, listed.keyId, (fault) => tally.leave(batchKeyOf(listed), fault)));
   }
   if (only === undefined) for (const fault of store.faults) tally.leave({}, fault);
   const isNoted = only === undefined && !changesHolders(order);
   return {
     keys: keys.toSorted((one, other) => Buffer.compare(one.keyId, other.keyId)),
     omitted: [...except],
-    unfinished: isNoted ? new UnfinishedLot(store, now, order.again === true) : undefined,
+    unfinished: isNoted ? new UnfinishedBatchOperation(store, now, order.again === true) : undefined,
   };
 }
 
-const leaversOf = ({ lost = [], replace = [], remove = [] }: LotOrder): readonly PartyName[] => [
+const leaversOf = ({ lost = [], replace = [], remove = [] }: BatchOperationParams): readonly PartyName[] => [
   ...lost,
   ...replace.map(([old]) => old),
   ...remove,
 ];
 
-export const changesHolders = (order: LotOrder): boolean =>
+export const changesHolders = (order: BatchOperationParams): boolean =>
   order.policy !== undefined || leaversOf(order).length + (order.add?.length ?? 0) > 0;
 
 /**
  * Returns the parties that the command names as lost and that have had a share of this key. `removed` adds
  * parties whose shares only a peer may know about.
  */
-export function lostOf(order: LotOrder, key: StoredKey, removed: readonly PartyName[] = []): PartyName[] {
+export function lostOf(
+  order: BatchOperationParams,
+  key: StoredKey,
+  removed: readonly PartyName[] = [],
+): PartyName[] {
   const { parties } = inForce(key).sharing;
   const owners = [...parties, ...outsidersOf(key, parties), ...removed];
   return lostBy(order).filter((name) => owners.includes(name));
@@ -106,7 +110,7 @@ export function lostOf(order: LotOrder, key: StoredKey, removed: readonly PartyN
  * party reports a share of the sharing in force. Throws the errors of `policyAfter`.
  */
 export function whyUnchanged(
-  order: LotOrder,
+  order: BatchOperationParams,
   key: StoredKey,
   { cluster }: KeyHolder,
   hasShare: (party: PartyName) => boolean,
@@ -128,7 +132,7 @@ export function whyUnchanged(
  * cannot be used.
  */
 export function backupsOf(
-  { backups }: LotOrder,
+  { backups }: BatchOperationParams,
   self: PartyName,
 ): (Pick<BackupTarget, 'recipient'> & BackupInputs) | undefined {
   if (backups === undefined) return undefined;

@@ -1,16 +1,16 @@
 /** Runs an approved batch operation that this party initiated, one key at a time. */
 import { whenAborted } from '../../core/abort-signal.js';
 import { asMpcError, MpcError } from '../../core/errors.js';
-import type { Tally } from '../../party/lots/tally.js';
-import { treeOf } from '../../party/operations/lot.js';
+import type { Tally } from '../../party/batch-operations/tally.js';
+import { treeOf } from '../../party/operations/batch-operation.js';
 import type { BackupInputs, BackupOutcome } from '../../party/operations/operation.js';
 import type { DaemonContext } from '../context.js';
 import type { Daemon } from '../daemon.js';
 import type { OwnRequest } from '../requests/own-request.js';
-import { inLot, type ValidRequest } from '../requests/validate-request.js';
-import type { PlannedKey } from './plan-lot.js';
+import { inBatchOperation, type ValidRequest } from '../requests/validate-request.js';
+import type { PlannedKey } from './plan.js';
 
-export interface LotRun extends Pick<BackupInputs, 'backupTarget'> {
+export interface BatchOperationRun extends Pick<BackupInputs, 'backupTarget'> {
   readonly context: Pick<DaemonContext, 'self' | 'signal'>;
   readonly daemon: Daemon;
   readonly planned: readonly PlannedKey[];
@@ -21,44 +21,52 @@ export interface LotRun extends Pick<BackupInputs, 'backupTarget'> {
  * Processes each key. Throws if the batch operation is aborted early. If any key fails, continues with the
  * other keys, and then ends the batch as failed.
  */
-export async function runLot(lot: OwnRequest, run: LotRun): Promise<void> {
+export async function runBatchOperation(batchOperation: OwnRequest, run: BatchOperationRun): Promise<void> {
   const { daemon, planned, tally } = run;
   const tree = treeOf(planned.map(({ entry }) => entry));
   let hasFailed = false;
   for (const [place, { key, content }] of planned.entries())
     try {
-      const request = inLot(await daemon.read(content), lot.request.id, tree.proofOf(place));
-      tally.done(key, await runKey(lot, request, run));
+      const request = inBatchOperation(
+        await daemon.read(content),
+        batchOperation.request.id,
+        tree.proofOf(place),
+      );
+      tally.done(key, await runKey(batchOperation, request, run));
     } catch (cause) {
-      lot.signal.throwIfAborted();
+      batchOperation.signal.throwIfAborted();
       hasFailed = true;
       tally.leave(key, asMpcError(cause));
     }
   // Use the state `failed` even if some keys were rejected, because nobody rejected the batch operation
   // itself.
-  if (hasFailed) lot.end({ error: tally.failure()!, state: 'failed' });
+  if (hasFailed) batchOperation.end({ error: tally.failure()!, state: 'failed' });
 }
 
 async function runKey(
-  lot: OwnRequest,
+  batchOperation: OwnRequest,
   request: ValidRequest,
-  { context: { self, signal }, daemon, backupTarget }: LotRun,
+  { context: { self, signal }, daemon, backupTarget }: BatchOperationRun,
 ): Promise<BackupOutcome> {
-  lot.signal.throwIfAborted();
+  batchOperation.signal.throwIfAborted();
   // A peer that disconnected has forgotten the batch operation, and would wait for a separate decision on
   // this key. So fail the key instead.
-  const culprits = request.participants.parties.filter((name) => !lot.quorumTracker.approvals.has(name));
+  const culprits = request.participants.parties.filter(
+    (name) => !batchOperation.quorumTracker.approvals.has(name),
+  );
   if (culprits.length > 0)
     throw new MpcError('PEER_LEFT', `${culprits.join(', ')} has left since the approval`, { culprits });
   const own = daemon.open(request, { emit() {}, signal, backupTarget });
-  const stopListening = whenAborted(lot.signal, () => own.endWithLot(lot.ending!));
+  const stopListening = whenAborted(batchOperation.signal, () =>
+    own.endWithBatchOperation(batchOperation.ending!),
+  );
   try {
     return (await daemon.run(own)) as BackupOutcome;
   } catch (cause) {
     // This party rejected the key's request itself, which means that the approvals of the batch have become
     // invalid. So end the whole batch.
     if (own.state === 'rejected' && !own.quorumTracker.approvals.has(self))
-      lot.end({ error: asMpcError(cause), state: 'rejected' });
+      batchOperation.end({ error: asMpcError(cause), state: 'rejected' });
     throw cause;
   } finally {
     stopListening();

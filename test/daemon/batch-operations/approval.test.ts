@@ -9,28 +9,33 @@ import { fromHex, randomBytes } from '#src/core/bytes.js';
 import { approvalOf } from '#src/daemon/approvals/approval.js';
 import type { Approval, ApprovalRequest } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
+import { entryOf } from '#src/daemon/batch-operations/entry-of.js';
 import { decodeControl, encodeControl } from '#src/daemon/control-messages.js';
-import { entryOf } from '#src/daemon/lots/entry-of.js';
 import { AttemptGate } from '#src/daemon/requests/gate.js';
+import { MAX_BATCH_OPERATION_KEYS } from '#src/party/batch-operations/entry.js';
 import type { PartyEvent } from '#src/party/events.js';
-import { MAX_LOT_KEYS } from '#src/party/lots/entry.js';
+import { treeOf } from '#src/party/operations/batch-operation.js';
 import { askedBy } from '#src/party/operations/fields.js';
-import { treeOf } from '#src/party/operations/lot.js';
 import { refresh } from '#src/party/operations/refresh.js';
 import { printId } from '#src/protocol/key-share.js';
 import { encodeFrame } from '#src/protocol/session/frames.js';
 import { scheduleOf } from '#src/service/scheduled-refresh.js';
 import { Service } from '#src/service/service.js';
-import { isInLot } from '#src/storage/audit/lot-tree.js';
+import { isInBatchOperation } from '#src/storage/audit/batch-merkle-tree.js';
 import type { AuditRecord } from '#src/storage/audit/record.js';
 import { Ends } from '#src/storage/history/ends.js';
 import { freezeAt, isFrozen } from '../../support/approvals/freezes.js';
 import { approveAt, decisionAt, policyWith, waitingAt } from '../../support/approvals/people.js';
 import { giveFreeze } from '../../support/approvals/statements.js';
+import {
+  epochsAt,
+  faultsOf,
+  openBatchOperation,
+  submitBatchOperation,
+} from '../../support/daemons/batch-operations.js';
 import { REQUESTS } from '../../support/daemons/control-messages.js';
 import { type DaemonSettings, failure, hasRequests, nobody } from '../../support/daemons/daemons.js';
 import { HOLDERS, type Holders, HoldersOfKey } from '../../support/daemons/holders.js';
-import { epochsAt, faultsOf, openLot, orderLot } from '../../support/daemons/lots.js';
 import { until } from '../../support/until.js';
 
 const shared = new HoldersOfKey();
@@ -73,7 +78,9 @@ const recordsAt = (holders: Holders, self: string): AuditRecord[] =>
 test('each operator decides once, and sees the keys with their holders before and after', async () => {
   const { seen, approval } = operator();
   const holders = await start({ approval });
-  const result = await orderLot(holders.at('alice'), 'reshare-all', { replace: [['charlie', 'dave']] });
+  const result = await submitBatchOperation(holders.at('alice'), 'reshare-all', {
+    replace: [['charlie', 'dave']],
+  });
   await atRest(holders);
   assert.deepEqual([result.done, seen.length], [2, 3]);
   assert.deepEqual([epochsAt(holders.at('dave')), epochsAt(holders.at('charlie'))], [{ one: 1, two: 1 }, {}]);
@@ -86,7 +93,9 @@ test('each operator decides once, and sees the keys with their holders before an
     assert.ok(messages[0]!.fields.some(({ value }) => value.startsWith('dave SHA256:')));
   }
   assert.deepEqual(await faultsOf(holders.daemons, ALL), []);
-  const again = await orderLot(holders.at('alice'), 'reshare-all', { replace: [['charlie', 'dave']] });
+  const again = await submitBatchOperation(holders.at('alice'), 'reshare-all', {
+    replace: [['charlie', 'dave']],
+  });
   assert.deepEqual([again.done, again.skipped, seen.length], [0, 2, 3]);
 });
 
@@ -99,8 +108,8 @@ test('one batch operation can contain keys on several curves', async () => {
       curve,
       policy: { and: HOLDERS },
     });
-  await orderLot(alice, 'refresh-all');
-  await orderLot(alice, 'reshare-all', { replace: [['charlie', 'dave']] });
+  await submitBatchOperation(alice, 'refresh-all');
+  await submitBatchOperation(alice, 'reshare-all', { replace: [['charlie', 'dave']] });
   await atRest(holders);
   assert.deepEqual(epochsAt(holders.at('dave')), { one: 2, two: 2, 'on-ed25519': 2, 'on-bip-340': 2 });
   assert.deepEqual(await faultsOf(holders.daemons, ALL), []);
@@ -111,8 +120,8 @@ test("a batch's approval covers no other key or holders, no key twice, and nothi
   const bob = holders.at('bob');
   const [one, two] = ['one', 'two'].map((key) => holders.request('bob', 'refresh', { key }));
   const refusal = async (content: typeof one) => (await failure(bob.daemon.ask(content!, nobody()))).code;
-  const lot = await openLot(bob, 'refresh-all', [one!]);
-  await until(() => lot.own.isApproved, 'the approval');
+  const batchOperation = await openBatchOperation(bob, 'refresh-all', [one!]);
+  await until(() => batchOperation.own.isApproved, 'the approval');
   assert.equal(await refusal(two), 'REJECTED');
   assert.equal(
     await refusal(holders.request('bob', 'reshare', { key: 'one', remove: ['alice'] })),
@@ -120,10 +129,10 @@ test("a batch's approval covers no other key or holders, no key twice, and nothi
   );
   await bob.daemon.ask(one!, nobody());
   assert.equal(await refusal(holders.request('bob', 'refresh', { key: 'one' })), 'REJECTED');
-  await lot.end();
+  await batchOperation.end();
 
   const late = holders.request('bob', 'refresh', { key: 'two' });
-  await (await openLot(bob, 'refresh-all', [late])).end();
+  await (await openBatchOperation(bob, 'refresh-all', [late])).end();
   await atRest(holders);
   assert.equal(await refusal(late), 'REJECTED');
   assert.deepEqual(epochsAt(holders.at('alice')), { one: 1, two: 0 });
@@ -133,19 +142,19 @@ test('refuses a request that differs from its entry in the batch operation', asy
   const holders = await start({ approval: operator().approval });
   const bob = holders.at('bob');
   const reshare = () => holders.request('bob', 'reshare', { key: 'one', replace: [['alice', 'dave']] });
-  const forgeries: Parameters<typeof openLot>[3][] = [
+  const forgeries: Parameters<typeof openBatchOperation>[3][] = [
     (entry) => ({ ...entry, name: 'rehearsal' }),
     (entry) => ({ ...entry, resharing: { ...entry.resharing!, policy: entry.before } }),
   ];
   for (const forge of forgeries) {
     const content = reshare();
-    const lot = await openLot(bob, 'reshare-all', [content], forge);
-    await until(() => lot.own.isApproved, 'the approval');
+    const batchOperation = await openBatchOperation(bob, 'reshare-all', [content], forge);
+    await until(() => batchOperation.own.isApproved, 'the approval');
     assert.match(
       (await failure(bob.daemon.ask(content, nobody()))).message,
       /batch showed a different name or different holders/,
     );
-    await lot.end();
+    await batchOperation.end();
   }
   assert.deepEqual(epochsAt(holders.at('dave')), {});
 });
@@ -154,17 +163,17 @@ test('an operator who withdraws the approval of a batch also ends the requests t
   const holders = await start({ approval: operator().approval });
   const [alice, bob] = [holders.at('alice'), holders.at('bob')];
   const content = holders.request('bob', 'refresh', { key: 'one' });
-  const lot = await openLot(bob, 'refresh-all', [content]);
-  await until(() => lot.own.isApproved, 'the approval');
+  const batchOperation = await openBatchOperation(bob, 'refresh-all', [content]);
+  await until(() => batchOperation.own.isApproved, 'the approval');
   bob.context.post('alice', 'request', { content, lasts: true });
   const part = await until(
     () => alice.daemon.participant.list().find(({ request, isApproved }) => request.facts.lot && isApproved),
     'the approved request',
   );
   assert.equal(part.isDurable, false);
-  alice.daemon.participant.withdraw(lot.own.request.id);
+  alice.daemon.participant.withdraw(batchOperation.own.request.id);
   assert.deepEqual([part.state, alice.daemon.participant.list()], ['rejected', []]);
-  await lot.end();
+  await batchOperation.end();
 });
 
 test('"auto" and hooks without "lots" decide on each key, and a resharing still needs approveAlso', async () => {
@@ -175,14 +184,20 @@ test('"auto" and hooks without "lots" decide on each key, and a resharing still 
   let decide = approvalOf({ by: 'auto' }, { manualApprovals });
   const holders = await start({ approval: (...asked) => decide(...asked) });
   const alice = holders.at('alice');
-  assert.match((await failure(orderLot(alice, 'reshare-all'))).message, /needs the approval of a person/);
+  assert.match(
+    (await failure(submitBatchOperation(alice, 'reshare-all'))).message,
+    /needs the approval of a person/,
+  );
 
   const byProgram = (also: Grave[]) => approvalOf({ by: 'command', ...program }, { manualApprovals, also });
   decide = byProgram(['reshare']);
-  assert.equal((await failure(orderLot(alice, 'reshare-all'))).message, '1 of 2 keys is left: two');
+  assert.equal(
+    (await failure(submitBatchOperation(alice, 'reshare-all'))).message,
+    '1 of 2 keys is left: two',
+  );
   assert.deepEqual(epochsAt(alice), { one: 1, two: 0 });
   decide = byProgram(['reshare', 'lots']);
-  await orderLot(alice, 'reshare-all');
+  await submitBatchOperation(alice, 'reshare-all');
   assert.deepEqual(epochsAt(alice), { one: 1, two: 1 });
 });
 
@@ -193,13 +208,20 @@ test('a batch that the hook has not seen cannot reserve a key, or cover a reques
   const [alice, bob] = [holders.at('alice'), holders.at('bob')];
   const other = await bob.daemon.read(holders.request('bob', 'terms', { key: 'one', state: 'disabled' }));
   const named = holders.request('bob', 'refresh', { key: 'one' });
-  const lot = await openLot(bob, 'refresh-all', [named], (entry) => ({ ...entry, id: fromHex(other.id)! }));
-  await until(() => lot.own.isApproved, 'the approval');
-  await alice.daemon.participant.reserve('bob', lot.own.request.id, { id: lot.own.id, turn: 1, on: true });
+  const batchOperation = await openBatchOperation(bob, 'refresh-all', [named], (entry) => ({
+    ...entry,
+    id: fromHex(other.id)!,
+  }));
+  await until(() => batchOperation.own.isApproved, 'the approval');
+  await alice.daemon.participant.reserve('bob', batchOperation.own.request.id, {
+    id: batchOperation.own.id,
+    turn: 1,
+    on: true,
+  });
   assert.deepEqual(alice.context.locks.list(), []);
   await alice.daemon.participant.request('bob', { content: other.content });
   assert.equal(alice.daemon.participant.find(other.id)!.request.facts.lot, undefined);
-  await lot.end();
+  await batchOperation.end();
 });
 
 test('a batch operation from a party without a share does not postpone the scheduled refresh', async () => {
@@ -211,12 +233,12 @@ test('a batch operation from a party without a share does not postpone the sched
   );
   const entries = [{ ...entry, parties: ALL }];
   const content = { operation: 'refresh-all' as const, ...askedBy(dave.context), entries };
-  const lot = dave.daemon.open(await dave.daemon.read(content), {
+  const batchOperation = dave.daemon.open(await dave.daemon.read(content), {
     ...nobody(),
-    runLot: () => new Promise(() => {}),
+    runBatchOperation: () => new Promise(() => {}),
   });
-  void dave.daemon.run(lot).catch(() => {});
-  await until(() => lot.isApproved, 'the approval');
+  void dave.daemon.run(batchOperation).catch(() => {});
+  await until(() => batchOperation.isApproved, 'the approval');
   const service = new Service({ ...alice, approvals: alice.waiting, status: () => assert.fail() });
   const asked: object[] = [];
   service.ask = (_name, order) => {
@@ -235,13 +257,13 @@ test('the approval policy allows a batch operation only if it allows every key',
     policy: policyWith({ ...TWO, key: 'one', approvals: 0, consoles: undefined }, CHANGES),
   });
   const alice = holders.at('alice');
-  assert.match((await failure(orderLot(alice, 'refresh-all'))).message, /and the key two/);
+  assert.match((await failure(submitBatchOperation(alice, 'refresh-all'))).message, /and the key two/);
   assert.match(
-    (await failure(orderLot(alice, 'reshare-all'))).message,
+    (await failure(submitBatchOperation(alice, 'reshare-all'))).message,
     /no rule covers this operation and the key /,
   );
   assert.deepEqual(epochsAt(alice), { one: 0, two: 0 });
-  await orderLot(alice, 'refresh-all', { except: ['two'] });
+  await submitBatchOperation(alice, 'refresh-all', { except: ['two'] });
   assert.deepEqual(epochsAt(alice), { one: 1, two: 0 });
 });
 
@@ -249,7 +271,7 @@ test('approvers approve a batch once, and the audit log and the history link eac
   const free = { name: 'free', operation: 'refresh', key: 'one', approvals: 0 };
   const holders = await start({ policy: policyWith(free, TWO, CHANGES) });
   const [alice, bob] = [holders.at('alice'), holders.at('bob')];
-  const done = orderLot(alice, 'refresh-all');
+  const done = submitBatchOperation(alice, 'refresh-all');
   const id = await waitingAt(bob);
   assert.deepEqual(epochsAt(alice), { one: 0, two: 0 });
   await Promise.all([done, approveAt(alice, bob)]);
@@ -259,7 +281,9 @@ test('approvers approve a batch once, and the audit log and the history link eac
 
   const records = recordsAt(holders, 'charlie');
   const ends = new Ends();
-  const lines = records.flatMap((record) => ends.take(record) ?? []).filter(({ lot }) => lot === id);
+  const lines = records
+    .flatMap((record) => ends.take(record) ?? [])
+    .filter(({ lot: batchOperation }) => batchOperation === id);
   assert.deepEqual(
     lines
       .map(({ keyName, rule, people }) => `${keyName} ${rule} ${people?.map(({ person }) => person).sort()}`)
@@ -293,7 +317,7 @@ for (const what of ['rejection', 'suspension', 'cancellation'])
       else alice.context.statements.decide(id, decisionAt(alice, 'cleo', id, { decision: 'rejected' }));
     };
     const [{ code }] = await Promise.all([
-      failure(orderLot(alice, 'refresh-all', {}, emit)),
+      failure(submitBatchOperation(alice, 'refresh-all', {}, emit)),
       approveAt(alice, bob),
     ]);
     await atRest(holders);
@@ -307,7 +331,7 @@ test('the gate stops a request whose batch operation was rejected, even if nothi
   const holders = await start({ policy: policyWith(TWO, CHANGES) });
   const [alice, bob] = [holders.at('alice'), holders.at('bob')];
   const content = refresh.requestOf({ key: 'one' }, alice.context);
-  const opening = openLot(alice, 'refresh-all', [content]);
+  const opening = openBatchOperation(alice, 'refresh-all', [content]);
   await approveAt(alice, bob);
   const { own, end } = await opening;
   const { id } = own.request;
@@ -344,11 +368,11 @@ test('if a peer disconnects, its key fails without waiting, and the next run pro
     setImmediate(() => void holders.daemons.restart('bob', { approval }));
     return [];
   };
-  assert.equal((await failure(orderLot(alice, 'refresh-all'))).code, 'PEER_LEFT');
+  assert.equal((await failure(submitBatchOperation(alice, 'refresh-all'))).code, 'PEER_LEFT');
   await until(() => alice.context.isUp('bob'), 'bob is back');
-  const { done, skipped } = await orderLot(alice, 'refresh-all');
+  const { done, skipped } = await submitBatchOperation(alice, 'refresh-all');
   assert.deepEqual([done, skipped, epochsAt(alice)], [1, 1, { one: 1, two: 1 }]);
-  assert.equal((await orderLot(alice, 'refresh-all')).done, 2);
+  assert.equal((await submitBatchOperation(alice, 'refresh-all')).done, 2);
 });
 
 test('a batch operation passes freezes to new holders, and other keys can sign while it processes one key', async () => {
@@ -363,7 +387,7 @@ test('a batch operation passes freezes to new holders, and other keys can sign w
     held.push(() => holders.daemons.deliver(from, to, encodeFrame(frame)));
     return [];
   };
-  const done = orderLot(alice, 'reshare-all', { add: ['dave'], except: ['one'] });
+  const done = submitBatchOperation(alice, 'reshare-all', { add: ['dave'], except: ['one'] });
   await until(() => held.length > 0, 'the work on the key');
   await holders.assertSigns();
   holders.rule = () => undefined;
@@ -374,7 +398,7 @@ test('a batch operation passes freezes to new holders, and other keys can sign w
 
 test('the largest batch operation fits into one message, and each of its requests has an inclusion proof', () => {
   const content = REQUESTS['reshare-all'];
-  const entries = Array.from({ length: MAX_LOT_KEYS }, () => ({
+  const entries = Array.from({ length: MAX_BATCH_OPERATION_KEYS }, () => ({
     ...content.entries[0]!,
     id: randomBytes(32),
   }));
@@ -385,8 +409,8 @@ test('the largest batch operation fits into one message, and each of its request
   );
   const tree = treeOf(entries);
   const hex = (place: number): string => Buffer.from(entries[place]!.id).toString('hex');
-  assert.ok(entries.every((_, place) => isInLot(hex(place), tree.proofOf(place), tree.item)));
-  assert.ok(!isInLot(hex(0), tree.proofOf(2), tree.item));
+  assert.ok(entries.every((_, place) => isInBatchOperation(hex(place), tree.proofOf(place), tree.item)));
+  assert.ok(!isInBatchOperation(hex(0), tree.proofOf(2), tree.item));
 });
 
 test('a batch operation that has begun does not return to waiting, because each key is evaluated separately', async () => {
@@ -401,7 +425,7 @@ test('a batch operation that has begun does not return to waiting, because each 
     isApproved = bob.daemon.participant.find(id)?.isApproved;
   };
   const [{ code }] = await Promise.all([
-    failure(orderLot(alice, 'refresh-all', {}, emit)),
+    failure(submitBatchOperation(alice, 'refresh-all', {}, emit)),
     approveAt(alice, bob),
   ]);
   assert.deepEqual([isApproved, code], [true, 'REJECTED']);

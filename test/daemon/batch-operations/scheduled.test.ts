@@ -9,10 +9,10 @@ import { printId } from '#src/protocol/key-share.js';
 import { scheduleOf } from '#src/service/scheduled-refresh.js';
 import { Service } from '#src/service/service.js';
 import { policyWith } from '../../support/approvals/people.js';
+import { epochsAt } from '../../support/daemons/batch-operations.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import { type DaemonSettings, settled } from '../../support/daemons/daemons.js';
 import { HOLDERS, HoldersOfKey } from '../../support/daemons/holders.js';
-import { epochsAt } from '../../support/daemons/lots.js';
 
 const shared = new HoldersOfKey();
 after(() => shared[Symbol.dispose]());

@@ -3,14 +3,14 @@
  * name the operation and ends with up to a thousand key names.
  */
 
-import { isLot } from '../../config/operations.js';
+import { isBatchOperation } from '../../config/operations.js';
 import { legible } from '../../core/untrusted.js';
 import { operationOf } from '../../party/operations/table.js';
 import { MAX_SUMMARY } from '../../service/describe.js';
-import { oldLotTitle } from '../../service/stored-texts.js';
+import { oldBatchTitle } from '../../service/stored-texts.js';
 
 /** Returns the title for a batch operation, and the unchanged `summary` for any other operation. */
-export const withLotTitle = (operation: string, summary: string, title: string | undefined): string =>
-  isLot(operation)
-    ? `${operationOf(operation).words}: ${legible(title ?? oldLotTitle(summary), MAX_SUMMARY)}`
+export const withBatchTitle = (operation: string, summary: string, title: string | undefined): string =>
+  isBatchOperation(operation)
+    ? `${operationOf(operation).words}: ${legible(title ?? oldBatchTitle(summary), MAX_SUMMARY)}`
     : summary;

@@ -1,13 +1,13 @@
 /** The approval of a lot serves only the requests that it has shown, and only while the lot stands. */
 import type { Edit, Mutant } from '../mutant.js';
 
-const PEER_LOTS = 'daemon/lots/peer-lots';
+const PEER_BATCH_OPERATIONS = 'daemon/batch-operations/peer-batch-operations';
 const CHECKER = 'approvals/recorded-approvals';
 
 const ROWS: readonly (readonly [name: string, file: string, edit: Edit, named: string])[] = [
   [
     'a request differs from what its lot has shown',
-    PEER_LOTS,
+    PEER_BATCH_OPERATIONS,
     ['!isSameEntry(entry, entryOf(request, store, entry.name))', 'false'],
     'what its lot has shown',
   ],
@@ -31,7 +31,7 @@ const ROWS: readonly (readonly [name: string, file: string, edit: Edit, named: s
   ],
   [
     'a lot is allowed although one of its keys is not',
-    'daemon/lots/judge-lot',
+    'daemon/batch-operations/judge',
     [
       'judged.filter(({ decision }) => decision !== ',
       'judged.filter(({ decision }) => false && decision !== ',
@@ -46,7 +46,7 @@ const ROWS: readonly (readonly [name: string, file: string, edit: Edit, named: s
   ],
   [
     'a lot takes in any request',
-    PEER_LOTS,
+    PEER_BATCH_OPERATIONS,
     ['asked.operation.name !== (', 'false && asked.operation.name !== ('],
     'reserves nothing',
   ],
@@ -68,6 +68,6 @@ export const mutants: readonly Mutant[] = ROWS.map(([name, file, edit, named]) =
   name,
   file,
   edits: [edit],
-  test: 'daemon/lots/approval',
+  test: 'daemon/batch-operations/approval',
   named,
 }));
