@@ -10,7 +10,7 @@ import { buildProgram } from '../dist/cli/program.js';
 import { clusterSchema } from '../dist/config/cluster.js';
 import { OPERATION_NAMES } from '../dist/config/operations.js';
 import { settingsSchema } from '../dist/config/settings.js';
-import { GRAVE_READINGS } from '../dist/content/grave.js';
+import { RISK_FLAGS } from '../dist/content/risk-flags.js';
 import { ERROR_CODES } from '../dist/core/errors.js';
 import { STEPS } from '../dist/party/events.js';
 import { operationOf } from '../dist/party/operations/table.js';
@@ -201,7 +201,7 @@ function orders() {
 const grave = () =>
   table(
     ['risk flag', 'meaning'],
-    Object.entries(GRAVE_READINGS).map(([name, what]) => [`\`${name}\``, what]),
+    Object.entries(RISK_FLAGS).map(([name, what]) => [`\`${name}\``, what]),
   );
 
 /** The generated parts of each page, by the names that their marks have. */

@@ -4,32 +4,32 @@
  */
 import { z } from 'zod';
 import { rule } from '../config/json-file.js';
-import { GRAVE_READING_NAMES } from '../content/grave.js';
 import type { Arguments } from '../content/kind.js';
+import { RISK_FLAG_NAMES } from '../content/risk-flags.js';
 import { memoized } from '../core/memoized.js';
 import { asAddress, asValue, isSubset, mustAllBe, mustBeOne, shown } from './comparisons.js';
 import { condition, coversTexts, type Judged, ofEach } from './condition.js';
 import { oneOf, text, textField } from './fields.js';
 import type { Part } from './parts.js';
 
-export const graveList = z.preprocess(
+export const riskFlagList = z.preprocess(
   (value) => (typeof value === 'string' ? [value] : value),
-  z.array(z.enum(GRAVE_READING_NAMES)).max(100),
+  z.array(z.enum(RISK_FLAG_NAMES)).max(100),
 );
 
 export const allow = condition({
-  schema: graveList
+  schema: riskFlagList
     .optional()
     .describe(
       '[risk flags](#risk-flags) that the rule accepts. Setting this field, even to `[]`, also makes the rule check every decoded field and inner call',
     ),
   refusals: (allowed, judged) =>
-    ofEach(judged, function* ({ grave }) {
-      const others = grave.filter((name) => !allowed?.includes(name));
+    ofEach(judged, function* ({ riskFlags }) {
+      const others = riskFlags.filter((name) => !allowed?.includes(name));
       if (others.length > 0) yield `the rule does not allow ${others.join(', ')}`;
       // A delegate can do everything that the key can do, with no time limit, so the rule must name the
       // delegate's contract.
-      else if (grave.includes('delegations') && judged.rule.contract === undefined)
+      else if (riskFlags.includes('delegations') && judged.rule.contract === undefined)
         yield 'the rule does not name the contract of the delegation';
     }),
   covers: (wide, narrow, rules) =>

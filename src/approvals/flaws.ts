@@ -55,7 +55,18 @@ function judgeTest(
   policy: ApprovalPolicy,
   { request, approvals, at, spent, feesSpent }: PolicyTest,
 ): Judgement {
-  const { operation, from, client, key, name, kind, path, grave, signer = OWN, ...facts } = request;
+  const {
+    operation,
+    from,
+    client,
+    key,
+    name,
+    kind,
+    path,
+    grave: riskFlags,
+    signer = OWN,
+    ...facts
+  } = request;
   const digests = path?.map((each) => ({ path: pathOf(each) }));
   // The `key` of a test is either a key name or a key id. A key that is given by its id has no name.
   const stored = key === undefined ? undefined : { name: isKeyName(key) ? key : null };
@@ -65,7 +76,7 @@ function judgeTest(
     client,
     key,
     ...namesOf(stored, operation, OPERATION_ROWS[operation].keyName === 'freed' ? null : name),
-    messages: kind === undefined ? [] : [{ kind, facts, grave, signer, digests }],
+    messages: kind === undefined ? [] : [{ kind, facts, riskFlags, signer, digests }],
   };
   const given = Object.entries(approvals).flatMap(([person, places]) =>
     [...new Set(places)].map((place) => ({ person, console: place })),

@@ -5,14 +5,14 @@
 import { larger, unitsOf } from '../content/amount.js';
 import type { Catalog, ChainId } from '../content/catalog.js';
 import { coinOf } from '../content/ethereum/assets.js';
-import type { GraveReading } from '../content/grave.js';
 import type { Facts, Reading } from '../content/kind.js';
+import type { RiskFlag } from '../content/risk-flags.js';
 import { memoized } from '../core/memoized.js';
 import type { Path } from '../crypto/curve/derivation.js';
 
 /** A decoded message. */
 export interface Message
-  extends Pick<Reading, 'facts' | 'basicFacts' | 'grave' | 'calls' | 'signer' | 'change' | 'consumes'> {
+  extends Pick<Reading, 'facts' | 'basicFacts' | 'riskFlags' | 'calls' | 'signer' | 'change' | 'consumes'> {
   readonly kind: string;
   readonly digests?: readonly { readonly path: Path }[] | undefined;
 }
@@ -21,7 +21,7 @@ export interface Message
 export interface Part {
   readonly kind: string;
   readonly facts: Facts;
-  readonly grave: readonly GraveReading[];
+  readonly riskFlags: readonly RiskFlag[];
   /** The address of the account that pays. */
   readonly own: string | undefined;
   /**
@@ -43,27 +43,36 @@ export interface Part {
 /** The fields of a rule that determine how a request is split into parts and how the parts are added up. */
 export interface Viewer {
   readonly name?: string;
-  readonly allow?: readonly GraveReading[] | undefined;
+  readonly allow?: readonly RiskFlag[] | undefined;
   readonly chain?: ChainId | undefined;
   readonly asset?: string | undefined;
   readonly contract?: readonly string[] | undefined;
 }
 
 function partsIn(message: Message, at: number, isWhole: boolean): readonly Part[] {
-  const { kind, facts, basicFacts = facts, grave = [], calls, signer, digests = [], change = [] } = message;
+  const {
+    kind,
+    facts,
+    basicFacts = facts,
+    riskFlags = [],
+    calls,
+    signer,
+    digests = [],
+    change = [],
+  } = message;
   const paths = digests.length === 0 ? [] : [...digests.map(({ path }) => path), ...change];
-  const part = (seen: Pick<Part, 'facts' | 'grave'>, call?: number, purse = `call ${call}`): Part => ({
+  const part = (seen: Pick<Part, 'facts' | 'riskFlags'>, call?: number, purse = `call ${call}`): Part => ({
     kind,
     facts: seen.facts,
-    grave: seen.grave,
+    riskFlags: seen.riskFlags,
     own: seen.facts.account ?? signer,
     paths,
     message: at,
     call,
     purse: `${at} ${purse}`,
   });
-  if (!isWhole) return [part({ facts: basicFacts, grave })];
-  if (calls === undefined || calls.length === 0) return [part({ facts, grave })];
+  if (!isWhole) return [part({ facts: basicFacts, riskFlags })];
+  if (calls === undefined || calls.length === 0) return [part({ facts, riskFlags })];
   return calls.map((call, index) => part(call, index, call.purse?.toString()));
 }
 

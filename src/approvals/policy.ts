@@ -23,7 +23,7 @@ import { RULE_OPERATIONS } from '../config/operations.js';
 import type { Catalog } from '../content/catalog.js';
 import type { PartyName } from '../core/errors.js';
 import { isKeyName } from '../storage/keystore/terms.js';
-import { graveList } from './call-conditions.js';
+import { riskFlagList } from './call-conditions.js';
 import {
   CONTENT_CONDITIONS,
   type ConditionName,
@@ -119,7 +119,7 @@ export const testRequestSchema = z.strictObject({
   path: oneOf(
     pathPattern.refine((path) => !path.includes('*'), rule('is a pattern', 'write one path, such as "7/0"')),
   ).optional(),
-  grave: graveList.optional(),
+  grave: riskFlagList.optional(),
   /** The address of the key. */
   signer: text.optional(),
   ...EXAMPLE_FACTS,

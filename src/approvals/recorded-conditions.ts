@@ -3,7 +3,7 @@
  * detects a signature that is attributed to a rule which needs fewer approvers but does not match. Daily
  * spend totals are not checked.
  */
-import type { GraveReading } from '../content/grave.js';
+import type { RiskFlag } from '../content/risk-flags.js';
 import { type RecordedReading, unpackCalls } from '../storage/audit/facts.js';
 import type { AuditEventOf } from '../storage/audit/record.js';
 import { CONTENT_ROWS, REQUEST_ROWS } from './conditions.js';
@@ -143,13 +143,13 @@ const asInVersion04 = (part: Part): Part => ({
  */
 function messageOf(item: string, facts: Message['facts'] = {}, reading: RecordedReading = {}): Message {
   const [kind = '', , , path = 'm'] = item.split(' ');
-  const { grave, signer, paths = [path], change, basicFacts } = reading;
+  const { grave: riskFlags, signer, paths = [path], change, basicFacts } = reading;
   return {
     kind,
     facts,
     basicFacts,
-    grave: grave as GraveReading[] | undefined,
-    calls: unpackCalls(reading)?.map((call) => ({ ...call, grave: call.grave as GraveReading[] })),
+    riskFlags: riskFlags as RiskFlag[] | undefined,
+    calls: unpackCalls(reading)?.map((call) => ({ ...call, riskFlags: call.grave as RiskFlag[] })),
     signer,
     digests: paths.map((each) => ({ path: pathOf(each) })),
     change: change?.map(pathOf),

@@ -5,7 +5,7 @@
  */
 
 import { DIGITS, decimal } from '../content/amount.js';
-import { graveOf } from '../content/grave.js';
+import { riskFlagsOf } from '../content/risk-flags.js';
 import type { PartyName } from '../core/errors.js';
 import { memoized } from '../core/memoized.js';
 import { approversOf, consolesOf } from './checks.js';
@@ -321,7 +321,7 @@ function lackOfAllow(rule: Rule, asked: Case): Explanation | undefined {
   const { messages } = asked.request;
   if (rule.allow !== undefined || !messages.some(({ basicFacts, calls }) => basicFacts ?? calls))
     return undefined;
-  const allow = graveOf(...messages.map(({ grave }) => grave));
+  const allow = riskFlagsOf(...messages.map(({ riskFlags }) => riskFlags));
   if (!isEmpty(refusals({ ...rule, allow: [...allow] }, asked))) return undefined;
   const reason =
     allow.length === 0

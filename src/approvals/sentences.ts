@@ -7,8 +7,8 @@ import type { RuleOperation } from '../config/operations.js';
 import { plainAddress } from '../content/addresses.js';
 import { CLOCK_TOLERANCE, durationText } from '../content/duration.js';
 import { chainText, coinName } from '../content/ethereum/assets.js';
-import type { GraveReading } from '../content/grave.js';
 import { shownName } from '../content/names.js';
+import type { RiskFlag } from '../content/risk-flags.js';
 import { ANY } from './call-conditions.js';
 import { approversOf, consolesOf } from './checks.js';
 import { itemsOf, meansOwn } from './comparisons.js';
@@ -35,7 +35,7 @@ const ACTIONS = {
   approvals: 'changing the approval policy or lifting a freeze',
 } satisfies Record<RuleOperation, string>;
 
-const GRAVE = {
+const HIGH_RISK_WORDS = {
   calls: 'calls of listed contracts',
   deployments: 'new contracts',
   delegations: 'giving code to the account',
@@ -47,7 +47,7 @@ const GRAVE = {
   'key-headers': 'JWTs that say where to fetch their key',
   'unbound-logins': 'SSH logins that name no server',
   'durable-nonces': 'Solana transactions that never expire',
-} satisfies Record<GraveReading, string>;
+} satisfies Record<RiskFlag, string>;
 
 const DAYS = {
   mon: 'Monday',
@@ -132,7 +132,7 @@ const WIDENING = {
   allow: (names) =>
     names.length === 0
       ? 'messages that meet these conditions only when fully decoded, such as calls inside a batch'
-      : joined(names.map((name) => `${GRAVE[name]} (${name})`)),
+      : joined(names.map((name) => `${HIGH_RISK_WORDS[name]} (${name})`)),
   ca: () => 'certificates that make their holder a CA',
   weakKey: () => 'certificates for weak keys',
   wildcards: () => 'certificates for wildcards',

@@ -39,5 +39,5 @@ const BITCOINS = ['BTC', 'tBTC'].map((symbol) => ({ chain: undefined, symbol }))
  * Whether a transaction only advances a durable nonce. Such a transaction cancels a pending payment that uses
  * the nonce, whatever the asset and recipient of that payment.
  */
-export const isCancellation = ({ facts, grave }: Part): boolean =>
-  grave.includes('durable-nonces') && facts.to?.length === 0;
+export const isCancellation = ({ facts, riskFlags }: Part): boolean =>
+  riskFlags.includes('durable-nonces') && facts.to?.length === 0;

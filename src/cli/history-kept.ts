@@ -2,7 +2,7 @@
 
 import { loadSetting, type SettingsSource } from '../config/settings.js';
 import { describe } from '../content/content.js';
-import { graveLines } from '../content/grave-words.js';
+import { riskFlagLines } from '../content/risk-flag-words.js';
 import { folded, legible, quotedText } from '../core/untrusted.js';
 import { runCommand } from '../endpoints/control/client.js';
 import type { CommandResult } from '../service/schemas.js';
@@ -28,7 +28,7 @@ export const keptLines = ({ summary, note, messages }: Kept): string[] => [
   ...(note === undefined ? [] : folded(`requester's note: ${quotedText(note, WHOLE)}`, '  ', '    > ')),
   ...messages.flatMap((message) => [
     `  ${message.kind}${message.path === undefined ? '' : `, signed by the derived key ${message.path}`}`,
-    ...graveLines(message.grave, '    '),
+    ...riskFlagLines(message.grave, '    '),
     ...describe(message, 76).map((line) => `    ${line}`),
   ]),
 ];

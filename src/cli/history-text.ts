@@ -3,8 +3,8 @@
  * so that it cannot imitate other lines of the output.
  */
 
-import { graveLines } from '../content/grave-words.js';
 import { countOf } from '../content/kind.js';
+import { riskFlagLines } from '../content/risk-flag-words.js';
 import { transactionLines } from '../core/sent-transaction.js';
 import { folded, legible, printable, quotedText } from '../core/untrusted.js';
 import type { Entry } from '../storage/history/entry.js';
@@ -92,9 +92,9 @@ export function listedLines(entry: Entry, payee?: string): string[] {
   const { time, id, state, operation, key, keyName = key, messages = [], note, code, reason } = entry;
   const what =
     keyName === undefined ? operation : `${operation} ${operation === 'sign' ? 'with ' : ''}${keyName}`;
-  const grave = new Set(messages.flatMap((message) => message.grave ?? []));
+  const riskFlags = new Set(messages.flatMap((message) => message.grave ?? []));
   const details = [
-    grave.size > 0 && printable(`risk flags: ${[...grave].join(', ')}`),
+    riskFlags.size > 0 && printable(`risk flags: ${[...riskFlags].join(', ')}`),
     ...firstOf(messages, (each) => pays(each, payee)).flatMap((each) => messageTexts(each, payee)),
     messages.length > LISTED && `and ${messages.length - LISTED} more messages`,
     note !== undefined && `requester's note: ${quotedText(note)}`,
@@ -150,12 +150,12 @@ export function wholeLines(entry: Entry): string[] {
     entry.id,
     ...comparisonLines(entry),
     ...fields.flatMap(([name, value]) => (value ? indented(`${`${name}:`.padEnd(12)}${value}`) : [])),
-    ...messages.flatMap(({ kind, bytes, hash, path, facts = {}, grave, calls = [] }) => [
+    ...messages.flatMap(({ kind, bytes, hash, path, facts = {}, grave: riskFlags, calls = [] }) => [
       kind === 'lot'
         ? `  Keys:       ${bytes}`
         : `  Message:    ${kind}, ${bytes} bytes${path === undefined ? '' : `, for the derived key ${path}`}`,
       `    SHA-256: ${hash}`,
-      ...graveLines(grave, '    '),
+      ...riskFlagLines(riskFlags, '    '),
       ...factLines(facts, '    '),
       ...calls.flatMap((call, at) => [
         `    call ${at + 1}${call.grave.length === 0 ? '' : printable(`, risk flags ${call.grave.join(', ')}`)}:`,

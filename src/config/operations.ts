@@ -3,7 +3,7 @@
  * because both files are parsed without loading the code in party/operations. The compiler checks that each
  * operation's implementation agrees with its row.
  */
-import { GRAVE_READING_NAMES, type GraveReading } from '../content/grave.js';
+import { RISK_FLAG_NAMES, type RiskFlag } from '../content/risk-flags.js';
 
 interface Row {
   /**
@@ -153,15 +153,15 @@ export const RULE_OPERATIONS = OPERATION_NAMES.filter(
  * A value of `approveAlso`: raw digests, whole batch operations, a risk flag, or an operation that needs
  * human approval by default.
  */
-export type Grave =
+export type ApproveAlsoValue =
   | 'digests'
   | 'lots'
-  | GraveReading
+  | RiskFlag
   | { [N in RuleOperation]: RowOf<N>['needsPerson'] extends true ? N : never }[RuleOperation];
 
-export const GRAVE = [
+export const APPROVE_ALSO_VALUES = [
   'digests',
-  ...GRAVE_READING_NAMES,
+  ...RISK_FLAG_NAMES,
   ...RULE_OPERATIONS.filter((name) => ROWS[name].needsPerson),
   'lots',
-] as readonly Grave[];
+] as readonly ApproveAlsoValue[];

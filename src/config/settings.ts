@@ -25,7 +25,7 @@ import {
 } from './endpoint-settings.js';
 import { type FileWords, parseFields, parseJson, rule, within } from './json-file.js';
 import { eventsField, notificationsSchema, refuseInlineUrl } from './notification-settings.js';
-import { GRAVE } from './operations.js';
+import { APPROVE_ALSO_VALUES } from './operations.js';
 import {
   durationField,
   millisField,
@@ -148,10 +148,10 @@ export const settingsSchema = (folder: string) =>
           '`"policy"`: the rules and approvers of the approval policy, who also decide on the requests of this party',
       ),
     approveAlso: z
-      .array(z.enum(GRAVE))
+      .array(z.enum(APPROVE_ALSO_VALUES))
       .default([])
       .describe(
-        `what \`"auto"\` and approval hooks may also approve: raw digests (blind signing), [high-risk messages](../approvals/hooks.md#high-risk-messages), changes of key holders, and a whole [batch](../operate/resharing.md#all-keys-at-once) in one call; any of ${GRAVE.map((name) => `\`${name}\``).join(', ')}`,
+        `what \`"auto"\` and approval hooks may also approve: raw digests (blind signing), [high-risk messages](../approvals/hooks.md#high-risk-messages), changes of key holders, and a whole [batch](../operate/resharing.md#all-keys-at-once) in one call; any of ${APPROVE_ALSO_VALUES.map((name) => `\`${name}\``).join(', ')}`,
       ),
     notify: programField
       .transform((command) => programOf(command, folder, NOTIFY_MILLIS))

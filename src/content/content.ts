@@ -11,7 +11,7 @@
  * - `bytes.ts`, `text.ts`, `digest.ts`, `jwt.ts`, `dsse.ts` and `ssh.ts` each implement one message type. The
  *   other types are in the subfolders `bitcoin`, `ethereum`, `solana`, `ssh` and `x509`.
  * - `forms.ts` converts input formats such as hex, and `signed.ts` assembles the signed result.
- * - `catalog.ts` defines the listed tokens, chains, contracts and wallets, and `grave.ts` defines the risk
+ * - `catalog.ts` defines the listed tokens, chains, contracts and wallets, and `risk-flags.ts` defines the risk
  *   flags.
  *
  * To add a message type, create a file for it and add a line to {@link KINDS}.

@@ -7,22 +7,22 @@ import { createHash, ECDH, X509Certificate } from 'node:crypto';
 import { toHex } from '../core/bytes.js';
 import { soundKey } from '../core/sound-key.js';
 import { visible } from '../core/untrusted.js';
-import type { GraveReading } from './grave.js';
 import { isObject, type Json, type JsonObject } from './json.js';
 import { ALGORITHMS, type Jwk, jwkOf } from './jwk.js';
 import { type Context, excerpt, type Field, publicKeyOf, refusal, sha256 } from './kind.js';
+import type { RiskFlag } from './risk-flags.js';
 
 /**
  * The header fields that set the risk flag `key-headers`. `jku` and `x5u` tell a verifier where to fetch a
  * key, and the parties cannot see which key that is. `url` makes the JWT an ACME request (RFC 8555), whatever
  * its claims are, and such a request can revoke every certificate of the key.
  */
-const GRAVE = ['jku', 'x5u', 'url'];
+const HIGH_RISK_PARAMETERS = ['jku', 'x5u', 'url'];
 /**
  * The allowed header fields that have a string value. `nonce` is used by ACME and Coinbase, and `id` by
  * Apple.
  */
-const TEXTS = ['alg', 'typ', 'cty', 'kid', 'x5t', 'x5t#S256', 'nonce', 'id', ...GRAVE];
+const TEXTS = ['alg', 'typ', 'cty', 'kid', 'x5t', 'x5t#S256', 'nonce', 'id', ...HIGH_RISK_PARAMETERS];
 const THUMBPRINTS = { x5t: 'sha1', 'x5t#S256': 'sha256' };
 /**
  * The members that a JWK may have besides the public key itself. None of them can hold a secret or another
@@ -34,7 +34,7 @@ const MAX_CERTIFICATE_BYTES = 16 * 1024;
 
 export interface Header {
   readonly fields: readonly Field[];
-  readonly grave: readonly GraveReading[] | undefined;
+  readonly riskFlags: readonly RiskFlag[] | undefined;
 }
 
 export function readHeader(header: JsonObject, context: Context): Header {
@@ -49,7 +49,10 @@ export function readHeader(header: JsonObject, context: Context): Header {
     if (name === 'jwk') return keyField(value, own());
     return name === 'x5c' ? chainFields(value, header, own()) : textField(name, value);
   });
-  return { fields, grave: GRAVE.some((name) => name in header) ? ['key-headers'] : undefined };
+  return {
+    fields,
+    riskFlags: HIGH_RISK_PARAMETERS.some((name) => name in header) ? ['key-headers'] : undefined,
+  };
 }
 
 /**

@@ -23,7 +23,7 @@ export const jwt: Kind = {
   },
   read: (message, context) => {
     const [header, claims] = partsOf(message);
-    const { fields, grave } = readHeader(header, context);
+    const { fields, riskFlags } = readHeader(header, context);
     const { iss, sub, aud, exp, nbf, iat, jti, ...others } = claims;
     const issuer = textClaim('iss', iss);
     const subject = textClaim('sub', sub);
@@ -52,7 +52,7 @@ export const jwt: Kind = {
         ...fields,
       ],
       facts: { issuer, subject, audience, expires },
-      grave,
+      riskFlags,
       digests: one(sha256(message), context),
     };
   },

@@ -11,9 +11,9 @@ import type { CurveName } from '../crypto/curve/curve.js';
 import type { Path } from '../crypto/curve/derivation.js';
 import type { Signature } from '../crypto/curve/ecdsa.js';
 import type { Catalog, ChainId } from './catalog.js';
-import type { GraveReading } from './grave.js';
 import { type Mark, unmarked } from './marks.js';
 import type { NetworkName } from './networks.js';
+import type { RiskFlag } from './risk-flags.js';
 
 /**
  * The view of the signing key that decoders need. `signingKeyOf` creates it from the public key of a sharing.
@@ -177,7 +177,7 @@ export interface InnerCall {
   /** The call's decoded fields, including the `chain`, `fee` and `type` of the message. */
   readonly facts: Facts;
   /** The risk flags of the call and of the wrappers around it. */
-  readonly grave: readonly GraveReading[];
+  readonly riskFlags: readonly RiskFlag[];
   /**
    * Identifies a shared attached value. Calls of one message that have the same number share a single
    * `value`, which any of them can spend.
@@ -226,7 +226,7 @@ export interface Reading {
    */
   readonly basicFacts?: Facts | undefined;
   /** The risk flags of the message, including those of its inner calls. By default there are none. */
-  readonly grave?: readonly GraveReading[] | undefined;
+  readonly riskFlags?: readonly RiskFlag[] | undefined;
   /**
    * The inner calls. If present, the list is not empty, and rules with `allow` evaluate each call separately
    * instead of `facts`.

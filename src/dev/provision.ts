@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { makeCertificates } from '../certificates/trial-ca.js';
 import { loadCluster } from '../config/cluster.js';
-import { GRAVE } from '../config/operations.js';
+import { APPROVE_ALSO_VALUES } from '../config/operations.js';
 import { loadSettings } from '../config/settings.js';
 import { runCommand } from '../endpoints/control/client.js';
 import { requestOperation } from '../endpoints/control/operations.js';
@@ -80,7 +80,7 @@ export async function writeFiles(
     });
     writeJson(settingsIn(folder, party), {
       approval: 'auto',
-      approveAlso: GRAVE,
+      approveAlso: APPROVE_ALSO_VALUES,
       audit: { facts: true },
       api: party === 'alice' ? { address: api, tls: false, insecureSecrets: true, nodes } : undefined,
       console: people ? { address: addresses.pop(), signIn: true } : undefined,

@@ -4,8 +4,8 @@
  */
 
 import { clusterParty } from '../config/cluster.js';
-import { graveOf } from '../content/grave.js';
-import { graveWords } from '../content/grave-words.js';
+import { riskFlagWords } from '../content/risk-flag-words.js';
+import { riskFlagsOf } from '../content/risk-flags.js';
 import { randomBytes } from '../core/bytes.js';
 import { systemClock } from '../core/clock.js';
 import { MpcError } from '../core/errors.js';
@@ -60,14 +60,14 @@ export async function runOneShot<N extends OperationName>(
   const facts = operation.facts(request);
   const messages = await operation.read?.(request, options);
   const contents = messages?.map((message) => message.summary);
-  const all = graveOf(...(messages ?? []).map((message) => message.grave));
-  const grave = all.length > 0 ? all : undefined;
+  const all = riskFlagsOf(...(messages ?? []).map((message) => message.riskFlags));
+  const riskFlags = all.length > 0 ? all : undefined;
   emit({
     ...commandEvent(options, name, participants, facts),
     rulesApplied: false,
     contents,
-    grave,
-    warnings: grave && graveWords(grave),
+    grave: riskFlags,
+    warnings: riskFlags && riskFlagWords(riskFlags),
   });
   if (sharing !== undefined && !parties.includes(self)) {
     emit({ event: 'not-in-quorum', party: self, epoch: sharing.epoch, quorum: parties });

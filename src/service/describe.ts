@@ -12,7 +12,7 @@ import { legible } from '../core/untrusted.js';
 import { withHint } from '../core/with-hint.js';
 import { deriveKey, parsePath } from '../crypto/curve/derivation.js';
 import { publicKeyPem } from '../crypto/curve/pem.js';
-import { describeMessage, graveIn } from '../daemon/approvals/approval-request.js';
+import { describeMessage, riskFlagsIn } from '../daemon/approvals/approval-request.js';
 import type { DaemonContext, PublicContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
 import type { MissingBackups } from '../daemon/keys/backup-coverage.js';
@@ -256,7 +256,7 @@ export function describeRequest(listed: ListedRequest): RequestDescription {
     receivers,
     ...contentsOf(listed, MAX_SUMMARY),
     more: messages.length > LISTED ? messages.length - LISTED : undefined,
-    grave: graveIn(messages),
+    grave: riskFlagsIn(messages),
     until: until?.toISOString(),
     keyTakenBy,
     predecessors: facts.predecessors,

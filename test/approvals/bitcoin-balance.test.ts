@@ -172,10 +172,10 @@ test("an allowed request costs the wallet no more than the rule's limits, and ex
     for (let turn = 0; turn < 20; turn += 1) {
       // Treat each request as if it spent different coins, so that no request replaces another.
       const asked = Array.from({ length: chance.pick([1, 1, 2]) }, () => chance.pick(pool));
-      const messages = asked.map(([, { facts, grave, change, digests }]) => ({
+      const messages = asked.map(([, { facts, riskFlags, change, digests }]) => ({
         kind: 'bitcoin',
         facts,
-        grave,
+        riskFlags,
         change,
         digests,
       }));

@@ -7,8 +7,8 @@ import type { Message } from '#src/approvals/parts.js';
 import type { ApprovalPolicy } from '#src/approvals/policy.js';
 import { type Given, type Judgement, judge } from '#src/approvals/rules.js';
 import { warningsOf } from '#src/approvals/warnings.js';
-import { GRAVE_READING_NAMES } from '#src/content/grave.js';
 import type { Facts, InnerCall } from '#src/content/kind.js';
+import { RISK_FLAG_NAMES } from '#src/content/risk-flags.js';
 import { whyNot } from '#src/daemon/approvals/why-not.js';
 import { PAYEE, policyFile } from '../support/approvals/approvals.js';
 
@@ -50,13 +50,13 @@ const FRAME = { chain: 1, fee: '0.01' };
 const call = (facts: Facts = {}, more: Partial<Message> = {}): Message => ({
   kind: 'ethereum',
   signer: KEY,
-  grave: ['calls'],
+  riskFlags: ['calls'],
   facts: { ...FRAME, contract: VAULT, function: 'deposit', value: '0', ...facts },
   ...more,
 });
 const inner = (facts: Facts, more: Partial<InnerCall> = {}): InnerCall => ({
   facts: { ...FRAME, value: '0', ...facts },
-  grave: [],
+  riskFlags: [],
   ...more,
 });
 const payment = (amount: string, facts: Facts = {}): InnerCall =>
@@ -65,7 +65,7 @@ const batch = (...calls: InnerCall[]): Message => ({
   kind: 'ethereum-typed-data',
   signer: KEY,
   facts: { chain: 1, contract: SAFE, type: 'SafeTx' },
-  grave: calls.flatMap(({ grave }) => grave),
+  riskFlags: calls.flatMap(({ riskFlags }) => riskFlags),
   calls,
 });
 const CALLS = { allow: ['calls'] };
@@ -77,21 +77,21 @@ const TWO: Given[] = [
 ];
 
 test('a rule allows a high-risk message only if it lists all of its risk flags', () => {
-  for (const name of GRAVE_READING_NAMES) {
-    const message = call({}, { grave: [name] });
-    const others = GRAVE_READING_NAMES.filter((other) => other !== name);
+  for (const name of RISK_FLAG_NAMES) {
+    const message = call({}, { riskFlags: [name] });
+    const others = RISK_FLAG_NAMES.filter((other) => other !== name);
     assert.equal(said({}, message), `the rule does not allow ${name}`);
     assert.equal(said({ allow: others, contract: VAULT }, message), `the rule does not allow ${name}`);
     assert.equal(said({ allow: name, contract: VAULT }, message), 'approved');
   }
   assert.equal(
-    said(CALLS, call({}, { grave: ['calls', 'unread-bytes'] })),
+    said(CALLS, call({}, { riskFlags: ['calls', 'unread-bytes'] })),
     'the rule does not allow unread-bytes',
   );
 });
 
 test('a rule for delegations must name the delegate contract', () => {
-  const delegation = call({}, { grave: ['delegations'] });
+  const delegation = call({}, { riskFlags: ['delegations'] });
   assert.equal(
     said({ allow: ['delegations'] }, delegation),
     'the rule does not name the contract of the delegation',
@@ -169,7 +169,7 @@ test('adds up the amounts of calls that match the same rule', () => {
 
 test('messages without inner calls must all match the same rule', () => {
   const rules = ['USDC', 'ETH'].map((asset) => ({ allow: [], chain: 1, asset }));
-  const messages = ['USDC', 'ETH'].map((asset) => call({ asset, amount: '1' }, { grave: [] }));
+  const messages = ['USDC', 'ETH'].map((asset) => call({ asset, amount: '1' }, { riskFlags: [] }));
   assert.equal(judgeBy(policyOf(rules), messages).decision, 'rejected');
 });
 
@@ -522,10 +522,10 @@ test("a denial first names the rule for the contract, and says what the contract
 test('a rule can allow every new contract, and nothing else', () => {
   const rule = { allow: ['deployments'], codeHash: '*' };
   assert.equal(
-    said(rule, call({ codeHash: `0x${'ab'.repeat(32)}` }, { grave: ['deployments'] })),
+    said(rule, call({ codeHash: `0x${'ab'.repeat(32)}` }, { riskFlags: ['deployments'] })),
     'approved',
   );
-  assert.equal(said(rule, call({ asset: 'USDC' }, { grave: [] })), 'the hash of the code is not known');
+  assert.equal(said(rule, call({ asset: 'USDC' }, { riskFlags: [] })), 'the hash of the code is not known');
   const warned = (fields: object): string => [...warningsOf(policyOf([fields]))].join('\n');
   assert.doesNotMatch(warned(rule), /everything be signed|every payment/);
   assert.match(warned({ allow: ['deployments'], approvals: 2 }), /allows every payment, too/);

@@ -4,8 +4,8 @@ import { test } from 'node:test';
 import { zeroAddress, zeroHash } from 'viem';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { judge } from '#src/approvals/rules.js';
-import { GRAVE_READING_NAMES } from '#src/content/grave.js';
 import type { Reading } from '#src/content/kind.js';
+import { RISK_FLAG_NAMES } from '#src/content/risk-flags.js';
 import { policyFile } from '../support/approvals/approvals.js';
 import {
   ACCOUNT,
@@ -98,11 +98,11 @@ test('a SafeTx that cannot be decoded matches no payment rule, whatever risk fla
     multiSend(usdc(1n), UNKNOWN),
   ];
   for (const sent of unread) {
-    await refuses(signed(sent), { ...PAYMENTS, allow: GRAVE_READING_NAMES });
-    await refuses(signed(sent), { account: SAFE, allow: GRAVE_READING_NAMES });
+    await refuses(signed(sent), { ...PAYMENTS, allow: RISK_FLAG_NAMES });
+    await refuses(signed(sent), { account: SAFE, allow: RISK_FLAG_NAMES });
     await refuses(signed(sent), { type: 'SafeTx', contract: SAFE });
     await allows(readTyped(safeTx(sent), without(SAFE)), { type: 'SafeTx', contract: SAFE });
-    await allows(signed(sent), { type: 'SafeTx', contract: SAFE, allow: GRAVE_READING_NAMES });
+    await allows(signed(sent), { type: 'SafeTx', contract: SAFE, allow: RISK_FLAG_NAMES });
   }
 });
 
@@ -123,8 +123,8 @@ test('a self-call or delegatecall needs its risk flag in allow, however it is wr
     ['delegatecalls', delegatecalls],
   ] as const)
     for (const sent of detours) {
-      await allows(signed(sent), ...rulesWith(GRAVE_READING_NAMES));
-      await refuses(signed(sent), ...rulesWith(GRAVE_READING_NAMES.filter((other) => other !== name)));
+      await allows(signed(sent), ...rulesWith(RISK_FLAG_NAMES));
+      await refuses(signed(sent), ...rulesWith(RISK_FLAG_NAMES.filter((other) => other !== name)));
     }
 });
 

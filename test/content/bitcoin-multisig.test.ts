@@ -42,10 +42,10 @@ const refuses = (psbt: Psbt, why: RegExp, by = context): Promise<void> =>
 const stranger = rootOf(10);
 
 test('a payment from a listed multisig wallet has a risk flag, and names the wallet', async () => {
-  const { summary, fields, facts, grave, change, digests } = await read(usual);
+  const { summary, fields, facts, riskFlags, change, digests } = await read(usual);
   assert.equal(summary, `a payment of 0.3 BTC to ${PAYEE} from the wallet "Reserve", fee 0.0001 BTC`);
   assert.deepEqual(facts, { asset: 'BTC', function: 'transfer', to: [PAYEE], amount: '0.3', fee: '0.0001' });
-  assert.deepEqual([grave, change, digests[0]!.path], [['other-scripts'], [[1, 6]], [0, 5]]);
+  assert.deepEqual([riskFlags, change, digests[0]!.path], [['other-scripts'], [[1, 6]], [0, 5]]);
   assert.equal(fields.find(({ name }) => name === 'wallet')!.value, '"Reserve": 2 of 3 keys');
   assert.match((await read(paying(shared('m/0/5'), shared('m/1/5000')))).summary, /far index 5000$/);
 });

@@ -57,7 +57,7 @@ test("accepts any derivation path whose end leads from the signing key to the in
   const from = (origin: string) =>
     psbtOf([named(coin, `${origin}/0/5`)], [payment, rest(named(single('m/1/6'), `${origin}/1/6`))]);
   const plain = await read(from('m'));
-  assert.deepEqual([plain.grave, plain.change, plain.facts.amount], [[], [[1, 6]], '0.3']);
+  assert.deepEqual([plain.riskFlags, plain.change, plain.facts.amount], [[], [[1, 6]], '0.3']);
   for (const origin of ["m/84'/0'/0'", "m/84'/0'/0'/1", 'm/3/4', `m${'/2'.repeat(30)}`])
     assert.deepEqual(await read(from(origin)), plain, origin);
   await refuses(
@@ -91,8 +91,8 @@ test('a P2PKH input has a risk flag, and can be signed together with SegWit inpu
     { script: long, bip32Derivation: [] },
   ];
   const psbt = psbtOf(coins, [payment, rest(single('m/1/0', 'pkh'))]);
-  const { grave, change, facts } = await read(psbt);
-  assert.deepEqual([grave, change, facts.amount], [['other-scripts'], [[1, 0]], '0.3']);
+  const { riskFlags, change, facts } = await read(psbt);
+  assert.deepEqual([riskFlags, change, facts.amount], [['other-scripts'], [[1, 0]], '0.3']);
   assert.equal((await finished(psbt)).ins.length, 4);
 });
 
@@ -167,7 +167,7 @@ test('rejects a sequence number only if it sets a relative timelock', async () =
     [144, 1],
   ] as const;
   for (const [sequence, version] of harmless)
-    assert.deepEqual((await read(withSequence(sequence, version))).grave, []);
+    assert.deepEqual((await read(withSequence(sequence, version))).riskFlags, []);
   for (const [sequence, version] of [
     [1, 2],
     [0x40_0001, 2],
@@ -181,7 +181,7 @@ test('an OP_RETURN output has a risk flag, and all its data is shown', async () 
   const withData = (script: string) =>
     read(psbtOf([coin], [payment, rest(coin), { script: hex(script), value: 0n }]));
   const text = await withData(`6a0a${Buffer.from('Invoice 17').toString('hex')}`);
-  assert.deepEqual([text.grave, text.facts.to], [['other-scripts'], [PAYEE]]);
+  assert.deepEqual([text.riskFlags, text.facts.to], [['other-scripts'], [PAYEE]]);
   assert.match(text.summary, /, with data \(OP_RETURN\)$/);
   assert.deepEqual(valuesOf(text, 'data'), ['OP_RETURN 0a496e766f696365203137']);
   assert.deepEqual(valuesOf(text, 'as text'), ['Invoice 17']);

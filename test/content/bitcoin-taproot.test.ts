@@ -96,14 +96,14 @@ test('a Taproot payment from several keys is decoded like a SegWit payment, and 
   const other = await readContent('bitcoin', segwit.toBuffer(), { key: keyOf(own) });
   assert.deepEqual([reading.summary, reading.facts], [other.summary, other.facts]);
   assert.deepEqual([reading.facts.amount, reading.facts.fee], ['0.3', '0.0001']);
-  assert.deepEqual([reading.grave, reading.change], [[], [[1, 6]]]);
+  assert.deepEqual([reading.riskFlags, reading.change], [[], [[1, 6]]]);
   assert.deepEqual(
     reading.digests.map(({ path }) => path),
     [[0, 5], [1, 2], []],
   );
   assert.match(describe(reading, 200).join('\n'), /back: +bc1p\w{58}: 2.6999 BTC, derived key 1\/6/);
   const data = { script: hex('6a026869'), value: 0n };
-  assert.deepEqual((await read([coin], [payment, data])).grave, ['other-scripts']);
+  assert.deepEqual((await read([coin], [payment, data])).riskFlags, ['other-scripts']);
 });
 
 test('every supported way to describe an input gives a PSBT that finalises with one 64-byte signature', async () => {
@@ -247,8 +247,8 @@ test('signs and shows a BIP-326 lock by confirmations, and warns of a long one i
       { ...coin, sequence: 0xfffffffd },
       { ...coin, sequence },
     ];
-    const { summary, fields, facts, grave, consumes } = await read(coins);
-    assert.deepEqual([summary, facts, grave], [plain.summary + warning, plain.facts, []]);
+    const { summary, fields, facts, riskFlags, consumes } = await read(coins);
+    assert.deepEqual([summary, facts, riskFlags], [plain.summary + warning, plain.facts, []]);
     assert.match(fields.at(-1)!.value, new RegExp(`^${sequence} confirmations? of ${consumes![1]}$`));
     const { ins } = finalised(await signedBy(own, psbtOf(coins, [payment]).toBuffer(), context));
     assert.equal(ins[1]!.sequence, sequence);

@@ -35,7 +35,7 @@ function shows({ fields }: Reading, ...wanted: readonly string[]): void {
 test('decodes the certificates of common issuers without a risk flag', { skip }, async () => {
   const check = async (name: Parameters<typeof profile>[0], names: string[], ...lines: string[]) => {
     const reading = await read(profile(name));
-    assert.deepEqual([reading.facts.names, reading.grave], [names, []]);
+    assert.deepEqual([reading.facts.names, reading.riskFlags], [names, []]);
     shows(reading, ...lines);
   };
   await check('kubeadm', ['kubernetes', 'kubernetes.default', '10.96.0.1', 'kube-apiserver']);
@@ -263,7 +263,7 @@ test('shows unknown or irregular content, and sets a risk flag', { skip }, async
     [withId, 'holder unique id: 05a0'],
   ] as const) {
     const reading = await read(message);
-    assert.deepEqual(reading.grave, ['other-extensions']);
+    assert.deepEqual(reading.riskFlags, ['other-extensions']);
     shows(reading, ...lines);
   }
 });
@@ -350,7 +350,7 @@ test('shows the attributes of a CSR, but hides its challenge password', { skip }
     asked(['challengePassword=open sesame', 'unstructuredName=router.example.com']),
   );
   assert.deepEqual(reading.facts.names, ['a.example.com', 'unstructuredName=router.example.com']);
-  assert.deepEqual(reading.grave, []);
+  assert.deepEqual(reading.riskFlags, []);
   shows(reading, 'challenge password: a secret of 11 characters, not shown');
   assert.doesNotMatch(JSON.stringify(reading), /sesame|736573616d65/);
 
@@ -359,10 +359,10 @@ test('shows the attributes of a CSR, but hides its challenge password', { skip }
     withPart(plain, 3, element(0xa0, element(0x30, hex(id), element(0x31, hex(value)))));
   const windows = await readRequest(withAttribute('060a2b0601040182370d0203', '160431302e30'));
   shows(windows, 'version of Windows: 10.0');
-  assert.deepEqual(windows.grave, []);
+  assert.deepEqual(windows.riskFlags, []);
   const pairs = await readRequest(withAttribute('060a2b0601040182370d0201', '3000'));
   shows(pairs, 'attribute 1.3.6.1.4.1.311.13.2.1: 3000');
-  assert.deepEqual(pairs.grave, ['other-extensions']);
+  assert.deepEqual(pairs.riskFlags, ['other-extensions']);
   const older = await readRequest(
     withAttribute('060a2b06010401823702010e', '300e300c0603551d13040530030101ff'),
   );

@@ -45,7 +45,7 @@ test('shows every argument of a listed function, and sets asset, amount and reci
     value: '0',
     arguments: { assets: ['1500000'], receiver: [OWN] },
   };
-  assert.deepEqual([bare.facts, bare.grave], [facts, ['calls']]);
+  assert.deepEqual([bare.facts, bare.riskFlags], [facts, ['calls']]);
 
   const named = await readSent(
     { data },
@@ -59,7 +59,7 @@ test('shows every argument of a listed function, and sets asset, amount and reci
     `.receiver: ${OWN} (this key)`,
   ]);
   assert.deepEqual(
-    [named.facts, named.grave],
+    [named.facts, named.riskFlags],
     [{ ...facts, asset: 'USDC', amount: '1.5', to: [OWN] }, ['calls']],
   );
 });
@@ -88,7 +88,7 @@ test('shows values of every type in full, and labels addresses with their listed
     id: ['0xabcd'],
     more: [USDC, VAULT, CAROL],
   });
-  assert.deepEqual(reading.grave, ['calls']);
+  assert.deepEqual(reading.riskFlags, ['calls']);
 });
 
 test('shows undecodable bytes in full, and sets a risk flag', async () => {
@@ -105,10 +105,10 @@ test('shows undecodable bytes in full, and sets a risk flag', async () => {
   ];
   for (const [data, line] of unread) {
     const reading = await readSent({ data }, context);
-    assert.deepEqual([callLines(reading).at(-1), reading.grave], [line, ['calls', 'unread-bytes']]);
+    assert.deepEqual([callLines(reading).at(-1), reading.riskFlags], [line, ['calls', 'unread-bytes']]);
     assert.match(reading.summary, /with unread bytes/);
   }
-  assert.deepEqual((await readSent({ data: calldata('f(bytes)', '0x') }, context)).grave, ['calls']);
+  assert.deepEqual((await readSent({ data: calldata('f(bytes)', '0x') }, context)).riskFlags, ['calls']);
 });
 
 test('a payroll call has the total amount and all recipients, and its summary names the largest payment', async () => {
@@ -241,7 +241,7 @@ test("always shows attached coin, and uses it as the amount if the entry's asset
 test('does not treat a function as a payment just because it is called transfer or approve', async () => {
   for (const abi of ['transfer(address to, uint256 amount)', 'approve(address to, uint256 amount)']) {
     const reading = await readSent({ data: calldata(abi, BOB, 5n) }, vaultWith(abi));
-    assert.deepEqual([paid(reading), reading.grave], [{}, ['calls']]);
+    assert.deepEqual([paid(reading), reading.riskFlags], [{}, ['calls']]);
   }
 });
 
@@ -255,10 +255,13 @@ test('a token can also be a listed contract, and its transfers are still plain p
     contracts: [{ chain: 1, address: USDC, name: 'USD Coin', functions }],
   });
   const payment = await readSent({ to: USDC, data: calldata('transfer(address,uint256)', BOB, 5n) }, context);
-  assert.deepEqual([paid(payment), payment.grave], [{ asset: 'USDC', amount: '0.000005', to: [BOB] }, []]);
+  assert.deepEqual(
+    [paid(payment), payment.riskFlags],
+    [{ asset: 'USDC', amount: '0.000005', to: [BOB] }, []],
+  );
   assert.deepEqual(payment.facts.arguments, { dst: [BOB], wad: ['5'] });
   const burnt = await readSent({ to: USDC, data: calldata('burn(uint256)', 5n) }, context);
-  assert.deepEqual([paid(burnt), burnt.grave], [{ asset: 'USDC', amount: '0.000005' }, ['calls']]);
+  assert.deepEqual([paid(burnt), burnt.riskFlags], [{ asset: 'USDC', amount: '0.000005' }, ['calls']]);
   await refuses(
     { to: USDC, data: calldata('setApprovalForAll(address,bool)', BOB, true) },
     context,
@@ -277,10 +280,13 @@ test('treats a short text after a payment as its reference, and sets risk flags'
     const reading = await readSent(sent, context);
     assert.match(reading.summary, /^a payment of .* with the reference "Invoice 7 \\u\{e4\}" on Ethereum$/);
     assert.ok(callLines(reading).includes('reference: "Invoice 7 \\u{e4}"'));
-    assert.deepEqual([reading.facts.to, reading.grave], [[BOB], ['calls', 'unread-bytes']]);
+    assert.deepEqual([reading.facts.to, reading.riskFlags], [[BOB], ['calls', 'unread-bytes']]);
   }
   const other = await readSent({ to: USDC, data: concatHex([transfer, '0x00']) }, context);
-  assert.deepEqual([callLines(other).at(-1), other.grave], ['unread bytes: 0x00', ['calls', 'unread-bytes']]);
+  assert.deepEqual(
+    [callLines(other).at(-1), other.riskFlags],
+    ['unread bytes: 0x00', ['calls', 'unread-bytes']],
+  );
   await readSent({ to: BOB, value: 1n, data: toHex('a'.repeat(256)) }, context);
   for (const data of [toHex('a'.repeat(257)), toHex('a\nb'), '0xff'] as const)
     await refuses({ to: BOB, value: 1n, data }, context, /not in the list/);
@@ -303,7 +309,7 @@ test('the functions of the wrapped coin are built in, whether it is listed as a 
       await readSent(unwrap, contextWith(file)),
     ];
     assert.match(wrapped.summary, /^a deposit that wraps 2 ETH into (WETH|Wrapped Ether) on Ethereum$/);
-    assert.deepEqual([paid(wrapped), wrapped.grave], [{ asset: 'ETH', amount: '2' }, ['calls']]);
+    assert.deepEqual([paid(wrapped), wrapped.riskFlags], [{ asset: 'ETH', amount: '2' }, ['calls']]);
     assert.match(unwrapped.summary, /^a withdrawal that unwraps 3 ETH out of /);
     assert.deepEqual(paid(unwrapped), 'tokens' in file ? { asset: 'WETH', amount: '3' } : {});
     assert.match(callLines(unwrapped).at(-1)!, /^\.(amount|wad): 3 W?ETH$/);
@@ -363,7 +369,7 @@ test('transfers and approvals of NFT collections are built in, and never have an
       const reading = await readSent({ data }, context);
       const isDoubtful = context !== wholeAbi && isLikeToken(data);
       assert.deepEqual(
-        [reading.summary, paid(reading), reading.grave],
+        [reading.summary, paid(reading), reading.riskFlags],
         [
           `${isDoubtful ? what.replace('item', 'the item or amount') : what} on Ethereum`,
           { to: [BOB] },
@@ -390,7 +396,7 @@ test('approve of Permit2 is built in, for listed tokens', async () => {
   const approve = (token: Address, amount: bigint): Hex =>
     calldata('approve(address,address,uint160,uint48)', token, BOB, amount, 1_700_000_000);
   const some = await readSent({ to, data: approve(USDC, 5_000_000n) }, vaultWith());
-  assert.deepEqual([paid(some), some.grave], [{ asset: 'USDC', amount: '5', to: [BOB] }, ['calls']]);
+  assert.deepEqual([paid(some), some.riskFlags], [{ asset: 'USDC', amount: '5', to: [BOB] }, ['calls']]);
   assert.equal(callLines(some).at(-1), '.expiration: 1700000000 (2023-11-14 22:13:20 UTC)');
   const all = await readSent({ to, data: approve(USDC, 2n ** 160n - 1n) }, vaultWith());
   assert.equal(all.summary, `a permission for ${BOB} to take all USDC through Permit2 on Ethereum`);
@@ -408,7 +414,7 @@ test("a deployment shows the new contract's address, and the size and hash of it
       `new contract: ${getContractAddress({ from: OWN, nonce: BigInt(nonce) })}`,
     );
     assert.deepEqual(
-      [reading.facts, reading.grave],
+      [reading.facts, reading.riskFlags],
       [{ chain: 1, fee: '0', codeHash: keccak256(code), value: '1' }, ['deployments']],
     );
   }
@@ -418,7 +424,7 @@ test("a deployment shows the new contract's address, and the size and hash of it
     callLines(made)[0],
     `new contract: ${getContractAddress({ opcode: 'CREATE2', from, salt, bytecode: code })}`,
   );
-  assert.deepEqual([made.facts.codeHash, made.grave], [keccak256(code), ['calls', 'deployments']]);
+  assert.deepEqual([made.facts.codeHash, made.riskFlags], [keccak256(code), ['calls', 'deployments']]);
   await refuses({ to: from, data: salt }, vaultWith(), /without code/);
 });
 

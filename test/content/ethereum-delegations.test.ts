@@ -68,7 +68,7 @@ test('an authorization has the same digest as in viem and ethers, and its signed
       `a delegation of the key's account to ${DELEGATE} (Simple7702Account) on Ethereum`,
     );
     assert.deepEqual(
-      [reading.facts.contract, reading.grave, reading.signer],
+      [reading.facts.contract, reading.riskFlags, reading.signer],
       [DELEGATE, ['delegations'], KEY],
     );
     assert.equal(fieldOf(reading, 'nonce'), String(nonce));
@@ -116,7 +116,7 @@ test('an authorization must name one chain, and either a listed delegate or the 
   for (const [bytes, why] of cases) await refused(KIND, bytes, CONTEXT, why);
   const end = await readContent(KIND, message(zeroAddress), { key: CONTEXT.key });
   assert.match(end.summary, /^the end of the delegation/);
-  assert.deepEqual([end.facts.contract, end.grave], [zeroAddress, ['delegations']]);
+  assert.deepEqual([end.facts.contract, end.riskFlags], [zeroAddress, ['delegations']]);
 });
 
 test('each Ethereum message type rejects the messages of the others', async () => {
@@ -143,7 +143,7 @@ test('treats each authorization in a transaction as a separate inner call', asyn
   assert.deepEqual(outline(alone), [delegation]);
   assert.equal(fieldOf(alone, 'call 1 authority'), `${KEY} (this key)`);
   assert.deepEqual(
-    [alone.calls?.[0]?.facts.fee, alone.grave, alone.basicFacts],
+    [alone.calls?.[0]?.facts.fee, alone.riskFlags, alone.basicFacts],
     ['0.001', ['delegations'], undefined],
   );
   const cases = [

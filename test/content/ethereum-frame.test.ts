@@ -69,12 +69,12 @@ test('rules without allow do not see the contract, value and arguments of a paym
     amount: '2',
   });
   assert.deepEqual([signer, calls], [KEY, undefined]);
-  assert.deepEqual((await readSent(swap())).grave, ['calls']);
+  assert.deepEqual((await readSent(swap())).riskFlags, ['calls']);
 });
 
 test('a transaction without a recipient is a deployment', async () => {
   const reading = await readSent({ data: '0x6000', value: ETHER });
   assert.deepEqual(reading.facts, { chain: 1, fee: '0.001', codeHash: keccak256('0x6000'), value: '1' });
-  assert.deepEqual(reading.grave, ['deployments']);
+  assert.deepEqual(reading.riskFlags, ['deployments']);
   assert.equal(fieldOf(reading, 'new contract'), getContractAddress({ from: KEY, nonce: 3n }));
 });

@@ -38,7 +38,7 @@ async function read(
   const data = json({ types: Object.fromEntries(types), primaryType: types[0]![0], domain, message });
   const reading = await readContent('ethereum-typed-data', data, { ...context, ...more });
   assert.deepEqual(digestsOfLibraries(data), [digestOf(reading)]);
-  assert.deepEqual([reading.signer, reading.grave], [OWN, undefined]);
+  assert.deepEqual([reading.signer, reading.riskFlags], [OWN, undefined]);
   return reading;
 }
 
@@ -202,7 +202,7 @@ test('a Permit2 batch has one total for each token', async () => {
     two.calls,
     [permitted, { ...permitted, asset: 'DAI', amount: '1' }].map((facts) => ({
       facts: { ...two.facts, ...facts },
-      grave: [],
+      riskFlags: [],
     })),
   );
   const three = await read(

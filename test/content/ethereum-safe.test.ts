@@ -48,7 +48,7 @@ test('a payment in a SafeTx is an inner call made by the Safe, and has no risk f
   assert.deepEqual(outline(reading), [`${SAFE} transfer 250 USDC []`]);
   const { chain, type, to, contract } = reading.calls![0]!.facts;
   assert.deepEqual([chain, type, to, contract], [1, 'SafeTx', [BOB], USDC]);
-  assert.deepEqual(reading.grave, []);
+  assert.deepEqual(reading.riskFlags, []);
   assert.deepEqual(Object.keys(reading.facts), ['chain', 'contract', 'type', 'arguments']);
   assert.equal(fieldOf(reading, 'call 1 amount'), '250 USDC');
   const digest = bytesToHex(reading.digests[0]!.digest);
@@ -71,9 +71,9 @@ test('the summary of a batch shows the largest payment, the number of calls and 
     reading.fields.filter(({ name }) => name.endsWith(' by')),
     [{ name: 'call 1 by', value: `${SAFE} (the contract Treasury)` }],
   );
-  const grave = await signed(multiSend({ to: SAFE }, usdc(900n), swap(), addOwner()));
+  const riskFlags = await signed(multiSend({ to: SAFE }, usdc(900n), swap(), addOwner()));
   assert.match(
-    grave.summary,
+    riskFlags.summary,
     /^WARNING: a self-call.*addOwnerWithThreshold.* and a payment of 900 USDC.*in all 4 calls/,
   );
 });
@@ -96,8 +96,8 @@ test('every kind of self-call gets the risk flag self-calls', async () => {
   ];
   for (const sent of changes)
     for (const reading of [await signed(sent), await readSent(exec(sent))]) {
-      assert.ok(reading.calls?.at(-1)?.grave.includes('self-calls'), reading.summary);
-      assert.ok(reading.grave?.includes('self-calls') && !reading.grave.includes('unread-bytes'));
+      assert.ok(reading.calls?.at(-1)?.riskFlags.includes('self-calls'), reading.summary);
+      assert.ok(reading.riskFlags?.includes('self-calls') && !reading.riskFlags.includes('unread-bytes'));
       assert.match(reading.summary, /^WARNING/);
     }
   assert.deepEqual((await signed(addOwner())).calls?.[0]?.facts.arguments, {
@@ -107,7 +107,7 @@ test('every kind of self-call gets the risk flag self-calls', async () => {
   assert.deepEqual(outline(await signed(exec(usdc(1n)))), [`${SAFE} transfer 1 USDC [calls,self-calls]`]);
   const rejection = await signed({ to: SAFE });
   assert.match(rejection.summary, /^an empty self-call, which only uses up a nonce/);
-  assert.deepEqual(rejection.grave, ['self-calls']);
+  assert.deepEqual(rejection.riskFlags, ['self-calls']);
 });
 
 test('a delegatecall of an ordinary function has a risk flag, and does not count as a payment', async () => {
@@ -120,7 +120,7 @@ test('a delegatecall of an ordinary function has a risk flag, and does not count
   assert.match(reading.summary, /^WARNING: a delegatecall of migrate/);
 });
 
-const UNREAD: readonly (readonly [Sent, summary: RegExp, grave: string, refusal: RegExp])[] = [
+const UNREAD: readonly (readonly [Sent, summary: RegExp, riskFlags: string, refusal: RegExp])[] = [
   [TAKEOVER, /^WARNING: a delegatecall to 0x66/, 'calls,delegatecalls', /not listed as a delegate/],
   [
     { ...swap(), operation: 1 },
@@ -166,13 +166,17 @@ const UNREAD: readonly (readonly [Sent, summary: RegExp, grave: string, refusal:
 ];
 
 test('an undecodable SafeTx adds no decoded fields, starts with a warning, and keeps all risk flags', async () => {
-  for (const [sent, summary, grave] of [
+  for (const [sent, summary, riskFlags] of [
     ...UNREAD,
     [UNKNOWN, /^WARNING: a call of 0x66\w+ that cannot/, 'calls'] as const,
   ]) {
     const reading = await signed(sent);
     assert.match(reading.summary, summary);
-    assert.deepEqual(reading.grave, [...grave.split(',').filter(Boolean), 'unread-bytes'], reading.summary);
+    assert.deepEqual(
+      reading.riskFlags,
+      [...riskFlags.split(',').filter(Boolean), 'unread-bytes'],
+      reading.summary,
+    );
     assert.equal(reading.calls, undefined);
     assert.deepEqual(reading.facts, reading.basicFacts);
     assert.ok(fieldOf(reading, 'not read'));
@@ -198,7 +202,7 @@ test('for an unlisted Safe, rules see no calls or risk flags, but the summary st
     const reading = await signed(sent, without(SAFE));
     assert.match(reading.summary, summary);
     assert.deepEqual(
-      [reading.grave, reading.calls, reading.facts],
+      [reading.riskFlags, reading.calls, reading.facts],
       [undefined, undefined, reading.basicFacts],
     );
     assert.match(fieldOf(reading, 'not listed') ?? '', new RegExp(`add .*"chain": 1, "address": "${SAFE}"`));
@@ -217,7 +221,7 @@ test('a SafeTx without a chain id is decoded for the listed chain, but has no de
     ...CONTEXT,
     contracts: [...CONTRACTS, { ...CONTRACTS[0]!, chain: 10 }],
   });
-  assert.deepEqual([twice.calls, twice.grave], [undefined, ['unread-bytes']]);
+  assert.deepEqual([twice.calls, twice.riskFlags], [undefined, ['unread-bytes']]);
   const unlisted = await readTyped(safeTx(TAKEOVER, { verifyingContract: STRANGER }));
   assert.match(unlisted.summary, /^WARNING: a delegatecall/);
 });
@@ -276,9 +280,9 @@ test('a new Safe shows its owners and threshold', async () => {
   assert.match(reading.summary, /^a new Safe for 2 of 2 owners/);
   assert.equal(fieldOf(reading, 'setup.owners[1]'), STRANGER);
   assert.deepEqual(reading.facts.arguments?.['setup.owners'], [BOB, STRANGER]);
-  assert.deepEqual(reading.grave, ['calls', 'unread-bytes']);
+  assert.deepEqual(reading.riskFlags, ['calls', 'unread-bytes']);
   assert.match((await create(STRANGER)).summary, /^WARNING: a delegatecall to 0x66/);
-  assert.deepEqual((await create(STRANGER)).grave, ['calls', 'delegatecalls', 'unread-bytes']);
+  assert.deepEqual((await create(STRANGER)).riskFlags, ['calls', 'delegatecalls', 'unread-bytes']);
 });
 
 test('a SafeMessage is a blind signature, and has a risk flag if the Safe is listed', async () => {
@@ -294,10 +298,10 @@ test('a SafeMessage is a blind signature, and has a risk flag if the Safe is lis
     [{ chainId: 10, verifyingContract: SAFE }, []],
     [{ chainId: 1, verifyingContract: STRANGER }, []],
   ] as const;
-  for (const [domain, grave] of cases) {
+  for (const [domain, riskFlags] of cases) {
     const reading = await read(domain);
     assert.match(reading.summary, /^WARNING: a blind signature of the Safe/);
-    assert.deepEqual(reading.grave, grave);
+    assert.deepEqual(reading.riskFlags, riskFlags);
   }
 });
 

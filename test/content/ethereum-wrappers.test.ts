@@ -150,7 +150,7 @@ test("decodes execute calls at the key's own address if a delegate is listed", a
     CONTEXT,
     /its multicall cannot be read/,
   );
-  assert.deepEqual((await readSent(ether(1n, KEY))).grave, []);
+  assert.deepEqual((await readSent(ether(1n, KEY))).riskFlags, []);
 });
 
 test('allows at most 4 nested wrappers and 256 calls in a message', async () => {
@@ -177,7 +177,7 @@ test("a user operation has the EntryPoint's digest, and its fee is its total gas
     [PAYMASTER, '0.01', 'calls'],
     [{ ...PAYMASTER, paymasterData: '0x01' }, '0.01', 'calls,unread-bytes'],
   ] as const;
-  for (const [more, fee, grave] of cases) {
+  for (const [more, fee, riskFlags] of cases) {
     const reading = await readTyped(typedOperation(PAYING, more));
     const hash = getUserOperationHash({
       chainId: 1,
@@ -186,7 +186,7 @@ test("a user operation has the EntryPoint's digest, and its fee is its total gas
       userOperation: userOperation(PAYING, more),
     });
     assert.equal(bytesToHex(reading.digests[0]!.digest), hash);
-    assert.deepEqual(outline(reading), [`${ACCOUNT} transfer 5 USDC [${grave}]`]);
+    assert.deepEqual(outline(reading), [`${ACCOUNT} transfer 5 USDC [${riskFlags}]`]);
     assert.deepEqual([reading.calls?.[0]?.facts.fee, reading.basicFacts?.fee], [fee, undefined]);
     assert.equal(fieldOf(reading, 'paymaster')?.startsWith(STRANGER), 'paymaster' in more || undefined);
   }
@@ -210,7 +210,10 @@ test('initCode is a separate inner call with the risk flag delegations', async (
     'key transfer 5 USDC [calls]',
   ]);
   const unlisted = await readTyped(typedOperation(execute(KEY, usdc(5n)), own(ROUTER)));
-  assert.deepEqual([unlisted.calls, unlisted.grave], [undefined, ['calls', 'delegations', 'unread-bytes']]);
+  assert.deepEqual(
+    [unlisted.calls, unlisted.riskFlags],
+    [undefined, ['calls', 'delegations', 'unread-bytes']],
+  );
 });
 
 test('a user operation without execute is a self-call, and one with unlisted contracts has no inner calls', async () => {
@@ -220,10 +223,10 @@ test('a user operation without execute is a self-call, and one with unlisted con
   const listed = await readTyped(typedOperation(upgrade), { ...CONTEXT, contracts });
   assert.deepEqual(outline(listed), [`${ACCOUNT} upgradeTo ${ACCOUNT} [calls,self-calls]`]);
   const noAccount = await readTyped(typedOperation(PAYING), without(ACCOUNT));
-  assert.ok(noAccount.calls === undefined && noAccount.grave?.includes('unread-bytes'));
+  assert.ok(noAccount.calls === undefined && noAccount.riskFlags?.includes('unread-bytes'));
   assert.match(fieldOf(noAccount, 'not read') ?? '', new RegExp(`add .*${ACCOUNT}`));
   const noEntryPoint = await readTyped(typedOperation(PAYING), without(ENTRY_POINT));
-  assert.deepEqual([noEntryPoint.calls, noEntryPoint.grave], [undefined, undefined]);
+  assert.deepEqual([noEntryPoint.calls, noEntryPoint.riskFlags], [undefined, undefined]);
   assert.match(fieldOf(noEntryPoint, 'not listed') ?? '', new RegExp(`add .*${ENTRY_POINT}`));
   const typed = typedOperation(PAYING);
   const short = { ...typed, message: { ...typed.message, paymasterAndData: STRANGER } };

@@ -49,8 +49,8 @@ test('shows the headers of real issuers, without a risk flag', async () => {
     { kid: 'organizations/1/apiKeys/2', nonce: '5f0e' },
   ];
   for (const header of headers) {
-    const { fields, grave } = await read(header);
-    assert.equal(grave, undefined);
+    const { fields, riskFlags } = await read(header);
+    assert.equal(riskFlags, undefined);
     for (const [name, value] of Object.entries(header))
       assert.equal(fields.find((field) => field.name === `header ${name}`)?.value, value);
   }
@@ -64,8 +64,8 @@ test('only an ACME request may have an empty payload', async () => {
 
 test('a header with a key URL or an ACME URL has a risk flag', async () => {
   for (const name of ['jku', 'x5u', 'url']) {
-    const { grave, fields } = await read({ [name]: 'https://keys.example' });
-    assert.deepEqual([grave, fields.at(-1)?.value], [['key-headers'], 'https://keys.example']);
+    const { riskFlags, fields } = await read({ [name]: 'https://keys.example' });
+    assert.deepEqual([riskFlags, fields.at(-1)?.value], [['key-headers'], 'https://keys.example']);
   }
 });
 
@@ -74,8 +74,15 @@ test('accepts a DPoP proof whose jwk header is the signing key', async () => {
     .setProtectedHeader({ alg: 'ES256', typ: 'dpop+jwt', jwk })
     .sign(privateKey);
   await jwtVerify(proof, EmbeddedJWK);
-  const { fields, grave } = await readContent('jwt', utf8(proof.slice(0, proof.lastIndexOf('.'))), context);
-  assert.deepEqual([fields.at(-1)?.value, grave], [`the key that signs: ${JSON.stringify(jwk)}`, undefined]);
+  const { fields, riskFlags } = await readContent(
+    'jwt',
+    utf8(proof.slice(0, proof.lastIndexOf('.'))),
+    context,
+  );
+  assert.deepEqual(
+    [fields.at(-1)?.value, riskFlags],
+    [`the key that signs: ${JSON.stringify(jwk)}`, undefined],
+  );
 });
 
 test('the certificates of x5c are shown', async () => {

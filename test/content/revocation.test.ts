@@ -75,7 +75,7 @@ test('a CRL shows the revoked serial numbers with time and reason, the latest fi
     days: 7,
     expires: Date.UTC(2026, 2, 9, 9) / 1000,
   });
-  assert.deepEqual([reading.grave, toHex(reading.digests[0]!.digest)], [[], hash]);
+  assert.deepEqual([reading.riskFlags, toHex(reading.digests[0]!.digest)], [[], hash]);
 });
 
 test('the summary of a CRL starts with the entries that leave a certificate valid', async () => {
@@ -151,7 +151,7 @@ test('decodes the CRL extensions of AD CS', async () => {
   });
   assertHas(reading, 'CA version: 0', 'next publication: 2026-03-08 09:00:00 UTC');
   assert.equal(lines(reading).filter((line) => line.includes(place)).length, 2);
-  assert.deepEqual(reading.grave, []);
+  assert.deepEqual(reading.riskFlags, []);
 });
 
 test('the issuer named in a CRL entry also applies to the following entries', async () => {
@@ -173,12 +173,12 @@ test('shows an unknown extension in hex and sets a risk flag, wherever the exten
     await ocsp({ extensions }),
     await ocsp({ answers: [single({ extensions }), single()] }),
   ]) {
-    assert.deepEqual(reading.grave, ['other-extensions']);
+    assert.deepEqual(reading.riskFlags, ['other-extensions']);
     assert.match(lines(reading).join('\n'), /extension 1\.2\.3\.4 \(critical\):? c0ffee/);
   }
   const long = extension('1.3.6.1.5.5.7.48.1.2', octets(Buffer.alloc(129)));
-  assert.deepEqual((await ocsp({ extensions: [long] })).grave, ['other-extensions']);
-  assert.deepEqual((await crl({ extensions: [because(1)] })).grave, ['other-extensions']);
+  assert.deepEqual((await ocsp({ extensions: [long] })).riskFlags, ['other-extensions']);
+  assert.deepEqual((await crl({ extensions: [because(1)] })).riskFlags, ['other-extensions']);
 });
 
 test('rejects a CRL that verifiers could interpret differently', async () => {
@@ -247,7 +247,7 @@ test('an OCSP response shows each serial number with its status and its validity
     days: 11,
     expires,
   });
-  assert.deepEqual(reading.grave, []);
+  assert.deepEqual(reading.riskFlags, []);
 });
 
 test('an OCSP response is not shown as a revocation if it leaves the certificate valid', async () => {
@@ -324,7 +324,7 @@ group('with OpenSSL', { skip: lacks('openssl') }, () => {
     const signature = new Signature(bytesToBigint(raw.subarray(0, 32)), bytesToBigint(raw.subarray(32)), 0);
     const [text = ''] = await finisherOf(kind, [content])([signature], own.key.publicKey([])!);
     writeFileSync(join(folder, 'signed'), text, kind === 'crl' ? 'utf8' : 'base64');
-    assert.deepEqual(reading.grave, []);
+    assert.deepEqual(reading.riskFlags, []);
     return reading;
   }
 

@@ -88,8 +88,8 @@ const withAccount = (instruction: Instruction, at: number, address: string): Ins
 test('decodes a SOL transfer in both message versions and in every input format', async () => {
   for (const isLegacy of [true, false]) {
     const bytes = message([sol(PAYEE, 1_500_000_000)], { isLegacy });
-    const { facts, digests, summary, grave } = await readContent('solana', bytes, context);
-    assert.deepEqual([facts, grave], [{ ...FACTS, amount: '1.5' }, []]);
+    const { facts, digests, summary, riskFlags } = await readContent('solana', bytes, context);
+    assert.deepEqual([facts, riskFlags], [{ ...FACTS, amount: '1.5' }, []]);
     assert.equal(summary, `a payment of 1.5 SOL to ${PAYEE} (Acme Ltd) on Solana`);
     assert.ok(createHash('sha256').update(bytes).digest().equals(digests[0]!.digest));
     const whole = Buffer.from(
@@ -116,7 +116,7 @@ test('shows approvers every part of a payment', async () => {
     usdc(STRANGER, 2_500_000),
     memo('r\u0435nt'),
   );
-  assert.deepEqual(reading.grave, ['durable-nonces']);
+  assert.deepEqual(reading.riskFlags, ['durable-nonces']);
   assert.deepEqual(describe(reading, 200), [
     `a payment of 2.5 USDC to ${STRANGER} on Solana that never expires`,
     `  from:            ${OWN}`,

@@ -32,10 +32,10 @@ function issued(changes: Parts, signer: Pick<typeof authority, 'sign'> = authori
 }
 
 test('a login that names no server has a risk flag, and no decoded field host', async () => {
-  const { summary, facts, grave } = await readContent('ssh', loginContent(blob, undefined), context);
+  const { summary, facts, riskFlags } = await readContent('ssh', loginContent(blob, undefined), context);
   assert.equal(summary, 'a login as "deploy" on ANY server: the login names none');
-  assert.deepEqual([facts, grave], [{ user: 'deploy' }, ['unbound-logins']]);
-  assert.equal((await readContent('ssh', loginContent(blob, server.blob), context)).grave, undefined);
+  assert.deepEqual([facts, riskFlags], [{ user: 'deploy' }, ['unbound-logins']]);
+  assert.equal((await readContent('ssh', loginContent(blob, server.blob), context)).riskFlags, undefined);
 });
 
 const claimed = (signature: Uint8Array, login = loginContent(blob, undefined)): Buffer =>
@@ -52,7 +52,7 @@ test('verifies and shows a claimed server, and keeps the risk flag', async () =>
     `  session:        ${'09'.repeat(32)}`,
   ]);
   assert.deepEqual(reading.facts, { user: 'deploy', claimedHost: 'build.example', servers });
-  assert.deepEqual(reading.grave, ['unbound-logins']);
+  assert.deepEqual(reading.riskFlags, ['unbound-logins']);
   const digest = createHash('sha256').update(loginContent(blob, undefined)).digest();
   assert.deepEqual(Buffer.from(reading.digests[0]!.digest), digest);
   for (const signature of [stranger.sign(SESSION), server.sign(Buffer.alloc(32))])

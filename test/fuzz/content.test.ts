@@ -141,9 +141,9 @@ test('certificates and requests, beside OpenSSL', async () => {
   // The issuer's common name becomes an unknown attribute whose value is an integer.
   const unusual = hex(toHex(signedPart(leaf)).replace(/0603550403(?:0c|13)/, '06032a030402'));
   const honest = [signedPart(authority), signedPart(leaf), unusual];
-  await fuzz('certificate', context, honest, (message, { facts, fields, grave }) => {
+  await fuzz('certificate', context, honest, (message, { facts, fields, riskFlags }) => {
     // An irregular name has a prefix, and an unknown extension has no facts.
-    if (grave?.length) return;
+    if (riskFlags?.length) return;
     // RFC 5280 allows any value for an unknown attribute of a name, but OpenSSL parses only some.
     if (fields.some(({ name }) => name.endsWith(';DER'))) return;
     const signature = Uint8Array.of(3, 9, 0, 0x30, 6, 2, 1, 1, 2, 1, 1);
@@ -197,7 +197,7 @@ test('Ethereum transactions, beside viem', async () => {
     serializeTransaction({ ...common, type: 'eip2930', gasPrice: 5n }),
     serializeTransaction({ ...common, type: 'legacy', gasPrice: 5n }),
   ].map((hex) => hexToBytes(hex));
-  await fuzz('ethereum', { ...secp256k1, tokens }, honest, (message, { facts, digests, grave }) => {
+  await fuzz('ethereum', { ...secp256k1, tokens }, honest, (message, { facts, digests, riskFlags }) => {
     const serialized = `0x${toHex(message)}` as const;
     const { chainId, to, value = 0n, data: call } = parseTransaction(serialized);
     assert.equal(facts.chain, chainId);
@@ -205,7 +205,7 @@ test('Ethereum transactions, beside viem', async () => {
     const hasData = call !== undefined && call !== '0x';
     if (hasData && getAddress(to!) === tokens[0]!.address) return assert.equal(facts.asset, 'USDC');
     // Other data is the reference of a payment.
-    if (hasData) assert.ok(grave?.length);
+    if (hasData) assert.ok(riskFlags?.length);
     assert.deepEqual(facts.to, [getAddress(to!)]);
     assert.equal(facts.amount, formatEther(value));
   });

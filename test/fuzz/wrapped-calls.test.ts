@@ -129,9 +129,10 @@ test('a spoiled call is as grave in a SafeTx as in execTransaction, and is signe
       ];
       assert.equal(signed?.calls?.length, sentByKey?.calls?.length);
       if (signed !== undefined && signed.calls === undefined)
-        assert.ok(signed.grave?.includes('unread-bytes'));
-      for (const name of sentByKey?.grave ?? []) assert.ok(name === 'calls' || signed?.grave?.includes(name));
-      assert.equal((await readTyped(safeTx(sent), without(SAFE))).grave, undefined);
+        assert.ok(signed.riskFlags?.includes('unread-bytes'));
+      for (const name of sentByKey?.riskFlags ?? [])
+        assert.ok(name === 'calls' || signed?.riskFlags?.includes(name));
+      assert.equal((await readTyped(safeTx(sent), without(SAFE))).riskFlags, undefined);
     }),
     cases(100),
   );

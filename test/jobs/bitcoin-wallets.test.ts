@@ -54,7 +54,7 @@ interface Written {
 
 interface Expected {
   readonly amount: number;
-  readonly isGrave: boolean;
+  readonly isHighRisk: boolean;
   /** The stored key. Default: `own`. */
   readonly root?: HDKey;
 }
@@ -62,13 +62,13 @@ interface Expected {
 /** Checks what is read, and signs; for a multisig wallet `ann` signs first. */
 async function signed(
   { psbt, descriptor }: Written,
-  { amount, isGrave, root = own }: Expected,
+  { amount, isHighRisk, root = own }: Expected,
 ): Promise<string> {
   const cosigned = descriptor.includes('multi')
     ? await signedBy(ann, Buffer.from(psbt, 'base64'), contextOf(ann, descriptor))
     : psbt;
   const [message, context] = [Buffer.from(cosigned, 'base64'), contextOf(root, descriptor)];
-  const { facts, grave, change } = await readContent('bitcoin', message, context);
+  const { facts, riskFlags, change } = await readContent('bitcoin', message, context);
   assert.deepEqual(facts, {
     asset: 'tBTC',
     function: 'transfer',
@@ -77,8 +77,8 @@ async function signed(
     fee: '0.0001',
   });
   assert.deepEqual(
-    [grave, change!.map((path) => path.slice(-2))],
-    [isGrave ? ['other-scripts'] : [], [[1, 0]]],
+    [riskFlags, change!.map((path) => path.slice(-2))],
+    [isHighRisk ? ['other-scripts'] : [], [[1, 0]]],
   );
   return signedBy(root, message, context);
 }
@@ -108,8 +108,8 @@ function pays(title: string, order: object, expected: Expected, listed?: string)
   });
 }
 
-const plain = { amount: TWO_COINS, isGrave: false };
-const grave = { amount: TWO_COINS, isGrave: true };
+const plain = { amount: TWO_COINS, isHighRisk: false };
+const riskFlags = { amount: TWO_COINS, isHighRisk: true };
 const account = own.derive("m/84'/1'/0'");
 
 const bdk = (form: string, options: object = {}) => ({
@@ -130,10 +130,10 @@ pays(
   bdk(`wpkh([${fingerprintOf(own)}/84h/1h/0h]${extended(account)}/N/*)`, { xpubs: true }),
   { ...plain, root: account },
 );
-pays('BDK: P2PKH', bdk(`pkh(${keyIn(own)})`), grave);
-pays('BDK: data', bdk(wpkh, { data: 'Invoice 17' }), grave);
-pays('BDK: sortedmulti', bdk(`wsh(sortedmulti(${three}))`, { xpubs: true }), grave);
-pays('BDK: multi in P2SH', bdk(`sh(wsh(multi(${three})))`), grave);
+pays('BDK: P2PKH', bdk(`pkh(${keyIn(own)})`), riskFlags);
+pays('BDK: data', bdk(wpkh, { data: 'Invoice 17' }), riskFlags);
+pays('BDK: sortedmulti', bdk(`wsh(sortedmulti(${three}))`, { xpubs: true }), riskFlags);
+pays('BDK: multi in P2SH', bdk(`sh(wsh(multi(${three})))`), riskFlags);
 
 pays('BDK: Taproot', bdk(`tr(${keyIn(own)})`, { xpubs: true }), plain);
 pays('BDK: Taproot, two inputs with only witnessUtxo', bdk(`tr(${keyIn(own)})`, { short: true }), plain);
@@ -143,7 +143,7 @@ pays(
   bdk(`tr([${fingerprintOf(own)}/84h/1h/0h]${extended(account)}/N/*)`),
   { ...plain, root: account },
 );
-pays('BDK: Taproot, and data', bdk(`tr(${keyIn(own)})`, { data: 'Invoice 17' }), grave);
+pays('BDK: Taproot, and data', bdk(`tr(${keyIn(own)})`, { data: 'Invoice 17' }), riskFlags);
 
 test('BDK: Taproot with a script is refused', { skip }, async () => {
   const order = bdk(`tr(${keyIn(own)},pk(${keyIn(ann)}))`);
@@ -171,14 +171,14 @@ pays('Electrum: P2WPKH, with extended keys', electrum([extended(own, 'vpub')], {
 pays('Electrum: P2WPKH in P2SH', electrum([extended(own, 'upub')]), plain);
 pays('Electrum: a sub-account', electrum([extended(own.derive('m/700'), 'vpub')]), plain);
 pays('Electrum: an imported account', electrum([extended(account, 'vpub')]), { ...plain, root: account });
-pays('Electrum: P2PKH, and data', electrum([extended(own)], { data: 'Invoice 17' }), grave);
+pays('Electrum: P2PKH, and data', electrum([extended(own)], { data: 'Invoice 17' }), riskFlags);
 for (const [version, form] of [
   ['Vpub', 'wsh(KEYS)'],
   ['Upub', 'sh(wsh(KEYS))'],
 ] as const) {
   const keys = [ben, own, ann].map((root) => extended(root, version));
   const listed = form.replace('KEYS', `sortedmulti(2,${keys.map((key) => `${key}/**`)})`);
-  pays(`Electrum: multisig of ${version}`, electrum(keys, { xpubs: true }), grave, listed);
+  pays(`Electrum: multisig of ${version}`, electrum(keys, { xpubs: true }), riskFlags, listed);
 }
 
 const sparrow = JSON.parse(readFileSync(join(REPOSITORY, 'test/fixtures/sparrow-psbts.json'), 'utf8')) as {

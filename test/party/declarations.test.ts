@@ -5,8 +5,13 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { CONTENT_CONDITIONS, ContentConditions } from '#src/approvals/conditions.js';
-import { GRAVE, type Grave, OPERATION_NAMES, type OperationName } from '#src/config/operations.js';
-import { GRAVE_READING_NAMES } from '#src/content/grave.js';
+import {
+  APPROVE_ALSO_VALUES,
+  type ApproveAlsoValue,
+  OPERATION_NAMES,
+  type OperationName,
+} from '#src/config/operations.js';
+import { RISK_FLAG_NAMES } from '#src/content/risk-flags.js';
 import { approvalOf } from '#src/daemon/approvals/approval.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import type { PartyEvent } from '#src/party/events.js';
@@ -54,7 +59,7 @@ export type Mistakes = [
 resultOf(sharingFields, () => ({ keyId: '' }));
 
 /** Returns the operations that "auto" rejects if `approveAlso` is set to `also`. */
-async function rejectedByAuto(also: readonly Grave[]): Promise<readonly OperationName[]> {
+async function rejectedByAuto(also: readonly ApproveAlsoValue[]): Promise<readonly OperationName[]> {
   const approve = approvalOf({ by: 'auto' }, { manualApprovals: new ManualApprovals(), also });
   const rejected: OperationName[] = [];
   for (const operation of OPERATION_NAMES) {
@@ -69,13 +74,13 @@ test('"auto" rejects exactly the operations that declare it, and approveAlso all
   const needPerson = OPERATION_NAMES.filter((name) => !operationOf(name).autoMayApprove);
   assert.deepEqual(needPerson.toSorted(), ['delete', 'import', 'reshare', 'reshare-all', 'unfreeze']);
   assert.deepEqual(await rejectedByAuto([]), needPerson);
-  assert.deepEqual(GRAVE, [
+  assert.deepEqual(APPROVE_ALSO_VALUES, [
     'digests',
-    ...GRAVE_READING_NAMES,
+    ...RISK_FLAG_NAMES,
     ...needPerson.filter((name) => name !== 'unfreeze' && name !== 'reshare-all'),
     'lots',
   ]);
-  for (const named of GRAVE)
+  for (const named of APPROVE_ALSO_VALUES)
     assert.deepEqual(
       await rejectedByAuto([named]),
       needPerson.filter((name) => name !== named && name !== `${named}-all`),

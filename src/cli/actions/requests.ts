@@ -5,7 +5,7 @@
 
 import { loadCluster, partiesOf } from '../../config/cluster.js';
 import { describe } from '../../content/content.js';
-import { graveLines } from '../../content/grave-words.js';
+import { riskFlagLines } from '../../content/risk-flag-words.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { didYouMean } from '../../core/similar.js';
 import { asciiJson, folded, quoted } from '../../core/untrusted.js';
@@ -104,9 +104,9 @@ export async function show(digits: string, options: SharedOptions, context: Comm
     printLine,
   );
   if (durable !== undefined) printLine('  durable: survives restarts until it finishes or is cancelled');
-  for (const { kind, path, summary, fields, grave } of found.messages) {
+  for (const { kind, path, summary, fields, grave: riskFlags } of found.messages) {
     printLine(`  ${kind}${path === undefined ? '' : `, signed by the derived key ${path}`}`);
-    if (found.messages.length > 1) graveLines(grave, '    ').forEach(printLine);
+    if (found.messages.length > 1) riskFlagLines(riskFlags, '    ').forEach(printLine);
     for (const line of describe({ summary, fields }, 76)) printLine(`    ${line}`);
   }
 }
@@ -173,10 +173,10 @@ const requestLines = (request: RequestDescription, options: SharedOptions): stri
 ];
 
 const askedLines = (
-  { summary, key, keyName, quorum, receivers, grave, ...asker }: RequestDescription,
+  { summary, key, keyName, quorum, receivers, grave: riskFlags, ...asker }: RequestDescription,
   { verbose }: SharedOptions,
 ): string[] => [
-  ...graveLines(grave),
+  ...riskFlagLines(riskFlags),
   `  ${askerOf(asker)} asks to ${verbose ? summary : briefSummary(summary, key, keyName)}`,
   ...(quorum === undefined ? [] : [`  to be signed by ${names(quorum)}, for ${names(receivers ?? [])}`]),
   ...(keyName === undefined || !verbose ? [] : [`  name of the key: ${keyName}`]),

@@ -26,7 +26,7 @@ export function readPsbt(psbt: Uint8Array, context: Context): Reading {
       amount: decimal(sum(payments), 8),
       fee: decimal(fee, 8),
     },
-    grave: isPlain ? [] : ['other-scripts'],
+    riskFlags: isPlain ? [] : ['other-scripts'],
     change: change.flatMap(({ paths }) => paths),
     consumes: inputs.map(({ name }) => name),
     digests: inputs.map(({ digest, path }) => ({ digest, path })),

@@ -1,8 +1,8 @@
 /** The input and result types that the decoders of calls and of typed data share. */
 
-import type { GraveReading } from '../grave.js';
 import type { Context, Facts, Field, InnerCall } from '../kind.js';
 import type { Outflow } from '../outflows.js';
+import type { RiskFlag } from '../risk-flags.js';
 import type { Library } from './library.js';
 
 export type { Library };
@@ -43,7 +43,7 @@ export interface Phrase {
 export interface Action extends Phrase {
   readonly fields: readonly Field[];
   readonly facts: Facts;
-  readonly grave?: readonly GraveReading[] | undefined;
+  readonly riskFlags?: readonly RiskFlag[] | undefined;
   /**
    * The payments and allowances of the call. Native coin that is merely attached to a contract call is not
    * included.

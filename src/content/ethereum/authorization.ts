@@ -56,12 +56,12 @@ export const ethereumAuthorization: Kind = {
     const signer = library.addr.fromPublicKey(publicKeyOf(context));
     const scene = { chain, signer, account: signer, context, library };
     const delegate = library.addr.addChecksum(toHex(address));
-    const { what, fields, facts, grave } = readDelegation({ authority: signer, delegate, nonce }, scene);
+    const { what, fields, facts, riskFlags } = readDelegation({ authority: signer, delegate, nonce }, scene);
     return {
       summary: `${what} on ${chainName(chain, context)}`,
       fields: [...fields, { name: 'chain', value: chainText(chain, context) }],
       facts: { chain, ...facts },
-      grave,
+      riskFlags,
       signer,
       digests: one(keccak_256(message), context),
     };

@@ -45,6 +45,6 @@ export function readDelegation({ authority, delegate, nonce }: Delegation, scene
       { name: 'nonce', value: String(nonce) },
     ],
     facts: { contract: delegate, value: '0', arguments: { authority: [authority], nonce: [String(nonce)] } },
-    grave: ['delegations'],
+    riskFlags: ['delegations'],
   };
 }

@@ -39,7 +39,7 @@ export function readFactoryCall({ to, value, data }: Call, scene: Scene): Action
       { name: 'salt', value: hexText(salt) },
     ],
     facts: { ...facts, contract: to },
-    grave: ['calls', 'deployments'],
+    riskFlags: ['calls', 'deployments'],
   };
 }
 
@@ -64,7 +64,7 @@ function deploymentOf(code: Uint8Array, value: bigint, origin: Uint8Array | unde
       ...(attached === undefined ? [] : [{ name: 'attached', value: attached }]),
     ],
     facts: { codeHash, value: coinAmount(value) },
-    grave: ['deployments'],
+    riskFlags: ['deployments'],
   };
 }
 

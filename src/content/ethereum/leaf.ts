@@ -3,9 +3,9 @@
  * treated differently from ordinary calls.
  */
 import type { Contract } from '../catalog.js';
-import { graveOf } from '../grave.js';
 import { type Facts, refusal } from '../kind.js';
 import { catalogFile } from '../names.js';
+import { riskFlagsOf } from '../risk-flags.js';
 import { selectorOf } from './abi.js';
 import type { Action, Scene } from './action.js';
 import { contractAt, tokenAt } from './assets.js';
@@ -55,7 +55,7 @@ export function readLeaf(move: Move, scene: Scene): Action {
     fields: action.fields,
     facts: action.facts,
     outflows: action.outflows,
-    grave: graveOf(action.grave, ['self-calls']),
+    riskFlags: riskFlagsOf(action.riskFlags, ['self-calls']),
   };
 }
 
@@ -80,13 +80,13 @@ function withFunction(scene: Scene, address: string, abi: string): Scene {
 function readDelegatecall({ to, data }: Move, scene: Scene): Action {
   if (data.length === 0 || tokenAt(scene.context.tokens, scene.chain, to) !== undefined)
     throw refusal(`the delegatecall to ${to} names no function of a library`, 'make it an ordinary call');
-  const { fields, facts, grave } = readCall({ to, value: 0n, data }, scene);
+  const { fields, facts, riskFlags } = readCall({ to, value: 0n, data }, scene);
   return {
     isWarning: true,
     what: `a delegatecall of ${facts.function ?? 'code'} to ${addressInSummary(to, scene)}`,
     fields,
     facts: withoutPayment(facts),
-    grave: graveOf(grave, ['calls', 'delegatecalls']),
+    riskFlags: riskFlagsOf(riskFlags, ['calls', 'delegatecalls']),
   };
 }
 
@@ -112,20 +112,20 @@ function readInitCode({ to, data, account }: Move, scene: Scene): Action {
   const what = `a new account with code from ${addressInSummary(to, scene)}`;
   const fields = [{ name: 'code from', value: addressText(to, scene) }];
   const facts = { contract: to, value: '0' };
-  if (data.length === 0) return { what, fields, facts, grave: ['delegations'] };
-  const grave = graveOf(['calls', 'delegations'], listed?.delegate ? ['self-calls'] : []);
+  if (data.length === 0) return { what, fields, facts, riskFlags: ['delegations'] };
+  const riskFlags = riskFlagsOf(['calls', 'delegations'], listed?.delegate ? ['self-calls'] : []);
   if (listedSignature(listed, selectorOf(data)) === undefined)
     return {
       what,
       fields: [...fields, { name: 'data', value: hexText(data) }],
       facts,
-      grave: graveOf(grave, ['unread-bytes']),
+      riskFlags: riskFlagsOf(riskFlags, ['unread-bytes']),
     };
   const call = readCall({ to, value: 0n, data }, scene);
   return {
     what,
     fields: [...fields, ...call.fields],
     facts: withoutPayment(call.facts),
-    grave: graveOf(grave, call.grave),
+    riskFlags: riskFlagsOf(riskFlags, call.riskFlags),
   };
 }

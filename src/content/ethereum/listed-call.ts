@@ -99,7 +99,7 @@ export function readListedCall(
       arguments: argumentFacts(signature, decoded),
       ...movementFacts(movement),
     },
-    grave: hasUnread ? ['calls', 'unread-bytes'] : ['calls'],
+    riskFlags: hasUnread ? ['calls', 'unread-bytes'] : ['calls'],
   };
 }
 

@@ -2,8 +2,9 @@
  * The types for the inner calls of a wrapper before they are decoded. A wrapper is a call, or typed data,
  * that contains other calls.
  */
-import type { GraveReading } from '../grave.js';
+
 import type { Field } from '../kind.js';
+import type { RiskFlag } from '../risk-flags.js';
 import type { Call } from './action.js';
 
 /** A call that is not decoded yet, with the account that makes it and the way in which it is made. */
@@ -21,7 +22,7 @@ export interface Move extends Call {
   readonly way: 'entry' | 'call' | 'shared' | 'delegatecall' | 'init';
   /** Display fields for the wrapper's other arguments that apply to this call. */
   readonly fields?: readonly Field[] | undefined;
-  readonly grave?: readonly GraveReading[] | undefined;
+  readonly riskFlags?: readonly RiskFlag[] | undefined;
 }
 
 export interface Contents {

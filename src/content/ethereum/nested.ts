@@ -4,9 +4,9 @@
  * follows it.
  */
 import { MpcError } from '../../core/errors.js';
-import { type GraveReading, graveOf } from '../grave.js';
 import { type Field, refusal } from '../kind.js';
 import { catalogFile } from '../names.js';
+import { type RiskFlag, riskFlagsOf } from '../risk-flags.js';
 import { decodeCall, selectorOf } from './abi.js';
 import type { Action, Scene } from './action.js';
 import { chainText, coinAmount, coins, contractAt } from './assets.js';
@@ -22,14 +22,14 @@ interface Place {
   /** The number of wrappers around the call. */
   readonly depth: number;
   /** The risk flags that the call inherits from those wrappers. */
-  readonly grave: readonly GraveReading[];
+  readonly riskFlags: readonly RiskFlag[];
   readonly purse?: number | undefined;
 }
 
-const TOP: Place = { depth: 0, grave: [] };
+const TOP: Place = { depth: 0, riskFlags: [] };
 
 /** The risk flags of a wrapper that cannot be decoded. It could contain anything, so the worst is assumed. */
-const WORST: readonly GraveReading[] = ['calls', 'delegatecalls', 'self-calls', 'unread-bytes'];
+const WORST: readonly RiskFlag[] = ['calls', 'delegatecalls', 'self-calls', 'unread-bytes'];
 
 export const REFUND = 'a refund of gas, which can empty the Safe';
 
@@ -50,8 +50,8 @@ export class CallReader {
 
   constructor(private readonly scene: Scene) {}
 
-  get grave(): readonly GraveReading[] {
-    return graveOf(...this.steps.map(({ grave }) => grave));
+  get riskFlags(): readonly RiskFlag[] {
+    return riskFlagsOf(...this.steps.map(({ riskFlags }) => riskFlags));
   }
 
   /**
@@ -60,12 +60,12 @@ export class CallReader {
    */
   read(move: Move, outer: Place = TOP): string | undefined {
     const { chain, context } = this.scene;
-    const place = { ...outer, grave: graveOf(outer.grave, move.grave) };
+    const place = { ...outer, riskFlags: riskFlagsOf(outer.riskFlags, move.riskFlags) };
     const isDelegated = move.way === 'delegatecall';
     if (isDelegated && contractAt(context.contracts, chain, move.to)?.delegate !== true) {
       this.#fail(
         place,
-        gravityUnread(move),
+        riskFlagsOfUndecoded(move),
         `a delegatecall to ${move.to}, whose code can take over the account`,
         refusal(
           `the account ${move.account} makes a delegatecall to ${move.to} on ${chainText(chain, context)}, which is not listed as a delegate`,
@@ -81,7 +81,7 @@ export class CallReader {
   }
 
   /** Decodes the inner calls of a wrapper. */
-  readContents({ fields, moves, hasRefund }: Contents, { depth, grave, purse }: Place = TOP): void {
+  readContents({ fields, moves, hasRefund }: Contents, { depth, riskFlags, purse }: Place = TOP): void {
     if (depth >= MAX_DEPTH)
       throw refusal(
         `the message has calls inside more than ${MAX_DEPTH} wrappers`,
@@ -91,7 +91,7 @@ export class CallReader {
     this.#show('', fields);
     if (hasRefund)
       this.#fail(
-        { depth, grave },
+        { depth, riskFlags },
         [],
         REFUND,
         refusal(
@@ -103,7 +103,7 @@ export class CallReader {
     for (const move of moves)
       this.read(move, {
         depth: depth + 1,
-        grave,
+        riskFlags,
         purse: move.way === 'shared' && move.value !== 0n ? shared : undefined,
       });
   }
@@ -160,13 +160,13 @@ export class CallReader {
       this.#fail(outer, WORST, `a ${how} of ${signature.name} at ${to} that cannot be read`, error, move);
       return;
     }
-    const grave = graveOf(outer.grave, [
+    const riskFlags = riskFlagsOf(outer.riskFlags, [
       'calls',
       ...(isDelegated ? (['delegatecalls'] as const) : []),
       ...(isSelfCall(move) && !(way === 'entry' && sort === 'account') ? (['self-calls'] as const) : []),
       ...(rest.length > 0 ? (['unread-bytes'] as const) : []),
     ]);
-    const place = { ...outer, grave };
+    const place = { ...outer, riskFlags };
     const label = outer.depth === 0 ? '' : `wrapper ${++this.#wrappers} `;
     this.#show(label, [
       ...moveFields(move, scene),
@@ -208,14 +208,14 @@ export class CallReader {
           : isSelfCall(move) && move.way !== 'entry'
             ? 'a self-call that cannot be read, and can change who controls the account'
             : `a call of ${move.to} that cannot be read`;
-      this.#fail(place, gravityUnread(move), what, unlistedWrapper(move, this.scene) ?? error, move);
+      this.#fail(place, riskFlagsOfUndecoded(move), what, unlistedWrapper(move, this.scene) ?? error, move);
     }
   }
 
   #add(
-    { what, isWarning, fields, facts, outflows, grave: own = [] }: Action,
+    { what, isWarning, fields, facts, outflows, riskFlags: own = [] }: Action,
     account: string,
-    { grave, purse }: Place,
+    { riskFlags, purse }: Place,
     label: string,
   ): void {
     // Show the payer whenever it differs from that of the previous call. The initial payer is the signing
@@ -226,7 +226,7 @@ export class CallReader {
     this.#show(label, fields);
     const paid = account === this.scene.signer ? facts : { ...facts, account: facts.account ?? account };
     // Also warn if it is an enclosing wrapper, and not this call, that is a self-call.
-    const isWarned = grave.includes('self-calls') && !isWarning;
+    const isWarned = riskFlags.includes('self-calls') && !isWarning;
     const text = isWarned ? `a self-call with ${what}` : what;
     this.steps.push({
       what: text,
@@ -235,19 +235,19 @@ export class CallReader {
       payer: account,
       outflows,
       own,
-      grave: graveOf(grave, own),
+      riskFlags: riskFlagsOf(riskFlags, own),
       purse,
     });
   }
 
   #fail(
-    { depth, grave, purse }: Place,
-    gravity: readonly GraveReading[],
+    { depth, riskFlags, purse }: Place,
+    flags: readonly RiskFlag[],
     what: string,
     error: MpcError,
     move?: Move,
   ): void {
-    const own = graveOf(gravity, ['unread-bytes']);
+    const own = riskFlagsOf(flags, ['unread-bytes']);
     const fault =
       depth === 0
         ? error
@@ -257,7 +257,15 @@ export class CallReader {
           });
     const facts =
       move && move.way !== 'delegatecall' ? { contract: move.to, value: coinAmount(move.value) } : {};
-    this.steps.push({ what, facts, payer: move?.account, purse, own, grave: graveOf(grave, own), fault });
+    this.steps.push({
+      what,
+      facts,
+      payer: move?.account,
+      purse,
+      own,
+      riskFlags: riskFlagsOf(riskFlags, own),
+      fault,
+    });
   }
 
   #show(label: string, fields: readonly Field[]): void {
@@ -291,8 +299,8 @@ function unlistedWrapper({ to, data }: Move, { chain, context, signer }: Scene):
  * Returns the risk flags that follow from the way in which a call is made, for a call whose data cannot be
  * decoded.
  */
-function gravityUnread(move: Move): readonly GraveReading[] {
-  return graveOf(
+function riskFlagsOfUndecoded(move: Move): readonly RiskFlag[] {
+  return riskFlagsOf(
     ['calls'],
     move.way === 'delegatecall' ? ['delegatecalls'] : [],
     move.way === 'init' ? ['delegations'] : [],

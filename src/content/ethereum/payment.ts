@@ -4,8 +4,8 @@
  */
 import { decimal } from '../amount.js';
 import type { ListedFunction, Token } from '../catalog.js';
-import type { GraveReading } from '../grave.js';
 import { excerpt, refusal } from '../kind.js';
+import type { RiskFlag } from '../risk-flags.js';
 import { decodeCall } from './abi.js';
 import type { Action, Call, Scene } from './action.js';
 import { argumentFacts } from './arguments.js';
@@ -26,7 +26,7 @@ import {
  * The risk flags of a payment with extra bytes. The receiving contract treats these bytes as call data, even
  * if they are a readable text.
  */
-const WITH_BYTES: readonly GraveReading[] = ['calls', 'unread-bytes'];
+const WITH_BYTES: readonly RiskFlag[] = ['calls', 'unread-bytes'];
 
 /**
  * Decodes a payment in the native coin. `reference` is the text in the call data, or undefined if the call
@@ -60,7 +60,7 @@ export function readCoinPayment({ to, value }: Call, reference: string | undefin
       amount: coinAmount(value),
       value: coinAmount(value),
     },
-    grave: reference === undefined ? [] : WITH_BYTES,
+    riskFlags: reference === undefined ? [] : WITH_BYTES,
   };
 }
 
@@ -121,6 +121,6 @@ export function readTokenCall(call: Call, token: Token, entry: ListedFunction, s
       value: '0',
       arguments: argumentFacts(signature, decoded),
     },
-    grave: rest.length === 0 ? [] : WITH_BYTES,
+    riskFlags: rest.length === 0 ? [] : WITH_BYTES,
   };
 }

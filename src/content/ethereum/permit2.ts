@@ -123,7 +123,7 @@ function read({ grants, spender, deadline, unlimited }: Permission, scene: Typed
       deadlineField(deadline),
     ],
     facts: second === undefined ? factsOf(first) : {},
-    calls: second && sums.map((sum) => ({ facts: { ...scene.facts, ...factsOf(sum) }, grave: [] })),
+    calls: second && sums.map((sum) => ({ facts: { ...scene.facts, ...factsOf(sum) }, riskFlags: [] })),
   };
 }
 

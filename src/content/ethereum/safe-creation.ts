@@ -2,8 +2,9 @@
  * Decodes the creation of a Safe. The factory receives the owners and the threshold in a `bytes` argument
  * that encodes a call of `setup`.
  */
-import { graveOf } from '../grave.js';
+
 import { countOf } from '../kind.js';
+import { riskFlagsOf } from '../risk-flags.js';
 import { decodeCall, selectorOf } from './abi.js';
 import { type Action, type Call, NO_ADDRESS, type Scene } from './action.js';
 import { argumentFacts, argumentFields } from './arguments.js';
@@ -46,6 +47,6 @@ export function withSafeSetup(action: Action, call: Call, scene: Scene): Action 
     what: `${warning}a new Safe for ${threshold} of ${countOf(owners.length, 'owner')}, with the code of ${addressInSummary(code, scene)}${attached === undefined ? '' : ` and ${attached} attached`}`,
     fields: [...action.fields, ...fields.map(({ name, value }) => ({ name: `setup${name}`, value }))],
     facts: { ...action.facts, arguments: { ...action.facts.arguments, ...Object.fromEntries(values) } },
-    grave: graveOf(action.grave, delegate === NO_ADDRESS ? [] : ['delegatecalls']),
+    riskFlags: riskFlagsOf(action.riskFlags, delegate === NO_ADDRESS ? [] : ['delegatecalls']),
   };
 }

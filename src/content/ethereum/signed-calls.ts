@@ -4,10 +4,10 @@
  */
 
 import type { Contract } from '../catalog.js';
-import { graveOf } from '../grave.js';
 import { type Facts, type Field, refusal } from '../kind.js';
 import { catalogFile } from '../names.js';
 import { outflowsText, type Summary } from '../outflows.js';
+import { riskFlagsOf } from '../risk-flags.js';
 import type { Scene } from './action.js';
 import { coinAmount, contractAt } from './assets.js';
 import type { Contents } from './move.js';
@@ -16,11 +16,11 @@ import { safeMove } from './safe.js';
 import { UNLISTED_ACCOUNT } from './shown.js';
 import {
   callsOf,
-  gravityOf,
   headline,
   highFee,
   outflowsOf,
   phraseText,
+  riskOf,
   type Step,
   summaryOf,
   warningTexts,
@@ -57,7 +57,7 @@ export const readSafeMessage = (typed: TypedScene): Meaning => ({
   summary: `WARNING: a blind signature of the Safe, which can stand for any permission or order; in ${typed.plainSummary}`,
   fields: [],
   facts: {},
-  grave: entriesOf(typed).length === 0 ? [] : ['unread-bytes'],
+  riskFlags: entriesOf(typed).length === 0 ? [] : ['unread-bytes'],
 });
 
 export function readSafeTx(
@@ -147,7 +147,7 @@ export function readUserOperation(operation: UserOperation, typed: TypedScene): 
  * inherits.
  */
 function meaningOf(
-  { steps, fields, grave }: CallReader,
+  { steps, fields, riskFlags }: CallReader,
   scene: Scene,
   typed: TypedScene,
   whole: Facts,
@@ -160,7 +160,7 @@ function meaningOf(
     ...summaryOf({ what: `${what} on ${typed.where}`, isWarning }, steps, scene, fee),
     fields,
     facts: whole,
-    grave,
+    riskFlags,
     calls: callsOf(steps, whole),
   };
 }
@@ -182,7 +182,7 @@ function unread(
     ...warnedSummary(warnings.length > 0 ? warnings : [first], steps, scene, typed, fee),
     fields: [{ name: 'not read', value: `${message}; ${hint}` }],
     facts: {},
-    grave: graveOf(['unread-bytes'], ...steps.map(({ grave }) => grave)),
+    riskFlags: riskFlagsOf(['unread-bytes'], ...steps.map(({ riskFlags }) => riskFlags)),
   };
 }
 
@@ -196,7 +196,7 @@ function warningsOf(steps: readonly Step[]): readonly string[] {
     .filter(
       (step) => !isTakeover(step) && (step.isWarning || (step.fault && step.own.includes('self-calls'))),
     )
-    .toSorted((a, b) => gravityOf(b) - gravityOf(a));
+    .toSorted((a, b) => riskOf(b) - riskOf(a));
   return [steps.find(isTakeover), steps.find(({ what }) => what === REFUND), others[0]].flatMap((step) =>
     step === undefined ? [] : [step.what],
   );

@@ -2,7 +2,6 @@
 
 import type { MpcError } from '../../core/errors.js';
 import { DIGITS, decimal, larger, sumOf, unitsOf } from '../amount.js';
-import type { GraveReading } from '../grave.js';
 import { countOf, type Facts, type InnerCall } from '../kind.js';
 import { marked } from '../marks.js';
 import {
@@ -14,6 +13,7 @@ import {
   type Summary,
   withGist,
 } from '../outflows.js';
+import type { RiskFlag } from '../risk-flags.js';
 import type { Action, Phrase, Scene } from './action.js';
 import { COIN_ADDRESS, COIN_DECIMALS, coinName } from './assets.js';
 import { isLikelyReceiver } from './likely-units.js';
@@ -27,7 +27,7 @@ export interface Step extends InnerCall, Phrase, Pick<Action, 'outflows'> {
   /** The account that makes the call. */
   readonly payer: string | undefined;
   /** The risk flags of the call itself, without those inherited from its wrappers. */
-  readonly own: readonly GraveReading[];
+  readonly own: readonly RiskFlag[];
   /** The error, if the call cannot be decoded. In that case `what` is a warning. */
   readonly fault?: MpcError | undefined;
 }
@@ -38,18 +38,12 @@ export const phraseText = ({ what, isWarning }: Phrase): string => (isWarning ? 
  * Converts the calls to the form that rules evaluate, and adds the whole message's decoded fields to each.
  */
 export const callsOf = (steps: readonly Step[], whole: Facts): readonly InnerCall[] =>
-  steps.map(({ facts, grave, purse }) => ({ facts: { ...facts, ...whole }, grave, purse }));
+  steps.map(({ facts, riskFlags, purse }) => ({ facts: { ...facts, ...whole }, riskFlags, purse }));
 
 /** The risk flags in ascending order of severity. */
-const ORDER: readonly GraveReading[] = [
-  'calls',
-  'unread-bytes',
-  'self-calls',
-  'delegations',
-  'delegatecalls',
-];
+const ORDER: readonly RiskFlag[] = ['calls', 'unread-bytes', 'self-calls', 'delegations', 'delegatecalls'];
 
-export const gravityOf = ({ own }: Step): number => ORDER.findLastIndex((name) => own.includes(name)) + 1;
+export const riskOf = ({ own }: Step): number => ORDER.findLastIndex((name) => own.includes(name)) + 1;
 
 /**
  * Returns the size of a call, for ranking. No prices are known, so amounts of different assets are compared
@@ -121,12 +115,12 @@ const asPermitted = (each: CallOutflow): CallOutflow =>
  */
 function chiefSteps(steps: readonly Step[], scene: Scene): Record<'warnings' | 'dangers' | 'others', Step[]> {
   const bySize = steps.toSorted((a, b) => Number(sizeOf(b) - sizeOf(a)));
-  const byGravity = bySize.toSorted((a, b) => gravityOf(b) - gravityOf(a));
+  const byRisk = bySize.toSorted((a, b) => riskOf(b) - riskOf(a));
   const strange = bySize.filter((step) => strangersOf(step, scene).length > 0);
   const limited = strange.filter((step) => !permitsAll(step));
   const warnings = [
-    byGravity.find(({ isWarning }) => isWarning),
-    byGravity.find(({ own }) => own.includes('delegations')),
+    byRisk.find(({ isWarning }) => isWarning),
+    byRisk.find(({ own }) => own.includes('delegations')),
     strange.find(permitsAll) ?? bySize.find(permitsAll),
     bySize.find((step) => losesItems(step, scene)),
   ].filter((step) => step !== undefined);
@@ -136,8 +130,8 @@ function chiefSteps(steps: readonly Step[], scene: Scene): Record<'warnings' | '
     limited.find(({ facts }) => facts.amount === undefined),
     limited.find((step) => step.facts.amount !== undefined && sizeOf(step) > 0n),
   ].filter((step) => step !== undefined);
-  const gravest = byGravity[0]!;
-  const isMatched = [...warnings, ...dangers].some((step) => gravityOf(step) >= gravityOf(gravest));
+  const riskiest = byRisk[0]!;
+  const isMatched = [...warnings, ...dangers].some((step) => riskOf(step) >= riskOf(riskiest));
   const sized = bySize.filter((step) => sizeOf(step) > 0n && !permitsAll(step));
   const permissions = grouped(sized, ({ facts }) => facts.asset)
     .map(([step]) => step!)
@@ -145,7 +139,7 @@ function chiefSteps(steps: readonly Step[], scene: Scene): Record<'warnings' | '
   return {
     warnings,
     dangers,
-    others: [...(isMatched ? [] : [gravest]), ...sized.slice(0, 1), ...permissions],
+    others: [...(isMatched ? [] : [riskiest]), ...sized.slice(0, 1), ...permissions],
   };
 }
 

@@ -27,7 +27,7 @@ export async function readTransaction(message: Uint8Array, context: Context): Pr
     isWarning,
     fields,
     facts,
-    grave,
+    riskFlags,
     calls,
     steps = [],
   }: Calls = to === undefined ? readDeployment(transaction, scene) : readCalls(transaction, to, whole, scene);
@@ -47,8 +47,8 @@ export async function readTransaction(message: Uint8Array, context: Context): Pr
     gist,
     fields: [{ name: 'from', value: signer }, ...fields, ...frameFields(transaction, context)],
     facts: { ...whole, ...facts },
-    basicFacts: grave?.length ? undefined : { ...whole, ...basic },
-    grave,
+    basicFacts: riskFlags?.length ? undefined : { ...whole, ...basic },
+    riskFlags,
     calls,
     signer,
     consumes: [`${chain} ${signer} ${transaction.nonce}`],
@@ -73,7 +73,7 @@ function readCalls(transaction: Transaction, to: string, whole: Facts, scene: Sc
   const idle = [scene.signer, NO_ADDRESS, ...authorizations.map(({ authority }) => authority)];
   const isIdle = authorizations.length > 0 && value === 0n && data.length === 0 && idle.includes(to);
   const wrapper = isIdle ? undefined : reader.read({ to, value, data, account: scene.signer, way: 'entry' });
-  const { steps, fields, grave } = reader;
+  const { steps, fields, riskFlags } = reader;
   const fault = steps.find((step) => step.fault !== undefined)?.fault;
   if (fault !== undefined) throw fault;
   if (wrapper === undefined && authorizations.length === 0) return { ...steps[0]!, fields, steps };
@@ -81,7 +81,7 @@ function readCalls(transaction: Transaction, to: string, whole: Facts, scene: Sc
     ...headline(steps, scene),
     fields: isIdle ? [...fields, { name: 'empty call of', value: addressText(to, scene) }] : fields,
     facts: { contract: to, function: wrapper, value: coinAmount(value) },
-    grave,
+    riskFlags,
     steps,
     calls: callsOf(steps, whole),
   };

@@ -83,7 +83,7 @@ export const ethereumTypedData: Kind = {
       ],
       facts: { ...plain, ...meaning?.facts },
       basicFacts: meaning && { ...plain, ...meaning.basicFacts },
-      grave: meaning?.grave,
+      riskFlags: meaning?.riskFlags,
       calls: meaning?.calls?.map((call) => ({ ...call, facts: { ...call.facts, chain, type } })),
       signer,
       digests: one(digest, context),

@@ -3,9 +3,9 @@
  * `typed-data.ts`.
  */
 
-import type { GraveReading } from '../grave.js';
 import { type Context, type Facts, type Field, type InnerCall, timeText } from '../kind.js';
 import type { Summary } from '../outflows.js';
+import type { RiskFlag } from '../risk-flags.js';
 import type { Library } from './action.js';
 import { addressInSummary, addressText, type Place } from './shown.js';
 import type { Struct } from './typed-values.js';
@@ -45,7 +45,7 @@ export interface Meaning extends Summary {
   readonly facts: Facts;
   /** The part of `facts` that is also visible to rules without `allow`. By default, none of it is. */
   readonly basicFacts?: Facts | undefined;
-  readonly grave?: readonly GraveReading[] | undefined;
+  readonly riskFlags?: readonly RiskFlag[] | undefined;
   /** The inner calls. The `chain` and `type` of the typed data are added to each of them later. */
   readonly calls?: readonly InnerCall[] | undefined;
 }

@@ -65,7 +65,7 @@ export function unpack(operation: UserOperation, scene: Scene): Unpacked {
   const common = {
     account: sender,
     value: 0n,
-    grave: paymasterData.length > 0 ? (['unread-bytes'] as const) : [],
+    riskFlags: paymasterData.length > 0 ? (['unread-bytes'] as const) : [],
   };
   const moves: Move[] = [];
   if (initCode.length > 0)

@@ -3,7 +3,6 @@
 import { visible } from '../../core/untrusted.js';
 import { isSegwit } from '../addresses.js';
 import { decimal } from '../amount.js';
-import type { GraveReading } from '../grave.js';
 import {
   type Context,
   countOf,
@@ -25,6 +24,7 @@ import {
   type Summary,
   withGist,
 } from '../outflows.js';
+import type { RiskFlag } from '../risk-flags.js';
 import { addressOf, SOLANA } from './address.js';
 import { ACCOUNT_RENT, type Costs, costsOf, sum } from './costs.js';
 import { recipientOf, type Step, stepsOf } from './instructions.js';
@@ -65,7 +65,7 @@ export async function readMessage(bytes: Uint8Array, context: Context): Promise<
       'pay to an address of Solana',
     );
   const transaction = { ...message, own, steps, costs, totals };
-  const grave: GraveReading[] = steps[0]?.is === 'nonce' ? ['durable-nonces'] : [];
+  const riskFlags: RiskFlag[] = steps[0]?.is === 'nonce' ? ['durable-nonces'] : [];
   const shared = { chain: SOLANA, fee: decimal(costs.fee, SOL.decimals) } as const;
   const parts = totals.map((total): Facts => ({ ...shared, function: 'transfer', ...total }));
   return {
@@ -74,8 +74,8 @@ export async function readMessage(bytes: Uint8Array, context: Context): Promise<
     // Amounts of different assets cannot be added up. If there are several assets, each becomes an inner
     // call, which rules with `allow` evaluate separately.
     facts: parts.length === 1 ? parts[0]! : shared,
-    calls: parts.length === 1 ? undefined : parts.map((facts) => ({ facts, grave })),
-    grave,
+    calls: parts.length === 1 ? undefined : parts.map((facts) => ({ facts, riskFlags })),
+    riskFlags,
     signer: own,
     digests: one(sha256(bytes), context),
   };

@@ -98,7 +98,7 @@ export function readLogin(message: Uint8Array, context: Context): Reading {
   const login = parseLogin(signed);
   const { session, user } = login;
   const certificate = readUserKey(login, context);
-  const { words, fields, facts, grave } =
+  const { words, fields, facts, riskFlags } =
     claim === undefined ? readServer(login, context) : readClaim(login, claim, context);
   return {
     summary: `a login as ${excerpt(user)} ${words}`,
@@ -109,7 +109,7 @@ export function readLogin(message: Uint8Array, context: Context): Reading {
       { name: 'session', value: toHex(session) },
     ],
     facts: { user, ...facts },
-    grave,
+    riskFlags,
     digests: one(sha256(signed), context).map((each) => (claim ? { ...each, part: signed } : each)),
   };
 }
@@ -139,13 +139,13 @@ function readUserKey({ algorithm, key }: Login, context: Context): readonly Fiel
 }
 
 /** The decoded information about the server of a login. `words` is the end of the summary. */
-type Place = Pick<Reading, 'fields' | 'facts' | 'grave'> & { readonly words: string };
+type Place = Pick<Reading, 'fields' | 'facts' | 'riskFlags'> & { readonly words: string };
 
 const UNBOUND: Place = {
   words: 'on ANY server: the login names none',
   fields: [{ name: 'server', value: 'not named: it can be any server that trusts this key' }],
   facts: {},
-  grave: ['unbound-logins'],
+  riskFlags: ['unbound-logins'],
 };
 
 function readServer({ hostKey }: Login, { hosts }: Context): Place {
@@ -166,6 +166,6 @@ function readClaim(login: Login, { hostKey, signature }: Claim, { hosts }: Conte
     words: `that names no server, claimed to be on ${words}`,
     fields: [...UNBOUND.fields, ...fields],
     facts: { claimedHost: host, ...(servers && { servers }) },
-    grave: UNBOUND.grave,
+    riskFlags: UNBOUND.riskFlags,
   };
 }

@@ -79,7 +79,7 @@ export const certificateRequest: Kind = {
       );
     const { extensions, statements } = readAttributes(asn1, attributes.content);
     const holder = holderOf(asn1, content.subject, extensions, statements);
-    const { names, ca, grave } = holder;
+    const { names, ca, riskFlags } = holder;
     // Unlike in a certificate, a missing purpose does not mean `any` here, because the CA then chooses the
     // purposes. A template counts as a purpose, because it determines that choice.
     const purposes = new Set([
@@ -91,7 +91,7 @@ export const certificateRequest: Kind = {
       summary: `a request for a certificate ${ca ? 'of a CA, ' : ''}for ${holder.title}${purposesText(purposes, ca)}`,
       fields: [...holder.fields, { name: 'key', value: key.text }, hashField(message)],
       facts: { names, ca, purposes: [...purposes] },
-      grave,
+      riskFlags,
       digests: one(sha256(message), context),
     };
   },

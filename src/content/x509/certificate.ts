@@ -51,7 +51,7 @@ export const certificate: Kind = {
       throw refusal('the certificate is not to be signed with ECDSA and SHA-256', 'set ecdsa-with-SHA256');
     const serial = serialText(new Uint8Array(content.serialNumber));
     const holder = holderOf(asn1, subject, extensions, [versionOf(content, extensions), ...identifiers]);
-    const { names, ca, grave } = holder;
+    const { names, ca, riskFlags } = holder;
     const from = content.validity.notBefore.getTime().getTime();
     const until = content.validity.notAfter.getTime().getTime();
     if (until < from) throw refusal('the certificate ends before it begins', 'correct its dates');
@@ -85,7 +85,7 @@ export const certificate: Kind = {
         purposes: [...purposes],
         ...(key.isWeak && { weakKey: true }),
       },
-      grave,
+      riskFlags,
       digests: one(sha256(message), context),
     };
   },

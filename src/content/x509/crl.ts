@@ -97,7 +97,7 @@ export const crl: Kind = {
         ...revokedFromOf(revoked),
         ...lifetimeOf([period]),
       },
-      grave: isOther || hasOther(extensions) ? ['other-extensions'] : [],
+      riskFlags: isOther || hasOther(extensions) ? ['other-extensions'] : [],
       digests: one(sha256(message), context),
     };
   },

@@ -5,8 +5,8 @@
  */
 import type { Name } from '@peculiar/asn1-x509';
 import { toHex } from '../../core/bytes.js';
-import type { GraveReading } from '../grave.js';
 import { type Field, sha256 } from '../kind.js';
+import type { RiskFlag } from '../risk-flags.js';
 import type { Asn1 } from './asn1.js';
 import type { Statement } from './extension.js';
 import { ALTERNATIVE_NAMES, BY_CONSTRAINTS, POISON, readExtensions } from './extensions.js';
@@ -26,7 +26,7 @@ export interface Holder {
   /** The Microsoft certificate templates. */
   readonly templates: readonly string[];
   readonly isPrecertificate: boolean;
-  readonly grave: readonly GraveReading[];
+  readonly riskFlags: readonly RiskFlag[];
   readonly fields: readonly Field[];
 }
 
@@ -69,7 +69,7 @@ export function holderOf(
     usages: statements.flatMap(({ usages = [] }) => usages),
     templates: statements.flatMap(({ template = [] }) => template),
     isPrecertificate: critical.some(({ id }) => id === POISON),
-    grave: statements.some(({ isOther }) => isOther) ? ['other-extensions'] : [],
+    riskFlags: statements.some(({ isOther }) => isOther) ? ['other-extensions'] : [],
     fields,
   };
 }

@@ -74,7 +74,7 @@ export const ocsp: Kind = {
         ...revokedFromOf(answers),
         ...lifetimeOf(periods),
       },
-      grave: hasOther([...answers, ...extensions]) ? ['other-extensions'] : [],
+      riskFlags: hasOther([...answers, ...extensions]) ? ['other-extensions'] : [],
       digests: one(sha256(message), context),
     };
   },

@@ -3,7 +3,7 @@
  * itself.
  */
 import type { OperationName } from '../../config/operations.js';
-import { type GraveReading, graveOf } from '../../content/grave.js';
+import { type RiskFlag, riskFlagsOf } from '../../content/risk-flags.js';
 import type { PartyName } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
 import type { ReadMessage } from '../../party/operations/operation.js';
@@ -93,18 +93,18 @@ export const recorded = ({ refusal: _, ...fields }: Decision): Omit<Decision, 'r
 export type Approval = (request: ApprovalRequest, signal: AbortSignal) => Promise<Decision>;
 
 /** Returns the risk flags of all the messages, or undefined if there are none. */
-export function graveIn(messages: readonly ReadMessage[]): GraveReading[] | undefined {
-  const all = graveOf(...messages.map(({ grave }) => grave));
+export function riskFlagsIn(messages: readonly ReadMessage[]): RiskFlag[] | undefined {
+  const all = riskFlagsOf(...messages.map(({ riskFlags }) => riskFlags));
   return all.length === 0 ? undefined : [...all];
 }
 
 /** Converts a decoded message to plain data. */
 export const describeReading = (read: ReadMessage) => ({
   summary: read.summary,
-  grave: graveIn([read]),
+  grave: riskFlagsIn([read]),
   fields: read.fields.map(({ name, value }) => ({ name, value })),
   facts: { ...read.facts },
-  calls: read.calls?.map(({ facts, grave }) => ({ facts: { ...facts }, grave: [...grave] })),
+  calls: read.calls?.map(({ facts, riskFlags }) => ({ facts: { ...facts }, grave: [...riskFlags] })),
   signer: read.signer,
 });
 

@@ -17,9 +17,9 @@
  * - `exchange.ts` and `offers.ts` keep the approval policy in sync with the peers.
  */
 
-import { type Grave, isBatchOperation, ruleOperationOf } from '../../config/operations.js';
+import { type ApproveAlsoValue, isBatchOperation, ruleOperationOf } from '../../config/operations.js';
 import type { ApprovalCommand, ApprovalRule } from '../../config/settings.js';
-import { GRAVE_READING_NAMES, graveOf } from '../../content/grave.js';
+import { RISK_FLAG_NAMES, riskFlagsOf } from '../../content/risk-flags.js';
 import { Semaphore } from '../../core/condition.js';
 import { formatDuration } from '../../core/duration.js';
 import { invariant, MpcError, type PartyName, throwIfAborted } from '../../core/errors.js';
@@ -45,7 +45,7 @@ export interface ApprovalOptions {
    * The setting `approveAlso`: the sensitive operations and risk flags that `auto` mode or the approval hook
    * may approve without a human.
    */
-  readonly also?: readonly Grave[] | undefined;
+  readonly also?: readonly ApproveAlsoValue[] | undefined;
   readonly environment?: Environment;
   readonly maxCommands?: number;
 }
@@ -61,7 +61,7 @@ export function approvalOf(rule: ApprovalRule, options: ApprovalOptions): Approv
   const decide = deciderOf(rule, options);
   if (rule.by === 'manual' || rule.by === 'policy') return decide;
   const allowed = new Set<string>(options.also);
-  const knowsGrave = GRAVE_READING_NAMES.some((name) => allowed.has(name));
+  const knowsRiskFlags = RISK_FLAG_NAMES.some((name) => allowed.has(name));
   return async (request, signal) => {
     const reason = whyPerson(request, allowed);
     if (reason !== undefined) return { decision: 'rejected', by: 'rule', reason };
@@ -70,7 +70,7 @@ export function approvalOf(rule: ApprovalRule, options: ApprovalOptions): Approv
     // key separately.
     if (isBatchOperation(request.operation) && !allowed.has('lots'))
       return { decision: 'approved', by: 'rule' };
-    return await decide(knowsGrave ? request : withBasicFacts(request), signal);
+    return await decide(knowsRiskFlags ? request : withBasicFacts(request), signal);
   };
 }
 
@@ -89,18 +89,20 @@ function whyPerson(
     !operationOf(operation).autoMayApprove
   )
     return `${operation} needs the approval of a person here`;
-  return whyTooGrave(messages, allowed);
+  return whyTooRisky(messages, allowed);
 }
 
 /**
  * Returns the reason why these messages must not be approved automatically, or undefined if they may be. The
  * reason lists every risk flag that is missing from `approveAlso`.
  */
-export function whyTooGrave(
+export function whyTooRisky(
   messages: ApprovalRequest['messages'],
   allowed: ReadonlySet<string>,
 ): string | undefined {
-  const lacking = graveOf(...messages.map(({ grave }) => grave)).filter((name) => !allowed.has(name));
+  const lacking = riskFlagsOf(...messages.map(({ riskFlags }) => riskFlags)).filter(
+    (name) => !allowed.has(name),
+  );
   if (lacking.length === 0) return undefined;
   const names = lacking.map((name) => `"${name}"`).join(', ');
   return `a high-risk message needs the approval of a person here, unless this party adds ${names} to approveAlso in its settings`;

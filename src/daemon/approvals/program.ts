@@ -10,7 +10,7 @@ import { MpcError } from '../../core/errors.js';
 import { asciiJson } from '../../core/untrusted.js';
 import { messageFields } from '../../party/one-message.js';
 import { CREDENTIALS_FOLDER } from '../../storage/keystore/passphrase.js';
-import { type ApprovalRequest, describeMessage, graveIn } from './approval-request.js';
+import { type ApprovalRequest, describeMessage, riskFlagsIn } from './approval-request.js';
 
 /** The number of bytes of a program's output that are kept. The rest is discarded. */
 const MAX_OUTPUT = 4096;
@@ -103,7 +103,7 @@ function started(spawnChild: () => ChildProcess): ChildProcess {
 export function inputOf(request: ApprovalRequest): object {
   const { operation, messages } = request;
   const short = operation === 'sign' ? messageFields(messages) : {};
-  return { ...request, grave: graveIn(messages), messages: messages.map(describeMessage), ...short };
+  return { ...request, grave: riskFlagsIn(messages), messages: messages.map(describeMessage), ...short };
 }
 
 /**

@@ -92,17 +92,17 @@ const unlessEmpty = (texts: readonly string[] = []): string[] | undefined =>
  * the order of the audit record.
  */
 function recordedReading(read: ReadMessage): RecordedReading {
-  const { path, digests, change = [], grave, signer, basicFacts, calls } = read;
+  const { path, digests, change = [], riskFlags, signer, basicFacts, calls } = read;
   const paths = textsOf(digests.map((digest) => digest.path));
   return {
-    grave: unlessEmpty(grave),
+    grave: unlessEmpty(riskFlags),
     signer,
     paths: paths.every((each) => each === pathText(path)) ? undefined : paths,
     change: unlessEmpty(textsOf(change)),
     basicFacts: basicFacts && known(basicFacts),
     ...(calls &&
       packCalls(
-        calls.map(({ facts, grave, purse }) => known({ ...facts, grave: unlessEmpty(grave), purse })),
+        calls.map(({ facts, riskFlags, purse }) => known({ ...facts, grave: unlessEmpty(riskFlags), purse })),
       )),
   };
 }

@@ -5,8 +5,8 @@
 
 import { createHash } from 'node:crypto';
 import { OPERATION_NAMES } from '../../config/operations.js';
-import { graveWords } from '../../content/grave-words.js';
 import { type Mark, summaryMarks } from '../../content/marks.js';
+import { riskFlagWords } from '../../content/risk-flag-words.js';
 import { asMpcError } from '../../core/errors.js';
 import { legible, legibleLines } from '../../core/untrusted.js';
 import { approvalRequest } from '../../daemon/requests/validate-request.js';
@@ -161,7 +161,7 @@ function show(service: Service, listed: ListedRequest): ShownRequest {
     })),
     kind: first?.kind,
     isSpelt: listed.valid?.messages.some((each) => hasOwnEscapes(each)) ?? false,
-    warnings: graveWords(described.grave),
+    warnings: riskFlagWords(described.grave),
     isAnyQuorum: receiver !== undefined,
     isCommitted: listed.isCommitted,
     explanation,

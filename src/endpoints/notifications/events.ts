@@ -4,7 +4,7 @@
  */
 import type { NotificationEvent } from '../../config/notification-settings.js';
 import type { Settings } from '../../config/settings.js';
-import { type ApprovalRequest, graveIn } from '../../daemon/approvals/approval-request.js';
+import { type ApprovalRequest, riskFlagsIn } from '../../daemon/approvals/approval-request.js';
 import type { PublicContext } from '../../daemon/context.js';
 import type { Daemon } from '../../daemon/daemon.js';
 import { nameOfKey } from '../../daemon/host.js';
@@ -51,7 +51,17 @@ function aboutRequest({ context, daemon }: Source, id: string): Omit<Details, 'e
   const { from, client, operation, key, keyName } = context.audit.unfinished().get(id)?.request ?? {};
   const { facts, messages = [] } = open?.valid ?? {};
   const summary = messages.length === 1 ? messages[0]!.summary : facts?.summary;
-  return { id, from, client, operation, summary, grave: graveIn(messages), note: facts?.note, key, keyName };
+  return {
+    id,
+    from,
+    client,
+    operation,
+    summary,
+    grave: riskFlagsIn(messages),
+    note: facts?.note,
+    key,
+    keyName,
+  };
 }
 
 export function waitingEvent(source: Source, request: ApprovalRequest): Details {

@@ -5,7 +5,7 @@
  */
 import { OPERATION_NAMES, type OperationName } from '../../config/operations.js';
 import { printable } from '../../core/untrusted.js';
-import { whyTooGrave } from '../../daemon/approvals/approval.js';
+import { whyTooRisky } from '../../daemon/approvals/approval.js';
 import { notWaiting } from '../../daemon/approvals/manual-approvals.js';
 import { printId } from '../../protocol/key-share.js';
 import type { ListedKey } from '../../storage/keystore/keystore.js';
@@ -279,7 +279,7 @@ function approve(view: ClientView, asked: Order, run: Run<'approve'>): Promise<C
   // A request that has not been decoded yet is not waiting for approval.
   if (valid === undefined) throw notWaiting(id);
   checkPaths(client, valid.messages);
-  const why = whyTooGrave(valid.messages, new Set(service.context.settings.approveAlso));
+  const why = whyTooRisky(valid.messages, new Set(service.context.settings.approveAlso));
   if (why !== undefined) throw forbidden(client, 'approve this request', why);
   return run({ id });
 }

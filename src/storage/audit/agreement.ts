@@ -251,9 +251,9 @@ const partsOf = ({ facts, readings }: AuditRecord & { event: 'facts' }) =>
 function takePayees(record: AuditRecord, told: ToldRequest): string | undefined {
   if (record.event !== 'facts' || (record.omitted !== undefined && !record.onlyArguments)) return undefined;
   told.payees ??= new Map();
-  for (const { title, facts, grave } of partsOf(record))
+  for (const { title, facts, grave: riskFlags } of partsOf(record))
     for (const name of PAYEES) {
-      if (facts[name] === undefined || (name === 'to' && grave.some((each) => BY_LISTS.includes(each))))
+      if (facts[name] === undefined || (name === 'to' && riskFlags.some((each) => BY_LISTS.includes(each))))
         continue;
       const [what, value] = [`"${name}" of ${title} is`, asciiJson(facts[name])];
       const before = told.payees.get(what) ?? value;

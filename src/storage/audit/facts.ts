@@ -42,10 +42,10 @@ export interface RecordedCall {
 /** Reverses {@link packCalls}: returns the inner calls, each with all its decoded fields. */
 export const unpackCalls = ({ shared, calls }: RecordedReading = {}): RecordedCall[] | undefined =>
   calls?.map((call) => {
-    const { grave, purse, ...facts } = { ...shared, ...call };
+    const { grave: riskFlags, purse, ...facts } = { ...shared, ...call };
     return {
       facts,
-      grave: Array.isArray(grave) ? grave : [],
+      grave: Array.isArray(riskFlags) ? riskFlags : [],
       purse: typeof purse === 'number' ? purse : undefined,
     };
   });
@@ -95,7 +95,8 @@ export function boundedFacts(all: readonly MessageFacts[], read: readonly Record
   const empty = asciiJson(all.map(() => ({}))).length;
   const quota = new Quota(MAX_FACT_BYTES - (whole === undefined ? empty : 2 * empty));
   const readings = whole?.map(
-    ({ grave }): RecordedReading => (grave && quota.takes({ grave }) ? { grave } : {}),
+    ({ grave: riskFlags }): RecordedReading =>
+      riskFlags && quota.takes({ grave: riskFlags }) ? { grave: riskFlags } : {},
   );
   // Amounts and change paths come before recipients, because the blockchain shows the recipients of a
   // transaction, but not the paths of its change.

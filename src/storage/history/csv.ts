@@ -138,7 +138,7 @@ const COLUMNS: Readonly<Record<string, (row: Row) => string>> = {
   signatures: (row) => textCell(signaturesOf(row)),
   call: ({ call }) => (call === undefined ? '' : String(call + 1)),
   account: fact('account'),
-  grave: ({ grave }) => textCell(grave),
+  grave: ({ grave: riskFlags }) => textCell(riskFlags),
   transactionHash: ({ entry }) => textCell(entry.transaction?.hash),
   transactionState: ({ entry }) => textCell(entry.transaction?.state),
 };
@@ -153,9 +153,14 @@ const comparisonCells = ({ states, disagreements, missingLogs }: Partial<Compari
 const CELLS = Object.values(COLUMNS);
 
 const rowsOf = (entry: Entry, message: Message | undefined, at: number): Row[] =>
-  message?.calls?.map(({ facts, grave }, call) => ({ entry, message, at, call, facts, grave })) ?? [
-    { entry, message, at, call: undefined, facts: message?.facts, grave: message?.grave },
-  ];
+  message?.calls?.map(({ facts, grave: riskFlags }, call) => ({
+    entry,
+    message,
+    at,
+    call,
+    facts,
+    grave: riskFlags,
+  })) ?? [{ entry, message, at, call: undefined, facts: message?.facts, grave: message?.grave }];
 
 export const csvRows = (entry: Entry & Partial<Comparison>): string =>
   (entry.messages?.length ? entry.messages : [undefined])

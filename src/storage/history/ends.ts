@@ -217,7 +217,10 @@ function complete(draft: Draft, record: AuditRecord): void {
       ...message,
       facts: record.facts[at],
       grave: record.readings?.[at]?.grave,
-      calls: unpackCalls(record.readings?.[at])?.map(({ facts, grave }) => ({ facts, grave })),
+      calls: unpackCalls(record.readings?.[at])?.map(({ facts, grave: riskFlags }) => ({
+        facts,
+        grave: riskFlags,
+      })),
     }));
     draft.hasAllPayees = record.onlyArguments;
     draft.lacksFacts = record.omitted !== undefined || undefined;

@@ -14,7 +14,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text as textOf } from 'node:stream/consumers';
 import { after, test } from 'node:test';
-import type { Grave } from '#src/config/operations.js';
+import type { ApproveAlsoValue } from '#src/config/operations.js';
 import type { ApprovalCommand } from '#src/config/settings.js';
 import { MpcError } from '#src/core/errors.js';
 import { type ApprovalOptions, approvalOf } from '#src/daemon/approvals/approval.js';
@@ -102,7 +102,8 @@ test("sensitive operations need a human's approval unless approveAlso lists them
     ['delete', { ...REQUEST, operation: 'delete' }, 'delete needs'],
   ] as const) {
     for (const rule of [{ by: 'auto' } as const, script(`touch ${marker}`)]) {
-      const by = (...also: Grave[]) => approvalOf(rule, { manualApprovals: manualApprovals(), also });
+      const by = (...also: ApproveAlsoValue[]) =>
+        approvalOf(rule, { manualApprovals: manualApprovals(), also });
       const { decision, reason } = await by()(request, quiet);
       assert.deepEqual([decision, reason], ['rejected', `${what} the approval of a person here`]);
       assert.throws(() => readFileSync(marker), { code: 'ENOENT' });
@@ -301,11 +302,11 @@ test("removes the variables that give access to the passphrase from the hook's e
 
 test('a hook and "auto" can approve a high-risk message only if approveAlso lists all its risk flags', async () => {
   const messages: ReadMessage[] = [
-    { ...readingOf(new Uint8Array(4)), grave: ['self-calls', 'calls'] },
-    { ...readingOf(new Uint8Array(4)), grave: ['unread-bytes'] },
+    { ...readingOf(new Uint8Array(4)), riskFlags: ['self-calls', 'calls'] },
+    { ...readingOf(new Uint8Array(4)), riskFlags: ['unread-bytes'] },
   ];
   for (const rule of [{ by: 'auto' } as const, script('exit 0')]) {
-    const by = (...also: Grave[]) =>
+    const by = (...also: ApproveAlsoValue[]) =>
       approvalOf(rule, { manualApprovals: manualApprovals(), also })({ ...REQUEST, messages }, quiet);
     const { decision, reason } = await by('calls', 'digests');
     assert.equal(decision, 'rejected');
@@ -315,10 +316,10 @@ test('a hook and "auto" can approve a high-risk message only if approveAlso list
 });
 
 test('a hook gets only the basic decoded fields unless approveAlso lists a risk flag', async () => {
-  const calls = [{ facts: { amount: '5' }, grave: [] }];
+  const calls = [{ facts: { amount: '5' }, riskFlags: [] }];
   const messages = [{ ...readingOf(new Uint8Array(4)), basicFacts: { chain: 1 }, calls }];
   const file = join(folder, 'input');
-  const inputWith = async (...also: Grave[]) => {
+  const inputWith = async (...also: ApproveAlsoValue[]) => {
     await approvalOf(script(`cat > ${file}`), { manualApprovals: manualApprovals(), also })(
       { ...REQUEST, messages },
       quiet,

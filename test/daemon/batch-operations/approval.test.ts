@@ -4,7 +4,7 @@ import '../../support/shortcuts.js';
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { RecordedApprovals } from '#src/approvals/recorded-approvals.js';
-import type { Grave } from '#src/config/operations.js';
+import type { ApproveAlsoValue } from '#src/config/operations.js';
 import { fromHex, randomBytes } from '#src/core/bytes.js';
 import { approvalOf } from '#src/daemon/approvals/approval.js';
 import type { Approval, ApprovalRequest } from '#src/daemon/approvals/approval-request.js';
@@ -189,7 +189,8 @@ test('"auto" and hooks without "lots" decide on each key, and a resharing still 
     /needs the approval of a person/,
   );
 
-  const byProgram = (also: Grave[]) => approvalOf({ by: 'command', ...program }, { manualApprovals, also });
+  const byProgram = (also: ApproveAlsoValue[]) =>
+    approvalOf({ by: 'command', ...program }, { manualApprovals, also });
   decide = byProgram(['reshare']);
   assert.equal(
     (await failure(submitBatchOperation(alice, 'reshare-all'))).message,

@@ -144,12 +144,12 @@ test('reports logs that record different recipients, but accepts different amoun
 });
 
 test("compares the recipients of inner calls, unless they depend on a party's own lists", async () => {
-  const faultsWith = async (grave: string[]) => {
+  const faultsWith = async (riskFlags: string[]) => {
     const read = (to: string): AuditEvent => ({
       event: 'facts',
       id,
       facts: [{}],
-      readings: [{ calls: [{ to: [to], grave }] }],
+      readings: [{ calls: [{ to: [to], grave: riskFlags }] }],
     });
     const alice = SIGNED.alice.toSpliced(1, 0, read('ann'));
     return (await verdictOf({ alice, charlie: SIGNED.charlie.toSpliced(1, 0, read('bea')) })).faults;

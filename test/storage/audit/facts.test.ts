@@ -102,8 +102,13 @@ test('records the recipients and amounts of all inner calls before any call argu
   const { facts, readings, onlyArguments } = boundedFacts(all, [packCalls(calls)]);
   assert.deepEqual([facts, onlyArguments], [[{ type: 'SafeTx' }], true]);
   assert.deepEqual(
-    unpackCalls(readings![0])!.map(({ facts: { chain, to, amount }, grave }) => [chain, to, amount, grave]),
-    calls.map(({ chain, to, amount, grave }) => [chain, to, amount, grave]),
+    unpackCalls(readings![0])!.map(({ facts: { chain, to, amount }, grave: riskFlags }) => [
+      chain,
+      to,
+      amount,
+      riskFlags,
+    ]),
+    calls.map(({ chain, to, amount, grave: riskFlags }) => [chain, to, amount, riskFlags]),
   );
 });
 
@@ -131,7 +136,7 @@ test('facts and readings take at most 4 KiB together, and onlyArguments says wha
           unpackCalls(each)?.filter((call) => call.facts.to && call.facts.amount).length === counts[at],
       );
       assert.equal(omitted === undefined || onlyArguments === true, hasAll);
-      assert.ok(readings.every(({ grave }) => grave?.length === 1));
+      assert.ok(readings.every(({ grave: riskFlags }) => riskFlags?.length === 1));
     }),
   );
 });

@@ -182,7 +182,7 @@ export const fieldOf = ({ fields }: Reading, name: string): string | undefined =
 
 /** Of each inner call: who pays, the function, the amount or contract, and what is grave. */
 export const outline = ({ calls }: Reading): readonly string[] | undefined =>
-  calls?.map(({ facts, grave }) => {
+  calls?.map(({ facts, riskFlags }) => {
     const object = facts.amount === undefined ? facts.contract : `${facts.amount} ${facts.asset}`;
-    return `${facts.account ?? 'key'} ${facts.function ?? '-'} ${object} [${grave}]`;
+    return `${facts.account ?? 'key'} ${facts.function ?? '-'} ${object} [${riskFlags}]`;
   });

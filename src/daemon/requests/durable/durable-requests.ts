@@ -15,7 +15,7 @@ import { asMpcError, invariant, MpcError } from '../../../core/errors.js';
 import type { Usage } from '../../../core/usage.js';
 import type { KeyMaker } from '../../../party/operations/operation.js';
 import { type OperationName, operationOf } from '../../../party/operations/table.js';
-import { graveIn } from '../../approvals/approval-request.js';
+import { riskFlagsIn } from '../../approvals/approval-request.js';
 import type { DaemonContext } from '../../context.js';
 import { encodeRequest } from '../../control-messages.js';
 import { tooLateTo } from '../open-request.js';
@@ -329,7 +329,7 @@ export class DurableRequests {
       summary,
       client,
       note,
-      grave: graveIn(request.messages),
+      grave: riskFlagsIn(request.messages),
       since: made,
       idempotencyKey,
       orders: [...orders],

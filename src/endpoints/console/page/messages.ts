@@ -20,7 +20,7 @@ export const headingOf = (summary: string, { kind, marks = [] }: Marked, isSpelt
       )
     : textSegments(capital(summary), isSpelt);
 
-export const graveNotices = (warnings: readonly string[]): Part =>
+export const riskNotices = (warnings: readonly string[]): Part =>
   warnings.map((words) => element('p', { class: 'notice bad grave' }, words));
 
 export const messagesOf = (messages: readonly ShownMessage[], isSpelt: boolean): Part =>

@@ -4,7 +4,7 @@ import type { Progress } from '../progress.js';
 import type { ConsoleState } from '../state.js';
 import { badge, buttons, notice } from './components.js';
 import { element, type Part } from './elements.js';
-import { askerOf, graveNotices, headingOf, inWords, keyOf, messagesOf, noteFact } from './messages.js';
+import { askerOf, headingOf, inWords, keyOf, messagesOf, noteFact, riskNotices } from './messages.js';
 import { addressOf } from './page.js';
 import { plainOf, type Segment } from './segments.js';
 import { drawn, readable } from './text.js';
@@ -44,7 +44,7 @@ export const heading = (request: Request): Part => [
 export function content(request: Request, messages: Messages | undefined): Part {
   const facts = [noteFact(request.note), signers(request)].filter((each) => each !== undefined);
   return [
-    graveNotices(request.warnings),
+    riskNotices(request.warnings),
     earlierRejections(request),
     request.predecessors?.map((id) =>
       notice(

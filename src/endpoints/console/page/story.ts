@@ -7,7 +7,7 @@ import type { EndState } from '../../../storage/history/entry.js';
 import type { Row, Story } from '../sections/history-story.js';
 import { badge, card, head, notice, section, type Tone } from './components.js';
 import { element, type Part } from './elements.js';
-import { askerOf, graveNotices, headingOf, inWords, keyOf, messagesOf, noteFact } from './messages.js';
+import { askerOf, headingOf, inWords, keyOf, messagesOf, noteFact, riskNotices } from './messages.js';
 import { addressOf } from './page.js';
 import { textSegments } from './segments.js';
 import { drawn, readable } from './text.js';
@@ -81,7 +81,7 @@ export function story(told: Story | undefined): Part {
               element(
                 'div',
                 { class: 'content' },
-                graveNotices(told.warnings),
+                riskNotices(told.warnings),
                 !isKept && told.lacksFacts
                   ? notice('plain', 'Some decoded fields of this request are not in this party’s audit log.')
                   : undefined,

@@ -2,10 +2,10 @@
 
 import { OPERATION_NAMES } from '../../../config/operations.js';
 import { plainAddress } from '../../../content/addresses.js';
-import { graveWords } from '../../../content/grave-words.js';
 import { countOf, type Field } from '../../../content/kind.js';
 import { type Mark, marked, summaryMarks, withMarks } from '../../../content/marks.js';
 import { labelled, shownName } from '../../../content/names.js';
+import { riskFlagWords } from '../../../content/risk-flag-words.js';
 import { fromHex } from '../../../core/bytes.js';
 import { asMpcError } from '../../../core/errors.js';
 import { transactionLines } from '../../../core/sent-transaction.js';
@@ -144,7 +144,7 @@ export function rowOf(
 
 function recorded(
   context: PublicContext,
-  { kind, path, bytes, facts, calls = [], grave }: Message,
+  { kind, path, bytes, facts, calls = [], grave: riskFlags }: Message,
 ): ShownMessage {
   const fieldsOf = (of: Message['facts'] = {}, label = ''): Field[] =>
     namedValues(of).map(([name, value]) => ({
@@ -162,19 +162,19 @@ function recorded(
     ...fieldsOf(facts),
     ...calls.flatMap((call, at) => fieldsOf(call.facts, `call ${at + 1} `)),
   ];
-  return withMarks({ kind, path, grave, summary: `${kind}, ${countOf(bytes, 'byte')}`, fields });
+  return withMarks({ kind, path, grave: riskFlags, summary: `${kind}, ${countOf(bytes, 'byte')}`, fields });
 }
 
 export function storyOf(context: PublicContext, entry: Entry): Story {
   const kept = keptOf(context, entry);
   const messages: readonly ShownMessage[] =
-    kept?.messages.map(({ kind, path, summary, fields, marks, grave, message }) => ({
+    kept?.messages.map(({ kind, path, summary, fields, marks, grave: riskFlags, message }) => ({
       kind,
       path: path.length === 0 ? undefined : path.join('/'),
       summary,
       fields,
       marks,
-      grave,
+      grave: riskFlags,
       message: kind === 'approvals' ? Buffer.from(message).toString('base64') : undefined,
     })) ?? (entry.messages ?? []).map((each) => recorded(context, each));
   const transaction = transactionsOf(context).describe(entry.id) ?? entry.transaction;
@@ -186,6 +186,6 @@ export function storyOf(context: PublicContext, entry: Entry): Story {
     isKept: kept !== undefined,
     messages,
     hashes: (entry.messages ?? []).map(({ hash }) => hash),
-    warnings: graveWords([...new Set(messages.flatMap(({ grave = [] }) => grave))]),
+    warnings: riskFlagWords([...new Set(messages.flatMap(({ grave: riskFlags = [] }) => riskFlags))]),
   };
 }

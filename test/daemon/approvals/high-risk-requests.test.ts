@@ -9,7 +9,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { after, test } from 'node:test';
 import { HDKey } from '@scure/bip32';
-import type { Grave } from '#src/config/operations.js';
+import type { ApproveAlsoValue } from '#src/config/operations.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { approvalOf } from '#src/daemon/approvals/approval.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
@@ -152,7 +152,7 @@ test('a durable high-risk request is decided again after a restart, and its webh
   const webhook = `http://127.0.0.1:${(receiver.address() as AddressInfo).port}/`;
   const client = pair.alice.clients.add({ name: 'tools', keys: [pair.key], may: ['sign'], webhook });
   postEnds(pair.context.service, { debug() {}, info() {}, warn: assert.fail, error: assert.fail });
-  for (const also of [[], ['deployments']] as Grave[][]) {
+  for (const also of [[], ['deployments']] as ApproveAlsoValue[][]) {
     const { id } = await pair.sessionOf(client).ask('sign', {
       ...orderOf(ETHEREUM['a deployment']!),
       idempotencyKey: `with ${also.length}`,
@@ -170,7 +170,7 @@ test('a durable high-risk request is decided again after a restart, and its webh
   }
   await until(() => bodies.length === 2, 'both ends are posted');
   assert.deepEqual(
-    bodies.map(({ state, grave }) => `${state} ${grave}`),
+    bodies.map(({ state, grave: riskFlags }) => `${state} ${riskFlags}`),
     ['rejected deployments', 'done deployments'],
   );
 });

@@ -4,7 +4,7 @@
  * lists them. As a result, extending a decoder to accept more messages does not widen what existing
  * configurations allow.
  */
-export const GRAVE_READINGS = {
+export const RISK_FLAGS = {
   calls: 'a call of a contract, other than `transfer`, `transferFrom` and `approve` of a listed token',
   deployments: 'a new contract',
   delegations: 'an account gets code: EIP-7702, and `initCode` of a user operation',
@@ -21,14 +21,12 @@ export const GRAVE_READINGS = {
   'durable-nonces': 'a Solana transaction that never expires',
 } as const;
 
-export type GraveReading = keyof typeof GRAVE_READINGS;
+export type RiskFlag = keyof typeof RISK_FLAGS;
 
-export const GRAVE_READING_NAMES = Object.keys(GRAVE_READINGS) as readonly GraveReading[];
+export const RISK_FLAG_NAMES = Object.keys(RISK_FLAGS) as readonly RiskFlag[];
 
 /**
- * Merges lists of risk flags. The result has no duplicates, and is in the order of {@link GRAVE_READINGS}.
+ * Merges lists of risk flags. The result has no duplicates, and is in the order of {@link RISK_FLAGS}.
  */
-export const graveOf = (
-  ...lists: readonly (readonly GraveReading[] | undefined)[]
-): readonly GraveReading[] =>
-  GRAVE_READING_NAMES.filter((name) => lists.some((list) => list?.includes(name)));
+export const riskFlagsOf = (...lists: readonly (readonly RiskFlag[] | undefined)[]): readonly RiskFlag[] =>
+  RISK_FLAG_NAMES.filter((name) => lists.some((list) => list?.includes(name)));

@@ -128,7 +128,7 @@ test('shows an operator the risk flags before anything else', async () => {
   await restart('bob', settings('manual'));
   const signed = sign(BATCH);
   const { id } = await until(
-    async () => (await daemons.requests('bob')).find(({ grave }) => grave),
+    async () => (await daemons.requests('bob')).find(({ grave: riskFlags }) => riskFlags),
     'bob has read it',
   );
   for (const args of [['requests'], ['requests', id]])
@@ -149,8 +149,8 @@ test('reports risk flags for a durable request, and for a command without daemon
   writeFileSync(join(daemons.cwd, 'batch.json'), BATCH.message);
   const args = ['sign', '--kind=ethereum-typed-data', '--message-file=batch.json'];
   const id = (await printed(...args, '--detach')).trim();
-  const { grave } = await daemons.order('bob', 'request-state', { id, wait: 60_000 });
-  assert.ok(grave?.includes('delegatecalls'));
+  const { grave: riskFlags } = await daemons.order('bob', 'request-state', { id, wait: 60_000 });
+  assert.ok(riskFlags?.includes('delegatecalls'));
   await daemons.stopAll();
   const alone = daemons.command('bob', ...args);
   await alone.prints(/! High risk: a smart account runs/);
