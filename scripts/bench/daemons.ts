@@ -104,7 +104,7 @@ export class Daemons implements AsyncDisposable {
   /** The id of the key that signs. */
   #key: unknown;
   /** The parties whose daemons the clients ask for signatures. */
-  askers: readonly string[] = ['alice'];
+  requesters: readonly string[] = ['alice'];
   /** Makes the next message. */
   message = (): Uint8Array => randomBytes(MESSAGE_BYTES);
   /** Requests one signature. */
@@ -200,7 +200,7 @@ export class Daemons implements AsyncDisposable {
   async refilled(): Promise<void> {
     const end = performance.now() + REFILL_MILLIS;
     while (performance.now() < end) {
-      const states = await Promise.all(this.askers.map((party) => this.ask({ do: 'status' }, party)));
+      const states = await Promise.all(this.requesters.map((party) => this.ask({ do: 'status' }, party)));
       const pools = states.flatMap(({ presignatures }) => presignatures as readonly Pool[]);
       if (pools.every(({ ready, wanted }) => ready >= wanted)) return;
       await pause(500);
@@ -296,7 +296,7 @@ export class Daemons implements AsyncDisposable {
       while (goesOn()) {
         const began = performance.now();
         try {
-          await this.send(this.askers[index % this.askers.length]);
+          await this.send(this.requesters[index % this.requesters.length]);
           spans.push([began, performance.now()]);
           if (this.gap > 0) await pause(this.gap);
         } catch (error) {

@@ -18,7 +18,7 @@ function ownCores(): string[] {
 
 async function rowOf(name: string, ...clusters: readonly Daemons[]): Promise<Row> {
   const loads = await Promise.all(
-    clusters.map((each) => each.steady(STEADY_MILLIS, AT_A_TIME * each.askers.length)),
+    clusters.map((each) => each.steady(STEADY_MILLIS, AT_A_TIME * each.requesters.length)),
   );
   return [
     name,
@@ -44,7 +44,7 @@ export async function benchScaling(): Promise<void> {
   const twoClusters = await rowOf('two clusters, a core for each', one, other);
   one.pin(`${first},${second}`);
   rows.push(await rowOf('two cores', one));
-  one.askers = ['alice', 'bob'];
+  one.requesters = ['alice', 'bob'];
   // The second party's code for asking must be warm, too.
   await one.signFor(STEADY_MILLIS, 2 * AT_A_TIME);
   rows.push(await rowOf('two cores, two initiators', one), twoClusters);

@@ -75,7 +75,7 @@ export const personSchema = z.strictObject({
     .describe('parties that this approver operates; the approver cannot approve their requests'),
 });
 
-const { hours, ...askerShape } = ruleShapeOf(REQUEST_CONDITIONS);
+const { hours, ...requesterShape } = ruleShapeOf(REQUEST_CONDITIONS);
 
 /**
  * The fields of a rule that are not conditions. Do not add a new condition here: it needs a row in
@@ -86,7 +86,7 @@ type OtherField = 'name' | 'operation' | 'approvals' | 'of' | 'consoles';
 export const ruleSchema = z.strictObject({
   name: title.describe('rule name, shown to approvers and in logs'),
   operation: z.enum(RULE_OPERATIONS).describe(`${RULE_OPERATIONS.map((name) => `\`${name}\``).join(', ')}`),
-  ...askerShape,
+  ...requesterShape,
   ...ruleShapeOf(CONTENT_CONDITIONS),
   hours,
   approvals: count(0).describe('number of different approvers required; 0 approves automatically'),

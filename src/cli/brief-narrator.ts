@@ -6,10 +6,10 @@ import type { PartyName } from '../core/errors.js';
 import type { PartyEvent } from '../party/events.js';
 import { briefSummary, policyWords, shortId } from './brief.js';
 import {
-  askerOf,
   type CommandEvent,
   type DoneEvent,
   Narrator,
+  requesterOf,
   voidBackups,
   WITHOUT_SHARES,
 } from './narrator.js';
@@ -41,7 +41,7 @@ export class BriefNarrator extends Narrator {
         // event is repeated for each new quorum.
         const isTold = this.#request === event.id;
         this.#request = event.id;
-        return isTold ? [] : [`Request ${shortId(event.id)} of ${askerOf(event)}`, ...note];
+        return isTold ? [] : [`Request ${shortId(event.id)} of ${requesterOf(event)}`, ...note];
       }
       case 'decision':
         // Do not print this party's own rejection. It makes the command fail, and the error message gives the

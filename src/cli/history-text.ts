@@ -19,7 +19,7 @@ import {
   payeesOf,
   statesText,
 } from '../storage/history/words.js';
-import { askerOf } from './ui.js';
+import { requesterOf } from './ui.js';
 
 const WIDTH = 120;
 const WHOLE = Number.POSITIVE_INFINITY;
@@ -103,7 +103,7 @@ export function listedLines(entry: Entry, payee?: string): string[] {
     reason !== undefined && `${code}: ${legible(reason)}`,
   ];
   return [
-    `${time.slice(0, 19)}Z  ${id.slice(0, 16)}  ${state}  ${what}, asked by ${askerOf(entry)}`,
+    `${time.slice(0, 19)}Z  ${id.slice(0, 16)}  ${state}  ${what}, asked by ${requesterOf(entry)}`,
     ...comparisonLines(entry),
     ...details.flatMap((text) => (text ? indented(text) : [])),
   ];
@@ -128,7 +128,7 @@ export function wholeLines(entry: Entry): string[] {
     ),
     ['Operation', entry.operation],
     ['Key', keyName === undefined ? key : `${keyName} (${key ?? 'not made'})`],
-    ['Asked by', askerOf(entry)],
+    ['Asked by', requesterOf(entry)],
     ['Asked at', entry.since],
     ['Ended at', entry.time],
     ['Note', note && `${quotedText(note, WHOLE)} (from the requester, unverified)`],

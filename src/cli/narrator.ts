@@ -225,7 +225,7 @@ export const voidBackups = (backedUp: boolean): string =>
   `! All earlier backups are now superseded${backedUp ? '' : ': create a new one with `ecdsa-mpc backup setup PUBLIC-KEY`'}`;
 
 /** Formats the requester: the party, followed by its client if the party submitted the request for one. */
-export const askerOf = ({
+export const requesterOf = ({
   from,
   client,
 }: {
@@ -254,7 +254,7 @@ function daemonLines(event: DaemonEvent): string[] {
           : [`  Console: ${event.console}; for a sign-in link, ecdsa-mpc console --self ${event.party}`]),
       ];
     case 'request':
-      return [`Request ${shortId(event.id)} of ${askerOf(event)}: ${event.summary}`];
+      return [`Request ${shortId(event.id)} of ${requesterOf(event)}: ${event.summary}`];
     case 'decision':
       return [
         `Request ${shortId(event.id)} ${event.decision} by ${event.peer ?? (event.client && `the client ${event.client}`) ?? deciders[event.by ?? 'rule']}${because(event.rules?.join('; ') ?? event.rule ?? event.reason)}`,

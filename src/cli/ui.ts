@@ -9,7 +9,7 @@ import { type DoneEvent, Narrator } from './narrator.js';
 import { printToStandardError } from './standard-error.js';
 import { withSelf } from './with-self.js';
 
-export { askerOf, type DoneEvent, Narrator, noteLines, STEP_TITLES, voidBackups } from './narrator.js';
+export { type DoneEvent, Narrator, noteLines, requesterOf, STEP_TITLES, voidBackups } from './narrator.js';
 
 /** Prints one line on standard output, made safe for terminals. */
 export const printLine = (line: string): void => {

@@ -19,7 +19,7 @@ import { compressed } from '../crypto/curve/public-key.js';
 import { inForce } from '../party/sharings.js';
 import { printId } from '../protocol/key-share.js';
 import { SSH_AGENT } from '../service/clients/clients.js';
-import type { Asker } from '../service/parts.js';
+import type { Requester } from '../service/parts.js';
 import type { Service } from '../service/service.js';
 import type { ListedKey, PublicStore, StoredKey } from '../storage/keystore/keystore.js';
 import { nameOf } from '../storage/keystore/terms.js';
@@ -224,8 +224,8 @@ export class SshAgent {
     const items = [{ kind, message: Buffer.from(data).toString('base64') }];
     // No permission check is needed. Anyone who can open the socket may request these message types, and the
     // agent builds the call's parameters itself.
-    const asker: Asker = { emit: () => {}, signal, client: SSH_AGENT, authorise: (order) => order };
-    const { outcome } = await this.#service.ask('sign', { key: printId(key.keyId), items }, asker);
+    const requester: Requester = { emit: () => {}, signal, client: SSH_AGENT, authorise: (order) => order };
+    const { outcome } = await this.#service.ask('sign', { key: printId(key.keyId), items }, requester);
     const { signatures = [] } = await outcome;
     const { r, s } = signatures[0]!;
     return signatureBlob(inForce(key).sharing.publicKey.toBytes(), fromHex(r + s)!);

@@ -12,7 +12,7 @@ import type { OperationName } from '../party/operations/table.js';
 import { splitOrder } from './asking.js';
 import { resultOfDurable, undecided } from './durable.js';
 import { recognise } from './idempotency.js';
-import type { Asked, Asker, ServiceParts } from './parts.js';
+import type { Asked, Requester, ServiceParts } from './parts.js';
 import type { OperationResult } from './schemas.js';
 
 /** Whether the call asks for a durable request. The two fields are validated later. */
@@ -31,25 +31,25 @@ export async function askDurable<N extends OperationName>(
   parts: ServiceParts,
   name: N,
   sent: object,
-  asker: Asker,
-  ask: (asker: Asker) => Promise<Pick<Asked<N>, 'id'>>,
+  requester: Requester,
+  ask: (requester: Requester) => Promise<Pick<Asked<N>, 'id'>>,
 ): Promise<Asked<N>> {
   const { context, daemon } = parts;
-  const { owner, signal } = asker;
+  const { owner, signal } = requester;
   const { asking, fields } = splitOrder(sent);
   if (!mayLast(name)) throw neverDurableError();
   if (isBatchOperation(name)) throw durableBatchOperationError();
   const key = asking.idempotencyKey;
-  const repetition = key === undefined ? asker.repetition : { idempotencyKey: key };
+  const repetition = key === undefined ? requester.repetition : { idempotencyKey: key };
 
   using _turn = repetition && (await daemon.durable.turnOf(owner, repetition, signal));
   const found =
     key === undefined
       ? { orders: [] }
-      : recognise(parts, name, key, { ...fields, note: asking.note || undefined }, asker);
-  const events = relayTo(asker.emit);
+      : recognise(parts, name, key, { ...fields, note: asking.note || undefined }, requester);
+  const events = relayTo(requester.emit);
   const { id } =
-    'id' in found ? found : await ask({ ...asker, emit: events.emit, repetition, durable: found });
+    'id' in found ? found : await ask({ ...requester, emit: events.emit, repetition, durable: found });
   await context.synced().catch(undecided(id));
   if (asking.detach) events.close();
 
@@ -60,7 +60,7 @@ export async function askDurable<N extends OperationName>(
   return {
     id,
     get outcome(): Promise<OperationResult<N>> {
-      outcome ??= outcomeOf(parts, id, asker, millis) as Promise<OperationResult<N>>;
+      outcome ??= outcomeOf(parts, id, requester, millis) as Promise<OperationResult<N>>;
       return outcome;
     },
   };
@@ -83,13 +83,13 @@ function relayTo(sink: EventSink): { readonly emit: EventSink; readonly close: (
 async function outcomeOf(
   parts: ServiceParts,
   id: string,
-  asker: Asker,
+  requester: Requester,
   millis: number | undefined,
 ): Promise<OperationResult> {
-  const result = await resultOfDurable(parts, id, asker, millis);
+  const result = await resultOfDurable(parts, id, requester, millis);
   if (result !== undefined) return result;
   const hint = `repeat the call with its idempotency key, or wait for the result: ecdsa-mpc requests ${id} --wait`;
-  if (millis === undefined || parts.context.signal.aborted || asker.signal.aborted)
+  if (millis === undefined || parts.context.signal.aborted || requester.signal.aborted)
     throw new MpcError('UNREACHABLE', 'the daemon is stopping, and the request goes on after its start', {
       hint,
     });

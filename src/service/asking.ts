@@ -10,7 +10,7 @@ import type { OwnRequest } from '../daemon/requests/own-request.js';
 import { type Order, orderSchema } from './clients/clients.js';
 import { askingSchema } from './durable-schemas.js';
 import { parse } from './parse.js';
-import type { Asker, OpenOrder } from './parts.js';
+import type { OpenOrder, Requester } from './parts.js';
 
 type Asking = z.output<typeof askingSchema>;
 
@@ -32,7 +32,7 @@ export function splitOrder(sent: object): { readonly asking: Asking; readonly fi
  * schema has parsed it.
  */
 export const durableOptionsOf = (
-  { owner, repetition, durable }: Asker,
+  { owner, repetition, durable }: Requester,
   { timeout }: Asking,
   order: object,
 ): DurableOptions => ({

@@ -15,10 +15,10 @@ import { operationOf } from '../party/operations/table.js';
 import { splitOrder } from './asking.js';
 import { describeOutcome } from './describe.js';
 import { parse } from './parse.js';
-import type { Asker, ServiceParts } from './parts.js';
+import type { Requester, ServiceParts } from './parts.js';
 import type { OperationResult } from './schemas.js';
 import { TimeLimits } from './time-limits.js';
-import { requester } from './way-of-request.js';
+import { requesterContextOf } from './way-of-request.js';
 
 /**
  * Calls `asked` with the id of the batch operation, or with an empty id if no key needs to be processed.
@@ -28,21 +28,21 @@ export async function handleBatchOperation(
   parts: ServiceParts,
   name: BatchOperationName,
   sent: object,
-  asker: Asker,
+  requester: Requester,
   asked: (id: string) => void,
 ): Promise<OperationResult<BatchOperationName>> {
   const { context, daemon } = parts;
-  const { emit } = asker;
+  const { emit } = requester;
   const { asking, fields } = splitOrder(sent);
-  using limits = new TimeLimits({ timeout: asking.timeout }, asker.signal, parts);
+  using limits = new TimeLimits({ timeout: asking.timeout }, requester.signal, parts);
   const { signal } = limits;
-  const order = parse<BatchOperationParams>(operationOf(name).order, asker.authorise(fields));
+  const order = parse<BatchOperationParams>(operationOf(name).order, requester.authorise(fields));
   const backups = backupsOf(order, context.self);
   if (backups !== undefined) context.backups.check(backups);
   const tally = new Tally(context.self, emit);
   const planning: Planning = {
     ...{ context, daemon, name, order, tally, signal },
-    requester: requester(parts, asker.client, asking.note),
+    requester: requesterContextOf(parts, requester.client, asking.note),
     connectMillis: asking.connectTimeout,
   };
   // Create the nonce first, because it holds the creation time. The batch operation is then older than its

@@ -11,7 +11,7 @@ import { type OperationName, operationOf } from '../party/operations/table.js';
 import { printId } from '../protocol/key-share.js';
 import type { PublicStore } from '../storage/keystore/keystore.js';
 import type { Order } from './clients/clients.js';
-import type { Asker, PublicParts } from './parts.js';
+import type { PublicParts, Requester } from './parts.js';
 
 /**
  * Either the id of the request that already has the idempotency key, or, for a new call, the hashes by which
@@ -34,7 +34,7 @@ export function recognise(
   name: OperationName,
   idempotencyKey: string,
   content: Order,
-  { owner, authorise }: Asker,
+  { owner, authorise }: Requester,
 ): Recognised {
   const first = daemon.durable.repeated(owner, { idempotencyKey });
   const asSent = hashOf(name, content);

@@ -43,7 +43,7 @@ export interface User extends Pick<Caller, 'emit' | 'signal'> {
 }
 
 /** A caller who requests an operation on keys. */
-export interface Asker extends User, Pick<Caller, 'maker'> {
+export interface Requester extends User, Pick<Caller, 'maker'> {
   /**
    * Checks the caller's permissions, and returns the call as it will be executed. Throws `FORBIDDEN` if a
    * permission is missing.

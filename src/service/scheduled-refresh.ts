@@ -30,11 +30,11 @@ export function scheduleOf(service: Service, warn: (reason: string) => void): Re
       const emit: EventSink = (event) => {
         if (event.event === 'lot-key' && event.state === 'left') failed(event.keyId!, event.reason!);
       };
-      const asker = { emit, signal: context.signal, authorise: <T>(order: T): T => order };
+      const requester = { emit, signal: context.signal, authorise: <T>(order: T): T => order };
       const asked =
         keys.length === 1
-          ? await service.ask('refresh', { key: keys[0], note: NOTE }, asker)
-          : await service.ask('refresh-all', { keys, again: true, note: NOTE }, asker);
+          ? await service.ask('refresh', { key: keys[0], note: NOTE }, requester)
+          : await service.ask('refresh-all', { keys, again: true, note: NOTE }, requester);
       await asked.outcome;
     },
     // Returns the keys that are already getting new shares. Only requests from a holder of the key count,

@@ -25,9 +25,9 @@ import { notKept, undecided } from './durable.js';
 import type { Detached } from './durable-schemas.js';
 import { handleBatchOperation } from './handle-batch-operation.js';
 import { parse } from './parse.js';
-import type { Asked, Asker, OpenOrder, PublicParts, ServiceParts, User } from './parts.js';
+import type { Asked, OpenOrder, PublicParts, Requester, ServiceParts, User } from './parts.js';
 import type { CommandName, CommandResult } from './schemas.js';
-import { requester, wayOfRequest } from './way-of-request.js';
+import { requesterContextOf, wayOfRequest } from './way-of-request.js';
 
 /**
  * The interface through which endpoints use a daemon. The audit log is synced to disk before any result,
@@ -72,19 +72,19 @@ export class Service implements PublicParts {
    * Requests an operation on keys from the parties. Rejects only with errors that occur before the request is
    * submitted. Later errors are reported through `outcome`.
    */
-  ask<N extends OperationName>(name: N, order: object, asker: Asker): Promise<Asked<N>> {
-    if (!isToLast(order)) return this.#ask(name, order, asker);
-    return askDurable(this.#parts, name, order, asker, (durable) => this.#ask(name, order, durable)).catch(
-      (cause: unknown) => {
-        const key = 'idempotencyKey' in order ? order.idempotencyKey : undefined;
-        throw afterStorageFailure(
-          cause,
-          typeof key === 'string'
-            ? this.daemon.durable.idOf(asker.owner, { idempotencyKey: key })
-            : undefined,
-        );
-      },
-    );
+  ask<N extends OperationName>(name: N, order: object, requester: Requester): Promise<Asked<N>> {
+    if (!isToLast(order)) return this.#ask(name, order, requester);
+    return askDurable(this.#parts, name, order, requester, (durable) =>
+      this.#ask(name, order, durable),
+    ).catch((cause: unknown) => {
+      const key = 'idempotencyKey' in order ? order.idempotencyKey : undefined;
+      throw afterStorageFailure(
+        cause,
+        typeof key === 'string'
+          ? this.daemon.durable.idOf(requester.owner, { idempotencyKey: key })
+          : undefined,
+      );
+    });
   }
 
   /** Builds the response to a call with `detach`, whose request has the given id. */
@@ -99,7 +99,7 @@ export class Service implements PublicParts {
   /** Decodes the signing request that `order` would create, without opening it. */
   decode(order: object, client: string): Promise<ValidRequest> {
     return this.daemon.initiator.read(
-      sign.requestOf(parse(sign.order, order), requester(this.#parts, client)),
+      sign.requestOf(parse(sign.order, order), requesterContextOf(this.#parts, client)),
     );
   }
 
@@ -114,7 +114,7 @@ export class Service implements PublicParts {
    * Starts the request, and resolves once it is recorded on disk. If `asker.lasting` is set, only the `id` of
    * the return value is meaningful.
    */
-  #ask<N extends OperationName>(name: N, order: object, asker: Asker): Promise<Asked<N>> {
+  #ask<N extends OperationName>(name: N, order: object, requester: Requester): Promise<Asked<N>> {
     return new Promise((resolve, reject) => {
       let survivor = (): string | undefined => undefined;
       const asked = (id: string, open?: OpenOrder): void => {
@@ -132,11 +132,11 @@ export class Service implements PublicParts {
           (cause) => reject(afterStorageFailure(cause, survivor())),
         );
       };
-      const emit = this.#afterSync(asker.emit);
+      const emit = this.#afterSync(requester.emit);
       const outcome = this.#onRecord<unknown>(
         isBatchOperation(name)
-          ? handleBatchOperation(this.#parts, name, order, { ...asker, emit }, asked)
-          : wayOfRequest(this.#parts, name, order, { ...asker, emit }, asked),
+          ? handleBatchOperation(this.#parts, name, order, { ...requester, emit }, asked)
+          : wayOfRequest(this.#parts, name, order, { ...requester, emit }, asked),
         () => survivor(),
       );
       outcome.catch(reject);

@@ -14,7 +14,7 @@ import { printId } from '../protocol/key-share.js';
 import type { ListedKey } from '../storage/keystore/keystore.js';
 import { identifyKind } from './clients/identify.js';
 import { parse } from './parse.js';
-import type { Asker, User } from './parts.js';
+import type { Requester, User } from './parts.js';
 import type { Service } from './service.js';
 
 /** Either a whole message whose SHA-256 hash is to be signed, or a raw digest of 32 bytes. */
@@ -38,8 +38,8 @@ export async function signUnnamed(
   { client, signal }: Pick<User, 'client' | 'signal'>,
 ): Promise<Uint8Array> {
   const order = { key: printId(key.keyId), items: [await itemOf(service, key, signed)] };
-  const asker: Asker = { emit: () => {}, signal, client, authorise: (made) => made };
-  const { outcome } = await service.ask('sign', order, asker);
+  const requester: Requester = { emit: () => {}, signal, client, authorise: (made) => made };
+  const { outcome } = await service.ask('sign', order, requester);
   const { r, s } = (await outcome).signatures![0]!;
   return fromHex(r + s)!;
 }

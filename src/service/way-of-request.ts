@@ -4,12 +4,12 @@
  */
 import { compiled } from '../core/codec.js';
 import { commandEvent } from '../party/one-shot.js';
-import type { Requester } from '../party/operations/operation.js';
+import type { RequesterContext } from '../party/operations/operation.js';
 import { type OperationName, operationOf } from '../party/operations/table.js';
 import { durableOptionsOf, openOrder, splitOrder } from './asking.js';
 import { describeOutcome } from './describe.js';
 import { parse } from './parse.js';
-import type { Asker, OpenOrder, ServiceParts } from './parts.js';
+import type { OpenOrder, Requester, ServiceParts } from './parts.js';
 import type { OperationResult } from './schemas.js';
 import { TimeLimits } from './time-limits.js';
 
@@ -22,39 +22,42 @@ export async function wayOfRequest<N extends OperationName>(
   parts: ServiceParts,
   name: N,
   sent: object,
-  asker: Asker,
+  requester: Requester,
   asked: (id: string, open: OpenOrder) => void,
 ): Promise<OperationResult<N> | undefined> {
   const { context, daemon } = parts;
-  const { emit, client, maker } = asker;
+  const { emit, client, maker } = requester;
   const operation = operationOf(name);
 
   // 1. Parse the fields that all calls share: the time limits, the note, and the fields that the permission
   //    checks need.
   const { asking, fields } = splitOrder(sent);
-  using limits = new TimeLimits(asking, asker.signal, parts);
+  using limits = new TimeLimits(asking, requester.signal, parts);
 
   // 2. Authorise. For a client, this also fills in the full id of the key and the type of each message.
-  const order = parse(compiled(operation.order), asker.authorise(fields));
+  const order = parse(compiled(operation.order), requester.authorise(fields));
   using privateKey = operation.privateKey?.(order);
 
   // 3. Decode. Build a request with a quorum from the call, and decode each message in the same way as the
   //    peers will.
-  const content = operation.requestOf(order, requester(parts, client, asking.note, asker.predecessors));
+  const content = operation.requestOf(
+    order,
+    requesterContextOf(parts, client, asking.note, requester.predecessors),
+  );
   emit(commandEvent(context, name, operation.participants(content, context), operation.facts(content)));
   const target = operation.backupTarget?.(order);
   if (target !== undefined) context.backups.check(target);
   const request = await daemon.read(content);
-  asker.checkRead?.(request.messages);
+  requester.checkRead?.(request.messages);
 
   // 4. Ask. Record the request and send it to each participant, whose rules or approvers decide on it.
   const backupTarget = target && (() => target);
   limits.signal.throwIfAborted();
   // A durable request must outlive its caller, so it does not use the caller's signal.
-  const signal = asker.durable ? context.signal : limits.signal;
+  const signal = requester.durable ? context.signal : limits.signal;
   const caller = { emit, signal, backupTarget, privateKey, maker };
-  const durableOptions = durableOptionsOf(asker, asking, order);
-  const own = asker.durable
+  const durableOptions = durableOptionsOf(requester, asking, order);
+  const own = requester.durable
     ? daemon.durable.open(request, caller, durableOptions)
     : daemon.open(request, caller);
   const endLimits = limits.watch(own);
@@ -64,7 +67,7 @@ export async function wayOfRequest<N extends OperationName>(
   const running = daemon.run(own).finally(endLimits);
   // The journal stores the outcome of a durable request, including an error, so the error can be ignored
   // here.
-  if (asker.durable) return void running.catch(() => {});
+  if (requester.durable) return void running.catch(() => {});
 
   // 6. Answer. Omit the locations of backups from a client's result.
   const answer = running.then((outcome) => {
@@ -77,12 +80,12 @@ export async function wayOfRequest<N extends OperationName>(
 }
 
 /** Collects the data that an operation needs to build its request and choose a quorum. */
-export function requester(
+export function requesterContextOf(
   { context, daemon }: ServiceParts,
   client: string | undefined,
   note?: string,
   predecessors?: string[],
-): Requester {
+): RequesterContext {
   const { cluster, store, policyApprovals, fingerprintOf, clock, random } = context;
   return {
     cluster,

@@ -42,9 +42,9 @@ test('a message needs an explicit type if the key signs several', () => {
   store.confirmSharing(keyId, shid);
   store.changeTerms(keyId, { ...store.key(keyId)!.terms, kinds: ['ethereum', 'text'] });
   const cluster = { parties: parties.map((name) => ({ name })) };
-  const asker = { cluster, store, clock: systemClock, random: randomBytes, client: null };
+  const requester = { cluster, store, clock: systemClock, random: randomBytes, client: null };
   const ask = (kind?: 'bytes') => () =>
-    sign.requestOf({ items: [{ message, kind }] } as never, asker as never);
+    sign.requestOf({ items: [{ message, kind }] } as never, requester as never);
   assert.throws(ask(), { code: 'USAGE', message: 'the key signs several message types: ethereum, text' });
   assert.throws(ask('bytes'), { code: 'USAGE', message: /^the key does not sign bytes/ });
 });

@@ -5,7 +5,7 @@ import { after, test } from 'node:test';
 import { fromHex } from '#src/core/bytes.js';
 import { MpcError } from '#src/core/errors.js';
 import type { PartyEvent } from '#src/party/events.js';
-import type { Asker } from '#src/service/parts.js';
+import type { Requester } from '#src/service/parts.js';
 import { Service } from '#src/service/service.js';
 import { DaemonsWithKey, nobody, type TestDaemon, undecided } from '../support/daemons/daemons.js';
 import { until } from '../support/until.js';
@@ -14,7 +14,7 @@ const shared = new DaemonsWithKey(['alice', 'bob', 'charlie'], 2);
 after(() => shared[Symbol.dispose]());
 
 const ORDER = { items: [{ message: 'aGk=' }] };
-const operator = (): Asker => ({ ...nobody(), authorise: (order) => order });
+const operator = (): Requester => ({ ...nobody(), authorise: (order) => order });
 
 const serviceOf = (started: TestDaemon): Service =>
   new Service({ ...started, approvals: started.waiting, status: () => assert.fail('not asked for') });
@@ -35,8 +35,12 @@ test('an unauthorised call reaches neither the audit log nor a peer', async () =
 test('executes the call that the authorisation returns, not the one that was sent', async () => {
   const { daemons } = await shared.make();
   await daemons.startAll();
-  const asker: Asker = { ...nobody(), authorise: (order) => ({ ...order, receiver: 'alice' }) };
-  const { outcome } = await serviceOf(daemons.at('alice')).ask('sign', { ...ORDER, receiver: 'bob' }, asker);
+  const requester: Requester = { ...nobody(), authorise: (order) => ({ ...order, receiver: 'alice' }) };
+  const { outcome } = await serviceOf(daemons.at('alice')).ask(
+    'sign',
+    { ...ORDER, receiver: 'bob' },
+    requester,
+  );
   assert.deepEqual((await outcome).receivers, ['alice']);
 });
 

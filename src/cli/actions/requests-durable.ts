@@ -12,7 +12,7 @@ import type { CommandResult } from '../../service/schemas.js';
 import { briefSummary } from '../brief.js';
 import { askDaemon, wholeId } from '../daemon.js';
 import type { CommandContext, SharedOptions } from '../options.js';
-import { askerOf, noteLines, printJson, printLine } from '../ui.js';
+import { noteLines, printJson, printLine, requesterOf } from '../ui.js';
 
 interface ListOptions extends SharedOptions {
   readonly key?: string;
@@ -111,7 +111,7 @@ function durableLines(from: string, request: DurableDescription): string[] {
   const { id, client, summary, idempotencyKey, state, since, ended, until } = request;
   return [
     id,
-    `  ${askerOf({ from, client })} ${ended === undefined ? 'asks' : 'has asked'} to ${summary}`,
+    `  ${requesterOf({ from, client })} ${ended === undefined ? 'asks' : 'has asked'} to ${summary}`,
     ...noteLines(request).flatMap((line) => folded(line, '', '    > ')),
     ...(idempotencyKey === undefined
       ? []

@@ -16,7 +16,7 @@ import { askDaemon } from '../daemon.js';
 import { earlierRejectionLines } from '../earlier-rejections.js';
 import { findRequest, printEnded } from '../find-request.js';
 import { type CommandContext, LISTED_REQUESTS, type SharedOptions } from '../options.js';
-import { askerOf, noteLines, printJson, printLine } from '../ui.js';
+import { noteLines, printJson, printLine, requesterOf } from '../ui.js';
 import { findDurable, printDurable } from './requests-durable.js';
 
 interface FromOptions extends SharedOptions {
@@ -40,10 +40,10 @@ export async function list(options: FromOptions, context: CommandContext): Promi
     if (count <= LISTED_REQUESTS || from !== undefined) requestLines(request, options).forEach(printLine);
   }
   if (from !== undefined) return;
-  for (const [asker, count] of counts)
+  for (const [requester, count] of counts)
     if (count > LISTED_REQUESTS)
       printLine(
-        `${count - LISTED_REQUESTS} more of ${asker}: ecdsa-mpc requests --from ${asker} --self ${found.party}`,
+        `${count - LISTED_REQUESTS} more of ${requester}: ecdsa-mpc requests --from ${requester} --self ${found.party}`,
       );
 }
 
@@ -173,14 +173,14 @@ const requestLines = (request: RequestDescription, options: SharedOptions): stri
 ];
 
 const askedLines = (
-  { summary, key, keyName, quorum, receivers, grave: riskFlags, ...asker }: RequestDescription,
+  { summary, key, keyName, quorum, receivers, grave: riskFlags, ...requester }: RequestDescription,
   { verbose }: SharedOptions,
 ): string[] => [
   ...riskFlagLines(riskFlags),
-  `  ${askerOf(asker)} asks to ${verbose ? summary : briefSummary(summary, key, keyName)}`,
+  `  ${requesterOf(requester)} asks to ${verbose ? summary : briefSummary(summary, key, keyName)}`,
   ...(quorum === undefined ? [] : [`  to be signed by ${names(quorum)}, for ${names(receivers ?? [])}`]),
   ...(keyName === undefined || !verbose ? [] : [`  name of the key: ${keyName}`]),
-  ...noteLines(asker).flatMap((line) => folded(line, '', '    > ')),
+  ...noteLines(requester).flatMap((line) => folded(line, '', '    > ')),
 ];
 
 /**

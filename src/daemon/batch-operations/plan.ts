@@ -26,7 +26,7 @@ import { type BatchKey, batchKeyOf, type Tally } from '../../party/batch-operati
 import type { UnfinishedBatchOperation } from '../../party/batch-operations/unfinished.js';
 import type { BatchOperationName, BatchOperationParams } from '../../party/operations/batch-operation.js';
 import { changesAmong, removedBy } from '../../party/operations/holder-changes.js';
-import type { Requester } from '../../party/operations/operation.js';
+import type { RequesterContext } from '../../party/operations/operation.js';
 import { refresh } from '../../party/operations/refresh.js';
 import { reshare } from '../../party/operations/reshare.js';
 import type { Request } from '../../party/operations/table.js';
@@ -50,7 +50,7 @@ export interface Planning {
   readonly daemon: Daemon;
   readonly name: BatchOperationName;
   readonly order: BatchOperationParams;
-  readonly requester: Requester;
+  readonly requester: RequesterContext;
   readonly tally: Tally;
   readonly signal: AbortSignal;
   /** How long to wait for the other parties to connect. */

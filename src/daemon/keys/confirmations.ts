@@ -57,7 +57,7 @@ export class Confirmations {
    * For each key id in hex, the peers that have asked about the key. Each peer has the id of the sharing that
    * was confirmed here when it asked.
    */
-  readonly #askers = new Map<string, Map<PartyName, string | undefined>>();
+  readonly #askingPeers = new Map<string, Map<PartyName, string | undefined>>();
   /**
    * The keys for which `keys forget` is running. The operator has agreed that this party's share may be
    * erased.
@@ -91,8 +91,8 @@ export class Confirmations {
       const proved = store.lastConfirmed(key);
       if (proved !== undefined && proved.sharing.epoch >= above) this.#tell(from, proved);
       if (store.key(key) === undefined) return;
-      const askers = this.#askers.get(toHex(key)) ?? new Map();
-      this.#askers.set(toHex(key), askers.set(from, proved && printId(proved.sharing.shid)));
+      const askingPeers = this.#askingPeers.get(toHex(key)) ?? new Map();
+      this.#askingPeers.set(toHex(key), askingPeers.set(from, proved && printId(proved.sharing.shid)));
     } catch (error) {
       this.#tellDamage(from, error);
     }
@@ -103,12 +103,12 @@ export class Confirmations {
    * that asked before this party had it.
    */
   changed(keyId: Uint8Array): void {
-    const askers = this.#askers.get(toHex(keyId));
-    const proved = askers && this.#context.store.lastConfirmed(keyId);
-    if (askers === undefined || proved === undefined) return;
-    for (const [peer, known] of askers) {
+    const askingPeers = this.#askingPeers.get(toHex(keyId));
+    const proved = askingPeers && this.#context.store.lastConfirmed(keyId);
+    if (askingPeers === undefined || proved === undefined) return;
+    for (const [peer, known] of askingPeers) {
       if (known === printId(proved.sharing.shid)) continue;
-      askers.delete(peer);
+      askingPeers.delete(peer);
       this.#tell(peer, proved);
     }
   }

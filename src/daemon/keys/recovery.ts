@@ -41,7 +41,7 @@ export class Recovery {
    * For each key id in hex, the peers that have asked about the key, with the last report that was sent to
    * each. These peers get a new report after every change.
    */
-  readonly #askers = new Map<string, Map<PartyName, string>>();
+  readonly #askingPeers = new Map<string, Map<PartyName, string>>();
   /** The peers that were asked for their spend totals and have not answered yet. */
   readonly #asked = new Set<PartyName>();
   readonly #reconciled = new Set<PartyName>();
@@ -98,7 +98,10 @@ export class Recovery {
       });
     }
     for (const { keyId } of store.list(keys))
-      this.#askers.set(printId(keyId), (this.#askers.get(printId(keyId)) ?? new Map()).set(peer, ''));
+      this.#askingPeers.set(
+        printId(keyId),
+        (this.#askingPeers.get(printId(keyId)) ?? new Map()).set(peer, ''),
+      );
     this.#tell(peer, keys);
   }
 
@@ -109,7 +112,7 @@ export class Recovery {
     this.#advance(keyId);
     const waiting = this.#awaitingName.get(key);
     if (this.#awaitingName.delete(key)) this.#advance(waiting!);
-    for (const peer of this.#askers.get(key)?.keys() ?? []) if (isUp(peer)) this.#tell(peer, [keyId]);
+    for (const peer of this.#askingPeers.get(key)?.keys() ?? []) if (isUp(peer)) this.#tell(peer, [keyId]);
     const stored = this.#stored(keyId);
     if (stored === undefined) return;
     const { shid, parties, policy } = inForce(stored).sharing;
@@ -271,10 +274,10 @@ export class Recovery {
       // there is no share.
       if (stored === undefined && store.faults.length > 0) return [];
       const report = reportFor(peer, store, stored);
-      const askers = this.#askers.get(printId(key));
+      const askingPeers = this.#askingPeers.get(printId(key));
       const text = JSON.stringify(report);
-      if (stored !== undefined && askers?.get(peer) === text) return [];
-      askers?.set(peer, text);
+      if (stored !== undefined && askingPeers?.get(peer) === text) return [];
+      askingPeers?.set(peer, text);
       return [{ key, ...report }];
     });
     for (let at = 0; at < keys.length; at += REPORTS_PER_MESSAGE)

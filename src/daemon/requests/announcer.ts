@@ -26,18 +26,18 @@ const RESERVE: Load = { count: 1_000, bytes: 2 * 1024 * 1024 };
  * Identifies a client or the operator for the purpose of quotas. Each has two such ids: one for requests that
  * wait for approvers and one for the rest, so that the first group cannot block the second.
  */
-type Asker = string;
+type RequesterKey = string;
 
-const askerOf = ({ request, quorumTracker }: OwnRequest, isToAll = quorumTracker.isToAll): Asker =>
+const requesterOf = ({ request, quorumTracker }: OwnRequest, isToAll = quorumTracker.isToAll): RequesterKey =>
   `${request.facts.client ?? ''} ${isToAll}`;
 
 /** Tracks how much of its quota this party uses at one peer, and which requests are held back. */
 class Quota {
-  readonly #open = new Map<string, { readonly asker: Asker; readonly bytes: number }>();
+  readonly #open = new Map<string, { readonly requester: RequesterKey; readonly bytes: number }>();
   readonly #all: Load = { count: 0, bytes: 0 };
-  readonly #askers = new Map<Asker, Load>();
+  readonly #requesters = new Map<RequesterKey, Load>();
   /** The requests that have not been sent to the peer yet, by requester, oldest first. */
-  readonly kept = new Map<Asker, Set<OwnRequest>>();
+  readonly kept = new Map<RequesterKey, Set<OwnRequest>>();
   /**
    * Whether a held-back request did not fit because the whole quota is used. While this is true, newer
    * requests may not overtake it.
@@ -52,14 +52,14 @@ class Quota {
   take(request: OwnRequest): 'taken' | 'full' | 'share' {
     const { id, bytes, facts } = request.request;
     if (this.#open.has(id)) return 'taken';
-    const asker = askerOf(request);
-    const own = this.#askers.get(asker) ?? { count: 0, bytes: 0 };
+    const requester = requesterOf(request);
+    const own = this.#requesters.get(requester) ?? { count: 0, bytes: 0 };
     const reserved = { count: this.#all.count + RESERVE.count, bytes: this.#all.bytes + RESERVE.bytes };
     if (request.quorumTracker.isToAll && !hasRoom(reserved, bytes)) return 'share';
     if (!hasRoom(this.#all, bytes)) return 'full';
     if (facts.client !== undefined && !leavesRoom(own, this.#all, bytes)) return 'share';
-    this.#open.set(id, { asker, bytes });
-    this.#askers.set(asker, own);
+    this.#open.set(id, { requester, bytes });
+    this.#requesters.set(requester, own);
     this.#count(own, 1, bytes);
     return 'taken';
   }
@@ -68,30 +68,30 @@ class Quota {
     const open = this.#open.get(id);
     if (open === undefined) return;
     this.#open.delete(id);
-    const own = this.#askers.get(open.asker)!;
+    const own = this.#requesters.get(open.requester)!;
     this.#count(own, -1, -open.bytes);
-    if (own.count === 0) this.#askers.delete(open.asker);
+    if (own.count === 0) this.#requesters.delete(open.requester);
   }
 
   usage(by: keyof Load, limit: number): Usage {
     return fullestShare(
-      Array.from(this.#askers.values(), (own) => own[by]),
+      Array.from(this.#requesters.values(), (own) => own[by]),
       limit - RESERVE[by],
     );
   }
 
   makeDurable(own: OwnRequest): void {
-    const asker = askerOf(own);
-    this.kept.set(asker, (this.kept.get(asker) ?? new Set()).add(own));
+    const requester = requesterOf(own);
+    this.kept.set(requester, (this.kept.get(requester) ?? new Set()).add(own));
   }
 
   drop(own: OwnRequest): void {
     if (this.kept.size === 0) return;
     // Look under both ids of the requester, because the request may have been held back before it began to
     // wait for approvers.
-    for (const asker of [askerOf(own), askerOf(own, false)]) {
-      const kept = this.kept.get(asker);
-      if (kept?.delete(own) && kept.size === 0) this.kept.delete(asker);
+    for (const requester of [requesterOf(own), requesterOf(own, false)]) {
+      const kept = this.kept.get(requester);
+      if (kept?.delete(own) && kept.size === 0) this.kept.delete(requester);
     }
   }
 

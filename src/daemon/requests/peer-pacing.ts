@@ -46,7 +46,7 @@ interface Waiter {
 }
 
 /** One client of a peer. All times are milliseconds of the monotonic clock. */
-class Asker {
+class RequesterPace {
   /** The requests that wait to be decoded, oldest first. */
   readonly #waiting: Waiter[] = [];
   #isNewestNext = false;
@@ -93,11 +93,11 @@ class Asker {
 class Pace {
   readonly #clock: Clock;
   /** The clients that have waiting requests or use some of the allowance, by name. */
-  readonly #askers = new Map<string | undefined, Asker>();
+  readonly #requesters = new Map<string | undefined, RequesterPace>();
   /** The clients that have waiting requests, in the order of their next turns. */
-  readonly #waiting = new Set<Asker>();
+  readonly #waiting = new Set<RequesterPace>();
   /** The clients that use some of the allowance, in the order in which they get a unit back. */
-  readonly #using = new Set<Asker>();
+  readonly #using = new Set<RequesterPace>();
   #free = ALLOWANCE;
   #forgivenAt: number;
   #isReading = false;
@@ -112,7 +112,7 @@ class Pace {
   turnOf({ made, facts: { client } }: PacedRequest, signal: AbortSignal): Promise<Disposable> {
     return new Promise((resolve, reject) => {
       signal.throwIfAborted();
-      const asker = this.#askers.get(client) ?? new Asker(client);
+      const requester = this.#requesters.get(client) ?? new RequesterPace(client);
       const waiter: Waiter = {
         made,
         enter: (turn) => {
@@ -121,35 +121,35 @@ class Pace {
         },
       };
       const stopListening = whenAborted(signal, (reason) => {
-        asker.remove(waiter);
-        this.#tidy(asker);
+        requester.remove(waiter);
+        this.#tidy(requester);
         reject(reason);
       });
-      asker.add(waiter);
-      this.#askers.set(client, asker);
-      this.#waiting.add(asker);
+      requester.add(waiter);
+      this.#requesters.set(client, requester);
+      this.#waiting.add(requester);
       this.#giveTurn();
     });
   }
 
   failed(client: string | undefined): void {
-    const asker = this.#askers.get(client);
-    if (!asker?.countable) return;
-    asker.countable -= 1;
-    asker.failures += 1;
+    const requester = this.#requesters.get(client);
+    if (!requester?.countable) return;
+    requester.countable -= 1;
+    requester.failures += 1;
     // Count the delay from the last decoding, and not from now. If the request waited long before it failed,
     // the client has already been delayed enough.
-    const millis = Math.min(asker.failures * FAILURE_MILLIS, MAX_FAILURE_MILLIS);
-    asker.notBefore = Math.max(asker.notBefore, asker.readAt) + millis;
+    const millis = Math.min(requester.failures * FAILURE_MILLIS, MAX_FAILURE_MILLIS);
+    requester.notBefore = Math.max(requester.notBefore, requester.readAt) + millis;
   }
 
   succeeded(client: string | undefined): void {
-    const asker = this.#askers.get(client);
-    if (asker === undefined) return;
-    asker.failures = 0;
-    asker.notBefore = Number.NEGATIVE_INFINITY;
+    const requester = this.#requesters.get(client);
+    if (requester === undefined) return;
+    requester.failures = 0;
+    requester.notBefore = Number.NEGATIVE_INFINITY;
     // Give back two units: one for this request, and one for an earlier request that did not succeed.
-    this.#giveBack(asker, Math.min(asker.used, 2));
+    this.#giveBack(requester, Math.min(requester.used, 2));
     this.#giveTurn();
   }
 
@@ -160,11 +160,11 @@ class Pace {
     const now = this.#clock.millis();
     this.#forgive(now);
     let soonest = Number.POSITIVE_INFINITY;
-    for (const asker of this.#waiting) {
-      const hasAllowance = asker.used < this.#free;
-      const at = hasAllowance ? asker.notBefore : this.#forgivenAt + FORGIVE_MILLIS;
+    for (const requester of this.#waiting) {
+      const hasAllowance = requester.used < this.#free;
+      const at = hasAllowance ? requester.notBefore : this.#forgivenAt + FORGIVE_MILLIS;
       if (hasAllowance && at <= now) {
-        this.#read(asker, now);
+        this.#read(requester, now);
         return;
       }
       soonest = Math.min(soonest, at);
@@ -173,15 +173,15 @@ class Pace {
     if (this.#waiting.size > 0) this.#timer = this.#clock.after(soonest - now, () => this.#giveTurn());
   }
 
-  #read(asker: Asker, now: number): void {
-    const waiter = asker.next();
-    this.#waiting.delete(asker);
-    if (asker.isWaiting) this.#waiting.add(asker);
-    this.#using.add(asker);
+  #read(requester: RequesterPace, now: number): void {
+    const waiter = requester.next();
+    this.#waiting.delete(requester);
+    if (requester.isWaiting) this.#waiting.add(requester);
+    this.#using.add(requester);
     this.#free -= 1;
-    asker.used += 1;
-    asker.countable = Math.min(asker.countable + 1, MAX_TOGETHER);
-    asker.readAt = now;
+    requester.used += 1;
+    requester.countable = Math.min(requester.countable + 1, MAX_TOGETHER);
+    requester.readAt = now;
     this.#isReading = true;
     let isOver = false;
     waiter.enter({
@@ -209,26 +209,26 @@ class Pace {
    * Gives back one unit of the allowance for each `FORGIVE_MILLIS` that has passed, to the clients in turn.
    */
   #forgive(now: number): void {
-    for (const asker of this.#using) {
+    for (const requester of this.#using) {
       if (now < this.#forgivenAt + FORGIVE_MILLIS) return;
       this.#forgivenAt += FORGIVE_MILLIS;
-      this.#using.delete(asker);
-      this.#using.add(asker);
-      this.#giveBack(asker, 1);
+      this.#using.delete(requester);
+      this.#using.add(requester);
+      this.#giveBack(requester, 1);
     }
     this.#forgivenAt = now;
   }
 
-  #giveBack(asker: Asker, count: number): void {
-    asker.used -= count;
+  #giveBack(requester: RequesterPace, count: number): void {
+    requester.used -= count;
     this.#free += count;
-    this.#tidy(asker);
+    this.#tidy(requester);
   }
 
-  #tidy(asker: Asker): void {
-    if (!asker.isWaiting) this.#waiting.delete(asker);
-    if (asker.used === 0) this.#using.delete(asker);
-    if (asker.used === 0 && !asker.isWaiting) this.#askers.delete(asker.client);
+  #tidy(requester: RequesterPace): void {
+    if (!requester.isWaiting) this.#waiting.delete(requester);
+    if (requester.used === 0) this.#using.delete(requester);
+    if (requester.used === 0 && !requester.isWaiting) this.#requesters.delete(requester.client);
   }
 }
 

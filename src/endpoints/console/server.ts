@@ -131,10 +131,10 @@ function appOf(options: ConsoleOptions, strangers: Strangers) {
   );
   app.use(async (call, next) => {
     call.header('Cache-Control', 'no-store');
-    const { host, origin: asker = origin } = call.env.incoming.headers;
+    const { host, origin: callerOrigin = origin } = call.env.incoming.headers;
     if (host !== new URL(origin).host)
       throw new MpcError('FORBIDDEN', `the console is at ${origin}`, { hint: 'open that address' });
-    if (asker !== origin)
+    if (callerOrigin !== origin)
       throw new MpcError('FORBIDDEN', 'another web page may not use the console', {
         hint: 'close that page',
       });

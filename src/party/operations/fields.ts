@@ -17,14 +17,14 @@ import { didYouMean } from '../../core/similar.js';
 import { quoted } from '../../core/untrusted.js';
 import { isPartyName, MAX_PARTIES } from '../../crypto/access/policy.js';
 import { isKeyName } from '../../storage/keystore/terms.js';
-import type { Requester } from './operation.js';
+import type { RequesterContext } from './operation.js';
 
 /**
  * Returns a new nonce, which distinguishes two requests with the same content. It consists of the time
  * (milliseconds since 1970, 6 bytes) and 10 random bytes. The time lets participants refuse old requests, so
  * they need not remember forever which requests have begun.
  */
-export const newNonce = ({ clock, random }: Pick<Requester, 'clock' | 'random'>): Uint8Array =>
+export const newNonce = ({ clock, random }: Pick<RequesterContext, 'clock' | 'random'>): Uint8Array =>
   concatBytes(bigintToBytes(BigInt(clock.now().getTime()), 6), random(10));
 
 /** Returns the creation time that the initiator put into a request's nonce, in milliseconds since 1970. */
@@ -55,10 +55,10 @@ export const askedFields = {
 };
 
 /** Returns the values of {@link askedFields} for a new request. */
-export const askedBy = (asker: Pick<Requester, 'clock' | 'random' | 'client' | 'note'>) => ({
-  nonce: newNonce(asker),
-  client: asker.client ?? null,
-  ...(asker.note ? { note: asker.note } : {}),
+export const askedBy = (requester: Pick<RequesterContext, 'clock' | 'random' | 'client' | 'note'>) => ({
+  nonce: newNonce(requester),
+  client: requester.client ?? null,
+  ...(requester.note ? { note: requester.note } : {}),
 });
 
 export const keyIdField = bytesField(16);

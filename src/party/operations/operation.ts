@@ -134,7 +134,7 @@ export interface OrderedOperation<Order, Request extends NamedRequest, R extends
   readonly order: z.ZodType<Order, unknown>;
   readonly result: R;
   /** Builds the request for an API call. Throws `USAGE` or `CONFIG` if the call cannot be performed. */
-  requestOf(order: Order, party: Requester): Request;
+  requestOf(order: Order, party: RequesterContext): Request;
   /**
    * Returns the destination for a backup of the new share, if the call gives one. Throws `FILE` if it cannot
    * be used.
@@ -190,7 +190,7 @@ export interface ChangeablePolicy {
  * The state that an initiator needs in order to build a request. The state of the peers is optional: a daemon
  * knows it, but a one-shot command has not connected yet.
  */
-export interface Requester extends KeyHolder, Partial<PeerState> {
+export interface RequesterContext extends KeyHolder, Partial<PeerState> {
   readonly clock: Pick<Clock, 'now'>;
   readonly random: Random;
   /** The client on whose behalf this party makes the request. */

@@ -21,7 +21,7 @@ import { recentDurable, undecided } from '../durable.js';
 import { transactionsOf } from '../ethereum/transaction-store.js';
 import { sorted } from '../idempotency.js';
 import { parse } from '../parse.js';
-import type { Asked, Asker, User } from '../parts.js';
+import type { Asked, Requester, User } from '../parts.js';
 import type { DescribedSignature, OperationResult } from '../schemas.js';
 import type { Service } from '../service.js';
 import { successorOf } from '../successors.js';
@@ -282,7 +282,7 @@ export class ClientSession {
   async #ask<N extends OperationName>(
     operation: N,
     asked: Order,
-    authorise: Asker['authorise'],
+    authorise: Requester['authorise'],
     label?: string,
   ): Promise<ClientRequest<N>> {
     const { service, requests } = this.#context;
@@ -297,16 +297,18 @@ export class ClientSession {
       { operation, order: content, label },
       service.daemon.exchange.rulesNumber + service.context.statements.changes,
     );
-    const asker = { authorise, repetition: { order: same.hash } };
+    const requester = { authorise, repetition: { order: same.hash } };
     // Version 0.3.0 stored requests under the hash of the call without sorting its fields, so look for that
     // hash too.
     const asSent = { order: repeatable({ operation, order: { ...order, detach: undefined }, label }).hash };
     const durable =
-      recentDurable(service, accessKeyId, asker.repetition) ?? recentDurable(service, accessKeyId, asSent);
+      recentDurable(service, accessKeyId, requester.repetition) ??
+      recentDurable(service, accessKeyId, asSent);
     const found = durable && this.#durableRequests<N>(durable.id);
     if (asking.detach) {
       const request =
-        found ?? (await requests.detach(accessKeyId, same, () => this.#askDurable(operation, order, asker)));
+        found ??
+        (await requests.detach(accessKeyId, same, () => this.#askDurable(operation, order, requester)));
       await service.context.synced().catch(undecided(request.id));
       return request;
     }
@@ -314,7 +316,7 @@ export class ClientSession {
     return await requests.ask(accessKeyId, same, async () => {
       const user = this.#user();
       try {
-        const { id, outcome, open } = await this.#askService(operation, order, { ...user, ...asker });
+        const { id, outcome, open } = await this.#askService(operation, order, { ...user, ...requester });
         return { id, open, outcome: outcome.finally(user[Symbol.dispose]) };
       } catch (error) {
         user[Symbol.dispose]();
@@ -326,18 +328,18 @@ export class ClientSession {
   async #askDurable<N extends OperationName>(
     operation: N,
     order: Order,
-    asker: Pick<Asker, 'authorise' | 'repetition' | 'predecessors'>,
+    requester: Pick<Requester, 'authorise' | 'repetition' | 'predecessors'>,
   ): Promise<ClientRequest<N>> {
     using user = this.#user();
-    const { id } = await this.#askService(operation, order, { ...user, ...asker });
+    const { id } = await this.#askService(operation, order, { ...user, ...requester });
     return this.#durableRequests(id);
   }
 
-  #askService<N extends OperationName>(operation: N, order: Order, asker: Asker): Promise<Asked<N>> {
+  #askService<N extends OperationName>(operation: N, order: Order, requester: Requester): Promise<Asked<N>> {
     const { service } = this.#context;
     const maker = operation === 'keygen' ? service.clients.makerFor(this.client) : undefined;
-    const checkRead: Asker['checkRead'] = (messages) => checkPaths(this.client, messages);
-    return service.ask(operation, order, { ...asker, maker, checkRead, owner: this.client.accessKeyId });
+    const checkRead: Requester['checkRead'] = (messages) => checkPaths(this.client, messages);
+    return service.ask(operation, order, { ...requester, maker, checkRead, owner: this.client.accessKeyId });
   }
 
   #durableRequests<N extends OperationName>(id: string): ClientRequest<N> {

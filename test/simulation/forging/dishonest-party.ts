@@ -59,7 +59,7 @@ export class DishonestParty implements Distortion {
   readonly #seen = new Seen();
   readonly #proofs: Proofs;
   /** Peers that have asked for a confirmation during the present step. */
-  readonly askers = new Set<PartyName>();
+  readonly requesters = new Set<PartyName>();
   /** False records that it has proved, and to whom. */
   readonly #falseRecords = new Set<string>();
   #conduct = HONEST;
@@ -88,14 +88,14 @@ export class DishonestParty implements Distortion {
   behave(conduct: Conduct, seed: number): void {
     this.#conduct = conduct;
     this.#places = new Dice(seed);
-    this.askers.clear();
+    this.requesters.clear();
   }
 
   // --- The wire
 
   hears(bytes: Uint8Array, from: PartyName): Uint8Array {
     const frame = this.#note(from, bytes);
-    if (frame.kind === 'control' && frame.subject === 'unconfirmed') this.askers.add(from);
+    if (frame.kind === 'control' && frame.subject === 'unconfirmed') this.requesters.add(from);
     return bytes;
   }
 
@@ -181,7 +181,7 @@ export class DishonestParty implements Distortion {
   }
 
   #forgeBody(to: PartyName, subject: Subject, body: Plain): Plain {
-    const isAwaited = subject === 'certificate' && this.askers.has(to);
+    const isAwaited = subject === 'certificate' && this.requesters.has(to);
     const found = isAwaited ? this.#falseConfirmation(to, body) : undefined;
     return found ?? this.forger.change(CONTROL_SCHEMAS[subject], body, subject);
   }

@@ -238,7 +238,8 @@ export class History extends Cluster {
         const before = new Map(machine.disk.files);
         this.liar.behave(step.conduct, step.seed);
         await this.#do(step);
-        if (step.kind === 'forge' ? this.liar.askers.size > 0 : this.#storedBytes > bytes + 100) grown = time;
+        if (step.kind === 'forge' ? this.liar.requesters.size > 0 : this.#storedBytes > bytes + 100)
+          grown = time;
         this.noteChainCodes();
         if (step.kind !== 'ask' || step.conduct.afterwards === 'stays') continue;
         machine.kill();

@@ -161,24 +161,24 @@ async function liftSuspensions(cluster: Cluster): Promise<void> {
  * The `ignored` parties first try again to suspend everybody. */
 async function probeApprovers(cluster: Cluster, ignored: readonly string[]): Promise<void> {
   const { sites, trace, world } = cluster;
-  const asker = sites.find(({ name }) => trace.isHonest(name));
+  const requester = sites.find(({ name }) => trace.isHonest(name));
   const hasLies = trace.actions().includes('lie');
-  const approvers = [...(asker?.policy?.people.keys() ?? [])].filter(
+  const approvers = [...(requester?.policy?.people.keys() ?? [])].filter(
     (subject) => hasLies || trace.last('prohibited', { subject }),
   );
-  if (asker === undefined || approvers.length === 0) return;
+  if (requester === undefined || approvers.length === 0) return;
   for (const liar of ignored) invent(cluster, liar, ['invented suspensions']);
   await world.sleep(10 * SECOND);
   for (const approver of approvers) {
-    const { text, hash } = asker.policy!;
+    const { text, hash } = requester.policy!;
     const fields = { text: editPolicy(text, hash, 'double the limit') };
     const id = await new Promise<string | undefined>((accepted) => {
-      void ask(cluster, { party: asker.name, operation: 'approvals', fields, accepted }).then(() =>
+      void ask(cluster, { party: requester.name, operation: 'approvals', fields, accepted }).then(() =>
         accepted(undefined),
       );
     });
     if (id === undefined)
-      return cluster.note({ type: 'broke', party: asker.name, reason: 'takes no proposal in the end' });
+      return cluster.note({ type: 'broke', party: requester.name, reason: 'takes no proposal in the end' });
     await world.sleep(10 * SECOND);
     for (const site of sites) await succeeds(cluster, site.name, approve(cluster, site, approver, id));
     await world.sleep(10 * SECOND);
@@ -189,8 +189,8 @@ async function probeApprovers(cluster: Cluster, ignored: readonly string[]): Pro
         .filter((name) => !given.some((each) => each.console === name));
       cluster.note({ type: 'reinstated', party: site.name, approver, uncounted });
     }
-    cluster.note({ type: 'cancelled', party: asker.name, id });
-    await succeeds(cluster, asker.name, asker.command('cancel', { id }));
+    cluster.note({ type: 'cancelled', party: requester.name, id });
+    await succeeds(cluster, requester.name, requester.command('cancel', { id }));
   }
 }
 

@@ -20,12 +20,12 @@ export function submitBatchOperation(
   order: BatchOperationParams = {},
   emit: (event: PartyEvent) => void = () => {},
 ) {
-  const asker = { ...nobody(), emit, authorise: <T>(whole: T): T => whole };
+  const requester = { ...nobody(), emit, authorise: <T>(whole: T): T => whole };
   return handleBatchOperation(
     { context, daemon } as ServiceParts,
     name,
     { ...order, connectTimeout: 1 },
-    asker,
+    requester,
     () => {},
   );
 }

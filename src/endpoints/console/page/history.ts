@@ -8,7 +8,7 @@ import type { Row, Story } from '../sections/history-story.js';
 import { ask, fetched } from './client.js';
 import { button, buttons, card, empty, field, head, notice, table } from './components.js';
 import { element, type Part } from './elements.js';
-import { askerOf, keyOf } from './messages.js';
+import { keyOf, requesterOf } from './messages.js';
 import { addressOf, type Page, type Visit } from './page.js';
 import { STATES, stateBadges, stateLabel, story, titleOf } from './story.js';
 import { readable } from './text.js';
@@ -182,7 +182,7 @@ function line(row: Row): { readonly id: string; readonly cells: readonly Part[] 
     const names = row.people.flatMap(({ person, decision }) => (decision === wanted ? [person] : []));
     return names.length === 0 ? [] : [`${wanted} by ${list(names)}`];
   };
-  const who = [`Requested by ${askerOf(row)}`, ...decided('approved'), ...decided('rejected')];
+  const who = [`Requested by ${requesterOf(row)}`, ...decided('approved'), ...decided('rejected')];
   return {
     id: `ended-${row.id}`,
     cells: [

@@ -65,7 +65,7 @@ export const noteFact = (note: string | undefined): Part =>
       ]);
 
 /** Names the requester: a party, or a client of that party. */
-export const askerOf = ({
+export const requesterOf = ({
   from,
   client,
 }: {

@@ -4,7 +4,7 @@ import type { Progress } from '../progress.js';
 import type { ConsoleState } from '../state.js';
 import { badge, buttons, notice } from './components.js';
 import { element, type Part } from './elements.js';
-import { askerOf, headingOf, inWords, keyOf, messagesOf, noteFact, riskNotices } from './messages.js';
+import { headingOf, inWords, keyOf, messagesOf, noteFact, requesterOf, riskNotices } from './messages.js';
 import { addressOf } from './page.js';
 import { plainOf, type Segment } from './segments.js';
 import { drawn, readable } from './text.js';
@@ -31,7 +31,7 @@ export const heading = (request: Request): Part => [
     'p',
     { class: 'about' },
     request.key === undefined ? undefined : badge(['key ', element('strong', {}, keyOf(request))]),
-    element('span', {}, `Requested by ${askerOf(request)}, `, time(request.since)),
+    element('span', {}, `Requested by ${requesterOf(request)}, `, time(request.since)),
     shortId(request.id),
   ),
   element('h3', {}, drawn(titleSegments(request))),

@@ -7,7 +7,7 @@ import type { EndState } from '../../../storage/history/entry.js';
 import type { Row, Story } from '../sections/history-story.js';
 import { badge, card, head, notice, section, type Tone } from './components.js';
 import { element, type Part } from './elements.js';
-import { askerOf, headingOf, inWords, keyOf, messagesOf, noteFact, riskNotices } from './messages.js';
+import { headingOf, inWords, keyOf, messagesOf, noteFact, requesterOf, riskNotices } from './messages.js';
 import { addressOf } from './page.js';
 import { textSegments } from './segments.js';
 import { drawn, readable } from './text.js';
@@ -115,7 +115,7 @@ function steps(told: Story): Part {
   const { since, lot: batchOperation, people, by, rule, rules = rule === undefined ? [] : [rule] } = told;
   const decider = by && `Decided at this party by ${DECIDERS[by] ?? by}`;
   return [
-    step('plain', [strong(askerOf(told)), ' submitted the request'], since),
+    step('plain', [strong(requesterOf(told)), ' submitted the request'], since),
     batchOperation &&
       step(
         'plain',

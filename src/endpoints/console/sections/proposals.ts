@@ -217,8 +217,8 @@ async function propose(
   tally.times.push(clock.millis());
   tally.underWay += 1;
   try {
-    const asker = { ...user, authorise: <T>(whole: T): T => whole };
-    const { id } = await service.ask(operation, { ...order, note, detach: true }, asker);
+    const requester = { ...user, authorise: <T>(whole: T): T => whole };
+    const { id } = await service.ask(operation, { ...order, note, detach: true }, requester);
     return { id };
   } finally {
     tally.underWay -= 1;
