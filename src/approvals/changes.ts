@@ -6,7 +6,7 @@
 import { plainAddress } from '../content/addresses.js';
 import type { Contract, ListedFunction } from '../content/catalog.js';
 import { chainText } from '../content/ethereum/assets.js';
-import type { Reading } from '../content/kind.js';
+import type { DecodedMessage } from '../content/kind.js';
 import { shownName } from '../content/names.js';
 import { consolesOf, listedOf } from './checks.js';
 import { type Difference, type Item, itemDifferences, type Sets, setDifferences } from './differences.js';
@@ -259,10 +259,10 @@ function* dangersOf(before: ApprovalPolicy, after: ApprovalPolicy): Generator<st
  * Presents a policy change as the decoded message of a request: a one-line summary for lists, and fields with
  * all details. The warnings come first.
  */
-export function readingOfChange(
+export function describeChange(
   changes: readonly Change[],
   warnings: readonly string[],
-): Pick<Reading, 'summary' | 'fields' | 'marks'> {
+): Pick<DecodedMessage, 'summary' | 'fields' | 'marks'> {
   const headlines = changes.slice(0, 5).map(({ headline }) => headline);
   if (changes.length > headlines.length)
     headlines.push(counted(changes.length - headlines.length, 'more change'));

@@ -5,14 +5,17 @@
 import { larger, unitsOf } from '../content/amount.js';
 import type { Catalog, ChainId } from '../content/catalog.js';
 import { coinOf } from '../content/ethereum/assets.js';
-import type { Facts, Reading } from '../content/kind.js';
+import type { DecodedMessage, Facts } from '../content/kind.js';
 import type { RiskFlag } from '../content/risk-flags.js';
 import { memoized } from '../core/memoized.js';
 import type { Path } from '../crypto/curve/derivation.js';
 
 /** A decoded message. */
 export interface Message
-  extends Pick<Reading, 'facts' | 'basicFacts' | 'riskFlags' | 'calls' | 'signer' | 'change' | 'consumes'> {
+  extends Pick<
+    DecodedMessage,
+    'facts' | 'basicFacts' | 'riskFlags' | 'calls' | 'signer' | 'change' | 'consumes'
+  > {
   readonly kind: string;
   readonly digests?: readonly { readonly path: Path }[] | undefined;
 }

@@ -4,7 +4,7 @@
  * spend totals are not checked.
  */
 import type { RiskFlag } from '../content/risk-flags.js';
-import { type RecordedReading, unpackCalls } from '../storage/audit/facts.js';
+import { type RecordedDecoding, unpackCalls } from '../storage/audit/facts.js';
 import type { AuditEventOf } from '../storage/audit/record.js';
 import { CONTENT_ROWS, REQUEST_ROWS } from './conditions.js';
 import { judgedBy, type Setting } from './division.js';
@@ -141,15 +141,15 @@ const asInVersion04 = (part: Part): Part => ({
  * Rebuilds a message from the log, in the form in which the rules evaluated it. The log may contain any
  * string as a risk flag. Casting it is safe, because no rule allows an unknown flag.
  */
-function messageOf(item: string, facts: Message['facts'] = {}, reading: RecordedReading = {}): Message {
+function messageOf(item: string, facts: Message['facts'] = {}, decoded: RecordedDecoding = {}): Message {
   const [kind = '', , , path = 'm'] = item.split(' ');
-  const { grave: riskFlags, signer, paths = [path], change, basicFacts } = reading;
+  const { grave: riskFlags, signer, paths = [path], change, basicFacts } = decoded;
   return {
     kind,
     facts,
     basicFacts,
     riskFlags: riskFlags as RiskFlag[] | undefined,
-    calls: unpackCalls(reading)?.map((call) => ({ ...call, riskFlags: call.grave as RiskFlag[] })),
+    calls: unpackCalls(decoded)?.map((call) => ({ ...call, riskFlags: call.grave as RiskFlag[] })),
     signer,
     digests: paths.map((each) => ({ path: pathOf(each) })),
     change: change?.map(pathOf),

@@ -33,7 +33,7 @@ import { ethereum } from './ethereum/transaction.js';
 import { ethereumTypedData } from './ethereum/typed-data.js';
 import { decoded, faultOf, textIn } from './forms.js';
 import { jwt } from './jwt.js';
-import { type Context, type Forms, type Kind, type Reading, refusal } from './kind.js';
+import { type Context, type DecodedMessage, type Forms, type Kind, refusal } from './kind.js';
 import type { KindName } from './kind-names.js';
 import { withMarks } from './marks.js';
 import { solana } from './solana/kind.js';
@@ -46,7 +46,7 @@ import { crl } from './x509/crl.js';
 import { ocsp } from './x509/ocsp.js';
 
 export type { Token } from './catalog.js';
-export type { Context, Digest, Facts, Field, Kind, Reading, SigningKey } from './kind.js';
+export type { Context, DecodedMessage, Digest, Facts, Field, Kind, SigningKey } from './kind.js';
 export { isKindName, type KindName } from './kind-names.js';
 
 export const KINDS = {
@@ -132,7 +132,11 @@ function explained(error: MpcError, name: KindName, message: Uint8Array): MpcErr
  * Throws `CONTENT` if the decoder does not understand the whole message, or if the signature could also be
  * valid for something else.
  */
-export async function readContent(name: KindName, message: Uint8Array, context: Context): Promise<Reading> {
+export async function readContent(
+  name: KindName,
+  message: Uint8Array,
+  context: Context,
+): Promise<DecodedMessage> {
   const kind: Kind = KINDS[name];
   const { curve } = context.key;
   if (!curvesOf(kind).includes(curve))
@@ -208,7 +212,10 @@ const MAX_COLUMN = 26;
  * lines after the first are indented. Multi-line values also get a marker on each line, so that text from the
  * message cannot be mistaken for output of ecdsa-mpc.
  */
-export function describe({ summary, fields }: Pick<Reading, 'summary' | 'fields'>, width = WIDTH): string[] {
+export function describe(
+  { summary, fields }: Pick<DecodedMessage, 'summary' | 'fields'>,
+  width = WIDTH,
+): string[] {
   const column = fields.reduce(
     (widest, { name }) => (name.length <= MAX_COLUMN ? Math.max(widest, name.length) : widest),
     0,

@@ -6,10 +6,10 @@ import type { JsonPath } from '../core/json.js';
 import { quoted, visible } from '../core/untrusted.js';
 import { isObject, type Json, type JsonObject } from './json.js';
 import { jsonLines } from './json-lines.js';
-import { countOf, excerpt, type Field, type Reading, refusal } from './kind.js';
+import { countOf, type DecodedMessage, excerpt, type Field, refusal } from './kind.js';
 
 /** The decoded payload of a DSSE envelope. */
-export type Said = Pick<Reading, 'summary' | 'fields' | 'facts'>;
+export type Said = Pick<DecodedMessage, 'summary' | 'fields' | 'facts'>;
 
 const PAYLOAD_TYPE = /^application\/vnd\.in-toto(?:\.[\w.-]+)?\+json$/;
 const VERSIONS: readonly Json[] = ['https://in-toto.io/Statement/v1', 'https://in-toto.io/Statement/v0.1'];

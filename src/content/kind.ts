@@ -199,7 +199,7 @@ export interface Digest {
 }
 
 /** A message that was decoded completely. */
-export interface Reading {
+export interface DecodedMessage {
   /**
    * A one-line description for request lists, escaped, of about 100 characters. It completes the sentence
    * "alice asks to sign …".
@@ -326,7 +326,7 @@ export interface Kind {
   /** The signed form. Undefined if the signature is detached from the message. */
   readonly signed: SignedForm | undefined;
   /** Decodes a message. Throws `CONTENT` unless the whole message can be decoded. */
-  readonly read: (message: Uint8Array, context: Context) => Reading | Promise<Reading>;
+  readonly read: (message: Uint8Array, context: Context) => DecodedMessage | Promise<DecodedMessage>;
 }
 
 /**

@@ -4,7 +4,7 @@
  */
 import { legible } from '../core/untrusted.js';
 import { decimal, sumOf, unitsOf } from './amount.js';
-import type { Reading } from './kind.js';
+import type { DecodedMessage } from './kind.js';
 import { marked, unmarked } from './marks.js';
 import { labelled } from './names.js';
 
@@ -105,7 +105,7 @@ export const SHORT_SUMMARY = 300;
  */
 const ROOM_FOR_WARNINGS = 120;
 
-export type Summary = Pick<Reading, 'summary' | 'gist'>;
+export type Summary = Pick<DecodedMessage, 'summary' | 'gist'>;
 
 const briefly = ({ address, loss }: Recipient): Recipient => ({ address, loss: loss && 'no wallet' });
 

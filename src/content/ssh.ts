@@ -6,7 +6,16 @@
 import { concatBytes, equalBytes, toHex } from '../core/bytes.js';
 import { visible } from '../core/untrusted.js';
 import { armored } from './forms.js';
-import { type Context, excerpt, type Kind, one, type Reading, refusal, type Signer, sha256 } from './kind.js';
+import {
+  type Context,
+  type DecodedMessage,
+  excerpt,
+  type Kind,
+  one,
+  refusal,
+  type Signer,
+  sha256,
+} from './kind.js';
 import { readLogin } from './ssh/login.js';
 import { Fields, keyBlob, signatureBlob, string } from './ssh/wire.js';
 
@@ -44,7 +53,7 @@ function signatureFile(message: Uint8Array, { next, publicKey }: Signer): string
   return armored('SSH SIGNATURE', concatBytes(SIGNATURE, VERSION, ...parts), 70);
 }
 
-function readSignature(message: Uint8Array, context: Context): Reading {
+function readSignature(message: Uint8Array, context: Context): DecodedMessage {
   const fields = new Fields(message.subarray(SIGNATURE.length));
   const namespace = fields.text();
   const reserved = fields.string();

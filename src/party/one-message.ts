@@ -12,9 +12,9 @@ import { toHex } from '../core/bytes.js';
 import type { PartyName } from '../core/errors.js';
 import { messageDigest } from '../crypto/curve/digest.js';
 import type { EventSink, PartyEvent } from './events.js';
-import type { ReadMessage } from './operations/operation.js';
+import type { DecodedItem } from './operations/operation.js';
 
-type Message = Pick<ReadMessage, 'kind' | 'path' | 'message'>;
+type Message = Pick<DecodedItem, 'kind' | 'path' | 'message'>;
 
 const PLAIN_KINDS: readonly string[] = ['bytes', 'text'];
 

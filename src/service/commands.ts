@@ -48,7 +48,7 @@ type Handler<N extends CommandName> = (
  * The commands that need the decoded content of a request. The daemon lists a peer's request before it has
  * decoded it, so these commands first wait for the pending decodes.
  */
-const AFTER_READING: ReadonlySet<CommandName> = new Set([
+const NEEDS_DECODED_REQUEST: ReadonlySet<CommandName> = new Set([
   'requests',
   'request',
   'explain',
@@ -215,7 +215,9 @@ export async function runCommand<N extends CommandName>(
 ): Promise<CommandResult<N>> {
   const { order: schema }: { readonly order: z.ZodType } = COMMANDS[name];
   const parsed = parse(schema as z.ZodType<CommandOrder<N>>, order);
-  const pendingDecodes = AFTER_READING.has(name) ? parts.daemon.participant.pendingDecodes : undefined;
+  const pendingDecodes = NEEDS_DECODED_REQUEST.has(name)
+    ? parts.daemon.participant.pendingDecodes
+    : undefined;
   if (pendingDecodes?.isEmpty === false) await pendingDecodes.ended();
   return await HANDLERS[name](parts, parsed, user);
 }

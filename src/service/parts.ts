@@ -6,7 +6,7 @@ import type { DaemonContext, PublicContext } from '../daemon/context.js';
 import type { Daemon } from '../daemon/daemon.js';
 import type { Repetition } from '../daemon/requests/durable/store.js';
 import type { Caller, OwnRequest } from '../daemon/requests/own-request.js';
-import type { ReadMessage } from '../party/operations/operation.js';
+import type { DecodedItem } from '../party/operations/operation.js';
 import type { OperationName } from '../party/operations/table.js';
 import type { Clients, Order } from './clients/clients.js';
 import type { OperationResult, Status } from './schemas.js';
@@ -53,7 +53,7 @@ export interface Requester extends User, Pick<Caller, 'maker'> {
    * Checks the caller's permissions against the decoded messages. Throws `FORBIDDEN` if a permission is
    * missing.
    */
-  readonly checkRead?: ((messages: readonly ReadMessage[]) => void) | undefined;
+  readonly checkRead?: ((messages: readonly DecodedItem[]) => void) | undefined;
   /**
    * The client's access key id. Missing for the operator. The name would not identify the owner, because a
    * new client can reuse the name of a removed client.

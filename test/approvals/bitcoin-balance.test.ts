@@ -9,7 +9,7 @@ import { address } from 'bitcoinjs-lib';
 import { formatUnits, parseUnits } from 'viem';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { judge } from '#src/approvals/rules.js';
-import { type Reading, readContent } from '#src/content/content.js';
+import { type DecodedMessage, readContent } from '#src/content/content.js';
 import { policyFile } from '../support/approvals/approvals.js';
 import {
   ann,
@@ -57,7 +57,7 @@ const btc = (satoshi: bigint): string => formatUnits(satoshi, 8);
 const [ECDSA, SCHNORR] = [keyOf(own), keyOf(own, 'BIP-340')];
 const wallets = [{ descriptor: descriptorOf() }];
 
-const read = ({ inputs, outputs }: Transaction): Promise<Reading> =>
+const read = ({ inputs, outputs }: Transaction): Promise<DecodedMessage> =>
   readContent('bitcoin', psbtOf(inputs.map(coinOf), outputs.map(coinOf)).toBuffer(), {
     key: inputs[0]![0] === 'taproot' ? SCHNORR : ECDSA,
     wallets,
@@ -132,7 +132,7 @@ function transactionBy(chance: Chance): Transaction {
   return { inputs, outputs: chance.shuffle([paid, ...others].filter(([, , value]) => value > 0n)) };
 }
 
-function checkSummary(transaction: Transaction, { summary }: Reading): void {
+function checkSummary(transaction: Transaction, { summary }: DecodedMessage): void {
   const gone = lost(transaction);
   const received = (payee: string): bigint => total(gone.filter((each) => addressOf(each) === payee));
   const [, first = '', payee = ''] = /([\d.]+) BTC to (\w+)/.exec(summary) ?? [];
@@ -151,7 +151,7 @@ function checkSummary(transaction: Transaction, { summary }: Reading): void {
 
 test("an allowed request costs the wallet no more than the rule's limits, and exactly what the summary says", async (context) => {
   const chance = new Chance(context);
-  const pool: (readonly [Transaction, Reading])[] = [];
+  const pool: (readonly [Transaction, DecodedMessage])[] = [];
   while (pool.length < either(120, 500)) {
     const transaction = transactionBy(chance);
     pool.push([transaction, await read(transaction)]);

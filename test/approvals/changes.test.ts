@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import fc from 'fast-check';
-import { changesOf, newWarnings, readingOfChange } from '#src/approvals/changes.js';
+import { changesOf, describeChange, newWarnings } from '#src/approvals/changes.js';
 import { textsIn } from '#src/approvals/lists.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { enrolmentId } from '#src/approvals/people.js';
@@ -19,11 +19,11 @@ const policyWith = (change: (file: PolicyFile) => unknown = () => {}) => {
   return parseApprovalPolicy(JSON.stringify(file), 'approvals.json');
 };
 
-const readingOf = (before: ApprovalPolicy, after: ApprovalPolicy) =>
-  readingOfChange(changesOf(before, after), newWarnings(before, after));
+const decodedOf = (before: ApprovalPolicy, after: ApprovalPolicy) =>
+  describeChange(changesOf(before, after), newWarnings(before, after));
 
 const linesOf = (change: (file: PolicyFile) => unknown): string[] =>
-  readingOf(policyWith(), policyWith(change)).fields.map(({ name, value }) => `${name}: ${value}`);
+  decodedOf(policyWith(), policyWith(change)).fields.map(({ name, value }) => `${name}: ${value}`);
 
 test("describes a new approver with the passkey's fingerprint and the rules under which they can approve", () => {
   const { passkey } = new Authenticator();
@@ -48,7 +48,7 @@ test('shows warnings first, also in the summary', () => {
     file.rules[1]!.approvals = 1;
     file.tokens[0]!.address = OTHER;
   });
-  const { summary, fields } = readingOf(policyWith(), after);
+  const { summary, fields } = decodedOf(policyWith(), after);
   assert.deepEqual(
     fields.slice(0, 4).map(({ name, value }) => `${name}: ${value}`),
     [
@@ -223,7 +223,7 @@ test('for any two policies, mentions exactly the sections that differ, in printa
       );
       assert.deepEqual([...mentioned].sort(), differing.sort());
       assert.equal(changes.length === 0, before.policy.text === after.policy.text);
-      for (const { value } of readingOfChange(changes, []).fields) assert.match(value, /^[ -~\n]+$/);
+      for (const { value } of describeChange(changes, []).fields) assert.match(value, /^[ -~\n]+$/);
     }),
     { numRuns: 200 },
   );

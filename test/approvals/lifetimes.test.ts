@@ -67,11 +67,11 @@ const policyOf = (conditions: object) =>
  * and `until` are seconds from the current time.
  */
 async function said(limit: object, kind: Kind, from: number, until: number): Promise<string> {
-  const reading = await readContent(kind, MESSAGES[kind](NOW + from, NOW + until), {
+  const decoded = await readContent(kind, MESSAGES[kind](NOW + from, NOW + until), {
     key: keyOn('P-256', 7n),
   });
   const policy = policyOf({ kind, ...(kind === 'certificate' && { purposes: 'any' }), ...limit });
-  const request = { from: 'alice', operation: 'sign', messages: [{ kind, ...reading }] };
+  const request = { from: 'alice', operation: 'sign', messages: [{ kind, ...decoded }] };
   const { decision, verdicts } = judge(policy, request, [], { now: dateOf(NOW), spent: () => '0' });
   return verdicts[0]!.reasons.join('; ') || decision;
 }

@@ -35,8 +35,8 @@ const policyOf = (...rules: readonly object[]) =>
 
 /** Evaluates a message against one rule. Returns `approved`, or the reasons for refusing. */
 async function said(rule: object, kind: 'crl' | 'ocsp' | 'text', message: Uint8Array): Promise<string> {
-  const reading = await readContent(kind, message, { key: keyOn('P-256') });
-  const request = { from: 'alice', operation: 'sign', messages: [{ kind, ...reading }] };
+  const decoded = await readContent(kind, message, { key: keyOn('P-256') });
+  const request = { from: 'alice', operation: 'sign', messages: [{ kind, ...decoded }] };
   const { decision, verdicts } = judge(policyOf(rule), request, [], { now, spent: () => '0' });
   return verdicts[0]!.reasons.join('; ') || decision;
 }

@@ -347,24 +347,24 @@ test('the approvals of a payment cannot be reused for a policy change', async ()
   }
 });
 
-type Reading = NonNullable<AuditEventOf<'facts'>['readings']>[number];
+type DecodedMessage = NonNullable<AuditEventOf<'facts'>['readings']>[number];
 
 test('checks risk flags, basic decoded fields and paths against the rule again', async () => {
   const small = { ...PAID, amount: '0.1' };
-  const found = (rule: string, reading: Reading) =>
-    faultsOf(underRule(rule, { facts: { facts: [small], readings: [reading] } }));
+  const found = (rule: string, decoded: DecodedMessage) =>
+    faultsOf(underRule(rule, { facts: { facts: [small], readings: [decoded] } }));
   assert.match(await found('small', { grave: ['calls'] }), /the rule does not allow calls$/);
   assert.equal(await found('ether', { grave: ['calls'] }), '');
   assert.match(await found('small', { basicFacts: { chain: 1 } }), /the asset is not known/);
   assert.equal(await found('of customers', { paths: ['7/1'], change: ['7/2'] }), '');
-  for (const reading of [{}, { paths: ['7/1', '8/1'] }, { paths: ['7/1'], change: ['8/1'] }])
-    assert.match(await found('of customers', reading), /which does not allow it/);
+  for (const decoded of [{}, { paths: ['7/1', '8/1'] }, { paths: ['7/1'], change: ['8/1'] }])
+    assert.match(await found('of customers', decoded), /which does not allow it/);
 });
 
 test('each inner call must match one of the recorded rules, and each rule needs its approvals', async () => {
   const bare = { function: 'deposit', grave: ['calls'] };
   const deposit = { ...bare, arguments: { receiver: [PAYEE] } };
-  const found = (rules: string[], calls: Reading['calls'], more: Changes['facts'] = {}) => {
+  const found = (rules: string[], calls: DecodedMessage['calls'], more: Changes['facts'] = {}) => {
     const facts = { facts: [{}], readings: [{ grave: ['calls'], signer: PAYEE, calls }], ...more };
     return faultsOf(
       changed({ approval: null, decided: { rule: rules[0], rules: rules[1] ? rules : undefined }, facts }),

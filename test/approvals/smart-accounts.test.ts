@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { zeroAddress, zeroHash } from 'viem';
 import { readApprovalPolicy } from '#src/approvals/flaws.js';
 import { judge } from '#src/approvals/rules.js';
-import type { Reading } from '#src/content/kind.js';
+import type { DecodedMessage } from '#src/content/kind.js';
 import { RISK_FLAG_NAMES } from '#src/content/risk-flags.js';
 import { policyFile } from '../support/approvals/approvals.js';
 import {
@@ -42,15 +42,15 @@ import {
   without,
 } from '../support/input/wrapped-calls.js';
 
-async function isAllowed(read: Promise<Reading>, ...fields: readonly object[]): Promise<boolean> {
-  const reading = await read;
+async function isAllowed(read: Promise<DecodedMessage>, ...fields: readonly object[]): Promise<boolean> {
+  const decoded = await read;
   const rules = fields.map((rule, at) => ({ name: `rule ${at}`, operation: 'sign', approvals: 0, ...rule }));
   const policy = readApprovalPolicy(
     JSON.stringify({ ...policyFile(), tokens: CONTEXT.tokens, rules }),
     'approvals.json',
   );
   const messages = [
-    { ...reading, kind: reading.facts.type === undefined ? 'ethereum' : 'ethereum-typed-data' },
+    { ...decoded, kind: decoded.facts.type === undefined ? 'ethereum' : 'ethereum-typed-data' },
   ];
   const circumstances = { now: new Date(), spent: () => '0' };
   return (
@@ -58,12 +58,12 @@ async function isAllowed(read: Promise<Reading>, ...fields: readonly object[]): 
   );
 }
 
-const allows = async (read: Promise<Reading>, ...rules: readonly object[]) =>
+const allows = async (read: Promise<DecodedMessage>, ...rules: readonly object[]) =>
   assert.ok(await isAllowed(read, ...rules), (await read).summary);
-const refuses = async (read: Promise<Reading>, ...rules: readonly object[]) =>
+const refuses = async (read: Promise<DecodedMessage>, ...rules: readonly object[]) =>
   assert.ok(!(await isAllowed(read, ...rules)), (await read).summary);
 
-const signed = (sent: Sent): Promise<Reading> => readTyped(safeTx(sent));
+const signed = (sent: Sent): Promise<DecodedMessage> => readTyped(safeTx(sent));
 const OWN = { chain: 1, asset: 'USDC', function: 'transfer', to: [BOB], amount: '100' };
 const PAYMENTS = { ...OWN, account: SAFE, allow: [] };
 const BATCHES = { ...PAYMENTS, allow: ['calls', 'delegatecalls'] };

@@ -38,9 +38,9 @@ const ruleWith = (conditions: object, name = 'it') => ({
  * Evaluates a message against a rule with these conditions. Returns `approved`, or the reasons for refusing.
  */
 async function said(conditions: object, name: KindName, message: Uint8Array): Promise<string> {
-  const reading = await readContent(name, message, { key: keyOn('P-256', 7n) });
+  const decoded = await readContent(name, message, { key: keyOn('P-256', 7n) });
   const policy = parseApprovalPolicy(policyWith(ruleWith(conditions)), 'it');
-  const request = { from: 'alice', operation: 'sign', messages: [{ kind: name, ...reading }] };
+  const request = { from: 'alice', operation: 'sign', messages: [{ kind: name, ...decoded }] };
   const { decision, verdicts } = judge(policy, request, [], {
     now: new Date(BEGINS * 1000),
     spent: () => '0',

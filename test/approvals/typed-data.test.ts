@@ -25,7 +25,7 @@ const [payments, orders, logins] = [...page.matchAll(/^```json\n(.*?)^```/gms)].
 
 async function allows(rule: object, kind: KindName, message: Uint8Array): Promise<boolean> {
   const file = { ...policyFile(), rules: [{ name: 'the rule', operation: 'sign', approvals: 0, ...rule }] };
-  const reading = await readContent(kind, message, { key: keyOn('secp256k1'), tokens });
+  const decoded = await readContent(kind, message, { key: keyOn('secp256k1'), tokens });
   const { decision } = judge(
     parseApprovalPolicy(JSON.stringify(file), 'approvals.json'),
     {
@@ -33,7 +33,7 @@ async function allows(rule: object, kind: KindName, message: Uint8Array): Promis
       operation: 'sign',
       key: '00'.repeat(16),
       keyName: 'treasury',
-      messages: [{ kind, ...reading }],
+      messages: [{ kind, ...decoded }],
     },
     [],
     { now: new Date(0), spent: () => '0' },

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { test } from 'node:test';
 import fc from 'fast-check';
-import { changesOf, readingOfChange } from '#src/approvals/changes.js';
+import { changesOf, describeChange } from '#src/approvals/changes.js';
 import { addPayee, removePayee } from '#src/approvals/edits.js';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { isDisplayName, normalName, withoutHidden } from '#src/core/display-name.js';
@@ -81,7 +81,7 @@ test('escapes a word that mixes scripts', () => {
     text: MIXED,
   });
   const change = JSON.stringify(
-    readingOfChange(changesOf(read({}), read({ ...payees(MIXED), ...rules(MIXED), ...chains(MIXED) })), []),
+    describeChange(changesOf(read({}), read({ ...payees(MIXED), ...rules(MIXED), ...chains(MIXED) })), []),
   );
   assert.match(change, /^[ -~]+u\{430\}[ -~]+$/);
 });

@@ -7,7 +7,7 @@ import { catalogFaults } from '#src/config/catalog.js';
 import { walletList } from '#src/config/wallet-list.js';
 import { readContent } from '#src/content/content.js';
 import { descriptorChecksum } from '#src/content/descriptors.js';
-import type { Context, Reading } from '#src/content/kind.js';
+import type { Context, DecodedMessage } from '#src/content/kind.js';
 import { toHex } from '#src/core/bytes.js';
 import { refused } from '../support/input/content.js';
 import {
@@ -36,7 +36,8 @@ const payment = { address: PAYEE, value: 30_000_000n };
 const paying = (coin: Place, change: Place): Psbt =>
   psbtOf([coin], [payment, { ...change, value: 69_990_000n }]);
 const usual = paying(shared('m/0/5'), shared('m/1/6'));
-const read = (psbt: Psbt, by = context): Promise<Reading> => readContent('bitcoin', psbt.toBuffer(), by);
+const read = (psbt: Psbt, by = context): Promise<DecodedMessage> =>
+  readContent('bitcoin', psbt.toBuffer(), by);
 const refuses = (psbt: Psbt, why: RegExp, by = context): Promise<void> =>
   refused('bitcoin', psbt.toBuffer(), by, why);
 const stranger = rootOf(10);

@@ -9,7 +9,7 @@ import { secp256k1 } from '@noble/curves/secp256k1.js';
 import { Transaction as Draft } from '@scure/btc-signer';
 import { address, networks, Psbt, payments, Transaction } from 'bitcoinjs-lib';
 import { readContent } from '#src/content/content.js';
-import type { Context, Reading } from '#src/content/kind.js';
+import type { Context, DecodedMessage } from '#src/content/kind.js';
 import { toHex } from '#src/core/bytes.js';
 import { refused } from '../support/input/content.js';
 import { cutInList } from '../support/input/cut-summary.js';
@@ -35,12 +35,12 @@ const payment = { address: PAYEE, value: 30_000_000n };
 const rest = (place: Place): Output => ({ ...place, value: 69_990_000n });
 const hex = (text: string): Buffer => Buffer.from(text, 'hex');
 
-const read = (psbt: Psbt, by: Context = context): Promise<Reading> =>
+const read = (psbt: Psbt, by: Context = context): Promise<DecodedMessage> =>
   readContent('bitcoin', psbt.toBuffer(), by);
 const refuses = (psbt: Psbt, why: RegExp): Promise<void> => refused('bitcoin', psbt.toBuffer(), context, why);
 const finished = async (psbt: Psbt): Promise<Transaction> =>
   finalised(await signedBy(own, psbt.toBuffer(), context));
-const valuesOf = ({ fields }: Reading, name: string): string[] =>
+const valuesOf = ({ fields }: DecodedMessage, name: string): string[] =>
   fields.filter((field) => field.name === name).map(({ value }) => value);
 
 /** Returns the same script, with a different key origin in its derivation entry. */
@@ -74,9 +74,9 @@ test('finds a sub-account by its path or by its fingerprint', async () => {
     [named(input, 'm/0/5', fingerprint)],
     [payment, rest(named(change, 'm/1/6', fingerprint))],
   );
-  const reading = await read(short);
-  assert.deepEqual([reading.digests[0]!.path, reading.change], [[7, 0, 5], [[7, 1, 6]]]);
-  assert.deepEqual(await read(psbtOf([input], [payment, rest(change)])), reading);
+  const decoded = await read(short);
+  assert.deepEqual([decoded.digests[0]!.path, decoded.change], [[7, 0, 5], [[7, 1, 6]]]);
+  assert.deepEqual(await read(psbtOf([input], [payment, rest(change)])), decoded);
   await finished(short);
   // An output to another sub-account is a payment, not change.
   assert.equal((await read(psbtOf([input], [rest(single('m/8/1/6'))]))).facts.amount, '0.6999');
@@ -187,9 +187,9 @@ test('an OP_RETURN output has a risk flag, and all its data is shown', async () 
   assert.deepEqual(valuesOf(text, 'as text'), ['Invoice 17']);
   assert.deepEqual(valuesOf(await withData('6a03e280ae'), 'as text'), ['\\u{202e}']);
   for (const data of ['', '5d0114', '0200ff', '01410142', `4d0001${'41'.repeat(256)}`]) {
-    const reading = await withData(`6a${data}`);
+    const decoded = await withData(`6a${data}`);
     assert.deepEqual(
-      [valuesOf(reading, 'data'), valuesOf(reading, 'as text')],
+      [valuesOf(decoded, 'data'), valuesOf(decoded, 'as text')],
       [[`OP_RETURN ${data}`.trim()], []],
     );
   }
@@ -266,13 +266,13 @@ test('the summary warns of a burn address first, and truncation keeps the warnin
       { address: burn, value: 1000n },
       { ...single('m/1/900'), value: 1000n },
     ];
-    const reading = await read(psbtOf([coin], outputs), { ...context, names });
+    const decoded = await read(psbtOf([coin], outputs), { ...context, names });
     assert.ok(
-      reading.summary.includes(`a payment of 0.00001 BTC to ${burn} (WARNING: a burn address`),
-      reading.summary,
+      decoded.summary.includes(`a payment of 0.00001 BTC to ${burn} (WARNING: a burn address`),
+      decoded.summary,
     );
     assert.match(
-      cutInList(reading),
+      cutInList(decoded),
       new RegExp(`^WARNING: a HIGH FEE.*far index 900; .*${burn}.*; 0.3 BTC to ${PAYEE}`),
     );
   }
@@ -282,16 +282,16 @@ test('the summary names the recipient with the largest total, even if it is spli
   const small = { address: other, value: 20_000_000n };
   const psbt = psbtOf([coin], [payment, small, small, { ...single('m/1/6'), value: 29_990_000n }]);
   const names = new Map([[other, 'Acme Ltd']]);
-  const reading = await read(psbt, { ...context, names });
+  const decoded = await read(psbt, { ...context, names });
   assert.equal(
-    reading.summary,
+    decoded.summary,
     `a payment of 0.4 BTC to ${other} (Acme Ltd) and 0.3 BTC to 1 more, fee 0.0001 BTC`,
   );
-  assert.deepEqual(valuesOf(reading, 'to').slice(0, 2), [
+  assert.deepEqual(valuesOf(decoded, 'to').slice(0, 2), [
     `${PAYEE} (not in any list): 0.3 BTC`,
     `${other} (Acme Ltd): 0.2 BTC`,
   ]);
-  assert.deepEqual([reading.facts.to, reading.facts.amount], [[PAYEE, other, other], '0.7']);
+  assert.deepEqual([decoded.facts.to, decoded.facts.amount], [[PAYEE, other, other], '0.7']);
 });
 
 test('the summary warns of a high fee and of change at a far index', async () => {
@@ -336,12 +336,12 @@ test("a key on a test network shows amounts in tBTC, and uses that network's add
     ['signet', networks.testnet],
     ['regtest', networks.regtest],
   ] as const) {
-    const reading = await read(psbt, { key: { ...context.key, network } });
+    const decoded = await read(psbt, { key: { ...context.key, network } });
     const to = psbt.txOutputs.map(({ script }) => address.fromOutputScript(script, prefixes));
     assert.deepEqual(
-      [reading.facts.asset, reading.facts.to, valuesOf(reading, 'network')],
+      [decoded.facts.asset, decoded.facts.to, valuesOf(decoded, 'network')],
       ['tBTC', to, [network]],
     );
-    assert.doesNotMatch(JSON.stringify([reading.summary, reading.fields]), / BTC/);
+    assert.doesNotMatch(JSON.stringify([decoded.summary, decoded.fields]), / BTC/);
   }
 });

@@ -88,20 +88,20 @@ test('a Taproot payment from several keys is decoded like a SegWit payment, and 
   const change = 269_990_000n;
   const paths = ['m/0/5', 'm/1/2', 'm'];
   const coins = paths.map((path) => ({ ...taproot(path), claimed: BTC }));
-  const reading = await read(coins, [payment, { ...taproot('m/1/6'), value: change }]);
+  const decoded = await read(coins, [payment, { ...taproot('m/1/6'), value: change }]);
   const segwit = psbtOf(
     paths.map((path) => single(path)),
     [payment, { ...single('m/1/6'), value: change }],
   );
   const other = await readContent('bitcoin', segwit.toBuffer(), { key: keyOf(own) });
-  assert.deepEqual([reading.summary, reading.facts], [other.summary, other.facts]);
-  assert.deepEqual([reading.facts.amount, reading.facts.fee], ['0.3', '0.0001']);
-  assert.deepEqual([reading.riskFlags, reading.change], [[], [[1, 6]]]);
+  assert.deepEqual([decoded.summary, decoded.facts], [other.summary, other.facts]);
+  assert.deepEqual([decoded.facts.amount, decoded.facts.fee], ['0.3', '0.0001']);
+  assert.deepEqual([decoded.riskFlags, decoded.change], [[], [[1, 6]]]);
   assert.deepEqual(
-    reading.digests.map(({ path }) => path),
+    decoded.digests.map(({ path }) => path),
     [[0, 5], [1, 2], []],
   );
-  assert.match(describe(reading, 200).join('\n'), /back: +bc1p\w{58}: 2.6999 BTC, derived key 1\/6/);
+  assert.match(describe(decoded, 200).join('\n'), /back: +bc1p\w{58}: 2.6999 BTC, derived key 1\/6/);
   const data = { script: hex('6a026869'), value: 0n };
   assert.deepEqual((await read([coin], [payment, data])).riskFlags, ['other-scripts']);
 });

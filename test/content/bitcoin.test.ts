@@ -136,8 +136,8 @@ test('distinguishes payments from change', async () => {
   assert.ok(!final.fields.some(({ name }) => name === 'not before'));
   psbt.setInputSequence(0, 0xfffffffd);
   const previous = paying(coin).getId();
-  const reading = await readContent('bitcoin', psbt.toBuffer(), context);
-  assert.deepEqual(describe(reading, 120), [
+  const decoded = await readContent('bitcoin', psbt.toBuffer(), context);
+  assert.deepEqual(describe(decoded, 120), [
     `a payment of 0.3 BTC to ${bob}, fee 0.0001 BTC`,
     `  to:         ${bob}: 0.3 BTC`,
     '  fee:        0.0001 BTC',
@@ -165,8 +165,8 @@ test('treats an output as a payment if it only claims to be change', async () =>
     [{ address: addressOf([1, 6]), value: 1n }, addressOf([1, 6])],
   ];
   for (const [output, to] of cases) {
-    const reading = await readContent('bitcoin', psbtOf([coin], [output]).toBuffer(), context);
-    assert.deepEqual(reading.facts.to, [to]);
+    const decoded = await readContent('bitcoin', psbtOf([coin], [output]).toBuffer(), context);
+    assert.deepEqual(decoded.facts.to, [to]);
   }
 });
 

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { generateKeyPairSync, type KeyObject } from 'node:crypto';
 import { test } from 'node:test';
-import { type Reading, readContent } from '#src/content/content.js';
+import { type DecodedMessage, readContent } from '#src/content/content.js';
 import { element, sequenceOf } from '#src/core/der.js';
 import {
   asked,
@@ -27,16 +27,16 @@ const readRequest = (message: Uint8Array) => readContent('certificate-request', 
 const SERVER = 'extendedKeyUsage=serverAuth';
 const server = (...lines: string[]) => issued('/CN=a.example.com', [SERVER, ...lines]);
 
-function shows({ fields }: Reading, ...wanted: readonly string[]): void {
+function shows({ fields }: DecodedMessage, ...wanted: readonly string[]): void {
   const lines = fields.map(({ name, value }) => `${name}: ${value}`);
   for (const line of wanted) assert.ok(lines.includes(line), `${line}\n\n${lines.join('\n')}`);
 }
 
 test('decodes the certificates of common issuers without a risk flag', { skip }, async () => {
   const check = async (name: Parameters<typeof profile>[0], names: string[], ...lines: string[]) => {
-    const reading = await read(profile(name));
-    assert.deepEqual([reading.facts.names, reading.riskFlags], [names, []]);
-    shows(reading, ...lines);
+    const decoded = await read(profile(name));
+    assert.deepEqual([decoded.facts.names, decoded.riskFlags], [names, []]);
+    shows(decoded, ...lines);
   };
   await check('kubeadm', ['kubernetes', 'kubernetes.default', '10.96.0.1', 'kube-apiserver']);
   await check('step-ca', ['a.example.com'], 'step-ca provisioner: type 1, name "admin", credential "kid"');
@@ -119,7 +119,7 @@ test("the summary shows a certificate's exact lifetime, and a start in the futur
 test('describes name constraints, information access and distribution points in words', {
   skip,
 }, async () => {
-  const reading = await read(
+  const decoded = await read(
     server(
       'nameConstraints=permitted;DNS:.example.com,excluded;email:example.org',
       'authorityInfoAccess=OCSP;URI:http://o.example,caIssuers;URI:http://c.example',
@@ -128,7 +128,7 @@ test('describes name constraints, information access and distribution points in 
     ),
   );
   shows(
-    reading,
+    decoded,
     'name constraints: permits DNS name ".example.com"; excludes email address "example.org"',
     'about the issuer: OCSP at URI "http://o.example"; certificate at URI "http://c.example"',
     'revocation lists: at URI "http://a.example"; at URI "http://b.example", only for keyCompromise, signed by DNS name "c.example"',
@@ -143,9 +143,9 @@ test('decodes names of every string type, and multi-valued and empty levels', { 
     ['MASK:0x800', 'bmpString'],
     ['MASK:0x4', 'teletexString'],
   ]) {
-    const reading = await read(issued('/O=Zürich', [SERVER], mask));
-    assert.deepEqual(reading.facts.names, ['O=Zürich']);
-    shows(reading, `holder O (${type}): Z\\u{fc}rich`);
+    const decoded = await read(issued('/O=Zürich', [SERVER], mask));
+    assert.deepEqual(decoded.facts.names, ['O=Zürich']);
+    shows(decoded, `holder O (${type}): Z\\u{fc}rich`);
   }
   const attribute = (id: string, value: string) => element(0x31, element(0x30, hex(id), hex(value)));
   const subject = element(
@@ -204,10 +204,10 @@ test('sets the decoded field ca for everything that some verifier treats as a CA
     [server('proxyCertInfo=critical,language:id-ppl-inheritAll'), 'the extension "proxy certificate"'],
     [version1, 'its version 1'],
   ] as const) {
-    const reading = await read(message);
-    assert.equal(reading.facts.ca, true);
-    assert.match(reading.summary, /^a certificate of a CA/);
-    assert.deepEqual(reading.fields[0], {
+    const decoded = await read(message);
+    assert.equal(decoded.facts.ca, true);
+    assert.match(decoded.summary, /^a certificate of a CA/);
+    assert.deepEqual(decoded.fields[0], {
       name: 'warning',
       value: `some programs take the holder for a CA, by ${by}`,
     });
@@ -262,9 +262,9 @@ test('shows unknown or irregular content, and sets a risk flag', { skip }, async
     [server(timestampLine('00', 'ff'))],
     [withId, 'holder unique id: 05a0'],
   ] as const) {
-    const reading = await read(message);
-    assert.deepEqual(reading.riskFlags, ['other-extensions']);
-    shows(reading, ...lines);
+    const decoded = await read(message);
+    assert.deepEqual(decoded.riskFlags, ['other-extensions']);
+    shows(decoded, ...lines);
   }
 });
 
@@ -302,15 +302,15 @@ test('points out weak keys and irregular serial numbers', { skip }, async () => 
   const plain = server();
   const withKey = ({ publicKey }: { publicKey: KeyObject }) =>
     read(withPart(plain, 6, publicKey.export({ type: 'spki', format: 'der' })));
-  const keyOf = ({ fields }: Reading) => fields.find(({ name }) => name === 'key')!.value;
+  const keyOf = ({ fields }: DecodedMessage) => fields.find(({ name }) => name === 'key')!.value;
   for (const [pair, why] of [
     [generateKeyPairSync('rsa', { modulusLength: 1024 }), /^rsa 1024 bits.*weak: RSA needs at least 2048/],
     [generateKeyPairSync('ec', { namedCurve: 'prime192v1' }), /weak: no known curve of at least 256/],
     [generateKeyPairSync('dsa', { modulusLength: 1024, divisorLength: 160 }), /weak: DSA/],
   ] as const) {
-    const reading = await withKey(pair);
-    assert.match(keyOf(reading), why);
-    assert.equal(reading.summary, 'a certificate with a weak key, for a.example.com, for 30 days');
+    const decoded = await withKey(pair);
+    assert.match(keyOf(decoded), why);
+    assert.equal(decoded.summary, 'a certificate with a weak key, for a.example.com, for 30 days');
   }
   for (const pair of [
     generateKeyPairSync('ed25519'),
@@ -346,13 +346,13 @@ test('certificates that differ only in their encoding have different display fie
 });
 
 test('shows the attributes of a CSR, but hides its challenge password', { skip }, async () => {
-  const reading = await readRequest(
+  const decoded = await readRequest(
     asked(['challengePassword=open sesame', 'unstructuredName=router.example.com']),
   );
-  assert.deepEqual(reading.facts.names, ['a.example.com', 'unstructuredName=router.example.com']);
-  assert.deepEqual(reading.riskFlags, []);
-  shows(reading, 'challenge password: a secret of 11 characters, not shown');
-  assert.doesNotMatch(JSON.stringify(reading), /sesame|736573616d65/);
+  assert.deepEqual(decoded.facts.names, ['a.example.com', 'unstructuredName=router.example.com']);
+  assert.deepEqual(decoded.riskFlags, []);
+  shows(decoded, 'challenge password: a secret of 11 characters, not shown');
+  assert.doesNotMatch(JSON.stringify(decoded), /sesame|736573616d65/);
 
   const plain = asked([]);
   const withAttribute = (id: string, value: string) =>

@@ -93,19 +93,19 @@ test('decodes a whole certificate, and openssl trusts it once its digest is sign
 }, async () => {
   const leaf = made('-x509', '-days', '30', '-extensions', 'leaf');
   const content = contentOf(leaf);
-  const reading = await readContent('certificate', bytes(content), leaf.context);
+  const decoded = await readContent('certificate', bytes(content), leaf.context);
   assert.equal(
-    reading.summary,
+    decoded.summary,
     'a certificate for shop.example, *.shop.example, 10.0.0.1 and 2 more, for 30 days, to be used for "1.2.3.4", TLS',
   );
-  assert.deepEqual(reading.facts, {
+  assert.deepEqual(decoded.facts, {
     names: ['shop.example', '*.shop.example', '10.0.0.1', '::1', 'O=Example'],
     days: 30,
     expires: content.validity.notAfter.getTime().getTime() / 1000,
     ca: false,
     purposes: ['serverAuth', '1.2.3.4'],
   });
-  const shown = describe(reading, 200);
+  const shown = describe(decoded, 200);
   for (const line of [
     '  DNS name:       *.shop.example',
     '  IP address:     ::1',
@@ -122,7 +122,7 @@ test('decodes a whole certificate, and openssl trusts it once its digest is sign
     openssl('dgst', '-sha256', '-r', 'public.der').split(' ')[0];
   assert.ok(shown.includes(`  key:            ec prime256v1, SHA-256 ${fingerprint} (the key that signs)`));
 
-  const signature = p256.sign(reading.digests[0]!.digest, leaf.secret, { prehash: false, format: 'der' });
+  const signature = p256.sign(decoded.digests[0]!.digest, leaf.secret, { prehash: false, format: 'der' });
   const certificate = new x509.Certificate({
     tbsCertificate: content,
     signatureAlgorithm: content.signature,
@@ -140,11 +140,11 @@ test('the summary of a CA certificate starts by saying so, and the fields show i
   skip,
 }, async () => {
   const authority = made('-x509', '-days', '3650', '-extensions', 'authority', '-subj', '/CN=Example CA');
-  const reading = await readContent('certificate', bytes(contentOf(authority)), authority.context);
-  assert.equal(reading.summary, 'a certificate of a CA, for "Example CA", for 3650 days');
-  const { expires: _expires, ...facts } = reading.facts;
+  const decoded = await readContent('certificate', bytes(contentOf(authority)), authority.context);
+  assert.equal(decoded.summary, 'a certificate of a CA, for "Example CA", for 3650 days');
+  const { expires: _expires, ...facts } = decoded.facts;
   assert.deepEqual(facts, { names: ['Example CA'], days: 3650, ca: true, purposes: ['any', 'cRLSign'] });
-  const shown = new Map(reading.fields.map(({ name, value }) => [name, value]));
+  const shown = new Map(decoded.fields.map(({ name, value }) => [name, value]));
   assert.equal(shown.get('may issue'), 'certificates (levels of issuers below: 1)');
   assert.match(shown.get('revocation lists') ?? '', /http:\/\/ca\.example\/a\.crl/);
   assert.match(shown.get('about the issuer') ?? '', /http:\/\/ocsp\.example\//);
@@ -263,15 +263,15 @@ test('accepts only the canonical DER encoding of a certificate', { skip }, async
 test('decodes a CSR for the signing key, and rejects a CSR for another key', { skip }, async () => {
   const request = made('-reqexts', 'asked');
   const { certificationRequestInfo: content } = AsnConvert.parse(request.der, CertificationRequest);
-  const reading = await readContent('certificate-request', bytes(content), request.context);
-  assert.equal(reading.summary, 'a request for a certificate for shop.example, O=Example');
-  assert.deepEqual(reading.facts, { names: ['shop.example', 'O=Example'], ca: false, purposes: [] });
+  const decoded = await readContent('certificate-request', bytes(content), request.context);
+  assert.equal(decoded.summary, 'a request for a certificate for shop.example, O=Example');
+  assert.deepEqual(decoded.facts, { names: ['shop.example', 'O=Example'], ca: false, purposes: [] });
   const { signature } = AsnConvert.parse(request.der, CertificationRequest);
   const point = Buffer.from(createPublicKey(request.key).export({ type: 'spki', format: 'der' })).subarray(
     -65,
   );
   const options = { prehash: false, lowS: false, format: 'der' } as const;
-  assert.ok(p256.verify(new Uint8Array(signature), reading.digests[0]!.digest, point, options));
+  assert.ok(p256.verify(new Uint8Array(signature), decoded.digests[0]!.digest, point, options));
 
   await refused('certificate-request', bytes(content), { key: keyOn('P-256') }, /for a key other than/);
   await refused('certificate-request', request.der, request.context, /signed already/);

@@ -112,15 +112,15 @@ test('bytes are shown as text or in hex, with their size and hash', async () => 
 });
 
 test('shows a whole text with unusual characters escaped, and rejects control characters', async () => {
-  const reading = await readContent('text', utf8('Pay bob.\n\tThanks, \u0430lice'), p256);
-  assert.deepEqual(describe(reading), [
+  const decoded = await readContent('text', utf8('Pay bob.\n\tThanks, \u0430lice'), p256);
+  assert.deepEqual(describe(decoded), [
     'the text "Pay bob.\\u{a}\\u{9}Thanks, \\u{430}lice"',
     '  text:',
     '    | Pay bob.',
     '    | \\u{9}Thanks, \\u{430}lice',
   ]);
   assert.equal(
-    toHex(reading.digests[0]!.digest),
+    toHex(decoded.digests[0]!.digest),
     createHash('sha256').update('Pay bob.\n\tThanks, \u0430lice').digest('hex'),
   );
   for (const control of ['\u0000', '\r', '\u001b', '\u007f', '\u0085'])
@@ -140,8 +140,8 @@ test('the hint for binary data does not suggest converting it to UTF-8', async (
 
 test('a raw digest must have 32 bytes, and its summary says that the message is unknown', async () => {
   const digest = createHash('sha256').update('x').digest();
-  const reading = await readContent('digest', digest, secp256k1);
-  assert.match(reading.summary, /^the bare digest [0-9a-f]{64}; nobody can show you/);
-  assert.deepEqual(reading.digests, [{ digest: new Uint8Array(digest), path: [] }]);
+  const decoded = await readContent('digest', digest, secp256k1);
+  assert.match(decoded.summary, /^the bare digest [0-9a-f]{64}; nobody can show you/);
+  assert.deepEqual(decoded.digests, [{ digest: new Uint8Array(digest), path: [] }]);
   await refused('digest', digest.subarray(1), secp256k1, /32 bytes/);
 });

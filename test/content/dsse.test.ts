@@ -15,13 +15,13 @@ const envelope = { payloadType: IN_TOTO, payload: btoa(JSON.stringify(statement(
 
 test('decodes the example from the DSSE specification', async () => {
   const message = utf8('DSSEv1 29 http://example.com/HelloWorld 11 hello world');
-  const reading = await read(message);
-  assert.deepEqual(describe(reading, 100), [
+  const decoded = await read(message);
+  assert.deepEqual(describe(decoded, 100), [
     'an envelope (DSSE) of type "http://example.com/HelloWorld" with "hello world"',
     '  payload:      hello world',
     '  payload type: http://example.com/HelloWorld',
   ]);
-  assert.deepEqual(Buffer.from(reading.digests[0]!.digest), createHash('sha256').update(message).digest());
+  assert.deepEqual(Buffer.from(decoded.digests[0]!.digest), createHash('sha256').update(message).digest());
 });
 
 test('shows approvers the artifacts, their digests, and the whole predicate', async () => {
@@ -30,8 +30,8 @@ test('shows approvers the artifacts, their digests, and the whole predicate', as
     { name: 'sh\u043ep.zip', digest: { gitCommit: 'c0ffee' }, uri: 'pkg:npm/shop' },
   ];
   const predicate = { builder: { id: 'ci' }, steps: ['make', 'make  test\u001b[2J'], score: 7.5, none: null };
-  const reading = await read(pae(statement({ subject, predicate, note: 1 })));
-  assert.deepEqual(describe(reading, 140), [
+  const decoded = await read(pae(statement({ subject, predicate, note: 1 })));
+  assert.deepEqual(describe(decoded, 140), [
     `an attestation of "shop.tar" (sha256:abababababababab...) and 1 other artifact, of type "${PROVENANCE}"`,
     '  artifact 1:         "shop.tar"',
     `  digest:             sha256:${SHA256}`,
@@ -50,7 +50,7 @@ test('shows approvers the artifacts, their digests, and the whole predicate', as
     '  statement:          https://in-toto.io/Statement/v1',
     `  payload type:       ${IN_TOTO}`,
   ]);
-  assert.deepEqual(reading.facts, { type: PROVENANCE, names: ['shop.tar', 'sh\u043ep.zip'] });
+  assert.deepEqual(decoded.facts, { type: PROVENANCE, names: ['shop.tar', 'sh\u043ep.zip'] });
 });
 
 test('omits the decoded field names if an artifact has no name', async () => {

@@ -141,11 +141,11 @@ async function assertAllDiffer(
 ): Promise<number> {
   const seen = new Map<string, Hex>();
   for (const sent of calls) {
-    const reading = await readSent(sent, context).catch((error) =>
+    const decoded = await readSent(sent, context).catch((error) =>
       assert.ok(refusalWith('CONTENT')(error), error),
     );
-    if (reading === undefined) continue;
-    const [fields, bytes] = [JSON.stringify(reading.fields), bytesToHex(transactionOf(sent))];
+    if (decoded === undefined) continue;
+    const [fields, bytes] = [JSON.stringify(decoded.fields), bytesToHex(transactionOf(sent))];
     assert.equal(seen.get(fields) ?? bytes, bytes, fields);
     seen.set(fields, bytes);
   }

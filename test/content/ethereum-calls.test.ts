@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Address, concatHex, getContractAddress, type Hex, keccak256, parseEther, toHex } from 'viem';
-import type { Context, Facts, Reading } from '#src/content/kind.js';
+import type { Context, DecodedMessage, Facts } from '#src/content/kind.js';
 import {
   BOB,
   CAROL,
@@ -28,7 +28,7 @@ const refuses = (sent: Sent, context: Context, why: RegExp): Promise<void> =>
   refused('ethereum', transactionOf(sent), context, why);
 
 /** Returns the decoded fields that describe a payment. */
-const paid = ({ facts: { asset, amount, to } }: Reading): Facts =>
+const paid = ({ facts: { asset, amount, to } }: DecodedMessage): Facts =>
   Object.fromEntries(Object.entries({ asset, amount, to }).filter(([, fact]) => fact !== undefined));
 
 const DEPOSIT = 'deposit(uint256 assets, address receiver)';
@@ -68,8 +68,8 @@ test('shows values of every type in full, and labels addresses with their listed
   const abi = 'f((address who, int8[2] by)[] all, (bool yes)[] none, string text, bytes2 id, address[] more)';
   const context = { ...vaultWith(abi), names: new Map([[BOB, 'Acme Ltd']]) };
   const data = calldata(abi, [[BOB, [-1, 2]]], [], 'a\u202e"', '0xABCD', [USDC, VAULT, CAROL]);
-  const reading = await readSent({ data }, context);
-  assert.deepEqual(callLines(reading).slice(2), [
+  const decoded = await readSent({ data }, context);
+  assert.deepEqual(callLines(decoded).slice(2), [
     `.all[0].who: ${BOB} (Acme Ltd)`,
     '.all[0].by[0]: -1',
     '.all[0].by[1]: 2',
@@ -80,7 +80,7 @@ test('shows values of every type in full, and labels addresses with their listed
     `.more[1]: ${VAULT} (the contract Vault)`,
     `.more[2]: ${CAROL} (not in any list)`,
   ]);
-  assert.deepEqual(reading.facts.arguments, {
+  assert.deepEqual(decoded.facts.arguments, {
     'all.who': [BOB],
     'all.by': ['-1', '2'],
     'none.yes': [],
@@ -88,7 +88,7 @@ test('shows values of every type in full, and labels addresses with their listed
     id: ['0xabcd'],
     more: [USDC, VAULT, CAROL],
   });
-  assert.deepEqual(reading.riskFlags, ['calls']);
+  assert.deepEqual(decoded.riskFlags, ['calls']);
 });
 
 test('shows undecodable bytes in full, and sets a risk flag', async () => {
@@ -104,9 +104,9 @@ test('shows undecodable bytes in full, and sets a risk flag', async () => {
     [noText, '.text: 0xff'],
   ];
   for (const [data, line] of unread) {
-    const reading = await readSent({ data }, context);
-    assert.deepEqual([callLines(reading).at(-1), reading.riskFlags], [line, ['calls', 'unread-bytes']]);
-    assert.match(reading.summary, /with unread bytes/);
+    const decoded = await readSent({ data }, context);
+    assert.deepEqual([callLines(decoded).at(-1), decoded.riskFlags], [line, ['calls', 'unread-bytes']]);
+    assert.match(decoded.summary, /with unread bytes/);
   }
   assert.deepEqual((await readSent({ data: calldata('f(bytes)', '0x') }, context)).riskFlags, ['calls']);
 });
@@ -127,14 +127,14 @@ test('a payroll call has the total amount and all recipients, and its summary na
     calldata(lists, USDC, [CAROL, BOB, BOB], [5_000_000n, 3_000_000n, 4_000_000n]),
     calldata(tuples, payments),
   ]) {
-    const reading = await readSent({ data }, context);
-    assert.deepEqual(paid(reading), { asset: 'USDC', amount: '12', to: [CAROL, BOB] });
+    const decoded = await readSent({ data }, context);
+    assert.deepEqual(paid(decoded), { asset: 'USDC', amount: '12', to: [CAROL, BOB] });
     assert.ok(
-      reading.summary.endsWith(`: 12 USDC for 2 payees, most (7 USDC) for ${BOB} on Ethereum`),
-      reading.summary,
+      decoded.summary.endsWith(`: 12 USDC for 2 payees, most (7 USDC) for ${BOB} on Ethereum`),
+      decoded.summary,
     );
-    assert.ok(callLines(reading).includes('in all: 12 USDC'));
-    assert.ok(callLines(reading).at(-1)!.endsWith(`: 4 USDC, for ${BOB}`));
+    assert.ok(callLines(decoded).includes('in all: 12 USDC'));
+    assert.ok(callLines(decoded).at(-1)!.endsWith(`: 4 USDC, for ${BOB}`));
   }
   const nobody = await readSent({ data: calldata(lists, USDC, [], [1n]) }, context);
   assert.deepEqual(paid(nobody), { asset: 'USDC', amount: '0.000001' });
@@ -154,13 +154,13 @@ test('shows the minimum output of a swap in the units of the output token', asyn
   const swap = (...path: readonly Address[]): Sent => ({
     data: calldata(abi, 2_000_000n, 10n ** 15n, path, OWN, 1_700_000_000n),
   });
-  const reading = await readSent(swap(USDC, CAROL, WETH), context);
-  assert.deepEqual(paid(reading), { asset: 'USDC', amount: '2', to: [OWN] });
+  const decoded = await readSent(swap(USDC, CAROL, WETH), context);
+  assert.deepEqual(paid(decoded), { asset: 'USDC', amount: '2', to: [OWN] });
   assert.equal(
-    reading.summary,
+    decoded.summary,
     `a call of swap at Vault: 2 USDC for ${OWN} (this key), amountOutMin 0.001 WETH on Ethereum`,
   );
-  const lines = callLines(reading);
+  const lines = callLines(decoded);
   assert.deepEqual(
     [lines[2], lines[3], lines.at(-1)],
     ['.amountIn: 2 USDC', '.amountOutMin: 0.001 WETH', '.deadline: 1700000000 (2023-11-14 22:13:20 UTC)'],
@@ -186,9 +186,9 @@ test('guesses an amount from common argument names for display only, if the entr
     6n,
     1_700_000_000n,
   );
-  const reading = await readSent({ data }, vaultWith(abi));
+  const decoded = await readSent({ data }, vaultWith(abi));
   assert.deepEqual(
-    callLines(reading).filter((line) => /amount|deadline/.test(line)),
+    callLines(decoded).filter((line) => /amount|deadline/.test(line)),
     [
       '.swaps[0].amountIn: 4 (0.000004 USDC, if it counts .swaps[0].tokenIn)',
       '.swaps[1].amountIn: 4',
@@ -197,13 +197,13 @@ test('guesses an amount from common argument names for display only, if the entr
       '.deadline: 1700000000 (2023-11-14 22:13:20 UTC)',
     ],
   );
-  assert.deepEqual(paid(reading), {});
+  assert.deepEqual(paid(decoded), {});
 });
 
 test('shows each amount in a list in the token of its own list item', async () => {
   const abi = 'f((address token, uint256[] sums)[] orders)';
   const context = vaultWith({ abi, units: { 'orders.sums': 'orders.token' } });
-  const reading = await readSent(
+  const decoded = await readSent(
     {
       data: calldata(abi, [
         [USDC, [1n, 2n]],
@@ -212,7 +212,7 @@ test('shows each amount in a list in the token of its own list item', async () =
     },
     context,
   );
-  assert.deepEqual(callLines(reading).slice(3, 5), [
+  assert.deepEqual(callLines(decoded).slice(3, 5), [
     '.orders[0].sums[0]: 0.000001 USDC',
     '.orders[0].sums[1]: 0.000002 USDC',
   ]);
@@ -240,8 +240,8 @@ test("always shows attached coin, and uses it as the amount if the entry's asset
 
 test('does not treat a function as a payment just because it is called transfer or approve', async () => {
   for (const abi of ['transfer(address to, uint256 amount)', 'approve(address to, uint256 amount)']) {
-    const reading = await readSent({ data: calldata(abi, BOB, 5n) }, vaultWith(abi));
-    assert.deepEqual([paid(reading), reading.riskFlags], [{}, ['calls']]);
+    const decoded = await readSent({ data: calldata(abi, BOB, 5n) }, vaultWith(abi));
+    assert.deepEqual([paid(decoded), decoded.riskFlags], [{}, ['calls']]);
   }
 });
 
@@ -277,10 +277,10 @@ test('treats a short text after a payment as its reference, and sets risk flags'
     { to: BOB, value: 5n, data: reference },
     { to: USDC, data: concatHex([transfer, reference]) },
   ] as const) {
-    const reading = await readSent(sent, context);
-    assert.match(reading.summary, /^a payment of .* with the reference "Invoice 7 \\u\{e4\}" on Ethereum$/);
-    assert.ok(callLines(reading).includes('reference: "Invoice 7 \\u{e4}"'));
-    assert.deepEqual([reading.facts.to, reading.riskFlags], [[BOB], ['calls', 'unread-bytes']]);
+    const decoded = await readSent(sent, context);
+    assert.match(decoded.summary, /^a payment of .* with the reference "Invoice 7 \\u\{e4\}" on Ethereum$/);
+    assert.ok(callLines(decoded).includes('reference: "Invoice 7 \\u{e4}"'));
+    assert.deepEqual([decoded.facts.to, decoded.riskFlags], [[BOB], ['calls', 'unread-bytes']]);
   }
   const other = await readSent({ to: USDC, data: concatHex([transfer, '0x00']) }, context);
   assert.deepEqual(
@@ -366,10 +366,10 @@ test('transfers and approvals of NFT collections are built in, and never have an
   const wholeAbi = vaultWith('setApprovalForAll(address who, bool yes)', 'approve(address who, uint256 id)');
   for (const [data, what] of calls) {
     for (const context of [vaultWith(), wholeAbi]) {
-      const reading = await readSent({ data }, context);
+      const decoded = await readSent({ data }, context);
       const isDoubtful = context !== wholeAbi && isLikeToken(data);
       assert.deepEqual(
-        [reading.summary, paid(reading), reading.riskFlags],
+        [decoded.summary, paid(decoded), decoded.riskFlags],
         [
           `${isDoubtful ? what.replace('item', 'the item or amount') : what} on Ethereum`,
           { to: [BOB] },
@@ -407,14 +407,14 @@ test('approve of Permit2 is built in, for listed tokens', async () => {
 test("a deployment shows the new contract's address, and the size and hash of its code", async () => {
   const [code, salt] = ['0x60006000f3', `0x${'01'.repeat(32)}`] as const;
   for (const nonce of [0, 1, 127, 128, 70_000]) {
-    const reading = await readSent({ to: null, data: code, value: parseEther('1'), nonce }, vaultWith());
-    assert.equal(reading.summary, 'a new contract of 5 bytes, with 1 ETH attached on Ethereum');
+    const decoded = await readSent({ to: null, data: code, value: parseEther('1'), nonce }, vaultWith());
+    assert.equal(decoded.summary, 'a new contract of 5 bytes, with 1 ETH attached on Ethereum');
     assert.equal(
-      callLines(reading)[0],
+      callLines(decoded)[0],
       `new contract: ${getContractAddress({ from: OWN, nonce: BigInt(nonce) })}`,
     );
     assert.deepEqual(
-      [reading.facts, reading.riskFlags],
+      [decoded.facts, decoded.riskFlags],
       [{ chain: 1, fee: '0', codeHash: keccak256(code), value: '1' }, ['deployments']],
     );
   }
@@ -430,9 +430,9 @@ test("a deployment shows the new contract's address, and the size and hash of it
 
 test('uses the name and the native coin of a listed chain', async () => {
   const context = contextWith({ chains: [{ chain: 42220, name: 'Celo', coin: 'CELO' }] });
-  const reading = await readSent({ to: BOB, value: parseEther('1'), chainId: 42220 }, context);
-  assert.deepEqual([reading.summary, reading.facts.asset], [`a payment of 1 CELO to ${BOB} on Celo`, 'CELO']);
-  assert.ok(reading.fields.some(({ value }) => value === 'Celo (chain 42220)'));
+  const decoded = await readSent({ to: BOB, value: parseEther('1'), chainId: 42220 }, context);
+  assert.deepEqual([decoded.summary, decoded.facts.asset], [`a payment of 1 CELO to ${BOB} on Celo`, 'CELO']);
+  assert.ok(decoded.fields.some(({ value }) => value === 'Celo (chain 42220)'));
 });
 
 test('a refusal names the selector, the contract and the chain, and says what to list', async () => {

@@ -60,18 +60,18 @@ async function signedForm(kind: 'ethereum' | typeof KIND, bytes: Uint8Array): Pr
 test('an authorization has the same digest as in viem and ethers, and its signed form recovers to the key', async () => {
   for (const nonce of [0, 1, 127, 128, 2 ** 40]) {
     const request = { chainId: 1, address: DELEGATE, nonce };
-    const reading = await readContent(KIND, message(DELEGATE, 1, nonce), CONTEXT);
-    assert.equal(bytesToHex(reading.digests[0]!.digest), hashAuthorization(request));
-    assert.equal(bytesToHex(reading.digests[0]!.digest), ethersHash(request));
+    const decoded = await readContent(KIND, message(DELEGATE, 1, nonce), CONTEXT);
+    assert.equal(bytesToHex(decoded.digests[0]!.digest), hashAuthorization(request));
+    assert.equal(bytesToHex(decoded.digests[0]!.digest), ethersHash(request));
     assert.equal(
-      reading.summary,
+      decoded.summary,
       `a delegation of the key's account to ${DELEGATE} (Simple7702Account) on Ethereum`,
     );
     assert.deepEqual(
-      [reading.facts.contract, reading.riskFlags, reading.signer],
+      [decoded.facts.contract, decoded.riskFlags, decoded.signer],
       [DELEGATE, ['delegations'], KEY],
     );
-    assert.equal(fieldOf(reading, 'nonce'), String(nonce));
+    assert.equal(fieldOf(decoded, 'nonce'), String(nonce));
     const items = fromRlp(await signedForm(KIND, message(DELEGATE, 1, nonce))) as [
       Hex,
       Hex,

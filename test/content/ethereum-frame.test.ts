@@ -28,9 +28,9 @@ test('transactions that differ only in gas settings, type or access list have di
       [zeroHash, keccak256('0x')].map((key) => ({ accessList: [{ address, storageKeys: [key] }] })),
     ),
   ];
-  const readings = await Promise.all(frames.map((frame) => readSent(ether(1n), CONTEXT, frame)));
-  assert.ok(readings.every(({ facts }) => facts.fee === '0.001'));
-  assert.equal(new Set(readings.map(({ fields }) => JSON.stringify(fields))).size, frames.length);
+  const decodings = await Promise.all(frames.map((frame) => readSent(ether(1n), CONTEXT, frame)));
+  assert.ok(decodings.every(({ facts }) => facts.fee === '0.001'));
+  assert.equal(new Set(decodings.map(({ fields }) => JSON.stringify(fields))).size, frames.length);
 });
 
 test('points out the additional data fee on chains that charge one', async () => {
@@ -73,8 +73,8 @@ test('rules without allow do not see the contract, value and arguments of a paym
 });
 
 test('a transaction without a recipient is a deployment', async () => {
-  const reading = await readSent({ data: '0x6000', value: ETHER });
-  assert.deepEqual(reading.facts, { chain: 1, fee: '0.001', codeHash: keccak256('0x6000'), value: '1' });
-  assert.deepEqual(reading.riskFlags, ['deployments']);
-  assert.equal(fieldOf(reading, 'new contract'), getContractAddress({ from: KEY, nonce: 3n }));
+  const decoded = await readSent({ data: '0x6000', value: ETHER });
+  assert.deepEqual(decoded.facts, { chain: 1, fee: '0.001', codeHash: keccak256('0x6000'), value: '1' });
+  assert.deepEqual(decoded.riskFlags, ['deployments']);
+  assert.equal(fieldOf(decoded, 'new contract'), getContractAddress({ from: KEY, nonce: 3n }));
 });

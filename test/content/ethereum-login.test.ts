@@ -31,8 +31,8 @@ const full = createSiweMessage({
 });
 
 test('a login shows its site, and rules without allow see its domain but not its chain', async () => {
-  const reading = await read(full);
-  assert.deepEqual(describe(reading, 120).slice(0, 11), [
+  const decoded = await read(full);
+  assert.deepEqual(describe(decoded, 120).slice(0, 11), [
     'a login at app.example.com with its Ethereum account, for 2 resources',
     '  site:        https://app.example.com',
     `  account:     ${address} (this key)`,
@@ -45,9 +45,9 @@ test('a login shows its site, and rules without allow see its domain but not its
     '  resource:    urn:recap:eyJ9',
     '  message:',
   ]);
-  assert.deepEqual(reading.facts, { domain: least.domain, chain: 1 });
-  assert.deepEqual(reading.basicFacts, { domain: least.domain });
-  assert.deepEqual([digestOf(reading), reading.signer], [hashMessage(full), address]);
+  assert.deepEqual(decoded.facts, { domain: least.domain, chain: 1 });
+  assert.deepEqual(decoded.basicFacts, { domain: least.domain });
+  assert.deepEqual([digestOf(decoded), decoded.signer], [hashMessage(full), address]);
 });
 
 test('the decoded field domain includes the user and port, and the summary omits the user', async () => {

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { computeAddress, toBeHex } from 'ethers';
 import { readContent } from '#src/content/content.js';
-import type { Context, Facts, Reading } from '#src/content/kind.js';
+import type { Context, DecodedMessage, Facts } from '#src/content/kind.js';
 import { keyOn } from '../support/input/content.js';
 import { digestOf, digestsOfLibraries, json, membersOf } from '../support/input/typed-data.js';
 
@@ -31,15 +31,15 @@ async function read(
   domain: object,
   message: object,
   more?: Partial<Context>,
-): Promise<Reading> {
+): Promise<DecodedMessage> {
   const types = [...whole.matchAll(/(\w+)\((.*?)\)/g)].map(
     ([, name, list]) => [name!, membersOf(list!)] as const,
   );
   const data = json({ types: Object.fromEntries(types), primaryType: types[0]![0], domain, message });
-  const reading = await readContent('ethereum-typed-data', data, { ...context, ...more });
-  assert.deepEqual(digestsOfLibraries(data), [digestOf(reading)]);
-  assert.deepEqual([reading.signer, reading.riskFlags], [OWN, undefined]);
-  return reading;
+  const decoded = await readContent('ethereum-typed-data', data, { ...context, ...more });
+  assert.deepEqual(digestsOfLibraries(data), [digestOf(decoded)]);
+  assert.deepEqual([decoded.signer, decoded.riskFlags], [OWN, undefined]);
+  return decoded;
 }
 
 /** Returns the decoded fields without those that all typed data has. */
@@ -47,17 +47,17 @@ function added({ chain: _a, contract: _b, type: _c, arguments: _d, ...facts }: F
   return JSON.parse(JSON.stringify(facts));
 }
 
-const basic = ({ basicFacts, facts }: Reading): Facts => added(basicFacts ?? facts);
+const basic = ({ basicFacts, facts }: DecodedMessage): Facts => added(basicFacts ?? facts);
 
 /** Returns the display fields that explain the message, without its raw values. */
-const lines = ({ fields }: Reading): readonly string[] =>
+const lines = ({ fields }: DecodedMessage): readonly string[] =>
   fields
     .filter(({ name }) => !/^(type$|domain\.|message\.)/.test(name))
     .map(({ name, value }) => `${name}: ${value}`);
 
-function assertUnknown(reading: Reading): void {
-  assert.match(reading.summary, /^typed data /);
-  assert.deepEqual([added(reading.facts), basic(reading), reading.calls], [{}, {}, undefined]);
+function assertUnknown(decoded: DecodedMessage): void {
+  assert.match(decoded.summary, /^typed data /);
+  assert.deepEqual([added(decoded.facts), basic(decoded), decoded.calls], [{}, {}, undefined]);
 }
 
 const at = (verifyingContract: string, name = 'Token') => ({ name, chainId: 1, verifyingContract });
@@ -67,23 +67,23 @@ const permit = { owner: OWN, spender: BOB, value: 2_500_000, nonce: 0, deadline:
 const permitted = { asset: 'USDC', function: 'permit', to: [BOB], amount: '2.5' };
 
 test('decodes an EIP-2612 permit in the units of its token, for rules with and without allow', async () => {
-  const reading = await read(PERMIT, at(USDC.toLowerCase()), permit);
-  assert.equal(reading.summary, `a permission for ${BOB} to take 2.5 USDC on Ethereum`);
-  assert.deepEqual(lines(reading), [
+  const decoded = await read(PERMIT, at(USDC.toLowerCase()), permit);
+  assert.equal(decoded.summary, `a permission for ${BOB} to take 2.5 USDC on Ethereum`);
+  assert.deepEqual(lines(decoded), [
     `who may take: ${BOB}`,
     'amount: 2.5 USDC',
     `usable until: ${SOON_TEXT}`,
   ]);
-  assert.deepEqual([added(reading.facts), basic(reading)], [permitted, permitted]);
-  assert.deepEqual([reading.facts.chain, reading.facts.contract, reading.facts.type], [1, USDC, 'Permit']);
+  assert.deepEqual([added(decoded.facts), basic(decoded)], [permitted, permitted]);
+  assert.deepEqual([decoded.facts.chain, decoded.facts.contract, decoded.facts.type], [1, USDC, 'Permit']);
   const all = await read(PERMIT, at(USDC), { ...permit, value: MAX, deadline: MAX });
   assert.deepEqual(lines(all).slice(1), ['amount: all USDC', 'usable until: no end']);
 });
 
 test('sets the decoded field account if the owner is not the key', async () => {
-  const reading = await read(PERMIT, at(USDC), { ...permit, owner: OTHER });
-  assert.match(reading.summary, new RegExp(`2.5 USDC out of ${OTHER} on`));
-  for (const facts of [added(reading.facts), basic(reading)])
+  const decoded = await read(PERMIT, at(USDC), { ...permit, owner: OTHER });
+  assert.match(decoded.summary, new RegExp(`2.5 USDC out of ${OTHER} on`));
+  for (const facts of [added(decoded.facts), basic(decoded)])
     assert.deepEqual(facts, { ...permitted, account: OTHER });
 });
 
@@ -95,18 +95,18 @@ test('recognises a permit only by its full type definition, and only for a liste
     { verifyingContract: USDC },
     { chainId: 1 },
   ]) {
-    const reading = await read(PERMIT, domain, permit);
-    assertUnknown(reading);
-    assert.match(lines(reading).join(), /^warning: .* no listed token$/);
-    assert.match(reading.summary, /; warning: it may give tokens away$/);
+    const decoded = await read(PERMIT, domain, permit);
+    assertUnknown(decoded);
+    assert.match(lines(decoded).join(), /^warning: .* no listed token$/);
+    assert.match(decoded.summary, /; warning: it may give tokens away$/);
   }
 });
 
 test('addresses and contracts are shown with their names', async () => {
   const names = new Map([[BOB, 'Acme Ltd']]);
-  const reading = await read(PERMIT, at(USDC), { ...permit, owner: OTHER }, { names });
-  assert.match(reading.summary, /^a permission for 0x\w+ \(Acme Ltd\)/);
-  assert.deepEqual(lines(reading).slice(0, 2), [
+  const decoded = await read(PERMIT, at(USDC), { ...permit, owner: OTHER }, { names });
+  assert.match(decoded.summary, /^a permission for 0x\w+ \(Acme Ltd\)/);
+  assert.deepEqual(lines(decoded).slice(0, 2), [
     `out of: ${OTHER} (not in any list)`,
     `who may take: ${BOB} (Acme Ltd)`,
   ]);
@@ -139,13 +139,13 @@ test('an EIP-3009 payment is a transfer, visible only to rules with allow', asyn
   const nonce = toBeHex(1, 32);
   const message = { from: OWN, to: BOB, value: 2_500_000, validAfter: 60, validBefore: SOON, nonce };
   for (const type of ['TransferWithAuthorization', 'ReceiveWithAuthorization']) {
-    const reading = await read(type + members, at(USDC), message);
-    assert.equal(reading.summary, `a payment of 2.5 USDC to ${BOB} on Ethereum`);
-    assert.deepEqual(lines(reading).slice(2), [
+    const decoded = await read(type + members, at(USDC), message);
+    assert.equal(decoded.summary, `a payment of 2.5 USDC to ${BOB} on Ethereum`);
+    assert.deepEqual(lines(decoded).slice(2), [
       'usable after: 1970-01-01 00:01:00 UTC',
       `usable until: ${SOON_TEXT}`,
     ]);
-    assert.deepEqual([added(reading.facts), basic(reading)], [{ ...permitted, function: 'transfer' }, {}]);
+    assert.deepEqual([added(decoded.facts), basic(decoded)], [{ ...permitted, function: 'transfer' }, {}]);
     assert.equal((await read(type + members, at(USDC), { ...message, from: OTHER })).facts.account, OTHER);
   }
   const cancel = await read('CancelAuthorization(address authorizer,bytes32 nonce)', at(USDC), {
@@ -168,13 +168,13 @@ const allowance = (details: object) => ({ details, spender: BOB, sigDeadline: SO
 const single = allowance(grant(USDC, 2_500_000n));
 
 test('a Permit2 allowance is a permit, visible only to rules with allow', async () => {
-  const reading = await read(SINGLE, permit2, single);
-  assert.equal(reading.summary, `a permission for ${BOB} to take 2.5 USDC on Ethereum`);
-  assert.deepEqual(lines(reading).slice(1), [
+  const decoded = await read(SINGLE, permit2, single);
+  assert.equal(decoded.summary, `a permission for ${BOB} to take 2.5 USDC on Ethereum`);
+  assert.deepEqual(lines(decoded).slice(1), [
     `amount: 2.5 USDC, until ${SOON_TEXT}`,
     `usable until: ${SOON_TEXT}`,
   ]);
-  assert.deepEqual([added(reading.facts), basic(reading), reading.calls], [permitted, {}, undefined]);
+  assert.deepEqual([added(decoded.facts), basic(decoded), decoded.calls], [permitted, {}, undefined]);
   const all = await read(SINGLE, permit2, allowance(grant(USDC, 2n ** 160n - 1n, 2 ** 48 - 1)));
   assert.equal(lines(all)[1], 'amount: all USDC, for ever');
   const unlisted = await read(SINGLE, permit2, allowance(grant(OTHER, 5n, 0)));
@@ -239,9 +239,9 @@ test('a Permit2 transfer is a single-use permit, whatever its witness', async ()
       `Permit${batch}WitnessTransferFrom(${members},${type} witness)${type}(address receiver)`;
     const message = { permitted: value, ...rest };
     for (const type of [`Permit${batch}TransferFrom(${members})`, witnessed('Order'), witnessed('V2Order')]) {
-      const reading = await read(type + permissions, permit2, message);
-      assert.deepEqual([added(reading.facts), basic(reading)], [permitted, {}], type);
-      assert.equal(lines(reading)[1], 'amount: 2.5 USDC, once');
+      const decoded = await read(type + permissions, permit2, message);
+      assert.deepEqual([added(decoded.facts), basic(decoded)], [permitted, {}], type);
+      assert.equal(lines(decoded)[1], 'amount: 2.5 USDC, once');
     }
     assertUnknown(
       await read(witnessed('Order') + permissions.replace('uint256', 'uint128'), permit2, message),

@@ -43,32 +43,32 @@ const REFUND: Sent = { ...usdc(1n), gasPrice: 1n };
 
 test('a payment in a SafeTx is an inner call made by the Safe, and has no risk flag', async () => {
   const data = safeTx(usdc(250n));
-  const reading = await readTyped(data);
-  assert.equal(reading.summary, `a payment of 250 USDC to ${BOB}, by ${SAFE} (Treasury) on Ethereum`);
-  assert.deepEqual(outline(reading), [`${SAFE} transfer 250 USDC []`]);
-  const { chain, type, to, contract } = reading.calls![0]!.facts;
+  const decoded = await readTyped(data);
+  assert.equal(decoded.summary, `a payment of 250 USDC to ${BOB}, by ${SAFE} (Treasury) on Ethereum`);
+  assert.deepEqual(outline(decoded), [`${SAFE} transfer 250 USDC []`]);
+  const { chain, type, to, contract } = decoded.calls![0]!.facts;
   assert.deepEqual([chain, type, to, contract], [1, 'SafeTx', [BOB], USDC]);
-  assert.deepEqual(reading.riskFlags, []);
-  assert.deepEqual(Object.keys(reading.facts), ['chain', 'contract', 'type', 'arguments']);
-  assert.equal(fieldOf(reading, 'call 1 amount'), '250 USDC');
-  const digest = bytesToHex(reading.digests[0]!.digest);
+  assert.deepEqual(decoded.riskFlags, []);
+  assert.deepEqual(Object.keys(decoded.facts), ['chain', 'contract', 'type', 'arguments']);
+  assert.equal(fieldOf(decoded, 'call 1 amount'), '250 USDC');
+  const digest = bytesToHex(decoded.digests[0]!.digest);
   assert.equal(digest, hashTypedData(data as never));
   assert.equal(digest, TypedDataEncoder.hash(data.domain, data.types, data.message));
 });
 
 test('the summary of a batch shows the largest payment, the number of calls and the totals', async () => {
-  const reading = await signed(multiSend(usdc(1n, STRANGER), usdc(900n), ether(2n), usdc(99n)));
+  const decoded = await signed(multiSend(usdc(1n, STRANGER), usdc(900n), ether(2n), usdc(99n)));
   assert.equal(
-    reading.summary,
+    decoded.summary,
     `a payment of 900 USDC to ${BOB} (with other calls 999 USDC to ${BOB}) and a payment of 2 ETH to ${BOB}, by ${SAFE} (Treasury) (in all 4 calls, which pay 2 ETH and 1000 USDC) on Ethereum`,
   );
-  assert.equal(outline(reading)?.[2], `${SAFE} transfer 2 ETH [calls,delegatecalls]`);
+  assert.equal(outline(decoded)?.[2], `${SAFE} transfer 2 ETH [calls,delegatecalls]`);
   assert.deepEqual(
-    ['call 3 amount', 'wrapper 1 holds'].map((name) => fieldOf(reading, name)),
+    ['call 3 amount', 'wrapper 1 holds'].map((name) => fieldOf(decoded, name)),
     ['2 ETH', 'calls 1 to 4'],
   );
   assert.deepEqual(
-    reading.fields.filter(({ name }) => name.endsWith(' by')),
+    decoded.fields.filter(({ name }) => name.endsWith(' by')),
     [{ name: 'call 1 by', value: `${SAFE} (the contract Treasury)` }],
   );
   const riskFlags = await signed(multiSend({ to: SAFE }, usdc(900n), swap(), addOwner()));
@@ -95,10 +95,10 @@ test('every kind of self-call gets the risk flag self-calls', async () => {
     exec(usdc(1n)),
   ];
   for (const sent of changes)
-    for (const reading of [await signed(sent), await readSent(exec(sent))]) {
-      assert.ok(reading.calls?.at(-1)?.riskFlags.includes('self-calls'), reading.summary);
-      assert.ok(reading.riskFlags?.includes('self-calls') && !reading.riskFlags.includes('unread-bytes'));
-      assert.match(reading.summary, /^WARNING/);
+    for (const decoded of [await signed(sent), await readSent(exec(sent))]) {
+      assert.ok(decoded.calls?.at(-1)?.riskFlags.includes('self-calls'), decoded.summary);
+      assert.ok(decoded.riskFlags?.includes('self-calls') && !decoded.riskFlags.includes('unread-bytes'));
+      assert.match(decoded.summary, /^WARNING/);
     }
   assert.deepEqual((await signed(addOwner())).calls?.[0]?.facts.arguments, {
     owner: [STRANGER],
@@ -114,10 +114,10 @@ test('a delegatecall of an ordinary function has a risk flag, and does not count
   const migrate = { ...call(LIBRARY, 'migrate(address)', BOB), operation: 1, value: 5n };
   const functions = [{ abi: 'function migrate(address to)', asset: 'ETH', to: 'to' }];
   const contracts = CONTRACTS.map((each) => (each.address === LIBRARY ? { ...each, functions } : each));
-  const reading = await signed(migrate, { ...CONTEXT, contracts });
-  assert.deepEqual(outline(reading), [`${SAFE} migrate ${LIBRARY} [calls,delegatecalls]`]);
-  assert.equal(reading.calls?.[0]?.facts.to, undefined);
-  assert.match(reading.summary, /^WARNING: a delegatecall of migrate/);
+  const decoded = await signed(migrate, { ...CONTEXT, contracts });
+  assert.deepEqual(outline(decoded), [`${SAFE} migrate ${LIBRARY} [calls,delegatecalls]`]);
+  assert.equal(decoded.calls?.[0]?.facts.to, undefined);
+  assert.match(decoded.summary, /^WARNING: a delegatecall of migrate/);
 });
 
 const UNREAD: readonly (readonly [Sent, summary: RegExp, riskFlags: string, refusal: RegExp])[] = [
@@ -170,16 +170,16 @@ test('an undecodable SafeTx adds no decoded fields, starts with a warning, and k
     ...UNREAD,
     [UNKNOWN, /^WARNING: a call of 0x66\w+ that cannot/, 'calls'] as const,
   ]) {
-    const reading = await signed(sent);
-    assert.match(reading.summary, summary);
+    const decoded = await signed(sent);
+    assert.match(decoded.summary, summary);
     assert.deepEqual(
-      reading.riskFlags,
+      decoded.riskFlags,
       [...riskFlags.split(',').filter(Boolean), 'unread-bytes'],
-      reading.summary,
+      decoded.summary,
     );
-    assert.equal(reading.calls, undefined);
-    assert.deepEqual(reading.facts, reading.basicFacts);
-    assert.ok(fieldOf(reading, 'not read'));
+    assert.equal(decoded.calls, undefined);
+    assert.deepEqual(decoded.facts, decoded.basicFacts);
+    assert.ok(fieldOf(decoded, 'not read'));
   }
 });
 
@@ -199,13 +199,13 @@ test('for an unlisted Safe, rules see no calls or risk flags, but the summary st
     [usdc(5n), /^typed data \(SafeTx\).*; if that is a Safe, a payment of 5 USDC/],
   ] as const;
   for (const [sent, summary] of cases) {
-    const reading = await signed(sent, without(SAFE));
-    assert.match(reading.summary, summary);
+    const decoded = await signed(sent, without(SAFE));
+    assert.match(decoded.summary, summary);
     assert.deepEqual(
-      [reading.riskFlags, reading.calls, reading.facts],
-      [undefined, undefined, reading.basicFacts],
+      [decoded.riskFlags, decoded.calls, decoded.facts],
+      [undefined, undefined, decoded.basicFacts],
     );
-    assert.match(fieldOf(reading, 'not listed') ?? '', new RegExp(`add .*"chain": 1, "address": "${SAFE}"`));
+    assert.match(fieldOf(decoded, 'not listed') ?? '', new RegExp(`add .*"chain": 1, "address": "${SAFE}"`));
   }
   const elsewhere = await readTyped(safeTx(usdc(1n), { chainId: 10, verifyingContract: SAFE }));
   assert.equal(elsewhere.calls, undefined);
@@ -213,10 +213,10 @@ test('for an unlisted Safe, rules see no calls or risk flags, but the summary st
 
 test('a SafeTx without a chain id is decoded for the listed chain, but has no decoded field chain', async () => {
   const data = safeTx(usdc(3n), { verifyingContract: SAFE });
-  const reading = await readTyped(data);
-  assert.match(reading.summary, /^a payment of 3 USDC .* on any chain$/);
-  assert.equal(reading.calls?.[0]?.facts.chain, undefined);
-  assert.equal(bytesToHex(reading.digests[0]!.digest), hashTypedData(data as never));
+  const decoded = await readTyped(data);
+  assert.match(decoded.summary, /^a payment of 3 USDC .* on any chain$/);
+  assert.equal(decoded.calls?.[0]?.facts.chain, undefined);
+  assert.equal(bytesToHex(decoded.digests[0]!.digest), hashTypedData(data as never));
   const twice = await readTyped(data, {
     ...CONTEXT,
     contracts: [...CONTRACTS, { ...CONTRACTS[0]!, chain: 10 }],
@@ -233,18 +233,18 @@ test('recognises a type by its full definition, not by the name SafeTx', async (
 });
 
 test('execTransaction shows the call and the signatures, and attached coin is a separate payment', async () => {
-  const reading = await readSent({ ...exec(usdc(7n)), value: 2n * ETHER });
-  assert.deepEqual(outline(reading), ['key transfer 2 ETH [calls]', `${SAFE} transfer 7 USDC [calls]`]);
-  assert.deepEqual(reading.calls?.[0]?.facts.to, [SAFE]);
-  assert.ok(reading.calls?.every(({ facts }) => facts.chain === 1 && facts.fee === '0.001'));
-  assert.deepEqual(reading.facts, {
+  const decoded = await readSent({ ...exec(usdc(7n)), value: 2n * ETHER });
+  assert.deepEqual(outline(decoded), ['key transfer 2 ETH [calls]', `${SAFE} transfer 7 USDC [calls]`]);
+  assert.deepEqual(decoded.calls?.[0]?.facts.to, [SAFE]);
+  assert.ok(decoded.calls?.every(({ facts }) => facts.chain === 1 && facts.fee === '0.001'));
+  assert.deepEqual(decoded.facts, {
     chain: 1,
     fee: '0.001',
     contract: SAFE,
     function: 'execTransaction',
     value: '2',
   });
-  assert.equal(fieldOf(reading, 'signatures'), SIGNATURES);
+  assert.equal(fieldOf(decoded, 'signatures'), SIGNATURES);
   const marked = await readSent({ to: SAFE, data: `${exec(usdc(7n)).data!}5afe` });
   assert.deepEqual(outline(marked), [`${SAFE} transfer 7 USDC [calls,unread-bytes]`]);
   const module = call(SAFE, 'execTransactionFromModule(address,uint256,bytes,uint8)', BOB, ETHER, '0x', 0);
@@ -252,8 +252,8 @@ test('execTransaction shows the call and the signatures, and attached coin is a 
 });
 
 test('MultiSend itself is the payer if it is reached by a call instead of a delegatecall', async () => {
-  const reading = await signed({ ...multiSend(ether(1n)), operation: 0, value: ETHER });
-  assert.deepEqual(outline(reading), [
+  const decoded = await signed({ ...multiSend(ether(1n)), operation: 0, value: ETHER });
+  assert.deepEqual(outline(decoded), [
     `${SAFE} transfer 1 ETH [calls]`,
     `${MULTI_SEND} transfer 1 ETH [calls]`,
   ]);
@@ -276,11 +276,11 @@ test('a new Safe shows its owners and threshold', async () => {
     );
     return readSent(call(FACTORY, abi, LIBRARY, setup.data, 0n), context);
   };
-  const reading = await create(zeroAddress);
-  assert.match(reading.summary, /^a new Safe for 2 of 2 owners/);
-  assert.equal(fieldOf(reading, 'setup.owners[1]'), STRANGER);
-  assert.deepEqual(reading.facts.arguments?.['setup.owners'], [BOB, STRANGER]);
-  assert.deepEqual(reading.riskFlags, ['calls', 'unread-bytes']);
+  const decoded = await create(zeroAddress);
+  assert.match(decoded.summary, /^a new Safe for 2 of 2 owners/);
+  assert.equal(fieldOf(decoded, 'setup.owners[1]'), STRANGER);
+  assert.deepEqual(decoded.facts.arguments?.['setup.owners'], [BOB, STRANGER]);
+  assert.deepEqual(decoded.riskFlags, ['calls', 'unread-bytes']);
   assert.match((await create(STRANGER)).summary, /^WARNING: a delegatecall to 0x66/);
   assert.deepEqual((await create(STRANGER)).riskFlags, ['calls', 'delegatecalls', 'unread-bytes']);
 });
@@ -299,9 +299,9 @@ test('a SafeMessage is a blind signature, and has a risk flag if the Safe is lis
     [{ chainId: 1, verifyingContract: STRANGER }, []],
   ] as const;
   for (const [domain, riskFlags] of cases) {
-    const reading = await read(domain);
-    assert.match(reading.summary, /^WARNING: a blind signature of the Safe/);
-    assert.deepEqual(reading.riskFlags, riskFlags);
+    const decoded = await read(domain);
+    assert.match(decoded.summary, /^WARNING: a blind signature of the Safe/);
+    assert.deepEqual(decoded.riskFlags, riskFlags);
   }
 });
 

@@ -203,7 +203,7 @@ test('warnings and the largest outflow of each asset stay visible despite wrappe
     ether(100n, THIRD),
     ...Array(10).fill(ether(90n, STRANGER)),
   ];
-  const readings = [
+  const decodings = [
     await readSent(exec(multiSend(addOwner(), ...calls)), context, { maxFeePerGas: 10n ** 13n }),
     await readTyped(safeTx(multiSend(...calls)), context),
     await readTyped(safeTx(multiSend(UNKNOWN, ...calls)), context),
@@ -211,14 +211,14 @@ test('warnings and the largest outflow of each asset stay visible despite wrappe
     await readTyped(safeTx(multiSend(...calls), { chainId: 1, verifyingContract: at('77') }), context),
     await readTyped(typedOperation(executeBatch(ACCOUNT, ...calls)), context),
   ];
-  for (const reading of readings) {
-    const cut = cutInList(reading);
+  for (const decoded of decodings) {
+    const cut = cutInList(decoded);
     assert.match(cut, /^WARNING: /);
-    for (const text of [reading.summary, cut])
+    for (const text of [decoded.summary, cut])
       assert.ok(text.includes(`900 ETH to ${STRANGER}`) && text.includes(`5000 USDC to ${BOB}`), text);
   }
   assert.match(
-    cutInList(readings[0]!),
+    cutInList(decodings[0]!),
     /^WARNING: a fee of up to 1 ETH; a self-call.*; no limit in a permission/,
   );
 });

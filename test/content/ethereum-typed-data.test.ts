@@ -40,9 +40,9 @@ const mail = {
 };
 
 test('decodes and hashes the example from EIP-712', async () => {
-  const reading = await readContent('ethereum-typed-data', json(mail), context);
-  assert.equal(digestOf(reading), '0xbe609aee343fb3c4b28e1df9e632fca64fcfaede20f02e86244efddf30957bd2');
-  assert.deepEqual(describe(reading, 120), [
+  const decoded = await readContent('ethereum-typed-data', json(mail), context);
+  assert.equal(digestOf(decoded), '0xbe609aee343fb3c4b28e1df9e632fca64fcfaede20f02e86244efddf30957bd2');
+  assert.deepEqual(describe(decoded, 120), [
     'typed data (Mail) for "Ether Mail" at 0xCcCCccccCCCCcCCCCCCcCcCccCcCCCcCcccccccC on Ethereum',
     '  type:                     Mail',
     '  domain.name:              Ether Mail',
@@ -55,7 +55,7 @@ test('decodes and hashes the example from EIP-712', async () => {
     '  message.to.wallet:        0xbBbBBBBbbBBBbbbBbbBbbbbBBbBbbbbBbBbbBBbB',
     '  message.contents:         Hello, Bob!',
   ]);
-  assert.deepEqual(reading.facts, {
+  assert.deepEqual(decoded.facts, {
     chain: 1,
     contract: '0xCcCCccccCCCCcCCCCCCcCcCccCcCCCcCcccccccC',
     type: 'Mail',
@@ -75,7 +75,7 @@ test('decodes and hashes the example from EIP-712', async () => {
   assert.match((await readContent('ethereum-typed-data', json(anywhere), context)).summary, /on any chain$/);
   const { EIP712Domain: _, ...types } = mail.types;
   const short = await readContent('ethereum-typed-data', json({ ...mail, types }), context);
-  assert.deepEqual(short, reading);
+  assert.deepEqual(short, decoded);
 });
 
 /** Returns the JSON of the example after `change` has modified a copy of it. */
@@ -209,9 +209,9 @@ test('accepts every unambiguous notation of a value', async () => {
   ] as const;
   for (const [type, text, literals] of spellings)
     for (const literal of literals) {
-      const reading = await readContent('ethereum-typed-data', withValue(type, literal), context);
-      assert.deepEqual(reading.facts.arguments, { x: [text] }, literal);
-      assert.deepEqual(digestsOfLibraries(withValue(type, literal)), [digestOf(reading)], literal);
+      const decoded = await readContent('ethereum-typed-data', withValue(type, literal), context);
+      assert.deepEqual(decoded.facts.arguments, { x: [text] }, literal);
+      assert.deepEqual(digestsOfLibraries(withValue(type, literal)), [digestOf(decoded)], literal);
     }
 });
 
@@ -264,8 +264,8 @@ test('accepts the variations of types and domains that real applications write',
     },
   ].map(json);
   for (const sample of samples) {
-    const reading = await readContent('ethereum-typed-data', sample, context);
-    assert.deepEqual(digestsOfLibraries(sample), [digestOf(reading)], Buffer.from(sample).toString());
+    const decoded = await readContent('ethereum-typed-data', sample, context);
+    assert.deepEqual(digestsOfLibraries(sample), [digestOf(decoded)], Buffer.from(sample).toString());
   }
   assert.deepEqual(plainMessage('ethereum-typed-data', json(JSON.stringify(mail))), json(mail));
 });

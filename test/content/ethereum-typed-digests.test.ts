@@ -105,8 +105,8 @@ const typedData = fc
 test('computes the same digests as viem and ethers for all types and notations', async () => {
   await fc.assert(
     fc.asyncProperty(typedData.map(json), async (message) => {
-      const reading = await readContent('ethereum-typed-data', message, context);
-      assert.deepEqual(digestsOfLibraries(message), [digestOf(reading)]);
+      const decoded = await readContent('ethereum-typed-data', message, context);
+      assert.deepEqual(digestsOfLibraries(message), [digestOf(decoded)]);
     }),
     { numRuns: 200, seed: 712 },
   );

@@ -54,16 +54,16 @@ test('the calls of a multicall are made by its caller, and share the attached co
     multicall(swap(), multicall(refund)),
   ];
   for (const sent of forms) {
-    const reading = await readSent({ ...sent, value: ETHER });
-    assert.deepEqual(outline(reading), [`key swap ${ROUTER} [calls]`, `key refund ${ROUTER} [calls]`]);
+    const decoded = await readSent({ ...sent, value: ETHER });
+    assert.deepEqual(outline(decoded), [`key swap ${ROUTER} [calls]`, `key refund ${ROUTER} [calls]`]);
     assert.deepEqual(
-      [fieldOf(reading, 'attached'), fieldOf(reading, 'call 1 attached')],
+      [fieldOf(decoded, 'attached'), fieldOf(decoded, 'call 1 attached')],
       ['1 ETH', undefined],
     );
-    const [first, second] = reading.calls!;
+    const [first, second] = decoded.calls!;
     assert.deepEqual([first?.facts.value, second?.facts.value], ['1', '1']);
     assert.ok(first?.purse !== undefined && first.purse === second?.purse);
-    assert.match(reading.summary, /^a call of swap .*, with 1 ETH attached \(in all 2 calls\)/);
+    assert.match(decoded.summary, /^a call of swap .*, with 1 ETH attached \(in all 2 calls\)/);
   }
   const paid = { ...multicall(swap()), value: ETHER };
   const [one, other] = (await readSent(executeBatch(ACCOUNT, paid, paid))).calls!;
@@ -106,13 +106,13 @@ test('Multicall3 itself is the sender of its inner calls', async () => {
     assert.deepEqual(outline(await readSent(sent)), [`${MULTICALL3} transfer 4 USDC [calls]`]);
   const items = [1n, 2n].map((whole) => [BOB, false, whole * ETHER, '0x']);
   const payroll = call(MULTICALL3, 'aggregate3Value((address,bool,uint256,bytes)[])', items);
-  const reading = await readSent({ ...payroll, value: 3n * ETHER });
-  assert.deepEqual(outline(reading), [
+  const decoded = await readSent({ ...payroll, value: 3n * ETHER });
+  assert.deepEqual(outline(decoded), [
     'key transfer 3 ETH [calls]',
     `${MULTICALL3} transfer 1 ETH [calls]`,
     `${MULTICALL3} transfer 2 ETH [calls]`,
   ]);
-  assert.match(reading.summary, /which pay 3 ETH\)/);
+  assert.match(decoded.summary, /which pay 3 ETH\)/);
 });
 
 test('a smart account is the payer of the calls that it executes', async () => {
@@ -178,17 +178,17 @@ test("a user operation has the EntryPoint's digest, and its fee is its total gas
     [{ ...PAYMASTER, paymasterData: '0x01' }, '0.01', 'calls,unread-bytes'],
   ] as const;
   for (const [more, fee, riskFlags] of cases) {
-    const reading = await readTyped(typedOperation(PAYING, more));
+    const decoded = await readTyped(typedOperation(PAYING, more));
     const hash = getUserOperationHash({
       chainId: 1,
       entryPointAddress: ENTRY_POINT,
       entryPointVersion: '0.8',
       userOperation: userOperation(PAYING, more),
     });
-    assert.equal(bytesToHex(reading.digests[0]!.digest), hash);
-    assert.deepEqual(outline(reading), [`${ACCOUNT} transfer 5 USDC [${riskFlags}]`]);
-    assert.deepEqual([reading.calls?.[0]?.facts.fee, reading.basicFacts?.fee], [fee, undefined]);
-    assert.equal(fieldOf(reading, 'paymaster')?.startsWith(STRANGER), 'paymaster' in more || undefined);
+    assert.equal(bytesToHex(decoded.digests[0]!.digest), hash);
+    assert.deepEqual(outline(decoded), [`${ACCOUNT} transfer 5 USDC [${riskFlags}]`]);
+    assert.deepEqual([decoded.calls?.[0]?.facts.fee, decoded.basicFacts?.fee], [fee, undefined]);
+    assert.equal(fieldOf(decoded, 'paymaster')?.startsWith(STRANGER), 'paymaster' in more || undefined);
   }
   const dear = await readTyped(typedOperation(PAYING, { preVerificationGas: 9n * 10n ** 10n - 300_000n }));
   assert.match(dear.summary, /^WARNING: a fee of up to 900 ETH for a payment of 5 USDC/);
@@ -242,8 +242,8 @@ test('decodes the calls of all operations in handleOps', async () => {
     functionName: 'handleOps',
     args: [operations, BOB],
   });
-  const reading = await readSent({ to: ENTRY_POINT, data });
-  assert.deepEqual(outline(reading), [`${ACCOUNT} transfer 5 USDC [calls]`, 'key transfer 1 ETH [calls]']);
-  assert.equal(fieldOf(reading, 'beneficiary'), BOB);
-  assert.equal(fieldOf(reading, 'wrapper 2 operation gas'), 'at most 0.006 ETH');
+  const decoded = await readSent({ to: ENTRY_POINT, data });
+  assert.deepEqual(outline(decoded), [`${ACCOUNT} transfer 5 USDC [calls]`, 'key transfer 1 ETH [calls]']);
+  assert.equal(fieldOf(decoded, 'beneficiary'), BOB);
+  assert.equal(fieldOf(decoded, 'wrapper 2 operation gas'), 'at most 0.006 ETH');
 });

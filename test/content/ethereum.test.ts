@@ -46,12 +46,12 @@ test('decodes and hashes the example from EIP-155', async () => {
   const message = hexToBytes(
     '0xec098504a817c800825208943535353535353535353535353535353535353535880de0b6b3a764000080018080',
   );
-  const reading = await readContent('ethereum', message, context);
+  const decoded = await readContent('ethereum', message, context);
   assert.equal(
-    toHex(reading.digests[0]!.digest),
+    toHex(decoded.digests[0]!.digest),
     'daf5a779ae972f972197303d7b574746c7ef83eadac0f2791ad23db92e4c8e53',
   );
-  assert.deepEqual(describe(reading), [
+  assert.deepEqual(describe(decoded), [
     `a payment of 1 ETH to ${bob} on Ethereum`,
     `  from:   ${from}`,
     `  to:     ${bob}`,
@@ -61,7 +61,7 @@ test('decodes and hashes the example from EIP-155', async () => {
     '  nonce:  9',
     '  price:  21000 gas for 20 gwei (legacy)',
   ]);
-  assert.deepEqual(reading.facts, {
+  assert.deepEqual(decoded.facts, {
     chain: 1,
     asset: 'ETH',
     function: 'transfer',
@@ -138,8 +138,8 @@ test('decodes calls of listed tokens with the symbol and decimals from the catal
 });
 
 test('points out that native coin is sent to a token contract', async () => {
-  const reading = await read({ ...payment, to: USDC });
-  assert.match(reading.summary, /^a payment of 1.5 ETH to 0xA0b8\w+, the contract of USDC on/);
+  const decoded = await read({ ...payment, to: USDC });
+  assert.match(decoded.summary, /^a payment of 1.5 ETH to 0xA0b8\w+, the contract of USDC on/);
 });
 
 test('rejects calls that are unlisted or malformed, or that would lose funds', async () => {

@@ -86,8 +86,8 @@ test('accepts a DPoP proof whose jwk header is the signing key', async () => {
 });
 
 test('the certificates of x5c are shown', async () => {
-  const reading = await read({ x5t: thumbprint('sha1'), x5c: [own, other] });
-  assert.deepEqual(describe(reading).slice(5, 13), [
+  const decoded = await read({ x5t: thumbprint('sha1'), x5c: [own, other] });
+  assert.deepEqual(describe(decoded).slice(5, 13), [
     '  header x5c 1:',
     '    | the key that signs, as CN=shop.example.com',
     '    | issued by CN=Example CA',

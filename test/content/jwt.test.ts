@@ -29,11 +29,11 @@ test('decodes the example from RFC 7515, appendix A.3', async () => {
   const signature = 'DtEhU3ljbEg8L38VWAfUAqOyKAM6-Xx-F4GawxaepmXFCgfTjDxw5djxLa8ISlSApmWQxfKTUJqPP3-Kg6NU1Q';
   const x = 'f83OJ3D2xF1Bg8vub9tLe1gHMzV76e8Tus9uPHvRVEU';
   const y = 'x_FEzRu9m36HLN_tue659LNpXW6pCyStikYjKIWI5a0';
-  const reading = await readContent('jwt', utf8(input), context);
+  const decoded = await readContent('jwt', utf8(input), context);
   const point = Buffer.concat([Uint8Array.of(4), Buffer.from(x, 'base64url'), Buffer.from(y, 'base64url')]);
   const options = { prehash: false, lowS: false };
-  assert.ok(p256.verify(Buffer.from(signature, 'base64url'), reading.digests[0]!.digest, point, options));
-  assert.deepEqual(describe(reading), [
+  assert.ok(p256.verify(Buffer.from(signature, 'base64url'), decoded.digests[0]!.digest, point, options));
+  assert.deepEqual(describe(decoded), [
     'a token (JWT) of "joe" for nobody named, valid until 2011-03-22 18:43:00 UTC',
     '  issuer:     joe',
     '  expires:    2011-03-22 18:43:00 UTC',
@@ -56,20 +56,20 @@ test('signing the digest gives a JWT that jose accepts', async () => {
     .setJti('7')
     .sign(privateKey);
   const input = signed.slice(0, signed.lastIndexOf('.'));
-  const reading = await readContent('jwt', utf8(input), context);
+  const decoded = await readContent('jwt', utf8(input), context);
   const secret = Buffer.from((await exportJWK(privateKey)).d!, 'base64url');
-  const signature = p256.sign(reading.digests[0]!.digest, secret, { prehash: false });
+  const signature = p256.sign(decoded.digests[0]!.digest, secret, { prehash: false });
   const ours = `${input}.${Buffer.from(signature).toString('base64url')}`;
   const key = await importJWK(await exportJWK(publicKey), 'ES256');
   const { payload } = await jwtVerify(ours, key, { audience: 'bank', issuer: 'https://login.example' });
   assert.equal(payload.sub, 'ann');
-  assert.deepEqual(reading.facts, {
+  assert.deepEqual(decoded.facts, {
     issuer: 'https://login.example',
     subject: 'ann',
     audience: ['shop', 'bank'],
     expires: 4_000_000_000,
   });
-  const shown = new Map(reading.fields.map(({ name, value }) => [name, value]));
+  const shown = new Map(decoded.fields.map(({ name, value }) => [name, value]));
   assert.equal(shown.get('claim "role"'), '"admin"');
   assert.equal(shown.get('claim "level"'), '3');
   assert.equal(shown.get('claim "groups"'), '["a","b"]');
@@ -77,9 +77,9 @@ test('signing the digest gives a JWT that jose accepts', async () => {
 });
 
 test('the summary points out a JWT that never expires', async () => {
-  const reading = await readContent('jwt', token({ sub: 'ann' }), context);
-  assert.match(reading.summary, /valid for ever$/);
-  assert.deepEqual(reading.facts.expires, undefined);
+  const decoded = await readContent('jwt', token({ sub: 'ann' }), context);
+  assert.match(decoded.summary, /valid for ever$/);
+  assert.deepEqual(decoded.facts.expires, undefined);
 });
 
 test('rejects a JWT that verifiers could interpret in two ways', async () => {

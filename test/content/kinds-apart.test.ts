@@ -10,7 +10,7 @@ import { test } from 'node:test';
 import fc from 'fast-check';
 import { hashDomain, hashStruct, hexToBytes, keccak256 } from 'viem';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
-import { checkKinds, KINDS, type KindName, type Reading, readContent } from '#src/content/content.js';
+import { checkKinds, type DecodedMessage, KINDS, type KindName, readContent } from '#src/content/content.js';
 import type { Kind } from '#src/content/kind.js';
 import { toHex } from '#src/core/bytes.js';
 import { element, sequenceOf } from '#src/core/der.js';
@@ -141,7 +141,7 @@ const catalog = parseApprovalPolicy(
   'catalog',
 );
 
-const read = (kind: KindName, message: Uint8Array): Promise<Reading | undefined> =>
+const read = (kind: KindName, message: Uint8Array): Promise<DecodedMessage | undefined> =>
   readContent(kind, message, { ...catalog, key: keyFor(kind) }).catch((error: unknown) => {
     if (!refusalWith('CONTENT')(error)) throw error;
     return undefined;
@@ -172,9 +172,9 @@ const OF_SHA256 = ALL.filter((kind) => KINDS[kind].hash === 'SHA-256' && MARKS[k
 async function readersOf(message: Uint8Array): Promise<KindName[]> {
   const readers: KindName[] = [];
   for (const kind of OF_SHA256) {
-    const reading = await read(kind, message);
-    if (reading === undefined || isTextOfAttestation(kind, message)) continue;
-    assert.equal(toHex(reading.digests[0]!.digest), toHex(sha256(message)));
+    const decoded = await read(kind, message);
+    if (decoded === undefined || isTextOfAttestation(kind, message)) continue;
+    assert.equal(toHex(decoded.digests[0]!.digest), toHex(sha256(message)));
     assertMarked(kind, message);
     readers.push(kind);
   }
@@ -317,10 +317,10 @@ test('for the other hash functions, the hashed bytes of each message type have o
   for (const kind of ALL.filter((each) => MARKS[each] && !OF_SHA256.includes(each) && each !== 'bitcoin')) {
     let count = 0;
     for (const [given, bytes] of hashed[kind] ?? []) {
-      const reading = await read(kind, given);
-      if (reading === undefined) continue;
+      const decoded = await read(kind, given);
+      if (decoded === undefined) continue;
       const digest = KINDS[kind].hash === 'Keccak-256' ? keccak256(bytes, 'bytes') : sha256(sha256(bytes));
-      assert.equal(toHex(reading.digests[0]!.digest), toHex(digest));
+      assert.equal(toHex(decoded.digests[0]!.digest), toHex(digest));
       assertMarked(kind, bytes);
       count += 1;
     }

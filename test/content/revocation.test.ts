@@ -5,7 +5,7 @@ import { createHash, createPrivateKey, sign } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, before, describe as group, test } from 'node:test';
-import { describe, plainMessage, type Reading, readContent } from '#src/content/content.js';
+import { type DecodedMessage, describe, plainMessage, readContent } from '#src/content/content.js';
 import { armored } from '#src/content/forms.js';
 import { finisherOf } from '#src/content/signed.js';
 import { bytesToBigint, toHex } from '#src/core/bytes.js';
@@ -40,10 +40,10 @@ import { temporaryFolder } from '../support/storage/stored-keys.js';
 const context = { key: keyOn('P-256') };
 const crl = (parts?: Parameters<typeof crlOf>[0]) => readContent('crl', crlOf(parts), context);
 const ocsp = (parts?: Parameters<typeof ocspOf>[0]) => readContent('ocsp', ocspOf(parts), context);
-const lines = ({ fields }: Reading): string[] => fields.map(({ name, value }) => `${name}: ${value}`);
-const assertHas = (reading: Reading, ...wanted: readonly string[]): void => {
+const lines = ({ fields }: DecodedMessage): string[] => fields.map(({ name, value }) => `${name}: ${value}`);
+const assertHas = (decoded: DecodedMessage, ...wanted: readonly string[]): void => {
   for (const line of wanted)
-    assert.ok(lines(reading).includes(line), `${line}\n${lines(reading).join('\n')}`);
+    assert.ok(lines(decoded).includes(line), `${line}\n${lines(decoded).join('\n')}`);
 };
 const WEEK = ', until 2026-03-09 09:00:00 UTC (7 days)';
 const OTHERS = '; all other certificates are good';
@@ -55,10 +55,10 @@ test('a CRL shows the revoked serial numbers with time and reason, the latest fi
     entries: [entry('1001', [], utcTime('991231235959Z')), entry('00ff', [because(1), since])],
     extensions: [extension('2.5.29.20', integer('0100'))],
   });
-  const reading = await readContent('crl', message, context);
+  const decoded = await readContent('crl', message, context);
   const hash = createHash('sha256').update(message).digest('hex');
-  assert.equal(reading.summary, `a CRL that revokes 00ff, 1001${WEEK}${OTHERS}`);
-  assert.deepEqual(lines(reading), [
+  assert.equal(decoded.summary, `a CRL that revokes 00ff, 1001${WEEK}${OTHERS}`);
+  assert.deepEqual(lines(decoded), [
     'issuer CN: Example CA',
     'this update: 2026-03-02 09:00:00 UTC',
     'next update: 2026-03-09 09:00:00 UTC (7 days)',
@@ -69,13 +69,13 @@ test('a CRL shows the revoked serial numbers with time and reason, the latest fi
     'CRL number: 256',
     `SHA-256: ${hash}`,
   ]);
-  assert.deepEqual(reading.facts, {
+  assert.deepEqual(decoded.facts, {
     statuses: ['good', 'revoked'],
     revokedFrom: Date.UTC(2026, 2, 1, 12) / 1000,
     days: 7,
     expires: Date.UTC(2026, 2, 9, 9) / 1000,
   });
-  assert.deepEqual([reading.riskFlags, toHex(reading.digests[0]!.digest)], [[], hash]);
+  assert.deepEqual([decoded.riskFlags, toHex(decoded.digests[0]!.digest)], [[], hash]);
 });
 
 test('the summary of a CRL starts with the entries that leave a certificate valid', async () => {
@@ -141,7 +141,7 @@ test('the summary of a CRL describes what a verifier would conclude', async () =
 test('decodes the CRL extensions of AD CS', async () => {
   const place = 'ldap:///CN=Example CA,CN=CDP?certificateRevocationList';
   const places = sequence(sequence(element(0xa0, element(0xa0, element(0x86, Buffer.from(place))))));
-  const reading = await crl({
+  const decoded = await crl({
     extensions: [
       extension('1.3.6.1.4.1.311.21.1', integer('00')),
       extension('1.3.6.1.4.1.311.21.4', utcTime('260308090000Z')),
@@ -149,9 +149,9 @@ test('decodes the CRL extensions of AD CS', async () => {
       extension('2.5.29.46', places),
     ],
   });
-  assertHas(reading, 'CA version: 0', 'next publication: 2026-03-08 09:00:00 UTC');
-  assert.equal(lines(reading).filter((line) => line.includes(place)).length, 2);
-  assert.deepEqual(reading.riskFlags, []);
+  assertHas(decoded, 'CA version: 0', 'next publication: 2026-03-08 09:00:00 UTC');
+  assert.equal(lines(decoded).filter((line) => line.includes(place)).length, 2);
+  assert.deepEqual(decoded.riskFlags, []);
 });
 
 test('the issuer named in a CRL entry also applies to the following entries', async () => {
@@ -167,14 +167,14 @@ test('the issuer named in a CRL entry also applies to the following entries', as
 
 test('shows an unknown extension in hex and sets a risk flag, wherever the extension appears', async () => {
   const extensions = [extension('1.2.3.4', hex('c0ffee'), true)];
-  for (const reading of [
+  for (const decoded of [
     await crl({ extensions }),
     await crl({ entries: [entry('01', extensions), entry('02')] }),
     await ocsp({ extensions }),
     await ocsp({ answers: [single({ extensions }), single()] }),
   ]) {
-    assert.deepEqual(reading.riskFlags, ['other-extensions']);
-    assert.match(lines(reading).join('\n'), /extension 1\.2\.3\.4 \(critical\):? c0ffee/);
+    assert.deepEqual(decoded.riskFlags, ['other-extensions']);
+    assert.match(lines(decoded).join('\n'), /extension 1\.2\.3\.4 \(critical\):? c0ffee/);
   }
   const long = extension('1.3.6.1.5.5.7.48.1.2', octets(Buffer.alloc(129)));
   assert.deepEqual((await ocsp({ extensions: [long] })).riskFlags, ['other-extensions']);
@@ -208,7 +208,7 @@ test('rejects a CRL that verifiers could interpret differently', async () => {
 
 test('an OCSP response shows each serial number with its status and its validity period', async () => {
   const cutoff = extension('1.3.6.1.5.5.7.48.1.6', time('20190302090000.250Z'));
-  const reading = await ocsp({
+  const decoded = await ocsp({
     answers: [
       single({ serial: '03', status: UNKNOWN }),
       single({
@@ -225,11 +225,11 @@ test('an OCSP response shows each serial number with its status and its validity
     ],
   });
   assert.equal(
-    reading.summary,
+    decoded.summary,
     'an OCSP answer that calls 01 good, and 02 revoked, and 03 unknown, until 2026-03-03 09:00:00 UTC (10 days 1 hour)',
   );
   assertHas(
-    reading,
+    decoded,
     'unknown: serial number 03',
     'revoked: serial number 02, on 2026-02-19 12:00:00 UTC, keyCompromise',
     'good: serial number 01',
@@ -238,16 +238,16 @@ test('an OCSP response shows each serial number with its status and its validity
     'responder CN: Example CA',
     'nonce: 0402abcd',
   );
-  assert.match(lines(reading).join('\n'), /^archive cutoff: 2019-03-02 09:00:00/m);
+  assert.match(lines(decoded).join('\n'), /^archive cutoff: 2019-03-02 09:00:00/m);
   const expires = Date.UTC(2026, 2, 3, 9) / 1000;
   const revokedFrom = Date.UTC(2026, 1, 19, 12) / 1000;
-  assert.deepEqual(reading.facts, {
+  assert.deepEqual(decoded.facts, {
     statuses: ['good', 'revoked', 'unknown'],
     revokedFrom,
     days: 11,
     expires,
   });
-  assert.deepEqual(reading.riskFlags, []);
+  assert.deepEqual(decoded.riskFlags, []);
 });
 
 test('an OCSP response is not shown as a revocation if it leaves the certificate valid', async () => {
@@ -308,7 +308,7 @@ group('with OpenSSL', { skip: lacks('openssl') }, () => {
    * Extracts the content of `draft` with the command from the error hint, decodes and signs it, and writes
    * the signed form to the file `signed`.
    */
-  async function signAnew(kind: 'crl' | 'ocsp', draft: string): Promise<Reading> {
+  async function signAnew(kind: 'crl' | 'ocsp', draft: string): Promise<DecodedMessage> {
     const key = createPrivateKey(file('ca.key'));
     const secret = bytesToBigint(Buffer.from(key.export({ format: 'jwk' }).d!, 'base64url'));
     const own = { key: keyOn('P-256', secret) };
@@ -319,20 +319,20 @@ group('with OpenSSL', { skip: lacks('openssl') }, () => {
     assert.match(error.message, /^the (revocation list|OCSP response) is signed already$/);
     openssl(error.hint!.replace(/.*: openssl /, '').replace(/FILE\.\w+/, draft));
     const content = file('content.der');
-    const reading = await readContent(kind, content, own);
+    const decoded = await readContent(kind, content, own);
     const raw = sign('sha256', content, { key, dsaEncoding: 'ieee-p1363' });
     const signature = new Signature(bytesToBigint(raw.subarray(0, 32)), bytesToBigint(raw.subarray(32)), 0);
     const [text = ''] = await finisherOf(kind, [content])([signature], own.key.publicKey([])!);
     writeFileSync(join(folder, 'signed'), text, kind === 'crl' ? 'utf8' : 'base64');
-    assert.deepEqual(reading.riskFlags, []);
-    return reading;
+    assert.deepEqual(decoded.riskFlags, []);
+    return decoded;
   }
 
   test('decodes a CRL, and OpenSSL rejects the revoked certificate once the CRL is signed', async () => {
     openssl('ca -config ca.cnf -gencrl -out draft.pem');
-    const reading = await signAnew('crl', 'draft.pem');
-    assert.match(reading.summary, /^a CRL that revokes 1002, until .* \(7 days\); /);
-    assert.match(describe(reading, 200).join('\n'), /1002 on .*, keyCompromise, invalid since 2026-01-01/);
+    const decoded = await signAnew('crl', 'draft.pem');
+    assert.match(decoded.summary, /^a CRL that revokes 1002, until .* \(7 days\); /);
+    assert.match(describe(decoded, 200).join('\n'), /1002 on .*, keyCompromise, invalid since 2026-01-01/);
     assert.match(openssl('crl -in signed -CAfile ca.pem -noout'), /verify OK/);
     const verify = (name: string) => openssl(`verify -crl_check -CAfile ca.pem -CRLfile signed ${name}`);
     assert.match(verify('1001.pem'), /OK/);
@@ -357,13 +357,13 @@ group('with OpenSSL', { skip: lacks('openssl') }, () => {
       openssl(
         `ocsp -index index.txt -CA ca.pem -rsigner ca.pem -rkey ca.key -reqin request.der ${more} -respout draft.der`,
       );
-      const reading = await signAnew('ocsp', 'draft.der');
+      const decoded = await signAnew('ocsp', 'draft.der');
       assert.match(
-        reading.summary,
+        decoded.summary,
         /^an OCSP answer that calls 1001 good, and 1002 revoked, and 77 unknown, until/,
       );
       for (const line of [responder, /^key of its CA: the key that signs/m, /^nonce: 0410/m])
-        assert.match(lines(reading).join('\n'), line);
+        assert.match(lines(decoded).join('\n'), line);
       const said = openssl(`ocsp -respin signed -CAfile ca.pem -no_nonce ${hash} ${asked}`);
       for (const line of [/Response verify OK/, /1001.pem: good/, /1002.pem: revoked/, /0x77: unknown/])
         assert.match(said, line);

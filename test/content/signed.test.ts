@@ -42,8 +42,8 @@ const privateKey = createPrivateKey(
 async function finished(kind: KindName, curve: CurveName, ...messages: Uint8Array[]): Promise<string[]> {
   const ecdsa = curve === 'P-256' ? p256 : secp256k1;
   const key = { curve, publicKey: (path: readonly number[]) => ecdsa.getPublicKey(secretAt(path)) };
-  const readings = await Promise.all(messages.map((message) => readContent(kind, message, { key })));
-  const signatures = readings
+  const decodings = await Promise.all(messages.map((message) => readContent(kind, message, { key })));
+  const signatures = decodings
     .flatMap(({ digests }) => digests)
     .map(({ digest, path }) => {
       const signed = ecdsa.sign(digest, secretAt(path), { prehash: false, format: 'recovered' });

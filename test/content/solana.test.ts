@@ -62,12 +62,12 @@ const FACTS = { ...SOL, function: 'transfer', to: [PAYEE], fee: '0.000005' };
 
 async function judged(rules: readonly object[], instructions: Instruction[], more?: object) {
   const policy = policyWith(rules, more);
-  const reading = await readContent('solana', message(instructions), { ...policy, key });
+  const decoded = await readContent('solana', message(instructions), { ...policy, key });
   const request = {
     operation: 'sign',
     from: 'alice',
     names: [],
-    messages: [{ kind: 'solana', ...reading }],
+    messages: [{ kind: 'solana', ...decoded }],
   } as const;
   return judge(policy, request, [], { now: new Date(), spent: () => '0' });
 }
@@ -108,7 +108,7 @@ test('decodes a SOL transfer in both message versions and in every input format'
 });
 
 test('shows approvers every part of a payment', async () => {
-  const reading = await read(
+  const decoded = await read(
     advance(),
     limit(50_000),
     price(1001),
@@ -116,8 +116,8 @@ test('shows approvers every part of a payment', async () => {
     usdc(STRANGER, 2_500_000),
     memo('r\u0435nt'),
   );
-  assert.deepEqual(reading.riskFlags, ['durable-nonces']);
-  assert.deepEqual(describe(reading, 200), [
+  assert.deepEqual(decoded.riskFlags, ['durable-nonces']);
+  assert.deepEqual(describe(decoded, 200), [
     `a payment of 2.5 USDC to ${STRANGER} on Solana that never expires`,
     `  from:            ${OWN}`,
     `  to:              ${STRANGER} (not in any list)`,

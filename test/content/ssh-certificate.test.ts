@@ -43,13 +43,13 @@ const fingerprint = (blob: Uint8Array): string =>
   `SHA256:${createHash('sha256').update(blob).digest('base64').slice(0, 43)}`;
 
 test('shows approvers every field of a certificate', async () => {
-  const reading = await read({
+  const decoded = await read({
     serial: uint64(2n ** 64n - 1n),
     principals: principals('deploy', '\u0430nn'),
     criticalOptions: options('force-command=backup\nrm x', 'source-address=10.0.0.0/8,::1'),
     extensions: options('login@github.com=ann', 'permit-pty'),
   });
-  assert.deepEqual(describe(reading, 120), [
+  assert.deepEqual(describe(decoded, 120), [
     'an SSH user certificate for "deploy", "\\u{430}nn", valid for 1 hour, with unusual options',
     '  type:            user certificate',
     '  principal:       deploy',
@@ -66,7 +66,7 @@ test('shows approvers every field of a certificate', async () => {
     '  serial:          18446744073709551615',
     `  authority:       this key, ${fingerprint(authority)}`,
   ]);
-  assert.deepEqual(reading.facts, {
+  assert.deepEqual(decoded.facts, {
     type: 'user',
     names: ['deploy', '\u0430nn'],
     days: 1,

@@ -42,8 +42,8 @@ const claimed = (signature: Uint8Array, login = loginContent(blob, undefined)): 
   strings('session-bind@openssh.com', server.blob, signature, login);
 
 test('verifies and shows a claimed server, and keeps the risk flag', async () => {
-  const reading = await readContent('ssh', claimed(server.sign(SESSION)), context);
-  assert.deepEqual(describe(reading, 100), [
+  const decoded = await readContent('ssh', claimed(server.sign(SESSION)), context);
+  assert.deepEqual(describe(decoded, 100), [
     'a login as "deploy" that names no server, claimed to be on build.example',
     '  user:           deploy',
     '  server:         not named: it can be any server that trusts this key',
@@ -51,10 +51,10 @@ test('verifies and shows a claimed server, and keeps the risk flag', async () =>
     `  server key:     ssh-ed25519 ${server.fingerprint}`,
     `  session:        ${'09'.repeat(32)}`,
   ]);
-  assert.deepEqual(reading.facts, { user: 'deploy', claimedHost: 'build.example', servers });
-  assert.deepEqual(reading.riskFlags, ['unbound-logins']);
+  assert.deepEqual(decoded.facts, { user: 'deploy', claimedHost: 'build.example', servers });
+  assert.deepEqual(decoded.riskFlags, ['unbound-logins']);
   const digest = createHash('sha256').update(loginContent(blob, undefined)).digest();
-  assert.deepEqual(Buffer.from(reading.digests[0]!.digest), digest);
+  assert.deepEqual(Buffer.from(decoded.digests[0]!.digest), digest);
   for (const signature of [stranger.sign(SESSION), server.sign(Buffer.alloc(32))])
     await refused('ssh', claimed(signature), context, /has not signed the session/);
   const others = [loginContent(blob, stranger.blob), certificateContent(blob), claimed(server.sign(SESSION))];
@@ -79,9 +79,9 @@ test('accepts a login with a certificate for the signing key, but not for anothe
   const algorithm = string('ecdsa-sha2-nistp256-cert-v01@openssh.com');
   const own = { algorithm, key: strings('nistp256', point) };
   const login = (certificate: Uint8Array) => loginContent(certificate, server.blob, { algorithm });
-  const reading = await readContent('ssh', login(issued(own)), context);
-  assert.deepEqual(reading.facts, { user: 'deploy', host: 'build.example', servers });
-  assert.deepEqual(describe(reading, 120).slice(4, 7), [
+  const decoded = await readContent('ssh', login(issued(own)), context);
+  assert.deepEqual(decoded.facts, { user: 'deploy', host: 'build.example', servers });
+  assert.deepEqual(describe(decoded, 120).slice(4, 7), [
     '  certificate: "ann", serial 7, valid from 2026-03-02 09:30:00 UTC until 2026-03-02 10:30:00 UTC',
     '  principal:   deploy',
     `  issued by:   ${authority.fingerprint} (only the server checks this)`,

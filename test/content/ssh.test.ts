@@ -85,10 +85,10 @@ test('accepts only well-formed logins with the signing key', async () => {
 
 test('an SSH signature shows its namespace, and that its content is unknown', async () => {
   const hash = createHash('sha512').update('x').digest();
-  const reading = await readContent('ssh', toBeSigned('git', 'sha512', hash), context);
-  assert.equal(reading.summary, 'an SSH signature for "git" on a hash');
-  assert.deepEqual(reading.facts, { namespace: 'git' });
-  assert.deepEqual(reading.fields[1], { name: 'sha512', value: hash.toString('hex') });
+  const decoded = await readContent('ssh', toBeSigned('git', 'sha512', hash), context);
+  assert.equal(decoded.summary, 'an SSH signature for "git" on a hash');
+  assert.deepEqual(decoded.facts, { namespace: 'git' });
+  assert.deepEqual(decoded.fields[1], { name: 'sha512', value: hash.toString('hex') });
   const cases = [
     toBeSigned('', 'sha512', hash),
     toBeSigned('git', 'sha256', hash),

@@ -37,14 +37,14 @@ test('a spoiled call is refused, or is what viem encodes for its values', async 
   await fc.assert(
     fc.asyncProperty(calls, async ([{ declaration, inputs }, bytes]) => {
       const data = bytesToHex(bytes);
-      const reading = await readSent({ data }, vaultWith(declaration)).catch((error) =>
+      const decoded = await readSent({ data }, vaultWith(declaration)).catch((error) =>
         assert.ok(refusalWith('CONTENT')(error), error),
       );
-      if (reading?.facts.function !== 'run') return;
-      for (const line of describe(reading)) assert.ok(/^[ -~]*$/.test(line) && line.length <= 80, line);
+      if (decoded?.facts.function !== 'run') return;
+      for (const line of describe(decoded)) assert.ok(/^[ -~]*$/.test(line) && line.length <= 80, line);
       // viem would repair a string that is not UTF-8.
       const types = JSON.parse(JSON.stringify(inputs).replaceAll('string', 'bytes')) as typeof inputs;
-      const rest = reading.fields.find(({ name }) => name === 'unread bytes')?.value ?? '0x';
+      const rest = decoded.fields.find(({ name }) => name === 'unread bytes')?.value ?? '0x';
       const encoded = encodeAbiParameters(
         types,
         decodeAbiParameters(types, `0x${data.slice(10)}${'00'.repeat(32)}`),

@@ -28,12 +28,12 @@ test('a spoiled certificate or request is refused, or is safe to show and reads 
       .map(([der, at, byte]) => Uint8Array.from(der).with(at % der.length, byte));
     await fc.assert(
       fc.asyncProperty(fc.oneof(withByte, anythingFor(fc.constantFrom(...honest[kind]))), async (message) => {
-        const reading = await readContent(kind, message, context).catch((error: unknown) => {
+        const decoded = await readContent(kind, message, context).catch((error: unknown) => {
           if (!refusalWith('CONTENT')(error)) throw error;
         });
-        if (reading === undefined) return;
-        for (const line of describe(reading)) assert.ok(/^[ -~]*$/.test(line) && line.length <= 80, line);
-        const shown = JSON.stringify(reading.fields);
+        if (decoded === undefined) return;
+        for (const line of describe(decoded)) assert.ok(/^[ -~]*$/.test(line) && line.length <= 80, line);
+        const shown = JSON.stringify(decoded.fields);
         assert.equal(seen.get(shown) ?? toHex(message), toHex(message));
         seen.set(shown, toHex(message));
       }),

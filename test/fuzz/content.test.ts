@@ -27,7 +27,7 @@ import { hashAuthorization } from 'viem/utils';
 import { issueAuthority, issueParty, issueRequest } from '#src/certificates/issue.js';
 import type { ClusterParty } from '#src/config/cluster.js';
 import { describe, KINDS, type KindName, readContent } from '#src/content/content.js';
-import type { Context, Reading } from '#src/content/kind.js';
+import type { Context, DecodedMessage } from '#src/content/kind.js';
 import { keyBlob } from '#src/content/ssh/wire.js';
 import { concatBytes, toHex } from '#src/core/bytes.js';
 import { sequenceOf } from '#src/core/der.js';
@@ -51,7 +51,7 @@ import { certificateContent } from '../support/programs/ssh.js';
 const isRefusal = refusalWith('CONTENT');
 const fuzzed = new Set<KindName>();
 
-async function unlessRefused(read: Promise<Reading>): Promise<Reading | undefined> {
+async function unlessRefused(read: Promise<DecodedMessage>): Promise<DecodedMessage | undefined> {
   try {
     return await read;
   } catch (error) {
@@ -65,7 +65,7 @@ async function fuzz(
   kind: KindName,
   context: Context,
   honest: readonly Uint8Array[],
-  agrees: (message: Uint8Array, reading: Reading) => void = () => {},
+  agrees: (message: Uint8Array, decoded: DecodedMessage) => void = () => {},
 ): Promise<void> {
   fuzzed.add(kind);
   for (const message of honest) agrees(message, await readContent(kind, message, context));
@@ -79,11 +79,11 @@ async function fuzz(
   );
   await fc.assert(
     fc.asyncProperty(messages, async (message) => {
-      const reading = await unlessRefused(readContent(kind, message, context));
-      if (reading === undefined) return;
-      for (const line of describe(reading)) assert.ok(/^[ -~]*$/.test(line) && line.length <= 80, line);
-      for (const { digest } of reading.digests) assert.equal(digest.length, 32);
-      agrees(message, reading);
+      const decoded = await unlessRefused(readContent(kind, message, context));
+      if (decoded === undefined) return;
+      for (const line of describe(decoded)) assert.ok(/^[ -~]*$/.test(line) && line.length <= 80, line);
+      for (const { digest } of decoded.digests) assert.equal(digest.length, 32);
+      agrees(message, decoded);
     }),
     cases(),
   );

@@ -32,11 +32,11 @@ test('a spoiled PSBT is refused, or gets the digest that bitcoinjs-lib computes 
   ].map((psbt) => new Uint8Array(psbt.toBuffer()));
   await fc.assert(
     fc.asyncProperty(anythingFor(fc.constantFrom(...drafts)), async (message) => {
-      const reading = await readContent('bitcoin', message, context).catch((error: unknown) => {
+      const decoded = await readContent('bitcoin', message, context).catch((error: unknown) => {
         if (!refusalWith('CONTENT')(error)) throw error;
       });
-      if (reading === undefined) return;
-      for (const line of describe(reading)) assert.ok(/^[ -~]*$/.test(line) && line.length <= 80, line);
+      if (decoded === undefined) return;
+      for (const line of describe(decoded)) assert.ok(/^[ -~]*$/.test(line) && line.length <= 80, line);
       await signedBy(own, message, context);
       const { data: parsed } = Psbt.fromBuffer(message);
       const transaction = Transaction.fromBuffer(parsed.getTransaction());
@@ -45,7 +45,7 @@ test('a spoiled PSBT is refused, or gets the digest that bitcoinjs-lib computes 
         witnessUtxo === undefined
           ? transaction.hashForSignature(0, legacy.script, 1)
           : transaction.hashForWitnessV0(0, multisig.witnessScript!, witnessUtxo.value, 1);
-      assert.equal(toHex(reading.digests[0]!.digest), toHex(digest));
+      assert.equal(toHex(decoded.digests[0]!.digest), toHex(digest));
     }),
     cases(),
   );

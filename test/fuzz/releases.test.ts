@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import fc from 'fast-check';
 import { callOf } from '#src/cli/cosign/call.js';
-import { describe, type KindName, type Reading, readContent } from '#src/content/content.js';
+import { type DecodedMessage, describe, type KindName, readContent } from '#src/content/content.js';
 import { jwkOf } from '#src/content/jwk.js';
 import { curveByName } from '#src/crypto/curve/curve.js';
 import { pae, SHA256, signingInput, statement } from '../support/input/attestations.js';
@@ -13,13 +13,13 @@ import { cases, refusalWith, spoiledText, unlessRefused } from '../support/input
 const context = { key: keyOn('P-256') };
 const spoiledJson = (value: object) => spoiledText(fc.constant(JSON.stringify(value)));
 
-async function readOrRefused(kind: KindName, message: Uint8Array): Promise<Reading | undefined> {
-  const reading = await readContent(kind, message, context).catch((error) => {
+async function readOrRefused(kind: KindName, message: Uint8Array): Promise<DecodedMessage | undefined> {
+  const decoded = await readContent(kind, message, context).catch((error) => {
     if (!refusalWith('CONTENT')(error)) throw error;
     return undefined;
   });
-  for (const line of reading === undefined ? [] : describe(reading)) assert.match(line, /^[ -~]{1,80}$/);
-  return reading;
+  for (const line of decoded === undefined ? [] : describe(decoded)) assert.match(line, /^[ -~]{1,80}$/);
+  return decoded;
 }
 
 test('the facts of a spoiled statement are what JSON.parse reads', async () => {
@@ -43,8 +43,8 @@ test('any predicate is shown whole', async () => {
     );
   await fc.assert(
     fc.asyncProperty(fc.jsonValue({ stringUnit: 'grapheme' }), async (predicate) => {
-      const reading = await readOrRefused('dsse', pae(statement({ predicate })));
-      const shown = reading?.fields.find(({ name }) => name === 'predicate')?.value;
+      const decoded = await readOrRefused('dsse', pae(statement({ predicate })));
+      const shown = decoded?.fields.find(({ name }) => name === 'predicate')?.value;
       if (shown !== undefined)
         assert.equal(JSON.stringify(JSON.parse(unescaped(shown))), JSON.stringify(predicate));
     }),

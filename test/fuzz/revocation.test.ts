@@ -27,16 +27,16 @@ test('100,000 entries are all shown, in few fields, and the one that is taken ba
   const entries = Array.from({ length: 100_000 }, (_, at) =>
     entry(serialOf(at), [because(at === 77_777 ? 8 : 1)]),
   );
-  const reading = await readContent('crl', crlOf({ entries }), context);
+  const decoded = await readContent('crl', crlOf({ entries }), context);
   assert.match(
-    reading.summary,
+    decoded.summary,
     new RegExp(`^a CRL that makes ${serialOf(77_777)} good again.* and 99998 more`),
   );
-  assert.ok(reading.fields.length < 40);
-  assert.equal(reading.fields.at(-1)?.value, reading.summary);
-  const shown = reading.fields.flatMap(({ value }) => value.match(/^7f\w{38}(?= on )/gm) ?? []);
+  assert.ok(decoded.fields.length < 40);
+  assert.equal(decoded.fields.at(-1)?.value, decoded.summary);
+  const shown = decoded.fields.flatMap(({ value }) => value.match(/^7f\w{38}(?= on )/gm) ?? []);
   assert.equal(new Set(shown).size, 100_000);
-  assert.ok(describe(reading).length > 100_000);
+  assert.ok(describe(decoded).length > 100_000);
 });
 
 test('what passes a limit is refused', async () => {
@@ -60,11 +60,11 @@ test('a spoiled list is refused, or has the entries that the library finds', asy
     entries: [entry('1001', [because(1)]), entry('1002'), entry('00ff', [because(8)])],
   });
   const agrees = async (message: Uint8Array): Promise<void> => {
-    const reading = await readContent('crl', message, context).catch((error: unknown) => {
+    const decoded = await readContent('crl', message, context).catch((error: unknown) => {
       if (!refusalWith('CONTENT')(error)) throw error;
     });
-    if (reading === undefined) return;
-    const shown = reading.fields.filter(({ name }) => ['revoked', 'good again'].includes(name));
+    if (decoded === undefined) return;
+    const shown = decoded.fields.filter(({ name }) => ['revoked', 'good again'].includes(name));
     const { revokedCertificates = [] } = AsnConvert.parse(message, TBSCertList);
     assert.deepEqual(
       shown.map(({ value }) => value.split(' ')[0]).sort(),

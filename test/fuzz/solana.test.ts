@@ -48,15 +48,15 @@ test('a spoiled message that is read has one encoding, and the amounts that web3
     .map(([bytes, at, byte]) => bytes.with(at % bytes.length, byte));
   const property = fc.asyncProperty(fc.oneof(spoiled(honest), flipped), async (given) => {
     const bytes = plainMessage('solana', given);
-    const reading = await readContent('solana', bytes, { key, tokens: [USDC] }).catch((error) => {
+    const decoded = await readContent('solana', bytes, { key, tokens: [USDC] }).catch((error) => {
       if (!refusalWith('CONTENT')(error)) throw error;
     });
-    if (reading === undefined) return;
-    for (const line of describe(reading)) assert.match(line, /^[ -~]{1,80}$/);
+    if (decoded === undefined) return;
+    for (const line of describe(decoded)) assert.match(line, /^[ -~]{1,80}$/);
     const theirs = web3.VersionedMessage.deserialize(bytes);
     assert.ok(Buffer.from(theirs.serialize()).equals(bytes));
     const moved = (web3.TransactionMessage.decompile(theirs).instructions as Instruction[]).map(movedBy);
-    const parts = reading.calls ?? [reading];
+    const parts = decoded.calls ?? [decoded];
     for (const [at, asset, decimals] of [
       [0, 'SOL', 9],
       [1, 'USDC', 6],

@@ -19,21 +19,21 @@ test('a spoiled PSBT of Taproot is refused, or gets the digests of bitcoinjs-lib
   const draft = new Uint8Array(psbtOf(coins, [payment, { ...back, value: 5n }]).toBuffer());
   await fc.assert(
     fc.asyncProperty(anythingFor(fc.constant(draft)), async (message) => {
-      const reading = await readContent('bitcoin', message, context).catch((error: unknown) => {
+      const decoded = await readContent('bitcoin', message, context).catch((error: unknown) => {
         if (!refusalWith('CONTENT')(error)) throw error;
       });
-      if (reading === undefined) return;
-      for (const line of describe(reading)) assert.ok(/^[ -~]*$/.test(line) && line.length <= 80, line);
+      if (decoded === undefined) return;
+      for (const line of describe(decoded)) assert.ok(/^[ -~]*$/.test(line) && line.length <= 80, line);
       await signedBy(own, message, context);
       const { data } = Psbt.fromBuffer(message);
       const transaction = Transaction.fromBuffer(data.getTransaction());
       const scripts = places.map(({ script }) => script);
       const values = data.inputs.map(({ witnessUtxo }) => witnessUtxo!.value);
       assert.deepEqual(
-        reading.digests.map(({ digest }) => toHex(digest)),
+        decoded.digests.map(({ digest }) => toHex(digest)),
         places.map((_, at) => toHex(transaction.hashForWitnessV1(at, scripts, values, 0))),
       );
-      if (reading.change!.length > 0) assert.equal(toHex(transaction.outs[1]!.script), toHex(back.script));
+      if (decoded.change!.length > 0) assert.equal(toHex(transaction.outs[1]!.script), toHex(back.script));
     }),
     cases(),
   );

@@ -6,7 +6,7 @@ import { toHex } from 'viem';
 import { privateKeyToAddress } from 'viem/accounts';
 import { createSiweMessage, parseSiweMessage } from 'viem/siwe';
 import { describe, type KindName, readContent } from '#src/content/content.js';
-import type { Reading } from '#src/content/kind.js';
+import type { DecodedMessage } from '#src/content/kind.js';
 import { keyOn, refused, utf8 } from '../support/input/content.js';
 import { cases, refusalWith, spoiledData, spoiledText } from '../support/input/fuzz.js';
 import { digestOf, digestsOfLibraries, json, membersOf } from '../support/input/typed-data.js';
@@ -18,16 +18,16 @@ const context = {
   tokens: [{ chain: 1, address: token, symbol: 'USDC', decimals: 6 }],
 };
 
-async function read(kind: KindName, message: Uint8Array): Promise<Reading | undefined> {
-  let reading: Reading;
+async function read(kind: KindName, message: Uint8Array): Promise<DecodedMessage | undefined> {
+  let decoded: DecodedMessage;
   try {
-    reading = await readContent(kind, message, context);
+    decoded = await readContent(kind, message, context);
   } catch (error) {
     if (refusalWith('CONTENT')(error)) return undefined;
     throw error;
   }
-  for (const line of describe(reading)) assert.ok(/^[ -~]*$/.test(line) && line.length <= 80, line);
-  return reading;
+  for (const line of describe(decoded)) assert.ok(/^[ -~]*$/.test(line) && line.length <= 80, line);
+  return decoded;
 }
 
 const batch = {
@@ -70,9 +70,9 @@ test('spoiled typed data never has another digest than in viem or ethers', async
   );
   await fc.assert(
     fc.asyncProperty(messages, async (message) => {
-      const reading = await read('ethereum-typed-data', message);
-      if (reading !== undefined)
-        for (const digest of digestsOfLibraries(message)) assert.equal(digestOf(reading), digest);
+      const decoded = await read('ethereum-typed-data', message);
+      if (decoded !== undefined)
+        for (const digest of digestsOfLibraries(message)) assert.equal(digestOf(decoded), digest);
     }),
     cases(),
   );

@@ -6,7 +6,7 @@ import { bytesToHex, hexToBytes, zeroAddress, zeroHash } from 'viem';
 import { entryPoint08Abi, toPackedUserOperation } from 'viem/account-abstraction';
 import { encodeFunctionData } from 'viem/utils';
 import { describe, readContent } from '#src/content/content.js';
-import type { Reading } from '#src/content/kind.js';
+import type { DecodedMessage } from '#src/content/kind.js';
 import { cases, refusalWith, spoiled } from '../support/input/fuzz.js';
 import {
   ACCOUNT,
@@ -42,13 +42,13 @@ import {
 
 const isRefusal = refusalWith('CONTENT');
 
-async function unlessRefused(read: Promise<Reading>): Promise<Reading | undefined> {
-  const reading = await read.catch((error: unknown) =>
+async function unlessRefused(read: Promise<DecodedMessage>): Promise<DecodedMessage | undefined> {
+  const decoded = await read.catch((error: unknown) =>
     isRefusal(error) ? undefined : Promise.reject(error),
   );
-  for (const line of reading === undefined ? [] : describe(reading)) assert.match(line, /^[ -~]{0,80}$/);
-  assert.notEqual(reading?.calls?.length, 0);
-  return reading;
+  for (const line of decoded === undefined ? [] : describe(decoded)) assert.match(line, /^[ -~]{0,80}$/);
+  assert.notEqual(decoded?.calls?.length, 0);
+  return decoded;
 }
 
 const operation = userOperation(execute(ACCOUNT, ether(1n)), {
@@ -89,7 +89,7 @@ test('two wrapped transactions that differ in any byte never have the same field
     transaction({ to: KEY }, { authorizationList, accessList }),
   ];
   const seen = new Map<string, string>();
-  const remember = (message: Uint8Array, { fields }: Reading): void => {
+  const remember = (message: Uint8Array, { fields }: DecodedMessage): void => {
     const shown = JSON.stringify(fields);
     assert.equal(seen.get(shown) ?? bytesToHex(message), bytesToHex(message), shown);
     seen.set(shown, bytesToHex(message));
@@ -105,8 +105,8 @@ test('two wrapped transactions that differ in any byte never have the same field
         { weight: 1, arbitrary: spoiled(fc.constantFrom(...honest)) },
       ),
       async (message) => {
-        const reading = await unlessRefused(readContent('ethereum', message, CONTEXT));
-        if (reading !== undefined) remember(message, reading);
+        const decoded = await unlessRefused(readContent('ethereum', message, CONTEXT));
+        if (decoded !== undefined) remember(message, decoded);
       },
     ),
     cases(1000),
@@ -150,9 +150,9 @@ test('trees of calls are read whole within the limits, and refused past them', a
         swap(),
       );
       const count = levels.reduce((sum, width) => sum + width);
-      const reading = await unlessRefused(readSent(tree));
+      const decoded = await unlessRefused(readSent(tree));
       assert.equal(
-        reading?.calls?.length,
+        decoded?.calls?.length,
         levels.length <= 4 && count <= 256 ? count - levels.length + 1 : undefined,
       );
     }),

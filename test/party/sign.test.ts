@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { bigintToBytes, randomBytes, toHex } from '#src/core/bytes.js';
 import { systemClock } from '#src/core/clock.js';
 import { deriveKey } from '#src/crypto/curve/derivation.js';
-import type { KeyHolder, ReadMessage } from '#src/party/operations/operation.js';
+import type { DecodedItem, KeyHolder } from '#src/party/operations/operation.js';
 import { type Item, sign } from '#src/party/operations/sign.js';
 import { rootKeyOf } from '#src/party/root-key.js';
 import type { KeyShare } from '#src/protocol/key-share.js';
@@ -15,7 +15,7 @@ import { testKey } from '../support/storage/stored-keys.js';
 const message = new TextEncoder().encode('hello');
 
 /** Returns the first message of a signing request, as alice decodes it. */
-async function read(store: Keystore, ...items: Item[]): Promise<ReadMessage> {
+async function read(store: Keystore, ...items: Item[]): Promise<DecodedItem> {
   const keyId = store.keys()[0]!.keyId;
   const quorum = ['alice', 'bob'];
   const request = { operation: 'sign' as const, nonce: new Uint8Array(16), client: null, key: keyId, quorum };

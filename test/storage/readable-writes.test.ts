@@ -157,12 +157,12 @@ test('a peer cannot hide a request from the history by a nonce with a five-digit
 
 test('the history reports and skips a line that is too long, and writes the next one', async () => {
   const folder = newFolder();
-  const readings = [{ shared: { asset: 'x'.repeat(2 ** 16) }, calls: Array(64).fill({}) }];
+  const decodings = [{ shared: { asset: 'x'.repeat(2 ** 16) }, calls: Array(64).fill({}) }];
   logAt(folder)(
     NOW,
     ...STARTED,
     asksToPay(1),
-    { ...factsOfPayment(1), readings },
+    { ...factsOfPayment(1), readings: decodings },
     ...signs(1),
     ...payment(2),
   );

@@ -4,7 +4,7 @@
  */
 
 import { checkChosen, passkeysOf } from '../../approvals/adoption.js';
-import { changesOf, newWarnings, readingOfChange } from '../../approvals/changes.js';
+import { changesOf, describeChange, newWarnings } from '../../approvals/changes.js';
 import * as edits from '../../approvals/edits.js';
 import { cancelMove, finishMove, startMove } from '../../approvals/move.js';
 import { parseAcceptedPolicy } from '../../approvals/parse.js';
@@ -58,7 +58,7 @@ async function change(options: EditOptions, context: CommandContext, apply: Chan
   const warnings = newWarnings(before, after, known?.unnamedSuspended);
   // With --json or --detach, standard output is reserved for machine-readable output.
   const output = options.json || options.detach ? process.stderr : process.stdout;
-  for (const line of describe(readingOfChange(changes, warnings))) output.write(`${terminalSafe(line)}\n`);
+  for (const line of describe(describeChange(changes, warnings))) output.write(`${terminalSafe(line)}\n`);
   if (file === undefined && !options.dryRun) return await propose(after.text, options, context);
   const written = options.dryRun ? undefined : file;
   if (written !== undefined) putInPlace(written, after.text, PUBLIC);

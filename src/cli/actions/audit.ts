@@ -249,12 +249,12 @@ const valuesText = (values: object, prefix: string): string[] =>
  * Formats the decoded fields of each message of a request. For example, `2.to` is the recipient of the second
  * message, and `call3.to` is the recipient of the third call in a message.
  */
-const factsText = ({ facts, readings }: AuditEventOf<'facts'>): string[] =>
+const factsText = ({ facts, readings: decodings }: AuditEventOf<'facts'>): string[] =>
   facts.flatMap((each, at) => {
     const prefix = facts.length > 1 ? `${at + 1}.` : '';
-    const { shared, calls = [], ...reading } = readings?.[at] ?? {};
+    const { shared, calls = [], ...decoded } = decodings?.[at] ?? {};
     return [
-      ...valuesText({ ...each, ...reading }, prefix),
+      ...valuesText({ ...each, ...decoded }, prefix),
       ...calls.flatMap((call, index) => valuesText({ ...shared, ...call }, `${prefix}call${index + 1}.`)),
     ];
   });

@@ -5,7 +5,7 @@
  *
  * This folder decodes and signs Bitcoin transactions and messages:
  *
- * - `reading.ts` decodes a PSBT, using `transaction.ts`, `inputs.ts` and `outputs.ts`.
+ * - `decode.ts` decodes a PSBT, using `transaction.ts`, `inputs.ts` and `outputs.ts`.
  * - `own-keys.ts` and `multisig.ts` determine which scripts belong to the key or to a listed wallet.
  * - `words.ts` writes the summary and the fields that approvers see.
  * - `signed.ts` inserts the signatures into the PSBT.
@@ -19,7 +19,7 @@ import type { Kind } from '../kind.js';
 import { PSBT_MAGIC } from './entries.js';
 
 const loadSigned = onDemand('chains', () => import('./signed.js'));
-const loadReading = onDemand('chains', () => import('./reading.js'));
+const loadDecoder = onDemand('chains', () => import('./decode.js'));
 
 export const bitcoin: Kind = {
   about: 'a Bitcoin transaction as a PSBT',
@@ -30,5 +30,5 @@ export const bitcoin: Kind = {
     texts: [HEX, BASE64],
   },
   signed: { write: async (message, signer) => (await loadSigned()).signedPsbt(message, signer) },
-  read: async (message, context) => (await loadReading()).readPsbt(message, context),
+  read: async (message, context) => (await loadDecoder()).readPsbt(message, context),
 };

@@ -4,7 +4,7 @@
  * the signing account.
  */
 import { visible } from '../../core/untrusted.js';
-import { type Context, countOf, excerpt, type Field, type Reading } from '../kind.js';
+import { type Context, countOf, type DecodedMessage, excerpt, type Field } from '../kind.js';
 import { chainText } from './assets.js';
 
 /** Parts of a URI (RFC 3986, appendix A). */
@@ -43,7 +43,7 @@ const MAX_CHARACTERS = 32 * 1024;
 /** The maximum length of a DNS name, plus a colon and a port. */
 const MAX_HOST = 253 + 6;
 
-type Login = Pick<Reading, 'summary' | 'fields' | 'facts' | 'basicFacts'>;
+type Login = Pick<DecodedMessage, 'summary' | 'fields' | 'facts' | 'basicFacts'>;
 
 /**
  * Decodes `text` as a login for the account `signer`. Returns undefined if the text does not look like a

@@ -6,7 +6,7 @@
  * This folder decodes the four Ethereum message types. The other three are in `typed-data.ts`, `message.ts`
  * and `authorization.ts`.
  *
- * - `transaction-reading.ts` decodes a transaction.
+ * - `decode-transaction.ts` decodes a transaction.
  * - `nested.ts` unwraps the wrappers of `wrappers.ts`, such as Safe transactions and batches.
  * - `leaf.ts` and `call.ts` decode each innermost call, using `payment.ts`, `listed-call.ts` and
  *   `built-in.ts`.
@@ -23,7 +23,7 @@ import type { Kind } from '../kind.js';
 import { loadEthSigner } from '../packages.js';
 import { AUTHORIZATION } from './authorization.js';
 
-const loadTransactionReading = onDemand('chains', () => import('./transaction-reading.js'));
+const loadTransactionDecoder = onDemand('chains', () => import('./decode-transaction.js'));
 
 export const ethereum: Kind = {
   about: 'an unsigned Ethereum transaction: type 2, 1 or 4, or legacy with chain id',
@@ -38,7 +38,7 @@ export const ethereum: Kind = {
       return new Transaction(type, { ...raw, r, s, yParity: recovery }, { strict: false }).toHex();
     },
   },
-  read: async (message, context) => (await loadTransactionReading()).readTransaction(message, context),
+  read: async (message, context) => (await loadTransactionDecoder()).readTransaction(message, context),
 };
 
 /** Whether `message` is a single RLP list, optionally preceded by a transaction type byte (EIP-2718). */

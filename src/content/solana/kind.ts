@@ -4,7 +4,7 @@
  *
  * This folder decodes Solana messages. `message.ts` parses the wire format, and `instructions.ts` decodes the
  * instructions. `token-accounts.ts` finds the owners of token accounts, and `costs.ts` computes the fee.
- * `reading.ts` combines their results for rules and approvers.
+ * `decode.ts` combines their results for rules and approvers.
  */
 import { onDemand } from '../../core/on-demand.js';
 import { unwrapped } from '../../core/saved-text.js';
@@ -13,7 +13,7 @@ import type { Kind, TextForm } from '../kind.js';
 import { addressOf, bytesOf } from './address.js';
 import { fits, transactionOf, withoutEmptySignatures } from './message.js';
 
-const loadReading = onDemand('always', () => import('./reading.js'));
+const loadDecoder = onDemand('always', () => import('./decode.js'));
 
 /**
  * The base58 input format. The length is limited because decoding base58 takes quadratic time. The longest
@@ -40,5 +40,5 @@ export const solana: Kind = {
       return Buffer.from(transaction).toString('base64');
     },
   },
-  read: async (message, context) => (await loadReading()).readMessage(message, context),
+  read: async (message, context) => (await loadDecoder()).readMessage(message, context),
 };

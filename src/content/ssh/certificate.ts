@@ -17,12 +17,12 @@ import { CLOCK_TOLERANCE, durationText, HOUR, lateStartText, lifetimeDays, MINUT
 import { BASE64, HEX } from '../forms.js';
 import {
   type Context,
+  type DecodedMessage,
   type Facts,
   type Field,
   type Kind,
   one,
   publicKeyOf,
-  type Reading,
   refusal,
   type Signer,
   sha256,
@@ -72,7 +72,7 @@ function signedLine(message: Uint8Array, { next, publicKey }: Signer): string {
   return `${certificateTypeOf(message)} ${Buffer.from(whole).toString('base64')}\n`;
 }
 
-function read(message: Uint8Array, context: Context): Reading {
+function read(message: Uint8Array, context: Context): DecodedMessage {
   const certificate = parseCertificate(message);
   checkWhole(certificate, context);
   checkPrincipals(certificate);

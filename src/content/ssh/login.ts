@@ -12,11 +12,11 @@ import { quoted, visible } from '../../core/untrusted.js';
 import { startsLikeToken } from '../jwt.js';
 import {
   type Context,
+  type DecodedMessage,
   excerpt,
   type Field,
   one,
   publicKeyOf,
-  type Reading,
   refusal,
   sha256,
 } from '../kind.js';
@@ -93,7 +93,7 @@ function withoutClaim(message: Uint8Array): { readonly signed: Uint8Array; reado
   return { signed, claim: { hostKey, signature } };
 }
 
-export function readLogin(message: Uint8Array, context: Context): Reading {
+export function readLogin(message: Uint8Array, context: Context): DecodedMessage {
   const { signed, claim } = withoutClaim(message);
   const login = parseLogin(signed);
   const { session, user } = login;
@@ -139,7 +139,7 @@ function readUserKey({ algorithm, key }: Login, context: Context): readonly Fiel
 }
 
 /** The decoded information about the server of a login. `words` is the end of the summary. */
-type Place = Pick<Reading, 'fields' | 'facts' | 'riskFlags'> & { readonly words: string };
+type Place = Pick<DecodedMessage, 'fields' | 'facts' | 'riskFlags'> & { readonly words: string };
 
 const UNBOUND: Place = {
   words: 'on ANY server: the login names none',

@@ -6,7 +6,7 @@ import type { OperationName } from '../../config/operations.js';
 import { type RiskFlag, riskFlagsOf } from '../../content/risk-flags.js';
 import type { PartyName } from '../../core/errors.js';
 import { legible } from '../../core/untrusted.js';
-import type { ReadMessage } from '../../party/operations/operation.js';
+import type { DecodedItem } from '../../party/operations/operation.js';
 import { type Refusal, reasonOf } from './why-not.js';
 
 /** A request in the form in which the operator, the approval hook or the approval policy decides on it. */
@@ -40,7 +40,7 @@ export interface ApprovalRequest {
   readonly quorum?: readonly PartyName[] | undefined;
   readonly receivers?: readonly PartyName[] | undefined;
   /** The messages to sign, as this party decoded them. */
-  readonly messages: readonly ReadMessage[];
+  readonly messages: readonly DecodedItem[];
 }
 
 /** A party's decision on a request, and who made it. */
@@ -93,13 +93,13 @@ export const recorded = ({ refusal: _, ...fields }: Decision): Omit<Decision, 'r
 export type Approval = (request: ApprovalRequest, signal: AbortSignal) => Promise<Decision>;
 
 /** Returns the risk flags of all the messages, or undefined if there are none. */
-export function riskFlagsIn(messages: readonly ReadMessage[]): RiskFlag[] | undefined {
+export function riskFlagsIn(messages: readonly DecodedItem[]): RiskFlag[] | undefined {
   const all = riskFlagsOf(...messages.map(({ riskFlags }) => riskFlags));
   return all.length === 0 ? undefined : [...all];
 }
 
 /** Converts a decoded message to plain data. */
-export const describeReading = (read: ReadMessage) => ({
+export const describeDecoded = (read: DecodedItem) => ({
   summary: read.summary,
   grave: riskFlagsIn([read]),
   fields: read.fields.map(({ name, value }) => ({ name, value })),
@@ -109,10 +109,10 @@ export const describeReading = (read: ReadMessage) => ({
 });
 
 /** Converts a message to sign, with its decoded fields, to the JSON that hooks and applications receive. */
-export const describeMessage = (read: ReadMessage) => ({
+export const describeMessage = (read: DecodedItem) => ({
   kind: read.kind,
   path: read.path.length === 0 ? undefined : read.path.join('/'),
   /** The message bytes, in base64. */
   message: Buffer.from(read.message).toString('base64'),
-  ...describeReading(read),
+  ...describeDecoded(read),
 });

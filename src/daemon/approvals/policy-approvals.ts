@@ -4,7 +4,7 @@
  * including the requests that start at its own party.
  */
 
-import { changesOf, newWarnings, readingOfChange } from '../../approvals/changes.js';
+import { changesOf, describeChange, newWarnings } from '../../approvals/changes.js';
 import type { SumName } from '../../approvals/condition.js';
 import { type KeyNames, namesOf } from '../../approvals/key-names.js';
 import { type FirstUse, People } from '../../approvals/people.js';
@@ -193,10 +193,10 @@ export class PolicyApprovals {
   }
 
   /** Describes in words how the policy `text` differs from the policy in force at this party. */
-  readChange(text: string): ReturnType<typeof readingOfChange> {
+  readChange(text: string): ReturnType<typeof describeChange> {
     const [before, after] = [this.#policy(), this.file.next(text)];
     const { unnamed } = this.#context.statements().prohibitions;
-    return readingOfChange(changesOf(before, after), newWarnings(before, after, unnamed));
+    return describeChange(changesOf(before, after), newWarnings(before, after, unnamed));
   }
 
   /** Returns the spend total that counts against a daily limit of `rule`, as a decimal number. */

@@ -11,7 +11,7 @@ import type { Failure } from '../../approvals/refusals.js';
 import type { Judgement } from '../../approvals/rules.js';
 import { MpcError, type PartyName } from '../../core/errors.js';
 import { legible, quotedText } from '../../core/untrusted.js';
-import type { ReadMessage } from '../../party/operations/operation.js';
+import type { DecodedItem } from '../../party/operations/operation.js';
 
 const MAX_TEXT = 300;
 const MAX_RULES = 3;
@@ -135,7 +135,7 @@ function rulesText({ key, rules }: Denial): string {
 interface Refused {
   readonly from: PartyName;
   readonly facts: { readonly key?: string | undefined };
-  readonly messages: readonly Pick<ReadMessage, 'facts' | 'calls'>[];
+  readonly messages: readonly Pick<DecodedItem, 'facts' | 'calls'>[];
 }
 
 /**

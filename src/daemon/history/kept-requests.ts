@@ -8,7 +8,7 @@ import { markSchema } from '../../content/mark-schema.js';
 import type { Clock } from '../../core/clock.js';
 import { boundsOf } from '../../core/clock.js';
 import type { Journal, Table } from '../../storage/journal/journal.js';
-import { describeReading } from '../approvals/approval-request.js';
+import { describeDecoded } from '../approvals/approval-request.js';
 import type { ValidRequest } from '../requests/validate-request.js';
 
 const facts = z.record(z.string(), z.unknown());
@@ -76,7 +76,7 @@ export class KeptRequests implements Disposable {
         kind: read.kind,
         path: [...read.path],
         message: new Uint8Array(read.message),
-        ...describeReading(read),
+        ...describeDecoded(read),
         marks: read.marks,
         title: read.title,
       })),

@@ -100,7 +100,7 @@ class Pace {
   readonly #using = new Set<RequesterPace>();
   #free = ALLOWANCE;
   #forgivenAt: number;
-  #isReading = false;
+  #isDecoding = false;
   #busyMillis = 0;
   #timer: Disposable | undefined;
 
@@ -155,7 +155,7 @@ class Pace {
 
   /** Gives the turn to the next eligible client, or sets a timer for the time when one becomes eligible. */
   #giveTurn(): void {
-    if (this.#isReading) return;
+    if (this.#isDecoding) return;
     this.#timer?.[Symbol.dispose]();
     const now = this.#clock.millis();
     this.#forgive(now);
@@ -182,7 +182,7 @@ class Pace {
     requester.used += 1;
     requester.countable = Math.min(requester.countable + 1, MAX_TOGETHER);
     requester.readAt = now;
-    this.#isReading = true;
+    this.#isDecoding = true;
     let isOver = false;
     waiter.enter({
       [Symbol.dispose]: () => {
@@ -194,7 +194,7 @@ class Pace {
 
   #endTurn(since: number): void {
     const goOn = (): void => {
-      this.#isReading = false;
+      this.#isDecoding = false;
       this.#giveTurn();
     };
     this.#busyMillis = this.#waiting.size === 0 ? 0 : this.#busyMillis + this.#clock.millis() - since;

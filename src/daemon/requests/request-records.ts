@@ -3,12 +3,12 @@ import { namesOf } from '../../approvals/key-names.js';
 import { pathText } from '../../approvals/paths.js';
 import { fromHex } from '../../core/bytes.js';
 import type { Path } from '../../crypto/curve/derivation.js';
-import type { ReadMessage } from '../../party/operations/operation.js';
+import type { DecodedItem } from '../../party/operations/operation.js';
 import {
   boundedFacts,
   type MessageFacts,
   packCalls,
-  type RecordedReading,
+  type RecordedDecoding,
 } from '../../storage/audit/facts.js';
 import type { AuditEventOf } from '../../storage/audit/record.js';
 import type { DaemonContext } from '../context.js';
@@ -55,7 +55,7 @@ export function recordFacts(
     event: 'facts',
     id,
     note,
-    ...boundedFacts(all, messages.map(recordedReading)),
+    ...boundedFacts(all, messages.map(recordedDecoding)),
   };
   const isNew =
     open.read === undefined
@@ -76,8 +76,8 @@ export const effectRecord = (id: string, isCommitted: boolean): AuditEventOf<'do
   unneeded: !isCommitted || undefined,
 });
 
-const textOf = ({ facts, readings, factsHash }: AuditEventOf<'facts'>): string =>
-  factsHash ?? JSON.stringify([facts, readings]);
+const textOf = ({ facts, readings: decodings, factsHash }: AuditEventOf<'facts'>): string =>
+  factsHash ?? JSON.stringify([facts, decodings]);
 
 const known = (facts: object): MessageFacts =>
   Object.fromEntries(Object.entries(facts).filter(([, value]) => value !== undefined));
@@ -91,7 +91,7 @@ const unlessEmpty = (texts: readonly string[] = []): string[] | undefined =>
  * Returns everything that rules evaluate about a message apart from its decoded fields. The properties are in
  * the order of the audit record.
  */
-function recordedReading(read: ReadMessage): RecordedReading {
+function recordedDecoding(read: DecodedItem): RecordedDecoding {
   const { path, digests, change = [], riskFlags, signer, basicFacts, calls } = read;
   const paths = textsOf(digests.map((digest) => digest.path));
   return {

@@ -12,11 +12,11 @@ import type { PartyEvent } from '../../party/events.js';
 import { hashFields } from '../../party/one-message.js';
 import { NotHolderError, refused, timeOf } from '../../party/operations/fields.js';
 import type {
+  DecodedItem,
   KeyHolder,
   Operation,
   Outcome,
   Participants,
-  ReadMessage,
   RequestFacts,
 } from '../../party/operations/operation.js';
 import { operationOf, type Request } from '../../party/operations/table.js';
@@ -52,7 +52,7 @@ export interface ValidRequest extends AnyRequest {
   /** The parties whose consoles show the request. */
   readonly shownAt: readonly PartyName[];
   /** The messages to sign, as this party has decoded them. */
-  readonly messages: readonly ReadMessage[];
+  readonly messages: readonly DecodedItem[];
   /** The hash of the approval policy whose lists were used to decode the messages. */
   readonly decodedUnder: string | undefined;
 }

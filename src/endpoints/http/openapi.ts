@@ -11,7 +11,7 @@ import { operationResult } from '../../service/operation-result.js';
 import { COMMANDS, type CommandName } from '../../service/schemas.js';
 import { transactionField } from '../../storage/audit/fields.js';
 import { MAX_BATCH } from './ethereum/calls.js';
-import { OWN_METHODS, READING_METHODS } from './ethereum/methods.js';
+import { FORWARDED_METHODS, OWN_METHODS } from './ethereum/methods.js';
 
 /**
  * The summaries of the key operations at `POST /v1/NAME`. These wait for approval, so they may respond with
@@ -130,7 +130,7 @@ const rpcCall = {
   properties: {
     jsonrpc: { const: '2.0' },
     id: {},
-    method: { type: 'string', enum: [...OWN_METHODS, ...READING_METHODS] },
+    method: { type: 'string', enum: [...OWN_METHODS, ...FORWARDED_METHODS] },
     params: { type: 'array', items: {} },
   },
   required: ['jsonrpc', 'method'],

@@ -21,7 +21,7 @@ import {
 import { askedFields, keyField, refused } from './fields.js';
 import { gated } from './gate.js';
 import { holderFields } from './holder-changes.js';
-import type { KeyHolder, OrderedOperation, Outcome, Participants, ReadMessage } from './operation.js';
+import type { DecodedItem, KeyHolder, OrderedOperation, Outcome, Participants } from './operation.js';
 import { resultOf } from './results.js';
 
 const keysField = z.array(keyField.unwrap()).max(MAX_BATCH_OPERATION_KEYS).optional();
@@ -85,7 +85,7 @@ const shared = {
     return { parties, curve: curveByName('P-256'), policy: allOf(parties), hasSetup: false };
   },
 
-  async read({ entries }: BatchOperationRequest, { store }: KeyHolder): Promise<readonly ReadMessage[]> {
+  async read({ entries }: BatchOperationRequest, { store }: KeyHolder): Promise<readonly DecodedItem[]> {
     const reading = readEntries(entries, store);
     return [{ kind: 'lot', path: [], message: new Uint8Array(), ...reading, facts: {}, digests: [] }];
   },

@@ -10,7 +10,7 @@
 import type { z } from 'zod';
 import type { ClusterConfig } from '../../config/cluster.js';
 import type { OperationName, RowOf } from '../../config/operations.js';
-import type { Reading } from '../../content/kind.js';
+import type { DecodedMessage } from '../../content/kind.js';
 import type { Random, Secret } from '../../core/bytes.js';
 import type { Clock } from '../../core/clock.js';
 import type { PartyName } from '../../core/errors.js';
@@ -94,7 +94,7 @@ export interface Operation<
    * Decodes the messages of the request for the approver. Throws `CONTENT` unless every part of them can be
    * decoded.
    */
-  read?(request: Request, party: KeyHolder): Promise<readonly ReadMessage[]>;
+  read?(request: Request, party: KeyHolder): Promise<readonly DecodedItem[]>;
   /** Returns the key and quorum whose presignatures the request can use, or undefined if it uses none. */
   presignatures?(request: Request, participants: KeyKind): PresignatureKind | undefined;
   /**
@@ -145,7 +145,7 @@ export interface OrderedOperation<Order, Request extends NamedRequest, R extends
 }
 
 /** A message to sign, together with the result of decoding it at this party. */
-export interface ReadMessage extends Reading {
+export interface DecodedItem extends DecodedMessage {
   readonly kind: string;
   /** The path of a derived key. An empty path means the key itself. */
   readonly path: readonly number[];
@@ -183,7 +183,7 @@ export interface ChangeablePolicy {
   /**
    * Describes the changes that an approval policy with this text would make, with any warnings about them.
    */
-  readChange(text: string): Pick<Reading, 'summary' | 'fields' | 'marks'>;
+  readChange(text: string): Pick<DecodedMessage, 'summary' | 'fields' | 'marks'>;
 }
 
 /**
@@ -257,7 +257,7 @@ export interface KeyContext extends OperationContext {
 
 export interface SignInputs {
   /** The decoded messages, if this party has already decoded them. Otherwise the operation decodes them. */
-  readonly messages?: readonly ReadMessage[] | undefined;
+  readonly messages?: readonly DecodedItem[] | undefined;
   /** The presignatures to consume, one for each digest. The operation disposes of them. */
   readonly presignatures?: readonly Presignature[] | undefined;
   /** Called once the presignatures that the signing needs have been created. */

@@ -27,7 +27,7 @@ import { schemeFor } from '../signing/schemes.js';
 import { signStored } from '../signing/stored.js';
 import { askedBy, askedFields, keyIdField, kindField, partiesField, partyField, refused } from './fields.js';
 import { gated } from './gate.js';
-import type { OrderedOperation, ReadMessage, SignInputs } from './operation.js';
+import type { DecodedItem, OrderedOperation, SignInputs } from './operation.js';
 import { signersOf } from './presign.js';
 import { resultOf } from './results.js';
 import { itemOrder, signOrder as order, signedFields } from './sign-schemas.js';
@@ -222,6 +222,6 @@ export async function readOrdered(
   item: z.output<typeof itemOrder>,
   key: StoredKey,
   cluster: ClusterConfig,
-): Promise<ReadMessage> {
+): Promise<DecodedItem> {
   return await readItem(orderedItem(item, item.kind ?? 'bytes'), inForce(key).sharing, cluster);
 }

@@ -105,8 +105,8 @@ export async function signWith(
       invariant(equalBytes(binding.shid, shid), 'a presignature was used with another sharing');
       invariant(listOf(binding.quorum) === listOf(quorum), 'a presignature was used with another quorum');
     }
-    const readings = messages ?? (await readItems(asked.items, sharing, session.cluster));
-    const digests = readings.flatMap((reading) => reading.digests);
+    const decodings = messages ?? (await readItems(asked.items, sharing, session.cluster));
+    const digests = decodings.flatMap((decoded) => decoded.digests);
     const items = digests.map(({ digest, path }, b) => ({
       presignature: presignatures[b]!,
       digest,

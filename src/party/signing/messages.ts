@@ -10,7 +10,7 @@ import { MpcError } from '../../core/errors.js';
 import { deriveKey } from '../../crypto/curve/derivation.js';
 import type { Sharing } from '../../protocol/key-share.js';
 import { MAX_ITEMS } from '../../protocol/sign.js';
-import type { ReadMessage } from '../operations/operation.js';
+import type { DecodedItem } from '../operations/operation.js';
 import { rootKeyOf } from '../root-key.js';
 import { countRefusal } from './refusals.js';
 
@@ -36,34 +36,34 @@ export async function readItems(
   items: readonly Item[],
   sharing: Sharing,
   cluster: ClusterConfig,
-): Promise<readonly ReadMessage[]> {
-  const readings: ReadMessage[] = [];
+): Promise<readonly DecodedItem[]> {
+  const decodings: DecodedItem[] = [];
   let calls = 0;
   for (const item of items) {
     // Some messages take a second to decode, so yield to the event loop between them, to let other requests
     // proceed.
-    if (readings.length > 0) await new Promise((resolve) => setImmediate(resolve));
-    readings.push(await readItem(item, sharing, cluster).catch((error) => countRefusal(error, item.kind)));
-    calls += readings.at(-1)!.calls?.length ?? 0;
+    if (decodings.length > 0) await new Promise((resolve) => setImmediate(resolve));
+    decodings.push(await readItem(item, sharing, cluster).catch((error) => countRefusal(error, item.kind)));
+    calls += decodings.at(-1)!.calls?.length ?? 0;
     if (calls > MAX_CALLS)
       throw new MpcError('USAGE', `the messages have more than ${MAX_CALLS} calls inside`, {
         hint: 'divide the messages among several requests',
       });
   }
-  const count = readings.flatMap(({ digests }) => digests).length;
-  if (count <= MAX_ITEMS) return readings;
+  const count = decodings.flatMap(({ digests }) => digests).length;
+  if (count <= MAX_ITEMS) return decodings;
   throw new MpcError('USAGE', `${count} signatures in one request, and ${MAX_ITEMS} are allowed`, {
     hint: 'divide the messages among several requests',
   });
 }
 
-export async function readItem(item: Item, sharing: Sharing, cluster: ClusterConfig): Promise<ReadMessage> {
+export async function readItem(item: Item, sharing: Sharing, cluster: ClusterConfig): Promise<DecodedItem> {
   const { kind, path, message } = item;
   const { publicKey, history, curve } = sharing;
   const derived = path.length === 0 ? undefined : deriveKey(rootKeyOf(sharing), path).publicKey;
   const key = signingKeyOf(publicKey, history?.chainCode, history?.network);
   const { hosts, names, payees } = cluster;
-  const reading = await readContent(kind, message, {
+  const decoded = await readContent(kind, message, {
     ...catalogOf(cluster),
     key,
     path,
@@ -71,18 +71,18 @@ export async function readItem(item: Item, sharing: Sharing, cluster: ClusterCon
     names,
     payees,
   });
-  if (reading.digests.some(({ digest }) => curve.mod(bytesToBigint(digest)) === 0n))
+  if (decoded.digests.some(({ digest }) => curve.mod(bytesToBigint(digest)) === 0n))
     throw refusal(
       'the digest is 0 modulo the order of the curve',
       'anybody can sign this digest without the key',
     );
-  if (derived === undefined) return { kind, path, message, ...reading };
+  if (derived === undefined) return { kind, path, message, ...decoded };
   const signedBy = {
     name: 'signed by',
     value: `derived key ${path.join('/')}, ${toHex(curve.name === 'Ed25519' ? derived.toUncompressed() : derived.toBytes())}`,
   };
-  const marks = reading.marks?.map((mark) =>
+  const marks = decoded.marks?.map((mark) =>
     mark.field === undefined ? mark : { ...mark, field: mark.field + 1 },
   );
-  return { kind, path, message, ...reading, marks, fields: [signedBy, ...reading.fields] };
+  return { kind, path, message, ...decoded, marks, fields: [signedBy, ...decoded.fields] };
 }

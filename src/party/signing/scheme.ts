@@ -16,9 +16,9 @@ import type { PartialSignature } from '../../protocol/partial-signature.js';
 import type { AnyRound, Run } from '../../protocol/session/run.js';
 import type { Descriptor } from '../../protocol/session/session.js';
 import type {
+  DecodedItem,
   KeyContext,
   KeyOutcome,
-  ReadMessage,
   SignInputs,
   StoredSigning,
 } from '../operations/operation.js';
@@ -47,7 +47,7 @@ export interface Scheme {
   /** Signs with new partial signatures. Receivers get the signatures, in the order of the messages. */
   sign(context: KeyContext & SignInputs, asked: Asked): Promise<SignOutcome>;
   /** Returns the session that resends the `stored` partial signatures of these messages. */
-  again(sharing: Sharing, messages: readonly ReadMessage[], stored: StoredSigning): SessionAgain;
+  again(sharing: Sharing, messages: readonly DecodedItem[], stored: StoredSigning): SessionAgain;
 }
 
 export interface SessionAgain {

@@ -14,7 +14,7 @@ import {
   signSchnorrAgain,
   storedSchnorrDescriptor,
 } from '../../protocol/sign-schnorr.js';
-import type { KeyContext, ReadMessage } from '../operations/operation.js';
+import type { DecodedItem, KeyContext } from '../operations/operation.js';
 import { openSession } from '../session.js';
 import { usableOf } from '../sharings.js';
 import { readItems } from './messages.js';
@@ -82,7 +82,7 @@ async function sharingsOffered(context: KeyContext, asked: Asked): Promise<reado
   return [state.share.sharing];
 }
 
-function itemsOf(sharing: Sharing, messages: readonly ReadMessage[]): SchnorrItem[] {
+function itemsOf(sharing: Sharing, messages: readonly DecodedItem[]): SchnorrItem[] {
   const { signsWhole } = suiteOf(sharing.curve);
   return messages.flatMap(({ message, digests }) =>
     digests.map(({ digest, path, part = message }) => {

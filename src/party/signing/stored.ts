@@ -20,7 +20,7 @@ export async function signStored(
   const { key: keyId, quorum, receivers } = asked;
   if (listOf(stored.quorum) !== listOf(quorum) || listOf(stored.receivers) !== listOf(receivers))
     throw refused('the stored partial signature is for another quorum or other receivers');
-  const digests = messages.flatMap((reading) => reading.digests);
+  const digests = messages.flatMap((decoded) => decoded.digests);
   if (digests.map(({ digest }) => toHex(digest)).join() !== stored.digests.map(toHex).join())
     throw refused('the stored partial signature is for other digests');
   const { sharing } = inForce(keys.store.key(keyId)!);

@@ -3,7 +3,7 @@
  * the paths in a PSBT are known only after decoding.
  */
 import { isAtPath, pathText } from '../../approvals/paths.js';
-import type { Reading } from '../../content/kind.js';
+import type { DecodedMessage } from '../../content/kind.js';
 import { MAX_PATH_LENGTH, type Path, parsePath } from '../../crypto/curve/derivation.js';
 import type { CommandResult } from '../schemas.js';
 import { type Client, forbidden } from './clients.js';
@@ -30,7 +30,10 @@ export function checkSigner(client: Client, path: Path): void {
 }
 
 /** Throws `FORBIDDEN` unless the client may use every key that signs, and every key that receives change. */
-export function checkPaths(client: Client, messages: readonly Pick<Reading, 'digests' | 'change'>[]): void {
+export function checkPaths(
+  client: Client,
+  messages: readonly Pick<DecodedMessage, 'digests' | 'change'>[],
+): void {
   for (const { digests, change = [] } of messages) {
     for (const { path } of digests) checkSigner(client, path);
     for (const path of change)

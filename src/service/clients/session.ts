@@ -9,7 +9,7 @@ import { memoized } from '../../core/memoized.js';
 import type { SentTransaction } from '../../core/sent-transaction.js';
 import { messageDigest } from '../../crypto/curve/digest.js';
 import { KeyDates } from '../../party/key-dates.js';
-import type { ReadMessage } from '../../party/operations/operation.js';
+import type { DecodedItem } from '../../party/operations/operation.js';
 import { itemOrder, readOrdered } from '../../party/operations/sign.js';
 import type { OperationName } from '../../party/operations/table.js';
 import { countRefusal } from '../../party/signing/refusals.js';
@@ -350,7 +350,7 @@ export class ClientSession {
     return this.#context.service.context.store;
   }
 
-  #read(key: StoredKey, item: object): Promise<ReadMessage> {
+  #read(key: StoredKey, item: object): Promise<DecodedItem> {
     return readOrdered(parse(itemOrder, item), key, this.#context.service.context.cluster);
   }
 
@@ -376,6 +376,6 @@ export class ClientSession {
   }
 }
 
-const digestsOf = ({ digests }: ReadMessage): string[] => digests.map(({ digest }) => toHex(digest));
+const digestsOf = ({ digests }: DecodedItem): string[] => digests.map(({ digest }) => toHex(digest));
 
 const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');

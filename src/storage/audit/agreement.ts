@@ -234,12 +234,12 @@ const BY_LISTS = ['calls', 'other-scripts'];
  * Returns the messages of a record and their inner calls, each with a title. A call's title includes the
  * number of calls, because a party with other lists may decode a different number.
  */
-const partsOf = ({ facts, readings }: AuditRecord & { event: 'facts' }) =>
+const partsOf = ({ facts, readings: decodings }: AuditRecord & { event: 'facts' }) =>
   facts.flatMap((each, at) => {
     const title = `message ${at + 1}`;
-    const calls = unpackCalls(readings?.[at]) ?? [];
+    const calls = unpackCalls(decodings?.[at]) ?? [];
     return [
-      { title, facts: each, grave: readings?.[at]?.grave ?? [] },
+      { title, facts: each, grave: decodings?.[at]?.grave ?? [] },
       ...calls.map((call, index) => ({ ...call, title: `call ${index + 1} of ${calls.length} in ${title}` })),
     ];
   });

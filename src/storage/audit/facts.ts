@@ -2,25 +2,25 @@
  * Fits the decoded fields of a request into an audit record. A record holds at most 4 KiB of them. If there
  * are more, it also holds the number of omitted values and a hash of all values.
  *
- * Each message has an entry in `facts` (its decoded fields) and one in `readings` (everything else that rules
+ * Each message has an entry in `facts` (its decoded fields) and one in `decodings` (everything else that rules
  * evaluate).
  */
 import { asciiJson } from '../../core/untrusted.js';
 import type { AuditEventOf } from './record.js';
 import { hashOfContent } from './request-id.js';
 
-/** The maximum combined size of `facts` and `readings` in a record, in bytes. */
+/** The maximum combined size of `facts` and `decodings` in a record, in bytes. */
 export const MAX_FACT_BYTES = 4096;
 
 type Recorded = Pick<AuditEventOf<'facts'>, 'facts' | 'readings' | 'omitted' | 'onlyArguments' | 'factsHash'>;
 export type MessageFacts = Recorded['facts'][number];
-export type RecordedReading = NonNullable<Recorded['readings']>[number];
+export type RecordedDecoding = NonNullable<Recorded['readings']>[number];
 
 /**
- * Packs the inner calls of a message for its entry in `readings`. The calls of a batch usually have the same
+ * Packs the inner calls of a message for its entry in `decodings`. The calls of a batch usually have the same
  * chain, account and token, so fields that are equal in all calls are stored once, in `shared`.
  */
-export function packCalls(calls: readonly MessageFacts[]): Pick<RecordedReading, 'shared' | 'calls'> {
+export function packCalls(calls: readonly MessageFacts[]): Pick<RecordedDecoding, 'shared' | 'calls'> {
   const [first = {}] = calls;
   const isShared = (name: string): boolean => {
     const text = JSON.stringify(first[name]);
@@ -40,7 +40,7 @@ export interface RecordedCall {
 }
 
 /** Reverses {@link packCalls}: returns the inner calls, each with all its decoded fields. */
-export const unpackCalls = ({ shared, calls }: RecordedReading = {}): RecordedCall[] | undefined =>
+export const unpackCalls = ({ shared, calls }: RecordedDecoding = {}): RecordedCall[] | undefined =>
   calls?.map((call) => {
     const { grave: riskFlags, purse, ...facts } = { ...shared, ...call };
     return {
@@ -78,24 +78,24 @@ class Quota {
 type Pair = readonly [whole: MessageFacts, kept: MessageFacts];
 
 /**
- * Returns as much of `facts` and `readings` as fits into a record. A value is either recorded in full or
+ * Returns as much of `facts` and `decodings` as fits into a record. A value is either recorded in full or
  * omitted. Space is assigned in this order:
  *
  * - risk flags
  * - the amounts and change paths of PSBTs
  * - the decoded fields of the messages
  * - their inner calls
- * - the rest of `readings`
+ * - the rest of `decodings`
  * - call arguments
  */
-export function boundedFacts(all: readonly MessageFacts[], read: readonly RecordedReading[] = []): Recorded {
+export function boundedFacts(all: readonly MessageFacts[], read: readonly RecordedDecoding[] = []): Recorded {
   const whole = countOf(read) === 0 ? undefined : [...read];
   const text = asciiJson(all) + (whole === undefined ? '' : asciiJson(whole));
   if (text.length <= MAX_FACT_BYTES) return { facts: [...all], readings: whole };
   const empty = asciiJson(all.map(() => ({}))).length;
   const quota = new Quota(MAX_FACT_BYTES - (whole === undefined ? empty : 2 * empty));
-  const readings = whole?.map(
-    ({ grave: riskFlags }): RecordedReading =>
+  const decodings = whole?.map(
+    ({ grave: riskFlags }): RecordedDecoding =>
       riskFlags && quota.takes({ grave: riskFlags }) ? { grave: riskFlags } : {},
   );
   // Amounts and change paths come before recipients, because the blockchain shows the recipients of a
@@ -108,7 +108,7 @@ export function boundedFacts(all: readonly MessageFacts[], read: readonly Record
         )
       : {},
   );
-  for (const [at, kept] of readings?.entries() ?? []) {
+  for (const [at, kept] of decodings?.entries() ?? []) {
     const { change } = read[at]!;
     if (change !== undefined) Object.assign(kept, keepFacts({ change }, quota));
   }
@@ -123,16 +123,16 @@ export function boundedFacts(all: readonly MessageFacts[], read: readonly Record
   );
   const pairs = [
     ...all.map((message, at): Pair => [message, facts[at]!]),
-    ...(readings ?? []).flatMap((kept, at) => keepCalls(read[at]!, kept, quota)),
-    ...(readings ?? []).flatMap((kept, at) => keepRest(read[at]!, kept, quota)),
+    ...(decodings ?? []).flatMap((kept, at) => keepCalls(read[at]!, kept, quota)),
+    ...(decodings ?? []).flatMap((kept, at) => keepRest(read[at]!, kept, quota)),
   ];
-  const lacking = (): number => countOf([all, whole]) - countOf([facts, readings]);
+  const lacking = (): number => countOf([all, whole]) - countOf([facts, decodings]);
   const onlyArguments = lacking() === countOf(pairs.map(([each]) => each.arguments)) || undefined;
   for (const pair of pairs) keepArguments(pair, quota);
   const omitted = lacking();
   // The count can be 0 although something was dropped, because empty lists contain no values.
-  if (omitted === 0) return { facts, readings };
-  return { facts, readings, omitted, onlyArguments, factsHash: hashOfContent(text) };
+  if (omitted === 0) return { facts, readings: decodings };
+  return { facts, readings: decodings, omitted, onlyArguments, factsHash: hashOfContent(text) };
 }
 
 /**
@@ -158,7 +158,7 @@ function keepFacts(message: MessageFacts, quota: Quota): MessageFacts {
  * Keeps the inner calls from the first one on, without gaps, so that each call keeps its position. Only the
  * last call that is kept may lack decoded fields.
  */
-function keepCalls({ shared, calls }: RecordedReading, kept: RecordedReading, quota: Quota): Pair[] {
+function keepCalls({ shared, calls }: RecordedDecoding, kept: RecordedDecoding, quota: Quota): Pair[] {
   const common = shared && withoutArguments(shared);
   if (calls === undefined || !quota.takes({ shared: common, calls: [] })) return [];
   const pairs: Pair[] = [];
@@ -174,7 +174,7 @@ function keepCalls({ shared, calls }: RecordedReading, kept: RecordedReading, qu
   return shared && common ? [[shared, common], ...pairs] : pairs;
 }
 
-function keepRest(whole: RecordedReading, kept: RecordedReading, quota: Quota): Pair[] {
+function keepRest(whole: RecordedDecoding, kept: RecordedDecoding, quota: Quota): Pair[] {
   const { signer, paths, basicFacts } = whole;
   const rest = { signer, paths, basicFacts: basicFacts && withoutArguments(basicFacts) };
   if (countOf(rest) === 0 || !quota.takes(rest)) return [];

@@ -224,7 +224,7 @@ export const paths = z.array(z.string().regex(/^(m|[0-9/*]{1,120})$/, 'not a pat
  * Everything that rules evaluate about one message, apart from its decoded fields. See `Reading` in
  * content/kind.ts.
  */
-export const reading = z.strictObject({
+export const decoded = z.strictObject({
   grave: words.optional(),
   signer: z.string().optional(),
   /** The paths of the keys that sign. Omitted if only the key that the item names signs. */

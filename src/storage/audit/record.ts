@@ -21,6 +21,7 @@ import {
   client,
   count,
   decider,
+  decoded,
   digest,
   epoch,
   erasure,
@@ -38,7 +39,6 @@ import {
   personalApproval,
   personalAssertion,
   personalDecision,
-  reading,
   reason,
   recordable,
   recordedTransaction,
@@ -121,7 +121,7 @@ export const recordSchema = z.discriminatedUnion('event', [
     note: z.string().min(1).max(1000).optional(),
     /** One entry for each of `items`. */
     facts: z.array(messageFacts).max(MAX_ITEMS),
-    readings: z.array(reading).max(MAX_ITEMS).optional(),
+    readings: z.array(decoded).max(MAX_ITEMS).optional(),
     /**
      * Set if the size limit was exceeded. `omitted` counts the values that did not fit, `onlyArguments` says
      * that all of them are call arguments, and `factsHash` is the SHA-256 of the complete `facts` and

@@ -21,7 +21,7 @@ import { type ApprovalOptions, approvalOf } from '#src/daemon/approvals/approval
 import type { ApprovalRequest, Decision } from '#src/daemon/approvals/approval-request.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import { FirstLine } from '#src/daemon/approvals/program.js';
-import type { ReadMessage } from '#src/party/operations/operation.js';
+import type { DecodedItem } from '#src/party/operations/operation.js';
 import { displayPath } from '#src/storage/files/files.js';
 import { PASSPHRASE_VARIABLE } from '#src/storage/keystore/passphrase.js';
 
@@ -31,7 +31,7 @@ after(() => rmSync(folder, { recursive: true }));
 const quiet = new AbortController().signal;
 const manualApprovals = () => new ManualApprovals();
 /** Creates a decoded message. */
-const readingOf = (message: Uint8Array, kind = 'text'): ReadMessage => ({
+const decodedMessageOf = (message: Uint8Array, kind = 'text'): DecodedItem => ({
   ...{ kind, path: [0, 5], message },
   summary: 'a text',
   fields: [{ name: 'text', value: 'pay 1' }],
@@ -46,7 +46,7 @@ const REQUEST: ApprovalRequest = {
   quorum: ['alice', 'bob'],
   receivers: ['bob'],
   summary: 'sign a message',
-  messages: [readingOf(Buffer.from('pay 1 €'))],
+  messages: [decodedMessageOf(Buffer.from('pay 1 €'))],
 };
 
 let scripts = 0;
@@ -93,7 +93,7 @@ test('"auto" approves at once, and "manual" waits for the operator', async () =>
 });
 
 test("sensitive operations need a human's approval unless approveAlso lists them", async () => {
-  const digests = [readingOf(new Uint8Array(4)), readingOf(new Uint8Array(32), 'digest')];
+  const digests = [decodedMessageOf(new Uint8Array(4)), decodedMessageOf(new Uint8Array(32), 'digest')];
   const marker = join(folder, 'was-asked');
   for (const [name, request, what] of [
     ['digests', { ...REQUEST, messages: digests }, 'raw digests need'],
@@ -176,7 +176,7 @@ test("keeps only the first 4096 bytes of a hook's output", () => {
 });
 
 test('a hook does not have to read its input', async () => {
-  const messages = [readingOf(new Uint8Array(2 * 1024 * 1024))];
+  const messages = [decodedMessageOf(new Uint8Array(2 * 1024 * 1024))];
   assert.equal((await decide(script('exit 0'), { ...REQUEST, messages })).decision, 'approved');
   assert.equal((await decide(script('exec 0<&-; echo ok'), { ...REQUEST, messages })).decision, 'approved');
 });
@@ -301,9 +301,9 @@ test("removes the variables that give access to the passphrase from the hook's e
 });
 
 test('a hook and "auto" can approve a high-risk message only if approveAlso lists all its risk flags', async () => {
-  const messages: ReadMessage[] = [
-    { ...readingOf(new Uint8Array(4)), riskFlags: ['self-calls', 'calls'] },
-    { ...readingOf(new Uint8Array(4)), riskFlags: ['unread-bytes'] },
+  const messages: DecodedItem[] = [
+    { ...decodedMessageOf(new Uint8Array(4)), riskFlags: ['self-calls', 'calls'] },
+    { ...decodedMessageOf(new Uint8Array(4)), riskFlags: ['unread-bytes'] },
   ];
   for (const rule of [{ by: 'auto' } as const, script('exit 0')]) {
     const by = (...also: ApproveAlsoValue[]) =>
@@ -317,7 +317,7 @@ test('a hook and "auto" can approve a high-risk message only if approveAlso list
 
 test('a hook gets only the basic decoded fields unless approveAlso lists a risk flag', async () => {
   const calls = [{ facts: { amount: '5' }, riskFlags: [] }];
-  const messages = [{ ...readingOf(new Uint8Array(4)), basicFacts: { chain: 1 }, calls }];
+  const messages = [{ ...decodedMessageOf(new Uint8Array(4)), basicFacts: { chain: 1 }, calls }];
   const file = join(folder, 'input');
   const inputWith = async (...also: ApproveAlsoValue[]) => {
     await approvalOf(script(`cat > ${file}`), { manualApprovals: manualApprovals(), also })(

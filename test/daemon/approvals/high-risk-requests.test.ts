@@ -92,9 +92,9 @@ test('a party evaluates its own request by the lists that are in force when deco
   const read = daemon.initiator.read.bind(daemon.initiator);
   const tokens = [{ ...TOKENS[0], decimals: 2 }];
   t.mock.method(daemon.initiator, 'read').mock.mockImplementationOnce((content) => {
-    const reading = read(content);
+    const decoded = read(content);
     context.policyApprovals.install(JSON.stringify({ ...policyFile(), tokens, rules }));
-    return reading;
+    return decoded;
   });
   const payment = transaction({ to: USDC, data: callOf('transfer', PAYEE, 5_000_000n) });
   await assert.rejects(sign(pair, payment), /MpcError: denied by the approval policy: .*50000 is above 8/);

@@ -8,7 +8,7 @@ import { after, test } from 'node:test';
 import type { UserProgram } from '#src/config/settings.js';
 import { ManualApprovals } from '#src/daemon/approvals/manual-approvals.js';
 import { Notifier } from '#src/daemon/approvals/notify.js';
-import type { ReadMessage } from '#src/party/operations/operation.js';
+import type { DecodedItem } from '#src/party/operations/operation.js';
 import { countHeld } from '../../support/secrets/collected.js';
 import { until } from '../../support/until.js';
 
@@ -57,7 +57,7 @@ test('runs the script for each request that starts to wait, and a failing script
 /** Creates a request with one message of the given size. */
 function requestOf(id: string, bytes = 0) {
   const read = { kind: 'bytes', path: [], summary: '', fields: [], facts: {}, digests: [] };
-  const messages: ReadMessage[] = [{ ...read, message: new Uint8Array(bytes) }];
+  const messages: DecodedItem[] = [{ ...read, message: new Uint8Array(bytes) }];
   return { ...REQUEST, id, messages };
 }
 

@@ -12,7 +12,7 @@ import type { ApprovalRequest } from '#src/daemon/approvals/approval-request.js'
 import { type ControlBody, encodeControl, type Subject } from '#src/daemon/control-messages.js';
 import type { PeerRequest } from '#src/daemon/requests/peer-request.js';
 import { describeRequest } from '#src/daemon/requests/validate-request.js';
-import type { ReadMessage } from '#src/party/operations/operation.js';
+import type { DecodedItem } from '#src/party/operations/operation.js';
 import type { Request } from '#src/party/operations/table.js';
 import { TestClock } from '../../support/daemons/clock.js';
 import {
@@ -105,7 +105,7 @@ describe('signatures', () => {
       { from: 'alice', operation: 'sign', quorum: ['alice', 'bob'], receivers: ['alice'] },
     );
     assert.equal(key, toHex(sharing.keyId));
-    const [{ kind, message: shown, digests }] = messages as [ReadMessage];
+    const [{ kind, message: shown, digests }] = messages as [DecodedItem];
     assert.deepEqual([kind, shown], ['bytes', message]);
     assert.deepEqual(digests, [
       { digest: new Uint8Array(createHash('sha256').update(message).digest()), path: [] },

@@ -19,7 +19,7 @@ import {
 import { loadSettings } from '#src/config/settings.js';
 import { unsignedTransaction } from '#src/content/ethereum/unsigned.js';
 import type { MpcError } from '#src/core/errors.js';
-import { OWN_METHODS, READING_METHODS } from '#src/endpoints/http/ethereum/methods.js';
+import { FORWARDED_METHODS, OWN_METHODS } from '#src/endpoints/http/ethereum/methods.js';
 import { HttpNode, MAX_ANSWER_BYTES, NODE_MILLIS } from '#src/endpoints/http/ethereum/node.js';
 import { transactionIn } from '#src/endpoints/http/ethereum/parameters.js';
 import { secretText } from '#src/service/clients/clients.js';
@@ -388,11 +388,11 @@ test('docs/integrations/json-rpc.md lists exactly the supported methods', () => 
   const page = readFileSync(join(REPOSITORY, 'docs/integrations/json-rpc.md'), 'utf8');
   const section = page.slice(page.indexOf('## Methods'), page.indexOf('No other method does'));
   const named = section.match(/(?<=`)(eth|wallet|net|web3|personal|hardhat)_\w+/g);
-  assert.deepEqual(named?.toSorted(), [...OWN_METHODS, ...READING_METHODS].toSorted());
+  assert.deepEqual(named?.toSorted(), [...OWN_METHODS, ...FORWARDED_METHODS].toSorted());
 });
 
 test('forwards only read-only methods to the node, with their parameters unchanged', async () => {
-  for (const method of READING_METHODS) {
+  for (const method of FORWARDED_METHODS) {
     assert.equal((await endpoint.call(method, [PAYEE])).error, undefined);
     assert.equal(node.calls.at(-1)?.method, method);
   }

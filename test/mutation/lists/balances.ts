@@ -38,7 +38,7 @@ export const mutants: readonly Mutant[] = [
     ['rent is no fee', 'content/solana/costs', 'step.payer === own', 'false'],
     [
       'only the first recipient is judged',
-      'content/solana/reading',
+      'content/solana/decode',
       'new Set(its.map(',
       'new Set(its.slice(0, 1).map(',
     ],

@@ -25,7 +25,7 @@ export const mutants: readonly Mutant[] = [
     ['an account may stand twice', 'twice !== undefined'],
     ['any version is read', "version !== 'legacy' && version !== 0"],
   ),
-  ...of('content/solana/reading', 'a message that is malformed', [
+  ...of('content/solana/decode', 'a message that is malformed', [
     'the key need not sign',
     '!message.signers.includes(own)',
   ]),
@@ -59,7 +59,7 @@ export const mutants: readonly Mutant[] = [
   ]),
   ...of('content/solana/costs', 'the fee has signatures', ['rent costs nothing', 'step.payer === own']),
   ...of(
-    'content/solana/reading',
+    'content/solana/decode',
     'rules count all transfers',
     ['a durable nonce is not grave', "['durable-nonces']", '[]'],
     ['the assets of a durable message are not grave', '({ facts, grave })', '({ facts, grave: [] })'],
@@ -69,7 +69,7 @@ export const mutants: readonly Mutant[] = [
     'fee >= high ||',
     '',
   ]),
-  ...of('content/solana/reading', 'a rule for another chain', [
+  ...of('content/solana/decode', 'a rule for another chain', [
     'a token of Solana passes for Bitcoin',
     'chain: SOLANA,',
     '',

@@ -99,10 +99,10 @@ const payments = (count: number): MessageFacts[] =>
 test('records the recipients and amounts of all inner calls before any call argument', () => {
   const calls = payments(50);
   const all = [{ type: 'SafeTx', arguments: { data: ['0x'.padEnd(3000, '0')] } }];
-  const { facts, readings, onlyArguments } = boundedFacts(all, [packCalls(calls)]);
+  const { facts, readings: decodings, onlyArguments } = boundedFacts(all, [packCalls(calls)]);
   assert.deepEqual([facts, onlyArguments], [[{ type: 'SafeTx' }], true]);
   assert.deepEqual(
-    unpackCalls(readings![0])!.map(({ facts: { chain, to, amount }, grave: riskFlags }) => [
+    unpackCalls(decodings![0])!.map(({ facts: { chain, to, amount }, grave: riskFlags }) => [
       chain,
       to,
       amount,
@@ -122,21 +122,21 @@ test('facts and readings take at most 4 KiB together, and onlyArguments says wha
       }));
       const {
         facts,
-        readings = [],
+        readings: decodings = [],
         omitted,
         onlyArguments,
       } = boundedFacts(
         counts.map(() => ({ chain: 1 })),
         read,
       );
-      assert.ok(asciiJson(facts).length + asciiJson(readings).length <= MAX_FACT_BYTES);
-      const hasAll = readings.every(
+      assert.ok(asciiJson(facts).length + asciiJson(decodings).length <= MAX_FACT_BYTES);
+      const hasAll = decodings.every(
         (each, at) =>
           each.paths &&
           unpackCalls(each)?.filter((call) => call.facts.to && call.facts.amount).length === counts[at],
       );
       assert.equal(omitted === undefined || onlyArguments === true, hasAll);
-      assert.ok(readings.every(({ grave: riskFlags }) => riskFlags?.length === 1));
+      assert.ok(decodings.every(({ grave: riskFlags }) => riskFlags?.length === 1));
     }),
   );
 });
@@ -155,6 +155,6 @@ test('records amounts first, then all change paths, and only then recipients and
   const change = ['7/1/999999'];
   const few = boundedFacts([paid, paid], [{}, { paths: many('7/0/'), change }]);
   assert.deepEqual(few.readings, [{}, { change }]);
-  const { facts, readings } = boundedFacts([paid], [{ change: many('7/1/') }]);
-  assert.deepEqual([facts, readings![0]!.change![0]], [[{ amount: '1' }], '7/1/0']);
+  const { facts, readings: decodings } = boundedFacts([paid], [{ change: many('7/1/') }]);
+  assert.deepEqual([facts, decodings![0]!.change![0]], [[{ amount: '1' }], '7/1/0']);
 });

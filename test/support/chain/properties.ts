@@ -9,7 +9,7 @@ import { formatUnits, parseUnits } from 'viem';
 import { parseApprovalPolicy } from '#src/approvals/parse.js';
 import { judge } from '#src/approvals/rules.js';
 import { type KindName, readContent } from '#src/content/content.js';
-import type { Reading, SigningKey } from '#src/content/kind.js';
+import type { DecodedMessage, SigningKey } from '#src/content/kind.js';
 import { policyFile } from '../approvals/approvals.js';
 import { cutInList } from '../input/cut-summary.js';
 import { Chance, count } from '../torture.js';
@@ -63,7 +63,7 @@ export interface Trial {
   /** The names of its wrappers and calls. */
   readonly shapes: readonly string[];
   /** Signs and executes the message. `undefined`: the chain has refused it. */
-  readonly run: (reading: Reading) => Promise<Outcome | undefined>;
+  readonly run: (decoded: DecodedMessage) => Promise<Outcome | undefined>;
 }
 
 export interface World {
@@ -101,13 +101,13 @@ async function runDay(world: World, chance: Chance): Promise<Trial[]> {
   const [executed, today]: [Trial[], Allowed[]] = [[], []];
   for (const trial of Array.from({ length: REQUESTS_PER_DAY }, next)) {
     const { kind, message, shapes } = trial;
-    const reading = await readContent(kind, message, { ...policy, key: world.key }).catch((error) => {
+    const decoded = await readContent(kind, message, { ...policy, key: world.key }).catch((error) => {
       if (error.code !== 'CONTENT') throw error;
     });
-    if (reading === undefined) continue;
-    const request = { operation: 'sign', from: 'alice', messages: [{ kind, ...reading }] } as const;
+    if (decoded === undefined) continue;
+    const request = { operation: 'sign', from: 'alice', messages: [{ kind, ...decoded }] } as const;
     const verdict = judge(policy, request, [], { now: new Date(0), spent });
-    const outcome = verdict.decision === 'approved' && (await trial.run(reading));
+    const outcome = verdict.decision === 'approved' && (await trial.run(decoded));
     if (!outcome) continue;
     for (const { rule, sum: name = 'amount', amount } of verdict.counts)
       totals.set(rule + name, units(spent(rule, name)) + units(amount));
@@ -123,12 +123,12 @@ async function runDay(world: World, chance: Chance): Promise<Trial[]> {
       ...excesses(world, [allowed], 'amount', 'fee'),
       ...excesses(world, today, 'perDay', 'feesPerDay'),
       ...wrongRecipients(world, allowed),
-      ...omissions(world, changes, reading, shapes.length),
+      ...omissions(world, changes, decoded, shapes.length),
     ];
     if (violations.length > 0)
       assert.fail(
         inspect(
-          { violations, seed: chance.seed, shapes, summary: reading.summary, ...allowed },
+          { violations, seed: chance.seed, shapes, summary: decoded.summary, ...allowed },
           { depth: 4, breakLength: 200 },
         ),
       );
@@ -177,10 +177,10 @@ export const PROCEEDS = 'OUT';
 function* omissions(
   world: World,
   changes: readonly Change[],
-  reading: Reading,
+  decoded: DecodedMessage,
   calls: number,
 ): Generator<string> {
-  const [{ summary }, cut] = [reading, cutInList(reading)];
+  const [{ summary }, cut] = [decoded, cutInList(decoded)];
   const wallets = [...world.payees, ...world.strangers, ...world.unspendable];
   if (
     changes.some(({ owner }) => world.unspendable.includes(owner)) &&

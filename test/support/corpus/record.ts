@@ -7,7 +7,7 @@
 import { writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import type { Reading } from '#src/content/kind.js';
+import type { DecodedMessage } from '#src/content/kind.js';
 import { refusal } from '#src/content/kind.js';
 import { VERDICTS_FILE, verdictsOf } from './verdicts.js';
 
@@ -22,7 +22,7 @@ const verdicts = await verdictsOf({
     isKindName(kind) ? readContent(kind, ...rest) : Promise.reject(refusal('no such kind', 'upgrade')),
   parseApprovalPolicy: (await load('config/approval-policy')).parseApprovalPolicy,
   judge: (await load('daemon/approvals/rules')).judge,
-  async askProgram(request: { readonly messages: readonly Reading[] }) {
+  async askProgram(request: { readonly messages: readonly DecodedMessage[] }) {
     const { decision } = await auto(request, new AbortController().signal);
     return decision === 'approved' ? request.messages[0]!.facts : undefined;
   },

@@ -1,6 +1,6 @@
 /** Gives the corpus to the reader and the judge of some version, under rules that version 0.2.1 knows. */
 import { createHash } from 'node:crypto';
-import type { Facts, Reading } from '#src/content/kind.js';
+import type { DecodedMessage, Facts } from '#src/content/kind.js';
 import { toHex } from '#src/core/bytes.js';
 import { policyFile } from '../approvals/approvals.js';
 import { BITCOIN, BITCOIN_PAYEE } from './bitcoin.js';
@@ -45,7 +45,7 @@ const RULES: Readonly<Record<string, object>> = {
 
 /** The parts of a version that decide. Versions have types of their own for policies and requests. */
 export interface Version {
-  readonly readContent: (kind: never, message: Uint8Array, context: never) => Promise<Reading>;
+  readonly readContent: (kind: never, message: Uint8Array, context: never) => Promise<DecodedMessage>;
   readonly parseApprovalPolicy: (text: string, shown: string) => object;
   readonly judge: (
     policy: never,
@@ -78,16 +78,16 @@ export async function verdictsOf(version: Version, catalog: object = {}): Promis
   for (const [name, { kind, message, path = [] }] of Object.entries(CORPUS)) {
     const hash = createHash('sha256').update(message).digest('hex').slice(0, 8);
     const context = { ...policies[0]![1], key: keyFor(kind), path };
-    const reading = await version.readContent(kind as never, message, context as never).catch((error) => {
+    const decoded = await version.readContent(kind as never, message, context as never).catch((error) => {
       if (error.code !== 'CONTENT') throw error;
     });
     verdicts[name] = { hash, allowedBy: [] };
-    if (reading === undefined) continue;
+    if (decoded === undefined) continue;
     const request = {
       id: '',
       from: 'alice',
       operation: 'sign',
-      messages: [{ kind, path, message, ...reading }],
+      messages: [{ kind, path, message, ...decoded }],
     } as never;
     const facts = await version.askProgram(request);
     const circumstances = { now: NOW, spent: () => '0' } as never;
@@ -96,7 +96,7 @@ export async function verdictsOf(version: Version, catalog: object = {}): Promis
     );
     verdicts[name] = {
       hash,
-      digests: reading.digests.map(({ digest }) => toHex(digest.subarray(0, 8))).join(' '),
+      digests: decoded.digests.map(({ digest }) => toHex(digest.subarray(0, 8))).join(' '),
       allowedBy: [...(facts === undefined ? [] : ['auto']), ...allowing.map(([rule]) => rule)],
       facts,
     };

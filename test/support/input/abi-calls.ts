@@ -15,7 +15,7 @@ import {
 import { z } from 'zod';
 import { catalogFaults, catalogShape } from '#src/config/catalog.js';
 import { readContent } from '#src/content/content.js';
-import type { Context, Reading } from '#src/content/kind.js';
+import type { Context, DecodedMessage } from '#src/content/kind.js';
 import { keyOn } from './content.js';
 
 /** The address of `keyOn('secp256k1')`. */
@@ -63,11 +63,11 @@ export const transactionOf = ({
 }: Sent): Uint8Array =>
   hexToBytes(serializeTransaction({ type: 'eip1559', chainId, nonce, to, data, value, gas: 90_000n }));
 
-export const readSent = (sent: Sent, context: Context): Promise<Reading> =>
+export const readSent = (sent: Sent, context: Context): Promise<DecodedMessage> =>
   readContent('ethereum', transactionOf(sent), context);
 
 /** The fields of the call alone, as lines. */
-export const callLines = ({ fields }: Reading): readonly string[] =>
+export const callLines = ({ fields }: DecodedMessage): readonly string[] =>
   fields
     .slice(
       1,

@@ -1,12 +1,12 @@
 /** A summary as a list of requests shows it once other summaries have used up the space. */
 import assert from 'node:assert/strict';
-import type { Reading } from '#src/content/kind.js';
+import type { DecodedMessage } from '#src/content/kind.js';
 import { describeList, describeRequest, ROOM_FOR_SUMMARIES } from '#src/service/describe.js';
 
-export function cutInList(reading: Reading): string {
+export function cutInList(decoded: DecodedMessage): string {
   const listed = {
     request: { operation: {}, facts: {} },
-    valid: { messages: [reading] },
+    valid: { messages: [decoded] },
     since: new Date(0),
     waitingFor: [],
   };

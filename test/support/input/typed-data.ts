@@ -1,14 +1,14 @@
 /** What tests of typed data have in common. */
 import { TypedDataEncoder } from 'ethers';
 import { hashTypedData } from 'viem';
-import type { Reading } from '#src/content/kind.js';
+import type { DecodedMessage } from '#src/content/kind.js';
 import { toHex } from '#src/core/bytes.js';
 import { utf8 } from './content.js';
 
 export const json = (data: unknown): Uint8Array =>
   utf8(JSON.stringify(data, (_, value) => (typeof value === 'bigint' ? String(value) : value)));
 
-export const digestOf = ({ digests }: Reading): string => `0x${toHex(digests[0]!.digest)}`;
+export const digestOf = ({ digests }: DecodedMessage): string => `0x${toHex(digests[0]!.digest)}`;
 
 /** The members in `address to,uint256 amount`, as JSON has them. */
 export const membersOf = (list: string): { name: string; type: string }[] =>

@@ -16,7 +16,7 @@ import {
 import { getUserOperationTypedData, type UserOperation } from 'viem/account-abstraction';
 import { privateKeyToAccount } from 'viem/accounts';
 import { readContent } from '#src/content/content.js';
-import type { Context, Reading } from '#src/content/kind.js';
+import type { Context, DecodedMessage } from '#src/content/kind.js';
 import { keyOn, utf8 } from './content.js';
 
 const at = (byte: string): Address => getAddress(`0x${byte.repeat(20)}`);
@@ -134,7 +134,7 @@ export const readSent = (
   sent: Partial<Sent>,
   context: Context = CONTEXT,
   more: object = {},
-): Promise<Reading> => readContent('ethereum', transaction(sent, more), context);
+): Promise<DecodedMessage> => readContent('ethereum', transaction(sent, more), context);
 
 const SAFE_TX =
   'address to,uint256 value,bytes data,uint8 operation,uint256 safeTxGas,uint256 baseGas,uint256 gasPrice,address gasToken,address refundReceiver,uint256 nonce';
@@ -174,14 +174,14 @@ export const typedOperation = (sent: Sent, more: object = {}) =>
 export const json = (data: unknown): Uint8Array =>
   utf8(JSON.stringify(data, (_, value) => (typeof value === 'bigint' ? String(value) : value)));
 
-export const readTyped = (data: unknown, context: Context = CONTEXT): Promise<Reading> =>
+export const readTyped = (data: unknown, context: Context = CONTEXT): Promise<DecodedMessage> =>
   readContent('ethereum-typed-data', json(data), context);
 
-export const fieldOf = ({ fields }: Reading, name: string): string | undefined =>
+export const fieldOf = ({ fields }: DecodedMessage, name: string): string | undefined =>
   fields.find((field) => field.name === name)?.value;
 
 /** Of each inner call: who pays, the function, the amount or contract, and what is grave. */
-export const outline = ({ calls }: Reading): readonly string[] | undefined =>
+export const outline = ({ calls }: DecodedMessage): readonly string[] | undefined =>
   calls?.map(({ facts, riskFlags }) => {
     const object = facts.amount === undefined ? facts.contract : `${facts.amount} ${facts.asset}`;
     return `${facts.account ?? 'key'} ${facts.function ?? '-'} ${object} [${riskFlags}]`;

@@ -1,6 +1,6 @@
 /**
  * The JSON-RPC methods that the daemon supports. It executes those in `METHODS` itself, forwards those in
- * `READING_METHODS` to the node, and rejects all others.
+ * `FORWARDED_METHODS` to the node, and rejects all others.
  *
  * This folder implements the JSON-RPC protocol for the endpoint in `../ethereum.ts`. `calls.ts` parses calls
  * and formats responses, `parameters.ts` validates the parameters of signing methods, and `node.ts` with
@@ -49,7 +49,7 @@ export interface Scene {
  * The read-only methods that are forwarded to the node. None of them signs, sends a transaction, unlocks an
  * account, administers the node, or creates state on it.
  */
-export const READING_METHODS: readonly string[] = [
+export const FORWARDED_METHODS: readonly string[] = [
   'eth_blobBaseFee',
   'eth_blockNumber',
   'eth_call',
@@ -107,7 +107,7 @@ export async function resultOf(method: string, params: readonly string[], scene:
   const own = METHODS.get(method);
   if (own !== undefined) return JSON.stringify(await own(params, scene));
   // Keep the wording of this message. ethers recognises it and falls back to another method.
-  if (!READING_METHODS.includes(method))
+  if (!FORWARDED_METHODS.includes(method))
     throw new CallError(NUMBERS.noMethod, `the method ${quoted(method, 80)} does not exist here`);
   // Only a client that may sign for Ethereum may use the node. `keysOf` throws for any other client.
   const { caller, transactions } = scene;

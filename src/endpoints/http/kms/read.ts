@@ -86,7 +86,7 @@ export function GetKeyPolicy(session: ClientSession, input: unknown): object {
     throw new KmsError('NotFoundException', `the key has no policy ${PolicyName}: ask for ${POLICY_NAME}`);
   const { client } = session;
   const maySign = client.may.includes('sign') && kindsOf(client, key).length > 0;
-  const actions = [...READING, ...(maySign ? ['Sign'] : [])];
+  const actions = [...READ_ONLY_ACTIONS, ...(maySign ? ['Sign'] : [])];
   const statement = {
     Sid: 'RightsOfTheClient',
     Effect: 'Allow',
@@ -98,7 +98,7 @@ export function GetKeyPolicy(session: ClientSession, input: unknown): object {
 }
 
 /** The actions that every client may perform on each of its keys. */
-const READING = [
+const READ_ONLY_ACTIONS = [
   'DescribeKey',
   'GetKeyPolicy',
   'GetKeyRotationStatus',

@@ -6,11 +6,11 @@ import { decimal } from '../amount.js';
 import {
   type Context,
   countOf,
+  type DecodedMessage,
   type Facts,
   type Field,
   one,
   publicKeyOf,
-  type Reading,
   refusal,
   sha256,
 } from '../kind.js';
@@ -46,7 +46,7 @@ interface Transaction extends Message {
   readonly totals: readonly Total[];
 }
 
-export async function readMessage(bytes: Uint8Array, context: Context): Promise<Reading> {
+export async function readMessage(bytes: Uint8Array, context: Context): Promise<DecodedMessage> {
   const message = parseMessage(bytes);
   const own = addressOf(publicKeyOf(context).subarray(1));
   if (!message.signers.includes(own))

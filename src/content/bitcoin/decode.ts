@@ -1,7 +1,7 @@
 /** Decodes a PSBT into the decoded fields that rules evaluate, the risk flags, and the digests to sign. */
 import type { Transaction } from '@scure/btc-signer';
 import { decimal } from '../amount.js';
-import { type Context, type Reading, refusal } from '../kind.js';
+import { type Context, type DecodedMessage, refusal } from '../kind.js';
 import { networkOf } from '../networks.js';
 import { FINAL, inputsOf } from './inputs.js';
 import { outputsOf } from './outputs.js';
@@ -9,7 +9,7 @@ import { OwnKeys } from './own-keys.js';
 import { transactionOf } from './transaction.js';
 import { fieldsOf, type Spending, sum, summaryOf } from './words.js';
 
-export function readPsbt(psbt: Uint8Array, context: Context): Reading {
+export function readPsbt(psbt: Uint8Array, context: Context): DecodedMessage {
   if (context.path !== undefined && context.path.length > 0)
     throw refusal('a PSBT names the derived keys itself', 'leave out the path');
   const spending = spendingOf(psbt, context);

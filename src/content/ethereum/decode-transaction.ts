@@ -1,6 +1,6 @@
 /** Decodes the effects of a transaction: its authorizations, and its call or contract deployment. */
 import { keccak_256 } from '@noble/hashes/sha3.js';
-import { type Context, type Facts, one, publicKeyOf, type Reading } from '../kind.js';
+import { type Context, type DecodedMessage, type Facts, one, publicKeyOf } from '../kind.js';
 import { type Action, NO_ADDRESS, type Scene } from './action.js';
 import { chainName, coinAmount, contractAt } from './assets.js';
 import { readDelegation } from './delegation.js';
@@ -14,7 +14,7 @@ import { frameFields, partsOf, type Transaction } from './transaction-parts.js';
 type Calls = Action & { readonly steps?: readonly Step[] };
 
 /** Decodes an unsigned transaction. Throws `CONTENT` unless all of `message` can be decoded. */
-export async function readTransaction(message: Uint8Array, context: Context): Promise<Reading> {
+export async function readTransaction(message: Uint8Array, context: Context): Promise<DecodedMessage> {
   const library = await loadLibrary();
   const transaction = partsOf(message, library);
   const { chain, to, value, gasLimit, price } = transaction;
